@@ -1,6 +1,6 @@
 import type { Random } from "../../src/core/model/random.ts";
+import type { RequestHead } from "../../src/io/http1/request-head.ts";
 import { endpointHead } from "../../src/io/proxy/http1/endpoint-head.ts";
-import type { RequestHead } from "../../src/io/proxy/http1/request-head.ts";
 import { ResponseHeads } from "../../src/io/proxy/http1/response-head.ts";
 import { ResponseRelay } from "../../src/io/proxy/http1/response-relay.ts";
 

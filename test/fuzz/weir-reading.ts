@@ -1,6 +1,6 @@
-import { BodyFraming, NO_BODY } from "../../src/io/proxy/http1/body-framing.ts";
-import { HeadFields } from "../../src/io/proxy/http1/head-fields.ts";
-import { behindEmptyLines, headAt, RequestHead } from "../../src/io/proxy/http1/request-head.ts";
+import { BodyFraming, NO_BODY } from "../../src/io/http1/body-framing.ts";
+import { HeadFields } from "../../src/io/http1/head-fields.ts";
+import { behindEmptyLines, headAt, RequestHead } from "../../src/io/http1/request-head.ts";
 import type { Message, Reading } from "./reading.ts";
 
 /** Hears of each whole request, and of its body with its framing. */

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { MAX_HEAD_BYTES } from "../../src/io/proxy/http1/request-head.ts";
+import { MAX_HEAD_BYTES } from "../../src/io/http1/request-head.ts";
 import { ask, echo } from "../support/http-client.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../support/http2-programs.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../support/proxy.ts";

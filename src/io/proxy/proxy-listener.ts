@@ -1,10 +1,9 @@
-import { createServer, type Server, type Socket } from "node:net";
-import { createServer as createTlsServer } from "node:tls";
+import type { Server, Socket } from "node:net";
 import type { ExchangeHandler } from "../../ports/exchange.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import { type BindOptions, bind } from "../listener/bind.ts";
 import { boundAddress, parseListenAddress } from "../listener/listen-address.ts";
-import { followCertificates, tlsOptions } from "../listener/tls-options.ts";
+import { socketServer } from "../listener/socket-server.ts";
 import { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
 import { ClientConnection, KEEP_ALIVE_SECONDS } from "./http1/client-connection.ts";
@@ -59,7 +58,7 @@ export class ProxyListener {
       },
     };
     this.#headTimeoutMs = headTimeoutMs ?? DEFAULT_HEAD_TIMEOUT_MS;
-    this.#server = newServer(security, (socket) => this.#accept(socket));
+    this.#server = socketServer(security, ["h2", "http/1.1"], (socket) => this.#accept(socket));
     this.#server.on("connection", (socket) => {
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
@@ -130,17 +129,4 @@ export class ProxyListener {
   #sweep(elapsedMs: number): void {
     for (const relay of this.#relays.values()) relay.waited(elapsedMs, this.#headTimeoutMs);
   }
-}
-
-function newServer({ certificates }: ListenerSecurity, accept: (socket: Socket) => void): Server {
-  if (certificates === undefined) {
-    return createServer({ noDelay: true, allowHalfOpen: true }, accept);
-  }
-  // Without half-open connections, because one that ends during its handshake would never close.
-  const options = { noDelay: true, ALPNProtocols: ["h2", "http/1.1"], ...tlsOptions(certificates) };
-  const server = createTlsServer(options, accept);
-  // Node reports failed and slow handshakes, but leaves their sockets open.
-  server.on("tlsClientError", (_error, socket) => socket.destroy());
-  followCertificates(server, certificates);
-  return server;
 }

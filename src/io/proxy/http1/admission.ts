@@ -4,10 +4,10 @@ import {
   type RequestTarget,
   requestTarget,
 } from "../../../core/routing/request-target.ts";
+import type { Refusal } from "../../http1/refusal.ts";
+import type { HeadFault } from "../../http1/request-head.ts";
 import { PROXY_CHALLENGE } from "../../listener/bearer.ts";
 import type { ClientTokens } from "../client-tokens.ts";
-import type { Refusal } from "../refusal.ts";
-import type { HeadFault } from "./request-head.ts";
 
 /** Each proxy appends an entry to X-Forwarded-For. More than this indicate a loop. */
 const MAX_PROXIES = 32;

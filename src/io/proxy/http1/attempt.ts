@@ -2,6 +2,7 @@ import { readOrcaReport } from "../../../core/balancing/orca-report.ts";
 import type { AttemptEnd } from "../../../core/resilience/outcome.ts";
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
 import { errorText } from "../../error-text.ts";
+import type { RequestHead } from "../../http1/request-head.ts";
 import { NOT_SENT_DETAIL } from "../../not-sent.ts";
 import {
   type ConnectionUser,
@@ -11,7 +12,6 @@ import {
 import type { ConnectionWaiter, RequestPool } from "./connection-pool.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 import { reportLine, withoutReport } from "./own-report.ts";
-import type { RequestHead } from "./request-head.ts";
 import type { RequestUpload } from "./request-upload.ts";
 import { ResponseRelay } from "./response-relay.ts";
 

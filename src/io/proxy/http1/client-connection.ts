@@ -1,12 +1,12 @@
 import type { Socket } from "node:net";
+import { type Refusal, refusalBytes } from "../../http1/refusal.ts";
+import { behindEmptyLines, headAt, MAX_HEAD_BYTES, RequestHead } from "../../http1/request-head.ts";
 import { isFull, writeLent } from "../endpoint/socket-writer.ts";
 import { LazyTimer } from "../lazy-timer.ts";
-import { type Refusal, refusalBytes } from "../refusal.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
 import { admit, badRequest } from "./admission.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 import { Http1Exchange } from "./http1-exchange.ts";
-import { behindEmptyLines, headAt, MAX_HEAD_BYTES, RequestHead } from "./request-head.ts";
 
 /** How long idle connections are kept. Longer than most clients keep theirs, so that they close first. Source: nginx. */
 export const KEEP_ALIVE_SECONDS = 75;

@@ -1,8 +1,8 @@
 import { REPORT_WISH } from "../../../core/balancing/orca-report.ts";
 import { formatAddress } from "../../../core/model/instance.ts";
 import type { AttemptTarget, RoutedPath } from "../../../ports/exchange.ts";
-import { joined } from "./connection-options.ts";
-import type { RequestHead } from "./request-head.ts";
+import { joined } from "../../http1/connection-options.ts";
+import type { RequestHead } from "../../http1/request-head.ts";
 
 /** Where a request came from, as the proxy reports it to the endpoint. */
 export interface RequestOrigin {

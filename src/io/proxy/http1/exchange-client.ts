@@ -1,5 +1,5 @@
+import type { Refusal } from "../../http1/refusal.ts";
 import type { LazyTimer } from "../lazy-timer.ts";
-import type { Refusal } from "../refusal.ts";
 import type { AnswerSink } from "./response-relay.ts";
 
 /** A client's connection, as an exchange uses it. */

@@ -8,15 +8,15 @@ import type {
   RoutedPath,
   SeenFailure,
 } from "../../../ports/exchange.ts";
+import { fieldValue } from "../../http1/connection-options.ts";
+import type { RequestHead } from "../../http1/request-head.ts";
 import { NOT_SENT } from "../../not-sent.ts";
 import type { RequestCarrier } from "../endpoint/endpoint-connection.ts";
 import type { EndpointPools } from "../endpoint-pools.ts";
 import { reportWish } from "../report-wish.ts";
 import { Attempt, type AttemptContext } from "./attempt.ts";
-import { fieldValue } from "./connection-options.ts";
 import { endpointHead, withTraceparent } from "./endpoint-head.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
-import type { RequestHead } from "./request-head.ts";
 import { RequestUpload } from "./request-upload.ts";
 import { Tunnel } from "./tunnel.ts";
 

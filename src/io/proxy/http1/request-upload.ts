@@ -1,7 +1,7 @@
+import { BodyFraming, NO_BODY } from "../../http1/body-framing.ts";
+import type { RequestHead } from "../../http1/request-head.ts";
 import type { RequestCarrier } from "../endpoint/endpoint-connection.ts";
 import { UploadPace } from "../upload-pace.ts";
-import { BodyFraming, NO_BODY } from "./body-framing.ts";
-import type { RequestHead } from "./request-head.ts";
 
 /**
  * Longest body that is kept for a retry. Most POST bodies between services are smaller, and 10,000 of them still

@@ -1,8 +1,8 @@
+import { BodyFraming, type BodyKind, LENGTH, NO_BODY } from "../../http1/body-framing.ts";
+import { connectionOptions, joined, withoutFields } from "../../http1/connection-options.ts";
+import { HeadFields, isValueCode } from "../../http1/head-fields.ts";
+import { type KnownName, knownName } from "../../http1/known-names.ts";
 import { NOT_SENT } from "../../not-sent.ts";
-import { BodyFraming, type BodyKind, LENGTH, NO_BODY } from "./body-framing.ts";
-import { connectionOptions, joined, withoutFields } from "./connection-options.ts";
-import { HeadFields, isValueCode } from "./head-fields.ts";
-import { type KnownName, knownName } from "./known-names.ts";
 
 /** The properties of a request that determine how its response ends. */
 export interface AnsweredRequest {

@@ -1,5 +1,5 @@
-import { type BodyFraming, NO_BODY } from "./body-framing.ts";
-import { headAt } from "./request-head.ts";
+import { type BodyFraming, NO_BODY } from "../../http1/body-framing.ts";
+import { headAt } from "../../http1/request-head.ts";
 import type { AnsweredRequest, ResponseHead, ResponseHeads } from "./response-head.ts";
 
 /** Start of a response in any version of HTTP/1. */

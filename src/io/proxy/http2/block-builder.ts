@@ -1,4 +1,4 @@
-import { MAX_HEAD_BYTES } from "../http1/request-head.ts";
+import { MAX_HEAD_BYTES } from "../../http1/request-head.ts";
 import { copyBytes } from "./copy-bytes.ts";
 import type { HeaderReader } from "./header-reader.ts";
 

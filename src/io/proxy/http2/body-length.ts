@@ -1,4 +1,4 @@
-import { LENGTH } from "../http1/body-framing.ts";
+import { LENGTH } from "../../http1/body-framing.ts";
 
 /** Length of a body without Content-Length. */
 export const UNKNOWN_LENGTH = Number.POSITIVE_INFINITY;

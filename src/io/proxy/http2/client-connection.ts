@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
+import { MAX_HEAD_BYTES } from "../../http1/request-head.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-connection.ts";
 import { admit, badRequest } from "../http1/admission.ts";
-import { MAX_HEAD_BYTES } from "../http1/request-head.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
 import { isMismatch } from "./body-length.ts";
 import {

@@ -1,9 +1,9 @@
 import { REPORT_WISH } from "../../../core/balancing/orca-report.ts";
 import type { RequestTarget } from "../../../core/routing/request-target.ts";
 import type { RoutedPath } from "../../../ports/exchange.ts";
+import type { Refusal } from "../../http1/refusal.ts";
+import type { HeadFault } from "../../http1/request-head.ts";
 import type { AdmittedHead } from "../http1/admission.ts";
-import type { HeadFault } from "../http1/request-head.ts";
-import type { Refusal } from "../refusal.ts";
 import { builder, literalField } from "./block-builder.ts";
 import { contentLength, UNKNOWN_LENGTH, WRONG_LENGTH } from "./body-length.ts";
 import { grpcTimeoutMs } from "./grpc-timeout.ts";

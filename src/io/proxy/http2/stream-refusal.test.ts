@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { FakeCarrier } from "../../../../test/support/fake-carrier.ts";
-import type { Refusal } from "../refusal.ts";
+import type { Refusal } from "../../http1/refusal.ts";
 import { HeaderReader } from "./header-reader.ts";
 import { Http2Stream } from "./http2-stream.ts";
 import { refuseStream, trailersOf } from "./stream-refusal.ts";

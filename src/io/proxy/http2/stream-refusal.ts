@@ -4,7 +4,7 @@ import {
   GRPC_UNAUTHENTICATED,
   GRPC_UNAVAILABLE,
 } from "../../../core/resilience/grpc-status.ts";
-import type { Refusal } from "../refusal.ts";
+import type { Refusal } from "../../http1/refusal.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import { responseBlock } from "./response-block.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MAX_HEAD_BYTES } from "../http1/request-head.ts";
+import { MAX_HEAD_BYTES } from "../../http1/request-head.ts";
 import { type FirstWords, firstWords } from "./first-words.ts";
 
 const TLS_HELLO = "\x16\x03\x01\x02\x00\x01\x00";

@@ -1,4 +1,4 @@
-import { MAX_HEAD_BYTES } from "../http1/request-head.ts";
+import { MAX_HEAD_BYTES } from "../../http1/request-head.ts";
 
 /** The protocol that a client's first bytes indicate. */
 export type FirstWords = "http" | "other" | "unclear";

@@ -8,8 +8,8 @@ import type {
   RoutedPath,
 } from "../../../ports/exchange.ts";
 import { errorText } from "../../error-text.ts";
+import type { Refusal } from "../../http1/refusal.ts";
 import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-connection.ts";
-import type { Refusal } from "../refusal.ts";
 import { ByteRelay } from "./byte-relay.ts";
 import type { OpenConnections } from "./open-connections.ts";
 

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
+import { type Refusal, refusalBytes } from "../../http1/refusal.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
-import { type Refusal, refusalBytes } from "../refusal.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
 import { firstWords } from "./first-words.ts";
 import { TcpExchange } from "./tcp-exchange.ts";

@@ -1,7 +1,7 @@
 import { invariant } from "../../../core/model/invariant.ts";
-import type { BodyFraming } from "../http1/body-framing.ts";
-import { HeadFields } from "../http1/head-fields.ts";
-import { HEAD_END } from "../http1/request-head.ts";
+import type { BodyFraming } from "../../http1/body-framing.ts";
+import { HeadFields } from "../../http1/head-fields.ts";
+import { HEAD_END } from "../../http1/request-head.ts";
 import { type AnsweredRequest, ResponseHead } from "../http1/response-head.ts";
 import { responseBlock } from "../http2/response-block.ts";
 

@@ -1,4 +1,4 @@
-import { BodyFraming, LENGTH } from "../http1/body-framing.ts";
+import { BodyFraming, LENGTH } from "../../http1/body-framing.ts";
 import { literalField } from "../http2/block-builder.ts";
 import { fieldsOf } from "./answer-reader.ts";
 

@@ -5,10 +5,10 @@ import type {
   AttemptTarget,
   RoutedPath,
 } from "../../../ports/exchange.ts";
+import { RequestHead } from "../../http1/request-head.ts";
 import type { EndpointPools } from "../endpoint-pools.ts";
 import type { ExchangeClient } from "../http1/exchange-client.ts";
 import { Http1Exchange } from "../http1/http1-exchange.ts";
-import { RequestHead } from "../http1/request-head.ts";
 import { INTERNAL_ERROR } from "../http2/frames.ts";
 import type { StreamAttempt, StreamExchange } from "../http2/stream-attempt.ts";
 import { LazyTimer } from "../lazy-timer.ts";

@@ -1,6 +1,5 @@
-import type { RequestTarget } from "../../../core/routing/request-target.ts";
-import type { RoutedPath } from "../../../ports/exchange.ts";
-import type { Refusal } from "../refusal.ts";
+import type { RequestTarget } from "../../core/routing/request-target.ts";
+import type { RoutedPath } from "../../ports/exchange.ts";
 import { LENGTH } from "./body-framing.ts";
 import {
   type ConnectionOptions,
@@ -10,6 +9,7 @@ import {
 } from "./connection-options.ts";
 import { canBeginHead, HeadFields, isNameCode } from "./head-fields.ts";
 import { type KnownName, knownName } from "./known-names.ts";
+import type { Refusal } from "./refusal.ts";
 
 /** Why a request's head is invalid. */
 export interface HeadFault {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { endpointHead, withTraceparent } from "./endpoint-head.ts";
+import { endpointHead, withTraceparent } from "../proxy/http1/endpoint-head.ts";
 import { RequestHead } from "./request-head.ts";
 
 const TARGET = {
