@@ -192,9 +192,16 @@ export class Registry {
   renew(lease: LeaseKey, nowMs: number): LeaseResult {
     const record = this.find(lease);
     if (record === undefined) return this.whyMissing(lease);
-    if (this.unowned.has(record)) this.regroup(record, newLease(this.leases, record, nowMs));
+    // Restored and unowned records share a group, but not a client.
+    if (record.isOwn && record.group.sessionId === "" && !this.hasSingleLease(record))
+      this.regroup(record, newLease(this.leases, record, nowMs));
     this.heard(record.group, nowMs);
     return "renewed";
+  }
+
+  /** Whether this replica keeps a lease for this record alone, without a session. */
+  hasSingleLease({ group, isOwn }: InstanceRecord): boolean {
+    return isOwn && group.sessionId === "" && group.size === 1 && group !== this.unowned.group;
   }
 
   /** This replica's registrations whose clients are silent, or gone. */

@@ -10,6 +10,7 @@ import type {
   SnapshotHeader,
   SnapshotRecord,
 } from "../../../ports/registry-store.ts";
+import type { ControlPlane } from "../start.ts";
 import { restore } from "./restore.ts";
 
 /** A disk: what one run writes, the next one loads. */
@@ -76,7 +77,7 @@ test("a restart brings instances back, and undoes no answer that was given", asy
   expect(() => plane.replica.register(input("b"))).toThrow(/deregistered and cannot come back/);
 });
 
-test("restored leases run until the server has settled, and a beat before keeps them", async () => {
+test("restored leases run until the server has settled, and a beat before keeps its own", async () => {
   const store = new MemoryStore();
   const clock = new FakeClock();
   await firstRun(store, clock);
@@ -85,9 +86,11 @@ test("restored leases run until the server has settled, and a beat before keeps 
   clock.advance(25_000);
   agent.ack();
   void plane.replica.renew([aLease("c")]);
-  clock.advance(10_000);
-  const removed = agent.updates.flatMap(({ removals }) => removals.map(({ id }) => id));
-  expect(removed).toEqual([]);
+  const removed = () => agent.updates.flatMap(({ removals }) => removals.map(({ id }) => id));
+  clock.advance(4_000);
+  expect(removed()).toEqual([]);
+  clock.advance(6_000);
+  expect(removed()).toEqual(["a"]);
   expect(plane.replica.registry.find(aLease("c"))?.endpoint.state).toBe("healthy");
 });
 
@@ -125,4 +128,25 @@ test("instances that no client had claimed before a restart are probed after it,
   await cluster.pass(60_000, 100);
   expect(registry.find(aLease("kept"))).toBeUndefined();
   expect(registry.find(aLease("unowned"))?.endpoint.state).toBe("suspect");
+});
+
+test.each<[string, (plane: ControlPlane, id: string) => unknown]>([
+  ["renew", ({ replica }, id) => replica.renew([aLease(id)])],
+  ["register again", ({ replica }, id) => replica.register(input(id))],
+])("restored instances that %s do not keep a silent one alive", async (_, speak) => {
+  const store = new MemoryStore();
+  const clock = new FakeClock();
+  const first = aControlPlane(clock, { store });
+  const living = ["a", "b", "c", "d", "e"];
+  for (const id of [...living, "dead"]) first.replica.register(input(id));
+  clock.advance(1_500);
+  await Promise.resolve();
+  const plane = aControlPlane(clock, { store });
+  expect(plane.replica.registry.instanceCount).toBe(6);
+  for (let second = 0; second < 60; second++) {
+    for (const id of living) speak(plane, id);
+    clock.advance(1_000);
+  }
+  expect(plane.replica.registry.find(aLease("dead"))?.id).toBeUndefined();
+  expect(plane.replica.registry.instanceCount).toBe(5);
 });
