@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import { keepNextTickFast } from "../../io/fast-next-tick.ts";
 import { stopSignal } from "../../io/stop-signals.ts";
 import { systemClock } from "../../io/system-clock.ts";
 import { isTerminalGone } from "../../io/terminal-hangup.ts";
@@ -155,6 +156,8 @@ process.on("uncaughtException", (error) => {
   );
   process.exit(70);
 });
+
+keepNextTickFast();
 
 const programs = loadablePrograms({
   context,
