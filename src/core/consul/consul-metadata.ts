@@ -1,5 +1,4 @@
 import type { Metadata } from "../model/instance.ts";
-import { toWellFormed } from "../model/text.ts";
 import { MAX_METADATA_VALUE_BYTES } from "../model/validate-metadata.ts";
 
 /**
@@ -28,7 +27,9 @@ const PIECE = new RegExp(
 
 /** Cut between tags, unless one is longer than a value may be. */
 export function tagsToMetadata(tags: readonly string[]): [string, string][] {
-  const all = tags.map((tag) => toWellFormed(tag).replace(NOT_PLAIN, encodeURIComponent)).join(",");
+  const all = tags
+    .map((tag) => tag.toWellFormed().replace(NOT_PLAIN, encodeURIComponent))
+    .join(",");
   return (all.match(PIECE) ?? []).map((piece, index) => [keyOfPiece(index), piece]);
 }
 

@@ -1,5 +1,5 @@
 import { type Metadata, NO_METADATA } from "../model/instance.ts";
-import { isWellFormed, utf8Length } from "../model/text.ts";
+import { utf8Length } from "../model/text.ts";
 import { MAX_METADATA_PAIRS, MAX_METADATA_VALUE_BYTES } from "../model/validate-metadata.ts";
 
 /** What Weir has no field for is written as one JSON text, in pieces: `eureka.0`, `eureka.1`. */
@@ -19,14 +19,15 @@ type Pairs = Readonly<Record<string, string>>;
  */
 export function joinMetadata(pairs: Pairs, kept: object): Metadata {
   const metadata = new Map<string, string>();
-  const others: Record<string, string> = {};
-  for (const [key, value] of Object.entries(pairs)) {
+  const others: [string, string][] = [];
+  for (const key in pairs) {
+    const value = pairs[key] ?? "";
     if (metadata.size < MAX_PLAIN_PAIRS && isPlain(key, value)) metadata.set(key, value);
-    else others[key] = value;
+    else others.push([key, value]);
   }
-  const rest = Object.keys(others).length === 0 ? kept : { ...kept, metadata: others };
-  if (Object.keys(rest).length === 0) return metadata.size === 0 ? NO_METADATA : metadata;
+  const rest = others.length === 0 ? kept : { ...kept, metadata: Object.fromEntries(others) };
   const text = asciiOf(JSON.stringify(rest));
+  if (text === "{}") return metadata.size === 0 ? NO_METADATA : metadata;
   for (let at = 0; at < text.length; at += MAX_METADATA_VALUE_BYTES) {
     const piece = text.slice(at, at + MAX_METADATA_VALUE_BYTES);
     metadata.set(`eureka.${at / MAX_METADATA_VALUE_BYTES}`, piece);
@@ -50,7 +51,7 @@ export function partsOfMetadata(metadata: Metadata): {
 
 function isPlain(key: string, value: string): boolean {
   const fits = KEY.test(key) && !PIECE.test(key) && utf8Length(value) <= MAX_METADATA_VALUE_BYTES;
-  return fits && isWellFormed(value);
+  return fits && value.isWellFormed();
 }
 
 /** A piece may then end at any character. */

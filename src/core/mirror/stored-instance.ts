@@ -1,5 +1,4 @@
 import { type Address, type Metadata, NO_METADATA } from "../model/instance.ts";
-import { isWellFormed } from "../model/text.ts";
 import type { Traffic } from "../routing/port-choice.ts";
 
 /** Where an instance is. */
@@ -73,7 +72,7 @@ export function plainMetadata(value: unknown): Metadata {
   const pairs = Object.entries(value)
     .filter(([key, one]) => KEY.test(key) && typeof one !== "object")
     .map(([key, one]): [string, string] => [key, String(one)])
-    .filter(([, text]) => text.length <= MAX_VALUE_CHARACTERS && isWellFormed(text))
+    .filter(([, text]) => text.length <= MAX_VALUE_CHARACTERS && text.isWellFormed())
     .slice(0, MAX_PAIRS);
   return new Map(pairs);
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { echo, isWellFormed, toWellFormed, utf8Length } from "./text.ts";
+import { echo, utf8Length } from "./text.ts";
 
 test.each([
   { text: "", bytes: 0 },
@@ -13,12 +13,6 @@ test.each([
 ])("$text has $bytes bytes as UTF-8", ({ text, bytes }) => {
   expect(utf8Length(text)).toBe(bytes);
   expect(utf8Length(text)).toBe(new TextEncoder().encode(text).length);
-});
-
-test("a lone surrogate is not well-formed and is replaced", () => {
-  expect(isWellFormed("a😀")).toBe(true);
-  expect(isWellFormed("a\ud83d")).toBe(false);
-  expect(toWellFormed("a\ud83db😀")).toBe("a\ufffdb😀");
 });
 
 test.each([

@@ -3,7 +3,6 @@
 /** How much untrusted text a message quotes: enough to recognise it, too little to flood a log. */
 const ECHO_CHARACTERS = 40;
 
-const LONE_SURROGATE = /\p{Surrogate}/gu;
 const NOT_PRINTABLE_ASCII = /[^\x20-\x7e]/g;
 
 /** Length in bytes as UTF-8; a lone surrogate counts as the three bytes of its replacement. */
@@ -22,16 +21,6 @@ export function utf8Length(text: string): number {
 function isPairAt(text: string, index: number): boolean {
   if ((text.charCodeAt(index) & 0xfc00) !== 0xd800) return false;
   return (text.charCodeAt(index + 1) & 0xfc00) === 0xdc00;
-}
-
-/** False when the text holds half a surrogate pair, which UTF-8 cannot carry. */
-export function isWellFormed(text: string): boolean {
-  return text.search(LONE_SURROGATE) < 0;
-}
-
-/** Replaces each lone surrogate by U+FFFD. */
-export function toWellFormed(text: string): string {
-  return text.replace(LONE_SURROGATE, "\ufffd");
 }
 
 /** Quotes and shortens the text, and escapes everything but printable ASCII: safe in logs, terminals and headers. */

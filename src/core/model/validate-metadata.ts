@@ -1,5 +1,5 @@
 import type { Metadata } from "./instance.ts";
-import { echo, isWellFormed, utf8Length } from "./text.ts";
+import { echo, utf8Length } from "./text.ts";
 import { type Violations, violation } from "./violations.ts";
 
 /** Metadata is sent to every agent with every change of the instance, so it must stay small. */
@@ -26,7 +26,7 @@ export function checkMetadata(found: Violations, field: string, metadata: Metada
     } else if (valueBytes > MAX_METADATA_VALUE_BYTES) {
       const limit = `at most ${MAX_METADATA_VALUE_BYTES} are allowed`;
       all = violation(all, field, `value of ${echo(key)} has ${valueBytes} bytes; ${limit}`);
-    } else if (!isWellFormed(value)) {
+    } else if (!value.isWellFormed()) {
       all = violation(all, field, `value of ${echo(key)} is not well-formed Unicode`);
     }
   }

@@ -70,12 +70,14 @@ export function registrationIdOf(
   const own = state.find(({ registrationId }) => registrationId === instance.registrationId);
   const mayReturn = served(state) === undefined && own?.end?.reason === "superseded";
   if (instance.registrationId !== "" && !mayReturn) return instance.registrationId;
-  const ports = instance.ports.map(({ name, port }) => `${name}:${port}`).join(",");
+  let ports = "";
+  for (const { name, port } of instance.ports) ports += `${ports === "" ? "" : ","}${name}:${port}`;
   let attempt = `${key}/${instance.id}/${formatAddress(instance.address, 0)}/${ports}/${instance.registrationId}`;
   for (;;) {
     const id = `derived-${hash64(attempt).toString(16)}` as RegistrationId;
     const known = state.find(({ registrationId }) => registrationId === id);
-    if (known?.end === undefined || known.attachment !== undefined) return id;
+    if (known === undefined) return id;
+    if (known.end === undefined || known.attachment !== undefined) return known.registrationId;
     // Longer each time: several processes may have ended at one time, by one successor.
     attempt = `${attempt}/${known.end.hlc}`;
   }

@@ -121,7 +121,7 @@ export class InstanceRecord {
       instance.health === health &&
       !isSuspect &&
       sameDefaults(defaults, this.defaults) &&
-      this.#endpoint.matches({ ...process, attachment: { ...process.attachment, instance } })
+      this.#endpoint.matches(process, instance)
     );
   }
 

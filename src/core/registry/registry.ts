@@ -48,6 +48,12 @@ export interface LeaseKey {
 
 export type LeaseResult = "renewed" | "not-found" | "superseded";
 
+/**
+ * Gives a registration its lease group: the session's, or a single one for a unary call.
+ * @param present the record that holds the id until now
+ */
+export type LeaseFor = (leaseMs: number, present: InstanceRecord | undefined) => RecordLeases;
+
 /** Monotonic and wall time. */
 export interface RegistryTime {
   readonly nowMs: number;
@@ -120,11 +126,10 @@ export class Registry {
 
   /**
    * Registers a process, or changes its registration. An older process than the served one is refused.
-   * @param groupFor returns the lease group: the session's, or a new one for a unary call.
    */
   register(
     { instance, defaults, firstRegisteredHlc: claimed }: RegisterInput,
-    groupFor: (leaseMs: number) => RecordLeases,
+    groupFor: LeaseFor,
     time: RegistryTime,
   ): RegisterResult {
     const service = this.#table.directory.find(instance.namespace, instance.service);
@@ -144,7 +149,7 @@ export class Registry {
 
     const to = service ?? this.#table.directory.add(key, instance.namespace, instance.service);
     const attached = completed(instance, to, registrationId, generationOf(instance, known));
-    const group = groupFor(instance.leaseMs);
+    const group = groupFor(instance.leaseMs, record);
     // Manual registrations are repeated instead of renewed.
     if (record?.isOwn === true && record.holds(attached, defaults)) {
       this.regroup(record, group);

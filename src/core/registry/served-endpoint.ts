@@ -16,7 +16,7 @@ export class ServedEndpoint implements Endpoint {
 
   constructor(process: ServedProcess) {
     this.#process = process;
-    hashContent(process);
+    hashContent(process.attachment.instance, stateOf(process));
     this.#hashHigh = hash.high;
     this.#hashLow = hash.low;
   }
@@ -73,9 +73,12 @@ export class ServedEndpoint implements Endpoint {
     return this.#instance.metadata;
   }
 
-  /** True when agents would receive the same content of a later state of the process. */
-  matches(process: ServedProcess): boolean {
-    hashContent(process);
+  /**
+   * True when agents would receive the same content of a later state of the process.
+   * @param instance in place of the process's own, with the same health
+   */
+  matches(process: ServedProcess, instance = process.attachment.instance): boolean {
+    hashContent(instance, stateOf(process));
     return (
       this.#hashHigh === hash.high &&
       this.#hashLow === hash.low &&
@@ -108,6 +111,10 @@ const STATE_NUMBERS: Readonly<Record<EndpointState, number>> = {
 
 const hash = new SequenceHash();
 
+/** What `hash` is of: a registration is compared twice with the former one before it becomes an endpoint. */
+let hashedInstance: Instance | undefined;
+let hashedState: EndpointState | undefined;
+
 const halves = new Int32Array(2);
 const whole = new BigUint64Array(halves.buffer);
 
@@ -118,8 +125,10 @@ function joined(high: number, low: number): bigint {
 }
 
 /** Hashes everything that agents receive except the operator revision; the result is in `hash`. */
-function hashContent(process: ServedProcess): void {
-  const { instance } = process.attachment;
+function hashContent(instance: Instance, state: EndpointState): void {
+  if (instance === hashedInstance && state === hashedState) return;
+  hashedInstance = instance;
+  hashedState = state;
   const { address, locality, metadata } = instance;
   hash.start();
   hash.text(instance.id);
@@ -134,7 +143,7 @@ function hashContent(process: ServedProcess): void {
   }
   hash.number(instance.weight);
   hash.number(instance.priority);
-  hash.number(STATE_NUMBERS[stateOf(process)]);
+  hash.number(STATE_NUMBERS[state]);
   hash.text(locality.region);
   hash.text(locality.zone);
   hash.text(locality.subZone);

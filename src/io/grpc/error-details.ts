@@ -1,5 +1,4 @@
 import type { MeshError, MeshErrorDetail } from "../../core/model/mesh-error.ts";
-import { toWellFormed } from "../../core/model/text.ts";
 import type { Any } from "../../gen/google/protobuf/any.ts";
 import {
   BadRequest,
@@ -40,7 +39,7 @@ export function describeError({ code, detail }: MeshError): Any[] {
 }
 
 function short(text: string): string {
-  return toWellFormed(text.slice(0, MAX_INFO_CHARACTERS));
+  return text.slice(0, MAX_INFO_CHARACTERS).toWellFormed();
 }
 
 function any(type: string, value: Uint8Array): Any {
@@ -49,8 +48,8 @@ function any(type: string, value: Uint8Array): Any {
 
 function quotaFailure(quota: NonNullable<MeshErrorDetail["quota"]>): Uint8Array {
   const violation = {
-    subject: toWellFormed(quota.subject),
-    description: toWellFormed(quota.description),
+    subject: quota.subject.toWellFormed(),
+    description: quota.description.toWellFormed(),
     apiService: "",
     quotaMetric: "",
     quotaId: "",
@@ -62,8 +61,8 @@ function quotaFailure(quota: NonNullable<MeshErrorDetail["quota"]>): Uint8Array 
 
 function badRequest(violations: NonNullable<MeshErrorDetail["violations"]>): Uint8Array {
   const fieldViolations = violations.map(({ field, description }) => ({
-    field: toWellFormed(field),
-    description: toWellFormed(description),
+    field: field.toWellFormed(),
+    description: description.toWellFormed(),
     reason: "",
     localizedMessage: undefined,
   }));

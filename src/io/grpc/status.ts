@@ -1,6 +1,5 @@
 import { status as Code, Metadata } from "@grpc/grpc-js";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
-import { toWellFormed } from "../../core/model/text.ts";
 import { Status } from "../../gen/google/rpc/status.ts";
 import { describeError, readError } from "./error-details.ts";
 
@@ -75,7 +74,7 @@ export function grpcCode(code: MeshErrorCode): Code {
 export function toServiceError(error: unknown): ServiceFailure {
   const known = error instanceof MeshError ? error : unexpected();
   const code = GRPC_CODES[known.code];
-  const details = toWellFormed(known.message.slice(0, MAX_MESSAGE_CHARACTERS));
+  const details = known.message.slice(0, MAX_MESSAGE_CHARACTERS).toWellFormed();
   const metadata = new Metadata();
   metadata.set(DETAILS_KEY, Buffer.from(statusBytes(code, details, known)));
   return { code, details, metadata };

@@ -2,7 +2,12 @@ import type { Health } from "../../../core/model/instance.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
 import { LeaseGroup } from "../../../core/registry/lease.ts";
 import type { InstanceRecord, RecordLeases } from "../../../core/registry/record.ts";
-import { type LeaseKey, Registry, type RegistryOptions } from "../../../core/registry/registry.ts";
+import {
+  type LeaseFor,
+  type LeaseKey,
+  Registry,
+  type RegistryOptions,
+} from "../../../core/registry/registry.ts";
 import type {
   RegistryListener,
   RegistryObserver,
@@ -47,7 +52,7 @@ export class JournaledRegistry {
   }
 
   /** Registers one instance; `publish` sends the change. @throws MeshError when it is refused */
-  register(input: RegisterInput, groupFor: (leaseMs: number) => RecordLeases): InstanceRecord {
+  register(input: RegisterInput, groupFor: LeaseFor): InstanceRecord {
     if (this.#isClosed) throw drainingError();
     const result = this.records.register(input, groupFor, this.#time);
     if (result.kind === "registered") return result.record;
@@ -57,7 +62,7 @@ export class JournaledRegistry {
   /** Registers one instance without a session, and publishes it. @throws MeshError when it is refused */
   registerAlone(input: RegisterInput): InstanceRecord {
     this.#time.end();
-    const record = this.register(input, (leaseMs) => this.newGroup(leaseMs));
+    const record = this.register(input, this.#singleLease);
     this.publish();
     return record;
   }
@@ -132,6 +137,14 @@ export class JournaledRegistry {
   close(): void {
     this.#isClosed = true;
   }
+
+  /** Renews the present one if it can: a replaced lease would stay in memory until it is due. */
+  readonly #singleLease: LeaseFor = (leaseMs, present) => {
+    if (present?.group.leaseMs !== leaseMs || !this.records.hasSingleLease(present))
+      return this.newGroup(leaseMs);
+    present.group.heardAtMs = this.#time.nowMs;
+    return present.group;
+  };
 
   #changes(): RegistryListener {
     const observers = this.#observers;
