@@ -25,7 +25,7 @@ interface Encoded {
   readonly version: number;
   readonly body: Buffer;
   /** Made when a client first asks for it. */
-  zipped?: Promise<Buffer>;
+  zipped?: HttpAnswer | Promise<HttpAnswer>;
 }
 
 /**
@@ -51,9 +51,11 @@ export class ApplicationList {
     const latest = this.#latest(catalog);
     const { contentType } = this.#format;
     if (!acceptsGzip) return { status: 200, body: latest.body, contentType };
-    latest.zipped ??= zip(latest.body, { level: ZIP_LEVEL });
-    const headers = { "content-encoding": "gzip" };
-    return latest.zipped.then((body) => ({ status: 200, body, contentType, headers }));
+    latest.zipped ??= zip(latest.body, { level: ZIP_LEVEL }).then((body) => {
+      latest.zipped = { status: 200, body, contentType, headers: { "content-encoding": "gzip" } };
+      return latest.zipped;
+    });
+    return latest.zipped;
   }
 
   #latest(catalog: Catalog): Encoded {

@@ -1,4 +1,4 @@
-import type { LeaseKey } from "../../../core/registry/registry.ts";
+import type { LeaseKey, LeaseResult } from "../../../core/registry/registry.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../ports/registry-http.ts";
 import type { RegistryService } from "../../../ports/registry-service.ts";
@@ -40,15 +40,15 @@ export function changeOf(
     instanceId: instanceIdOf(id),
     registrationId: "",
   };
-  const call = CALLS[part === undefined ? method : `${method} ${part}`];
-  return call?.(registry, request, lease);
+  const call = part === undefined ? method : `${method} ${part}`;
+  return Object.hasOwn(CALLS, call) ? CALLS[call]?.(registry, request, lease) : undefined;
 }
 
 type Call = (
   registry: RegistryService,
   request: RegistryRequest,
   lease: LeaseKey,
-) => Promise<HttpAnswer>;
+) => HttpAnswer | Promise<HttpAnswer>;
 
 const CALLS: Readonly<Record<string, Call>> = {
   PUT: heartbeat,
@@ -73,15 +73,18 @@ const CALLS: Readonly<Record<string, Call>> = {
  * Renews the lease. A client whose last registration was lost, for example by a crash of this program, tells another status
  * than is known here, and has to register again.
  */
-async function heartbeat(
+function heartbeat(
   registry: RegistryService,
   { caller, query }: RegistryRequest,
   lease: LeaseKey,
-): Promise<HttpAnswer> {
-  const [result] = await registry.renew(caller, [lease]);
-  if (result !== "renewed") return REGISTER_AGAIN;
-  const status = query.get("status");
-  const record = status === null ? undefined : registry.find(caller, lease);
-  if (status === null || record === undefined || record.isDraining) return DONE;
-  return statusOf(record.endpoint) === statusIn(status) ? DONE : REGISTER_AGAIN;
+): HttpAnswer | Promise<HttpAnswer> {
+  const answerTo = ([result]: readonly LeaseResult[]): HttpAnswer => {
+    if (result !== "renewed") return REGISTER_AGAIN;
+    const status = query.get("status");
+    const record = status === null ? undefined : registry.find(caller, lease);
+    if (status === null || record === undefined || record.isDraining) return DONE;
+    return statusOf(record.endpoint) === statusIn(status) ? DONE : REGISTER_AGAIN;
+  };
+  const results = registry.renew(caller, [lease]);
+  return results instanceof Promise ? results.then(answerTo) : answerTo(results);
 }

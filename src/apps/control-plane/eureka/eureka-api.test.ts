@@ -321,3 +321,20 @@ describe("the list", () => {
     expect((await ask(call)).status).toBe(404);
   });
 });
+
+test("an instance that registers again and again has one lease, which runs from the last time", async () => {
+  await register({ instanceId: "other", hostName: "pc-8", leaseInfo: { durationInSecs: 300 } });
+  for (let build = 0; build < 10; build++) {
+    await register({ metadata: { build } });
+    clock.advance(10_000);
+  }
+  expect([...plane.replica.registry.leases.groups()]).toHaveLength(2);
+  clock.advance(75_000);
+  expect(await listed()).toEqual(["other UP", "pc-7:orders:5000 UP"]);
+  clock.advance(10_000);
+  expect(await listed()).toEqual(["other UP"]);
+});
+
+test("a method that Eureka does not have is no call, whatever its name", async () => {
+  expect((await ask("toString /eureka/apps/ORDERS/a")).status).toBe(404);
+});

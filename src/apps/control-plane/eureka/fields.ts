@@ -1,8 +1,13 @@
 import { z } from "zod";
 
 /** Clients write numbers and switches as texts, too. */
-const text = z.union([z.string(), z.number(), z.boolean()]).transform(String);
-const count = z.coerce.number().int();
+const text = z.union([z.string(), z.number().transform(String), z.boolean().transform(String)], {
+  error: "must be a text",
+});
+/** Without `z.coerce`, which `z.compile` leaves to the slow parser. */
+const count = z.union([z.int(), z.string().transform(Number).pipe(z.int())], {
+  error: "must be a whole number",
+});
 
 /** What Eureka's clients read as statuses; any other is `UNKNOWN` to them. */
 const STATUSES = ["UP", "DOWN", "STARTING", "OUT_OF_SERVICE", "UNKNOWN"] as const;
@@ -10,21 +15,25 @@ const STATUSES = ["UP", "DOWN", "STARTING", "OUT_OF_SERVICE", "UNKNOWN"] as cons
 export type Status = (typeof STATUSES)[number];
 
 export function statusIn(said: string): Status {
-  return STATUSES.find((status) => status === said.toUpperCase()) ?? "UNKNOWN";
+  const upper = said.toUpperCase();
+  return STATUSES.find((status) => status === upper) ?? "UNKNOWN";
 }
 
 /** `{"$":8080,"@enabled":"true"}`, or just the number. */
-const port = z
-  .union([count, z.object({ $: count, "@enabled": text.default("true") })])
-  .transform((port) => (typeof port === "number" ? { $: port, "@enabled": "true" } : port));
+const port = z.union(
+  [
+    z.object({ $: count, "@enabled": text.default("true") }),
+    count.transform((port) => ({ $: port, "@enabled": "true" })),
+  ],
+  { error: 'must be like {"$": 8080, "@enabled": "true"}' },
+);
 
 /** Java adds the class of its map to an empty one. */
-const pairs = z
-  .record(z.string(), z.unknown())
-  .transform(
-    ({ "@class": _, ...all }): Record<string, string> =>
-      Object.fromEntries(Object.entries(all).map(([key, value]) => [key, textOf(value)])),
-  );
+const pairs = z.custom<Record<string, unknown>>(isObject, "must be an object").transform((sent) => {
+  const texts: Record<string, string> = {};
+  for (const key in sent) if (key !== "@class") texts[key] = textOf(sent[key]);
+  return texts;
+});
 
 /**
  * What clients say of an instance. A field that a client cannot read makes the whole list unreadable to it, so
@@ -61,6 +70,10 @@ export const fieldsSchema = z
   .partial();
 
 export type Fields = z.infer<typeof fieldsSchema>;
+
+function isObject(value: unknown): boolean {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
 
 function textOf(value: unknown): string {
   return typeof value === "object" ? JSON.stringify(value) : String(value);

@@ -10,11 +10,15 @@ import {
 
 /**
  * The service of an application: `ORDERS` is `orders`, and `ORDER_SERVICE` is `order-service`, because Weir's names are
- * also host names. Eureka has no namespaces, so all are in the default one.
+ * also host names.
  */
+export function serviceNameOf(application: string): string {
+  return application.toLowerCase().replace(/[^-a-z0-9]/g, "-");
+}
+
+/** Eureka has no namespaces, so all are in the default one. */
 export function serviceOf(application: string): ServiceKey {
-  const name = application.toLowerCase().replace(/[^a-z0-9]/g, "-");
-  return serviceKey(DEFAULT_NAMESPACE, name);
+  return serviceKey(DEFAULT_NAMESPACE, serviceNameOf(application));
 }
 
 /** Clients look applications up by upper-case names. */

@@ -9,7 +9,7 @@ import {
   NO_LOCALITY,
   type Port,
 } from "../../../core/model/instance.ts";
-import { type RegistrationId, splitServiceKey } from "../../../core/model/names.ts";
+import { DEFAULT_NAMESPACE, type RegistrationId } from "../../../core/model/names.ts";
 import { checkAddress } from "../../../core/model/validate-address.ts";
 import {
   checkLocality,
@@ -22,9 +22,10 @@ import { invalidArgument } from "../../../core/model/violations.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
 import { ownFields, SECURE_PORT } from "./entry.ts";
 import { type Fields, fieldsSchema } from "./fields.ts";
-import { instanceIdOf, serviceOf } from "./names.ts";
+import { keptOf } from "./kept-fields.ts";
+import { instanceIdOf, serviceNameOf } from "./names.ts";
 
-const bodySchema = z.object({ instance: fieldsSchema });
+const bodySchema = z.compile(z.object({ instance: fieldsSchema }));
 
 /** How long Eureka waits for a client that does not say it. */
 const USUAL_LEASE_S = 90;
@@ -38,32 +39,37 @@ export function registrationOf(application: string, body: string): RegisterInput
   const fields = fieldsIn(body);
   const { hostName = "", ipAddr = "", leaseInfo, metadata = {}, status = "UP" } = fields;
   const leaseMs = 1_000 * (leaseInfo?.durationInSecs ?? USUAL_LEASE_S);
-  const instance: Omit<Instance, "metadata"> = {
-    ...splitServiceKey(serviceOf(application)),
-    id: instanceIdOf(fields.instanceId ?? hostName),
-    address: addressOf(hostName, ipAddr),
-    ports: portsOf(fields),
+  const service = serviceNameOf(application);
+  const id = instanceIdOf(fields.instanceId ?? hostName);
+  const address = addressOf(hostName, ipAddr);
+  const ports = portsOf(fields);
+  const kept = keptOf(fields, application, ownFields(service, { id, address, ports }));
+  const instance: Instance = {
+    namespace: DEFAULT_NAMESPACE,
+    service,
+    id,
+    address,
+    ports,
     weight: DEFAULT_WEIGHT,
     priority: 0,
     locality: localityOf(metadata["zone"]),
+    metadata: joinMetadata(metadata, kept),
     health: status === "UP" ? "healthy" : "unhealthy",
     // The registry derives them, as for every client that has none: a restarted process is taken at once.
     registrationId: "" as RegistrationId,
     generation: 0,
     leaseMs: Math.min(Math.max(leaseMs, MIN_LEASE_MS), MAX_LEASE_MS),
   };
-  const kept = keptOf(fields, application, instance);
-  const complete: Instance = { ...instance, metadata: joinMetadata(metadata, kept) };
-  const violations = instanceViolations(complete, "instance", isIp);
+  const violations = instanceViolations(instance, "instance", isIp);
   if (violations !== undefined) throw invalidArgument(violations);
-  return { instance: complete as ValidInstance, defaults: undefined };
+  return { instance: instance as ValidInstance, defaults: undefined };
 }
 
 function fieldsIn(body: string): Fields {
   let sent: unknown;
   try {
     // Some clients write null for what they leave out. Looking at each value takes as long as all the rest.
-    sent = body.includes("null")
+    sent = /null/.test(body)
       ? JSON.parse(body, (_key, value) => value ?? undefined)
       : JSON.parse(body);
   } catch {
@@ -84,6 +90,7 @@ function isIp(text: string): boolean {
 /** The one that Eureka's clients connect to, which is the host name; some have names that no other machine knows. */
 function addressOf(hostName: string, ipAddr: string): Address {
   const address: Address = { kind: isIp(hostName) ? "ip" : "hostname", value: hostName };
+  if (address.kind === "ip" && hostName === ipAddr) return address;
   const isUsable = checkAddress(undefined, "", address, isIp) === undefined;
   return isUsable || ipAddr === "" ? address : { kind: "ip", value: ipAddr };
 }
@@ -101,26 +108,7 @@ function portsOf({ port, securePort }: Fields): Port[] {
 
 /** Spring's clients say their zone in their metadata. */
 function localityOf(zone = ""): Locality {
+  if (zone === "") return NO_LOCALITY;
   const locality = { ...NO_LOCALITY, zone };
   return checkLocality(undefined, "", locality) === undefined ? locality : NO_LOCALITY;
-}
-
-/** What the instance's own fields do not say already. */
-function keptOf(
-  { metadata: _, status, ...fields }: Fields,
-  application: string,
-  { service, ...instance }: Pick<Instance, "service" | "id" | "address" | "ports">,
-): Fields {
-  const own: Fields = ownFields(service, instance);
-  const said: Fields = { ...fields, app: application.toUpperCase() };
-  const isPlain = status === undefined || status === "UP" || status === "DOWN";
-  const kept = Object.entries(said).filter(
-    ([name, value]) => !isEqual(value, own[name as keyof Fields]),
-  );
-  return { ...Object.fromEntries(kept), ...(isPlain ? {} : { status }) };
-}
-
-function isEqual(one: unknown, other: unknown): boolean {
-  if (one === other) return true;
-  return typeof one === "object" && JSON.stringify(one) === JSON.stringify(other);
 }
