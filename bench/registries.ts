@@ -19,8 +19,8 @@ type Call = (typeof CALLS)[number];
 
 const ROUND_SECONDS = 1;
 
-/** A request costs Java up to five times as much until it has compiled what many of them run. */
-const WARM_UP_REQUESTS = { weir: 20_000, eureka: 150_000 };
+/** Both compile while they run: until then a request costs Java up to five times as much, and Node twice. */
+const WARM_UP_REQUESTS = 150_000;
 
 const WARM_UP_SECONDS = 5;
 
@@ -51,8 +51,8 @@ async function compareEureka(rounds: number, say: RegistriesOptions["say"]): Pro
   const figures: Record<string, number> = {};
   const peers: Record<string, number> = {};
   for (const call of CALLS) {
-    await warmUp(weir, call, WARM_UP_REQUESTS.weir);
-    await warmUp(eureka, call, WARM_UP_REQUESTS.eureka);
+    await warmUp(weir, call);
+    await warmUp(eureka, call);
     const costs: { readonly weir: Cost; readonly eureka: Cost }[] = [];
     for (let number = 1; number <= rounds; number++) {
       const cost = {
@@ -108,8 +108,8 @@ async function isUp(address: string): Promise<boolean> {
 }
 
 /** Also registers every instance. */
-async function warmUp(server: Server, call: Call, requests: number): Promise<void> {
-  let missing = requests;
+async function warmUp(server: Server, call: Call): Promise<void> {
+  let missing = WARM_UP_REQUESTS;
   while (missing > 0) missing -= (await load(server, call, WARM_UP_SECONDS)).requests;
 }
 
