@@ -6,6 +6,7 @@ export interface RegistryRequest {
   readonly method: string;
   /** Its segments, each without escapes: `/v1/agent/services` has three. */
   readonly path: readonly string[];
+  /** Not to be changed: requests without one share it. */
   readonly query: URLSearchParams;
   /** What the client wants to read; `""` when it does not say. */
   readonly accept: string;

@@ -1,4 +1,3 @@
-import { BodyFraming, NO_BODY } from "../../src/io/http1/body-framing.ts";
 import { HeadFields } from "../../src/io/http1/head-fields.ts";
 import { behindEmptyLines, headAt, RequestHead } from "../../src/io/http1/request-head.ts";
 import type { Message, Reading } from "./reading.ts";
@@ -17,7 +16,7 @@ export function readWithWeir(bytes: Buffer, onRequest?: OnRequest): Reading {
     if (typeof text !== "string") return { messages, fault: text.message };
     const head = RequestHead.read(text);
     if (!(head instanceof RequestHead)) return { messages, fault: head.message };
-    const framing = framingOf(head);
+    const framing = head.bodyFraming();
     const from = at + text.length;
     const runs: number[] = [];
     at = framing.take(bytes, from, runs);
@@ -37,11 +36,6 @@ export function readWithWeir(bytes: Buffer, onRequest?: OnRequest): Reading {
 
 /** Behind the last request of a connection nothing is read. */
 export const CLOSED = "closed";
-
-function framingOf(head: RequestHead): BodyFraming {
-  if (head.isChunked) return new BodyFraming("chunked", 0, true);
-  return head.hasBody ? new BodyFraming("length", head.contentLength) : NO_BODY;
-}
 
 function joined(bytes: Buffer, runs: readonly number[]): string {
   let body = "";

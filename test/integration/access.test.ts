@@ -18,7 +18,7 @@ import { HealthRegistry } from "../../src/io/grpc/health.ts";
 import type { GrpcService } from "../../src/io/grpc/server.ts";
 import { weirServices } from "../../src/io/grpc/weir-services.ts";
 import { startAdmin } from "../../src/io/http/admin-listener.ts";
-import { startRegistryHttp } from "../../src/io/http/registry-listener.ts";
+import { startRegistryHttp } from "../../src/io/http/registry/registry-listener.ts";
 import type { Verb } from "../../src/ports/authorizer.ts";
 import { aControlPlane, anInput, NO_ALARMS } from "../support/control-plane.ts";
 import { FakeClock } from "../support/fake-clock.ts";

@@ -11,8 +11,9 @@ import { tokenHolder } from "../listener/bearer.ts";
 import type { BindOptions } from "../listener/bind.ts";
 import { ShownTokens, type TokenHolder } from "../shown-tokens.ts";
 import { fieldsOf, refusalOfChange } from "./admin-change.ts";
-import { type Admitted, answerFor, failed } from "./http-caller.ts";
-import { type RunningHttp, startHttp } from "./http-listener.ts";
+import { adminServer } from "./admin-server.ts";
+import { type Admitted, answerFor, failed, GONE, peerOf } from "./http-caller.ts";
+import { openPort, type RunningHttp } from "./http-port.ts";
 
 /** Metrics and probes need few; more are a mistake or an attack. */
 const MAX_CONNECTIONS = 256;
@@ -28,10 +29,10 @@ const OPEN_PATHS: ReadonlySet<string> = new Set(["/healthz", "/readyz", "/ready"
  * @param options `security` says how callers are known; without it the port speaks plaintext to all of them.
  * @throws MeshError LISTEN_FAILED that says what to do.
  */
-export function startAdmin(
+export async function startAdmin(
   listen: string,
   routes: AdminRoutes,
-  { security = {}, changes = {}, files, ...options }: AdminOptions = {},
+  { security = {}, changes = {}, files, unreadMs, ...options }: AdminOptions = {},
 ): Promise<RunningHttp> {
   const host = listen.slice(0, listen.lastIndexOf(":"));
   const shown = security.tokens && new ShownTokens(security.tokens);
@@ -45,9 +46,8 @@ export function startAdmin(
       pageFor(request, response, pages, holder && shown && { holder, shown })
     );
   };
-  const { certificates } = security;
   const port = { name: "the admin port", flag: "--admin", maxConnections: MAX_CONNECTIONS };
-  return startHttp(listen, answerTo, { ...options, ...port, certificates });
+  return openPort(adminServer(security, answerTo, unreadMs), listen, { ...options, ...port });
 }
 
 export interface AdminOptions extends BindOptions {
@@ -124,7 +124,10 @@ function pageFor(
   if (route === undefined) {
     return { status: 404, body: `there is no such page; try ${Object.keys(routes).join(" ")}\n` };
   }
-  return answerFor(request, response, admitted, (of) => route({ ...target, ...of }));
+  const gone = new AbortController();
+  // Nothing waits after an answer, and an abort takes longer than many of them.
+  response.once("close", () => response.writableFinished || gone.abort(GONE));
+  return answerFor(peerOf(request.socket), gone, admitted, (of) => route({ ...target, ...of }));
 }
 
 function isOwnHost(header: string, listenHost: string): boolean {

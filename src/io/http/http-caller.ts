@@ -1,4 +1,4 @@
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import type { Principal } from "../../ports/authorizer.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
@@ -18,23 +18,22 @@ export interface HttpCaller {
 }
 
 /** Without a reason, each response would cost an error with its stack. */
-const GONE = "the caller waits no longer";
+export const GONE = "the caller waits no longer";
 
 /**
  * Answers an admitted caller; a MeshError becomes its status and text. An answer that is waited for ends when
  * the caller leaves, or when its token is removed.
+ * @param gone is aborted by the connection when the caller leaves
  */
 export function answerFor(
-  request: IncomingMessage,
-  response: ServerResponse,
+  peer: string,
+  gone: AbortController,
   admitted: Admitted | undefined,
   answer: (of: HttpCaller) => HttpAnswer | Promise<HttpAnswer>,
 ): HttpAnswer | Promise<HttpAnswer> {
-  const gone = new AbortController();
-  // Nothing waits after an answer, and an abort takes longer than many of them.
-  response.once("close", () => response.writableFinished || gone.abort(GONE));
+  const caller = { name: admitted?.holder.name ?? "anonymous", peer };
   try {
-    const given = answer({ caller: callerOf(request, admitted?.holder), signal: gone.signal });
+    const given = answer({ caller, signal: gone.signal });
     if (!(given instanceof Promise)) return given;
     const safe = given.catch(failed);
     return admitted === undefined ? safe : unlessRevoked(safe, admitted, () => gone.abort());
@@ -68,9 +67,9 @@ const REVOKED: HttpAnswer = {
   body: "the token of this request was removed from this program's --token-file: give another one that is in it\n",
 };
 
-function callerOf({ socket }: IncomingMessage, holder: TokenHolder | undefined): Principal {
-  const peer = `${socket.remoteAddress}:${socket.remotePort}`;
-  return { name: holder?.name ?? "anonymous", peer };
+/** The client's `address:port`. */
+export function peerOf({ remoteAddress, remotePort }: Socket): string {
+  return `${remoteAddress}:${remotePort}`;
 }
 
 const STATUS: Partial<Record<MeshErrorCode, number>> = {

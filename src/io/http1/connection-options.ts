@@ -56,8 +56,7 @@ export function fieldValue(text: string, wanted: string): string {
   let value = "";
   reader.begin(text, text.indexOf("\r\n") + 2, text.length - 2);
   while (reader.next()) {
-    if (reader.nameEnd - reader.lineStart !== wanted.length) continue;
-    if (reader.name.toLowerCase() === wanted) value = joined(value, reader.value);
+    if (reader.is(wanted)) value = joined(value, reader.value);
   }
   return value;
 }

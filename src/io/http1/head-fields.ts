@@ -97,6 +97,16 @@ export class HeadFields {
     return (spaces === 0 || isOneSpace) && this.valueEnd + 2 === this.lineEnd;
   }
 
+  /** @param name in lower case */
+  is(name: string): boolean {
+    if (this.nameEnd - this.lineStart !== name.length) return false;
+    for (let at = 0; at < name.length; at++) {
+      if (lowerCase(this.#text.charCodeAt(this.lineStart + at)) !== name.charCodeAt(at))
+        return false;
+    }
+    return true;
+  }
+
   /** In the client's spelling. */
   get name(): string {
     return this.#text.slice(this.lineStart, this.nameEnd);
@@ -122,6 +132,10 @@ export function withoutSpaces(text: string): string {
   while (isSpace(text.charCodeAt(start))) start++;
   while (end > start && isSpace(text.charCodeAt(end - 1))) end--;
   return text.slice(start, end);
+}
+
+function lowerCase(code: number): number {
+  return code >= 65 && code <= 90 ? code + 32 : code;
 }
 
 function isSpace(code: number): boolean {

@@ -1,6 +1,6 @@
 import type { RequestTarget } from "../../core/routing/request-target.ts";
 import type { RoutedPath } from "../../ports/exchange.ts";
-import { LENGTH } from "./body-framing.ts";
+import { BodyFraming, LENGTH, NO_BODY } from "./body-framing.ts";
 import {
   type ConnectionOptions,
   connectionOptions,
@@ -22,6 +22,9 @@ export interface HeadFault {
 export const MAX_HEAD_BYTES = 32 * 1024;
 
 export const HEAD_END = "\r\n\r\n";
+
+/** Found faster than the text, which Node would encode for each search. */
+const HEAD_END_BYTES = Buffer.from(HEAD_END);
 
 /** Length of a message without Content-Length. */
 export const NO_LENGTH = -1;
@@ -45,7 +48,7 @@ export function behindEmptyLines(bytes: Uint8Array, from: number): number {
 
 /** @returns the head that starts at `start`; `undefined` while it is incomplete. */
 export function headAt(bytes: Buffer, start: number): string | HeadFault | undefined {
-  const end = bytes.indexOf(HEAD_END, start, "latin1");
+  const end = bytes.indexOf(HEAD_END_BYTES, start);
   if ((end === -1 ? bytes.length : end) - start > MAX_HEAD_BYTES) {
     return { status: 431, message: `its head is larger than ${MAX_HEAD_BYTES} bytes` };
   }
@@ -144,6 +147,12 @@ export class RequestHead {
   /** Whether the client keeps its connection open for another request. */
   get keepsConnection(): boolean {
     return this.isOld ? this.options.isKeepAlive : !this.options.isClose;
+  }
+
+  /** Finds the end of one body that follows this head. */
+  bodyFraming(): BodyFraming {
+    if (this.isChunked) return new BodyFraming("chunked", 0, true);
+    return this.hasBody ? new BodyFraming("length", this.contentLength) : NO_BODY;
   }
 
   #readFields(start: number): HeadFault | undefined {

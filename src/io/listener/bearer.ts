@@ -29,7 +29,8 @@ export function proxyTokenHolder(header: string, tokens: BearerTokens): TokenHol
   return holderOf(pair.slice(pair.indexOf(":") + 1), tokens);
 }
 
-function holderOf(token: string | undefined, tokens: BearerTokens): TokenHolder | undefined {
+/** @returns `undefined` unless the token is accepted. */
+export function holderOf(token: string | undefined, tokens: BearerTokens): TokenHolder | undefined {
   const name = token === undefined ? undefined : tokens.nameOf(token);
   return token === undefined || name === undefined ? undefined : { token, name };
 }

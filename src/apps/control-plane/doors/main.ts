@@ -8,7 +8,7 @@ import { savedBodyFile } from "../../../io/file/saved-body-file.ts";
 import { grpcProber } from "../../../io/grpc/grpc-prober.ts";
 import { nacosServices } from "../../../io/grpc/nacos-server.ts";
 import { startGrpcServer } from "../../../io/grpc/server.ts";
-import { startRegistryHttp } from "../../../io/http/registry-listener.ts";
+import { startRegistryHttp } from "../../../io/http/registry/registry-listener.ts";
 import { httpProber } from "../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../io/probe/tcp-prober.ts";
 import { systemClock } from "../../../io/system-clock.ts";

@@ -1,4 +1,4 @@
-import { BodyFraming, NO_BODY } from "../../http1/body-framing.ts";
+import type { BodyFraming } from "../../http1/body-framing.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 import type { RequestCarrier } from "../endpoint/endpoint-connection.ts";
 import { UploadPace } from "../upload-pace.ts";
@@ -26,8 +26,7 @@ export class RequestUpload {
   #keptBytes = 0;
 
   constructor(head: RequestHead) {
-    if (head.isChunked) this.#framing = new BodyFraming("chunked", 0, true);
-    else this.#framing = head.hasBody ? new BodyFraming("length", head.contentLength) : NO_BODY;
+    this.#framing = head.bodyFraming();
   }
 
   /** Whether the client has sent the complete body. */

@@ -1,0 +1,131 @@
+import { isIP } from "node:net";
+import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import type { ListenerSecurity } from "../../../ports/listener-security.ts";
+import type { RegistryApi } from "../../../ports/registry-http.ts";
+import { joined } from "../../http1/connection-options.ts";
+import { HeadFields } from "../../http1/head-fields.ts";
+import type { RequestHead } from "../../http1/request-head.ts";
+import { holderOf } from "../../listener/bearer.ts";
+import { ShownTokens } from "../../shown-tokens.ts";
+import { answerFor } from "../http-caller.ts";
+
+/** Domains that no web page can have. Sources: RFC 2606, RFC 6762, RFC 8375, ICANN's `.internal`; `svc` is that of Kubernetes. */
+const PRIVATE_DOMAIN = /\.(local|localhost|internal|test|home\.arpa|svc)$/;
+
+/** Neither throws nor rejects. @param gone aborts when the caller waits no longer */
+export type AnswerTo = (body: string, gone: AbortController) => HttpAnswer | Promise<HttpAnswer>;
+
+/**
+ * Decides by the head, so that no body of a stranger is kept.
+ * @param peer the client's `address:port`
+ * @returns a refusal, or what answers the request once its body is there
+ */
+export type Admit = (head: RequestHead, peer: string) => HttpAnswer | AnswerTo;
+
+/**
+ * Lets requests through to `api`. Clients show their token where they are used to: as a Bearer token, as the password of a
+ * URL, in `X-Consul-Token`, or as `?token=`.
+ */
+export function admissionTo(
+  api: RegistryApi,
+  listen: string,
+  { certificates, tokens }: ListenerSecurity,
+): Admit {
+  const shown = tokens && new ShownTokens(tokens);
+  const isOpen = certificates === undefined && tokens === undefined;
+  const checkHost = isOpen ? hostCheck(listen) : undefined;
+  return ({ method, target, host, text }, peer) => {
+    const headers = headersOf(text);
+    const refusal = headers.hasOrigin ? FROM_PAGE : checkHost?.(host);
+    if (refusal !== undefined) return refusal;
+    const [pathname, search] = split(target, "?");
+    const query = search === undefined ? NO_QUERY : new URLSearchParams(search);
+    const holder = tokens && holderOf(tokenIn(headers, query) || undefined, tokens);
+    if (tokens !== undefined && holder === undefined) return NO_TOKEN;
+    const path = segmentsOf(pathname);
+    if (path === undefined) return { status: 400, body: "the path has an invalid %-escape\n" };
+    const { accept, acceptsGzip } = headers;
+    return (body, gone) =>
+      answerFor(peer, gone, holder && shown && { holder, shown }, ({ caller, signal }) =>
+        api({ method, path, query, accept, acceptsGzip, body, caller, signal }),
+      );
+  };
+}
+
+const NO_QUERY = new URLSearchParams();
+
+const NO_TOKEN: HttpAnswer = {
+  status: 403,
+  body: "give a token that this program's --token-file accepts, for example as X-Consul-Token, or as the password in the URL\n",
+};
+
+/** Web pages may not use this port through their visitor's browser, which names their origin. */
+const FROM_PAGE: HttpAnswer = {
+  status: 403,
+  body: "web pages may not use this port; the admin port has one\n",
+};
+
+const fields = new HeadFields();
+
+/** What matters here of a valid head's headers. Of two tokens the first one counts. */
+function headersOf(head: string) {
+  const headers = {
+    accept: "",
+    acceptsGzip: false,
+    hasOrigin: false,
+    authorization: "",
+    consulToken: "",
+  };
+  fields.begin(head, head.indexOf("\r\n") + 2, head.length - 2);
+  while (fields.next()) {
+    if (fields.is("accept")) headers.accept = joined(headers.accept, fields.value);
+    else if (fields.is("accept-encoding")) headers.acceptsGzip ||= /\bgzip\b/.test(fields.value);
+    else if (fields.is("origin")) headers.hasOrigin = true;
+    else if (fields.is("authorization")) headers.authorization ||= fields.value;
+    else if (fields.is("x-consul-token")) headers.consulToken ||= fields.value;
+  }
+  return headers;
+}
+
+/** Remembers the last host, because nearly all clients name the same. */
+function hostCheck(listen: string): (host: string) => HttpAnswer | undefined {
+  let last = { host: "", refusal: refusalOfHost("", listen) };
+  return (host) => {
+    if (host !== last.host) last = { host, refusal: refusalOfHost(host, listen) };
+    return last.refusal;
+  };
+}
+
+/** A web page whose name was made to point here is known by that name. */
+function refusalOfHost(host: string, listen: string): HttpAnswer | undefined {
+  const name = host.replace(/:\d+$/, "").toLowerCase();
+  const isOwn = listen.startsWith(`${name}:`) || isIP(name.replace(/^\[|\]$/g, "")) > 0;
+  if (isOwn || !name.includes(".") || PRIVATE_DOMAIN.test(name)) return undefined;
+  const body = `a web page could have the name ${name}: use this machine's address, a name without dots, or set --token-file\n`;
+  return { status: 403, body };
+}
+
+function tokenIn(headers: ReturnType<typeof headersOf>, query: URLSearchParams): string {
+  const [scheme = "", value = ""] = split(headers.authorization, " ");
+  if (scheme.toLowerCase() === "bearer") return value.trim();
+  if (scheme.toLowerCase() === "basic") {
+    return split(Buffer.from(value, "base64").toString(), ":")[1] ?? "";
+  }
+  return headers.consulToken || query.get("token") || "";
+}
+
+/** The part before the first `mark`, and the part after it. */
+function split(text: string, mark: string): [string, string?] {
+  const at = text.indexOf(mark);
+  return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)];
+}
+
+/** @returns `undefined` for an invalid escape */
+function segmentsOf(path: string): string[] | undefined {
+  const segments = path.match(/[^/]+/g) ?? [];
+  try {
+    return path.includes("%") ? segments.map(decodeURIComponent) : segments;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,90 @@
+import { NO_BODY } from "../../http1/body-framing.ts";
+import { behindEmptyLines, type HeadFault, headAt, RequestHead } from "../../http1/request-head.ts";
+
+/** A registration with all of its metadata and checks takes some kilobytes. */
+export const MAX_BODY_BYTES = 256 * 1_024;
+
+const TOO_LARGE: HeadFault = {
+  status: 413,
+  message: `the body is longer than ${MAX_BODY_BYTES} bytes`,
+};
+
+const NOTHING: Buffer = Buffer.alloc(0);
+
+/** Cuts the bytes of a connection into requests: a head, then its whole body. Nothing can be read after a fault. */
+export class RequestReader {
+  #bytes = NOTHING;
+  #at = 0;
+  #framing = NO_BODY;
+  /** A body that arrives in pieces is copied here: a list of tiny pieces would take many times its size. */
+  #content = NOTHING;
+  #contentBytes = 0;
+
+  get unreadBytes(): number {
+    return this.#bytes.length - this.#at;
+  }
+
+  add(bytes: Buffer): void {
+    this.#bytes =
+      this.unreadBytes === 0 ? bytes : Buffer.concat([this.#bytes.subarray(this.#at), bytes]);
+    this.#at = 0;
+  }
+
+  /** @returns `undefined` while it is incomplete */
+  head(): RequestHead | HeadFault | undefined {
+    this.#moveTo(behindEmptyLines(this.#bytes, this.#at));
+    const text = headAt(this.#bytes, this.#at);
+    if (typeof text !== "string") return text;
+    this.#moveTo(this.#at + text.length);
+    const head = RequestHead.read(text);
+    if (!(head instanceof RequestHead)) return head;
+    if (head.contentLength > MAX_BODY_BYTES) return TOO_LARGE;
+    this.#framing = head.bodyFraming();
+    return head;
+  }
+
+  /** The body of the last head, read as UTF-8. @returns `undefined` while it is incomplete */
+  body(): string | HeadFault | undefined {
+    const framing = this.#framing;
+    if (framing.isDone) return "";
+    const bytes = this.#bytes;
+    const start = this.#at;
+    const runs: number[] = [];
+    const end = framing.take(bytes, start, runs);
+    this.#moveTo(end);
+    if (framing.fault !== "") return { status: 400, message: framing.fault };
+    if (framing.kind === "length") {
+      if (end - start === framing.length) return bytes.toString("utf8", start, end);
+      runs.push(start, end);
+    }
+    for (let run = 0; run < runs.length; run += 2) {
+      const piece = bytes.subarray(runs[run], runs[run + 1]);
+      if (this.#contentBytes + piece.length > MAX_BODY_BYTES) return TOO_LARGE;
+      this.#collect(piece);
+    }
+    return framing.isDone ? this.#takeContent() : undefined;
+  }
+
+  /** Lets go of bytes that were read, because most connections are idle. */
+  #moveTo(at: number): void {
+    const isAll = at === this.#bytes.length;
+    this.#at = isAll ? 0 : at;
+    if (isAll) this.#bytes = NOTHING;
+  }
+
+  #collect(piece: Buffer): void {
+    const size = this.#contentBytes + piece.length;
+    if (size > this.#content.length) {
+      this.#content = Buffer.concat([this.#content], Math.min(2 * size, MAX_BODY_BYTES));
+    }
+    this.#content.set(piece, this.#contentBytes);
+    this.#contentBytes = size;
+  }
+
+  #takeContent(): string {
+    const text = this.#content.toString("utf8", 0, this.#contentBytes);
+    this.#content = NOTHING;
+    this.#contentBytes = 0;
+    return text;
+  }
+}
