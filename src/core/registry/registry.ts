@@ -198,15 +198,17 @@ export class Registry {
     const record = this.find(lease);
     if (record === undefined) return this.whyMissing(lease);
     // Restored and unowned records share a group, but not a client.
-    if (record.isOwn && record.group.sessionId === "" && !this.hasSingleLease(record))
+    if (record.isOwn && record.group.sessionId === "" && !this.hasSingleLease(record, nowMs))
       this.regroup(record, newLease(this.leases, record, nowMs));
     this.heard(record.group, nowMs);
     return "renewed";
   }
 
-  /** Whether this replica keeps a lease for this record alone, without a session. */
-  hasSingleLease({ group, isOwn }: InstanceRecord): boolean {
-    return isOwn && group.sessionId === "" && group.size === 1 && group !== this.unowned.group;
+  /** Whether this replica keeps a lease for this record alone, without a session, that a renewal can only make longer. */
+  hasSingleLease({ group, isOwn }: InstanceRecord, nowMs: number): boolean {
+    if (!isOwn || group.sessionId !== "" || group === this.unowned.group) return false;
+    // A restored lease may start in the future, and the wheel would not notice that it is due earlier.
+    return group.size === 1 && group.heardAtMs <= nowMs;
   }
 
   /** This replica's registrations whose clients are silent, or gone. */

@@ -140,9 +140,10 @@ export class JournaledRegistry {
 
   /** Renews the present one if it can: a replaced lease would stay in memory until it is due. */
   readonly #singleLease: LeaseFor = (leaseMs, present) => {
-    if (present?.group.leaseMs !== leaseMs || !this.records.hasSingleLease(present))
+    const { nowMs } = this.#time;
+    if (present?.group.leaseMs !== leaseMs || !this.records.hasSingleLease(present, nowMs))
       return this.newGroup(leaseMs);
-    present.group.heardAtMs = this.#time.nowMs;
+    present.group.heardAtMs = nowMs;
     return present.group;
   };
 

@@ -130,23 +130,44 @@ test("instances that no client had claimed before a restart are probed after it,
   expect(registry.find(aLease("unowned"))?.endpoint.state).toBe("suspect");
 });
 
-test.each<[string, (plane: ControlPlane, id: string) => unknown]>([
+const SIGNS_OF_LIFE: [string, (plane: ControlPlane, id: string) => unknown][] = [
   ["renew", ({ replica }, id) => replica.renew([aLease(id)])],
   ["register again", ({ replica }, id) => replica.register(input(id))],
-])("restored instances that %s do not keep a silent one alive", async (_, speak) => {
-  const store = new MemoryStore();
-  const clock = new FakeClock();
-  const first = aControlPlane(clock, { store });
-  const living = ["a", "b", "c", "d", "e"];
-  for (const id of [...living, "dead"]) first.replica.register(input(id));
-  clock.advance(1_500);
-  await Promise.resolve();
-  const plane = aControlPlane(clock, { store });
-  expect(plane.replica.registry.instanceCount).toBe(6);
-  for (let second = 0; second < 60; second++) {
-    for (const id of living) speak(plane, id);
-    clock.advance(1_000);
-  }
-  expect(plane.replica.registry.find(aLease("dead"))?.id).toBeUndefined();
-  expect(plane.replica.registry.instanceCount).toBe(5);
-});
+];
+
+test.each(SIGNS_OF_LIFE)(
+  "restored instances that %s do not keep a silent one alive",
+  async (_, speak) => {
+    const store = new MemoryStore();
+    const clock = new FakeClock();
+    const first = aControlPlane(clock, { store });
+    const living = ["a", "b", "c", "d", "e"];
+    for (const id of [...living, "dead"]) first.replica.register(input(id));
+    clock.advance(1_500);
+    await Promise.resolve();
+    const plane = aControlPlane(clock, { store });
+    expect(plane.replica.registry.instanceCount).toBe(6);
+    for (let second = 0; second < 60; second++) {
+      for (const id of living) speak(plane, id);
+      clock.advance(1_000);
+    }
+    expect(plane.replica.registry.find(aLease("dead"))?.id).toBeUndefined();
+    expect(plane.replica.registry.instanceCount).toBe(5);
+  },
+);
+
+test.each(SIGNS_OF_LIFE)(
+  "restored instances that %s have their own lease from then on",
+  async (_, speak) => {
+    const store = new MemoryStore();
+    const clock = new FakeClock();
+    await firstRun(store, clock);
+    const plane = aControlPlane(clock, { store, settleAfterMs: 120_000 });
+    for (let second = 0; second < 20; second++) {
+      speak(plane, "a");
+      if (second === 0) speak(plane, "c");
+      clock.advance(1_000);
+    }
+    expect(plane.replica.registry.find(aLease("c"))?.id).toBeUndefined();
+  },
+);
