@@ -52,8 +52,8 @@ function get(path: string, lines = ""): string {
 }
 
 /** A client notices that the server has let go of a connection only when it writes. */
-async function cutOff(socket: Socket, pauseMs: number): Promise<void> {
-  const writer = setInterval(() => socket.write("\r\n"), pauseMs);
+async function cutOff(socket: Socket): Promise<void> {
+  const writer = setInterval(() => socket.write("\r\n"), 20);
   await new Promise((resolve) => socket.once("close", resolve));
   clearInterval(writer);
 }
@@ -144,19 +144,25 @@ test.each(["destroy", "resetAndDestroy", "stop"] as const)("a wait ends by %s", 
   await waitUntil("the end of the wait", 20_000, () => signal.aborted);
 });
 
+test("a wait ends when more requests stand behind it than are read", async () => {
+  const socket = (await aPort()).send(get("/wait") + get("/a").repeat(2_000));
+  expect(String((await once(socket, "data"))[0])).toContain("<wait >");
+});
+
 test("slow and idle clients are sent away, and one that waits for its answer is not", async () => {
   const { send, first } = await aPort({ timeouts: { idleMs: 300, requestMs: 100 } });
   const waiting = send(get("/wait"));
   await first();
   expect(await text(send("GET / HT"))).toMatch(/^HTTP\/1.1 408/);
   expect(await text(send(get("/", "Content-Length: 5\r\n")))).toMatch(/^HTTP\/1.1 408/);
-  await cutOff(send(get("/a")).resume(), 20);
+  expect(await text(send(`${get("/a")}\r`))).toMatch(/<a >$/);
+  await cutOff(send(get("/a")).resume());
   expect(await text(waiting.end())).toMatch(/<wait >$/);
 });
 
 test("a client that does not read gets no further answers, and is cut off", async () => {
-  const { send, seen } = await aPort({ timeouts: { unreadMs: 50 } });
-  await cutOff(send(get("/large").repeat(5)), 500);
+  const { send, seen } = await aPort({ timeouts: { unreadMs: 300 } });
+  await cutOff(send(get("/large").repeat(5)));
   expect(seen).toHaveLength(1);
 });
 

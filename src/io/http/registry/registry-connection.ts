@@ -5,14 +5,14 @@ import { GONE, peerOf } from "../http-caller.ts";
 import type { Admit, AnswerTo } from "./admission.ts";
 import type { Batched, Batches } from "./batches.ts";
 import { RequestReader } from "./request-reader.ts";
-import { writeAnswer } from "./write-answer.ts";
+import { writeAnswer, writePart } from "./write-answer.ts";
 
 export interface ConnectionTimeouts {
   /** Without a request. */
   readonly idleMs: number;
   /** For a request to arrive, and for a client to close its side after the last answer. */
   readonly requestMs: number;
-  /** For a client to take anything of its answer. */
+  /** For a client to take the next part of its answer. */
   readonly unreadMs: number;
 }
 
@@ -57,43 +57,33 @@ export class RegistryConnection implements Batched {
     socket.allowHalfOpen = true;
     socket.on("data", (bytes: Buffer) => this.#received(bytes));
     socket.on("end", () => context.batches.add(this));
-    socket.on("timeout", () => socket.destroy());
     socket.on("error", () => socket.destroy());
     socket.on("close", () => this.#close());
   }
 
   serve(): void {
     if (this.#phase === "idle" || this.#phase === "reading") this.#read();
-    if (!this.#socket.readableEnded || this.#phase === "sending") return;
-    // A client that has closed its side has mostly left. One that still reads gets the answer without a wait.
-    if (this.#phase === "waiting") this.#gone.abort(GONE);
-    else this.#close();
+    const hasEnded = this.#socket.readableEnded;
+    if (this.#phase === "waiting") {
+      // The client has probably left, or its leaving would not be noticed. If it still reads, it gets the answer now.
+      if (hasEnded || this.#socket.isPaused()) this.#gone.abort(GONE);
+    } else if (hasEnded && this.#phase !== "sending") this.#close();
   }
 
   send(): void {
     const answer = this.#answer;
     if (answer === undefined) return;
     this.#answer = undefined;
-    const socket = this.#socket;
     const lines = this.#isLast ? "connection: close\r\n" : this.#keepLines;
-    writeAnswer(socket, answer, this.#isHead, lines);
-    if (socket.writableLength === 0) {
-      this.#sent();
-      return;
-    }
-    // Only the socket's own timeout knows whether a part of a write was taken.
-    socket.setTimeout(this.#context.timeouts.unreadMs);
-    socket.write("", () => {
-      socket.setTimeout(0);
-      if (!socket.destroyed) this.#sent();
-    });
+    this.#sendOn(writeAnswer(this.#socket, answer, this.#isHead, lines));
   }
 
   /** Time has passed. */
   waited(elapsedMs: number): void {
-    const { idleMs, requestMs } = this.#context.timeouts;
+    const { idleMs, requestMs, unreadMs } = this.#context.timeouts;
     this.#waitedMs += elapsedMs;
     if (this.#phase === "idle" && this.#waitedMs > idleMs) this.#close();
+    if (this.#phase === "sending" && this.#waitedMs > unreadMs) this.#socket.destroy();
     if (this.#waitedMs <= requestMs) return;
     if (this.#phase === "closing") this.#socket.destroy();
     if (this.#phase !== "reading") return;
@@ -118,7 +108,8 @@ export class RegistryConnection implements Batched {
   /** @returns `undefined` while the head is incomplete, and when it was refused */
   #readHead(): AnswerTo | undefined {
     const head = this.#reader.head();
-    if (head !== undefined || this.#reader.unreadBytes > 0) this.#enter("reading");
+    // A single byte may be half of an empty line, which begins no request.
+    if (head !== undefined || this.#reader.unreadBytes > 1) this.#enter("reading");
     if (!(head instanceof RequestHead)) return head && this.#refuse(badRequest(head));
     this.#isHead = head.isHead;
     this.#isLast = !head.keepsConnection;
@@ -159,6 +150,20 @@ export class RegistryConnection implements Batched {
   #answered(answer: HttpAnswer): void {
     this.#answer = answer;
     this.#enter("sending");
+  }
+
+  /** Goes on when the kernel has taken what was written. */
+  #sendOn(rest: Buffer | undefined): void {
+    const socket = this.#socket;
+    if (rest === undefined && socket.writableLength === 0) {
+      this.#sent();
+      return;
+    }
+    socket.write("", (error) => {
+      if (error || socket.destroyed) return;
+      this.#waitedMs = 0;
+      this.#sendOn(rest && writePart(socket, rest));
+    });
   }
 
   #sent(): void {

@@ -45,7 +45,7 @@ export async function startRegistryHttp(
     socket.once("close", () => connections.delete(connection));
   });
   const port = await openPort(server, listen, { name, flag, maxConnections: MAX_CONNECTIONS });
-  const intervalMs = Math.min(MAX_SWEEP_INTERVAL_MS, timeouts.requestMs, timeouts.idleMs);
+  const intervalMs = Math.min(MAX_SWEEP_INTERVAL_MS, ...Object.values(timeouts));
   const sweeper = setInterval(() => {
     for (const connection of connections) connection.waited(intervalMs);
   }, intervalMs);

@@ -3,28 +3,40 @@ import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import { STATUS_CODES } from "../../node-http.ts";
 import { encodeAnswer } from "../encoded-answer.ts";
 
+/** Long answers are written in such parts, because a socket does not tell how much of one write its client has taken. */
+const PART_BYTES = 256 * 1_024;
+
 /**
- * Writes a response with one system call. Its content is not copied, because many clients get the same list.
+ * Writes a response, up to its first part, with one system call. Nothing is copied, because many clients get the same list.
  * @param moreLines header lines, each with CRLF
+ * @returns the rest, for `writePart`
  */
 export function writeAnswer(
   socket: Socket,
   answer: HttpAnswer,
   isHead: boolean,
   moreLines: string,
-): void {
+): Buffer | undefined {
   const { fields, content } = encodeAnswer(answer, isHead);
   let head = `HTTP/1.1 ${answer.status} ${STATUS_CODES[answer.status] ?? ""}\r\n`;
   for (const name in fields) head += `${name}: ${fields[name]}\r\n`;
   head += `${dateLine()}${moreLines}\r\n`;
   if (content.length === 0) {
     socket.write(head, "latin1");
-    return;
+    return undefined;
   }
   socket.cork();
   socket.write(head, "latin1");
-  socket.write(content);
+  const rest = writePart(socket, content);
   socket.uncork();
+  return rest;
+}
+
+/** @returns the rest; `undefined` after the last part */
+export function writePart(socket: Socket, content: Buffer): Buffer | undefined {
+  const isLast = content.length <= PART_BYTES;
+  socket.write(isLast ? content : content.subarray(0, PART_BYTES));
+  return isLast ? undefined : content.subarray(PART_BYTES);
 }
 
 let date = { second: 0, line: "" };
