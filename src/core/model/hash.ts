@@ -13,13 +13,8 @@ export function hash64(text: string): bigint {
   }
   high = Math.imul(high ^ (high >>> 16), 2246822507) ^ Math.imul(low ^ (low >>> 13), 3266489909);
   low = Math.imul(low ^ (low >>> 16), 2246822507) ^ Math.imul(high ^ (high >>> 13), 3266489909);
-  HALVES.setInt32(0, low);
-  HALVES.setInt32(4, high);
-  return HALVES.getBigUint64(0);
+  return (BigInt(low >>> 0) << 32n) | BigInt(high >>> 0);
 }
-
-/** Joins two halves without a bigint for each step. */
-const HALVES = new DataView(new ArrayBuffer(8));
 
 /**
  * 64-bit hash of a sequence of texts and numbers, the same on every machine; the same construction

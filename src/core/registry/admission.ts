@@ -10,7 +10,7 @@ import {
   type ProcessState,
   served,
 } from "./instance-state.ts";
-import type { InstanceRecord, RegisteredService } from "./record.ts";
+import { type InstanceRecord, MAX_FORMER, type RegisteredService } from "./record.ts";
 
 export interface RegistryLimits {
   /** Every replica holds all records in memory: 250,000 take some 200 MB. */
@@ -57,6 +57,8 @@ export interface Candidate {
   readonly firstHlc: number | undefined;
 }
 
+const DERIVED = "derived-";
+
 /**
  * The id under which a process registers: its own one. A manual registration has none: its id is derived from its
  * content, so that repeating it changes nothing. After such a registration has ended, and after a process was
@@ -67,20 +69,36 @@ export function registrationIdOf(
   instance: Instance,
   state: InstanceState,
 ): RegistrationId {
+  const holder = served(state);
   const own = state.find(({ registrationId }) => registrationId === instance.registrationId);
-  const mayReturn = served(state) === undefined && own?.end?.reason === "superseded";
+  const mayReturn = holder === undefined && own?.end?.reason === "superseded";
   if (instance.registrationId !== "" && !mayReturn) return instance.registrationId;
-  let ports = "";
-  for (const { name, port } of instance.ports) ports += `${ports === "" ? "" : ","}${name}:${port}`;
+  if (
+    holder?.registrationId.startsWith(DERIVED) &&
+    isSamePlace(holder.attachment.instance, instance)
+  )
+    return holder.registrationId;
+  const ports = instance.ports.map(({ name, port }) => `${name}:${port}`).join(",");
   let attempt = `${key}/${instance.id}/${formatAddress(instance.address, 0)}/${ports}/${instance.registrationId}`;
+  // The first ids are forgotten here by now, but another replica or the journal may know that they ended.
+  if (state.length > MAX_FORMER) attempt = `${attempt}/${state[0]?.registrationId}`;
   for (;;) {
-    const id = `derived-${hash64(attempt).toString(16)}` as RegistrationId;
+    const id = `${DERIVED}${hash64(attempt).toString(16)}` as RegistrationId;
     const known = state.find(({ registrationId }) => registrationId === id);
-    if (known === undefined) return id;
-    if (known.end === undefined || known.attachment !== undefined) return known.registrationId;
+    if (known?.end === undefined || known.attachment !== undefined) return id;
     // Longer each time: several processes may have ended at one time, by one successor.
     attempt = `${attempt}/${known.end.hlc}`;
   }
+}
+
+function isSamePlace({ address, ports }: Instance, other: Instance): boolean {
+  return (
+    address.value === other.address.value &&
+    ports.length === other.ports.length &&
+    ports.every(
+      ({ name, port }, at) => name === other.ports[at]?.name && port === other.ports[at].port,
+    )
+  );
 }
 
 /** The client's own count; for a manual registration the present one, or the next after an expiry. */

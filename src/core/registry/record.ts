@@ -20,7 +20,7 @@ export type RecordLeases = LeaseGroup<InstanceRecord>;
 const NONE: InstanceState = [];
 
 /** An instance that crashes and starts anew for hours must not grow. */
-const MAX_FORMER = 8;
+export const MAX_FORMER = 8;
 
 /** A registered instance: the state of the process that agents use, and this replica's lease of it. */
 export class InstanceRecord {

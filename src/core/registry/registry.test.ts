@@ -106,6 +106,19 @@ describe("registering", () => {
     expect(new Set(state.map(({ registrationId }) => registrationId)).size).toBe(4);
   });
 
+  test("manually keeps its id and its drain, and gets a new id after each end, however many", () => {
+    const byHand = anInstance({ registrationId: named(""), generation: 0 });
+    const ids = new Set<string>();
+    for (let life = 0; life < 30; life++) {
+      registry.setDraining(registered(byHand), true);
+      const again = registered(byHand);
+      expect(again.isDraining).toBe(true);
+      ids.add(again.instance.registrationId);
+      registry.remove(again, "deregistered", WALL_MS);
+    }
+    expect(ids.size).toBe(30);
+  });
+
   test("with a token from the far future, the timestamp is replaced", () => {
     const future = (WALL_MS + 3_600_000) * 1024;
     const record = registered(anInstance(), { firstRegisteredHlc: future });
