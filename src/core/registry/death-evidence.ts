@@ -22,7 +22,7 @@ export function believedRefusals(
   );
 }
 
-/** Silent registrations at whose address another process has registered since. */
+/** Silent registrations at whose address another process has registered since. One process may serve two services at one port. */
 export function replacedAtAddress(
   registry: Registry,
   due: readonly RecordLeases[],
@@ -36,11 +36,11 @@ export function replacedAtAddress(
     else others.push(record);
   }
   if (silent.size === 0) return new Set();
-  const isSince = (other: InstanceRecord, { group, firstRegisteredHlc }: InstanceRecord) => {
-    // When an adopted one was last heard is unknown.
-    const isUnowned = group === registry.unowned.group;
-    const heardWallMs = wallMs - (nowMs - group.heardAtMs);
-    return other.firstRegisteredHlc > (isUnowned ? firstRegisteredHlc : hlcAt(heardWallMs + 1));
+  const { unowned } = registry;
+  const isSince = (other: InstanceRecord, record: InstanceRecord) => {
+    const heardAtMs = unowned.has(record) ? unowned.heardAtMs.get(record) : record.group.heardAtMs;
+    const heardHlc = heardAtMs === undefined ? 0 : hlcAt(wallMs - (nowMs - heardAtMs) + 1);
+    return other.firstRegisteredHlc > Math.max(heardHlc, record.firstRegisteredHlc);
   };
   const replacedBy = (other: InstanceRecord) =>
     (silent.get(addressOf(other)) ?? []).filter(

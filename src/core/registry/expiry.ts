@@ -98,7 +98,10 @@ function suspend(
   nowMs: number,
 ): void {
   // With an open session the client is still connected here, and not to another replica.
-  if (!isAttached(record.group.sessionId)) registry.regroup(record, registry.unowned.group);
+  if (!isAttached(record.group.sessionId)) {
+    registry.unowned.heardAtMs.set(record, record.group.heardAtMs);
+    registry.regroup(record, registry.unowned.group);
+  }
   registry.suspect(record, nowMs);
 }
 

@@ -104,3 +104,19 @@ describe("an unowned registration", () => {
     expect(removed).toEqual(["i0 expired"]);
   });
 });
+
+test("a silent registration stays beside a service that shared its port while it still spoke", () => {
+  const register = (service: string, nowMs: number) => {
+    const group = new LeaseGroup<InstanceRecord>(15_000, "", nowMs);
+    const input = { instance: anInstance({ service }), defaults: undefined };
+    registry.register(input, () => group, { nowMs, wallMs: WALL_MS + nowMs });
+    return group;
+  };
+  registry.leases.add(register("orders", 0));
+  register("metrics", 1_000);
+  registry.renew(aLease("a"), 5_000);
+  for (let nowMs = 5_000; nowMs < 30_000; nowMs += 1_000) {
+    expireDue(registry, guard, { nowMs, wallMs: WALL_MS + nowMs }, { isAttached: () => false });
+  }
+  expect([removed, registry.unowned.group.size]).toEqual([[], 1]);
+});

@@ -9,6 +9,8 @@ import type { InstanceRecord, RecordLeases } from "./record.ts";
 export class UnownedRecords {
   /** Never in the lease wheel. */
   readonly group: RecordLeases = new LeaseGroup<InstanceRecord>(DEFAULT_LEASE_MS, "", 0);
+  /** When the client of a registration still spoke (monotonic), for those of which that is known. */
+  readonly heardAtMs = new WeakMap<InstanceRecord, number>();
   readonly #refused = new Set<InstanceRecord>();
 
   has(record: InstanceRecord): boolean {

@@ -1,13 +1,15 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { anInstance } from "../../../../test/support/builders.ts";
-import { quietLog } from "../../../../test/support/control-plane.ts";
+import { anInput, quietLog } from "../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import { aProcess, aRegistry, merged } from "../../../../test/support/registry.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import type { ReplicaState } from "../../../core/model/replica-state.ts";
+import { expireDue } from "../../../core/registry/expiry.ts";
 import { LeaseGroup } from "../../../core/registry/lease.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
+import { SelfPreservation } from "../../../core/registry/self-preservation.ts";
 import type { ProbeResult } from "../../../ports/prober.ts";
 import { OrphanKeeper } from "./orphan-keeper.ts";
 
@@ -230,3 +232,23 @@ test("nothing happens after a stop", async () => {
   await pass(100_000);
   expect(asked).toBe(0);
 });
+
+test.each([
+  { when: "long before its owner died", aliveMs: 60_000, expected: [] },
+  { when: "when its owner died", aliveMs: 0, expected: ["a"] },
+])(
+  "another service registered an orphan's port $when: $expected ends",
+  async ({ aliveMs, expected }) => {
+    const { address } = theirRecord("a").instance;
+    await pass(60_000);
+    const now = () => ({ nowMs: clock.nowMs(), wallMs: clock.wallMs() });
+    const input = anInput({ id: "b", service: "metrics", address });
+    registry.register(input, (leaseMs) => new LeaseGroup(leaseMs, "", 0), now());
+    await pass(aliveMs);
+    ownerState = "dead";
+    await pass(40_000);
+    expect(keeper.counts.unowned).toBe(1);
+    expireDue(registry, new SelfPreservation(), now());
+    expect(ended).toEqual(expected);
+  },
+);

@@ -1,6 +1,6 @@
 import type { Random } from "../../../core/model/random.ts";
 import { isLive, type ReplicaState } from "../../../core/model/replica-state.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
+import type { InstanceRecord, RecordLeases } from "../../../core/registry/record.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import { DEAD_AFTER_MS } from "../../../core/replication/membership.ts";
 import { doorOf } from "../../../core/replication/orphan-probe.ts";
@@ -65,6 +65,8 @@ export class OrphanKeeper {
   readonly #options: OrphanKeeperOptions;
   /** When each owner that is not live was first missed, and how much longer its instances wait. */
   readonly #absent = new Map<string, { readonly sinceMs: number; readonly jitterMs: number }>();
+  /** When the owner of each group last counted as alive. */
+  readonly #aliveAtMs = new WeakMap<RecordLeases, number>();
   /** When this replica's instances without a client are probed next. */
   readonly #nextAtMs = new Map<InstanceRecord, number>();
   readonly #underWay = new Set<InstanceRecord>();
@@ -123,9 +125,10 @@ export class OrphanKeeper {
   /** A replica that restarts takes its instances back by itself. */
   #missOwners(nowMs: number): void {
     const { registry, stateOf, random } = this.#options;
-    for (const [replicaId, { size }] of registry.foreign) {
+    for (const [replicaId, group] of registry.foreign) {
       const state = stateOf(replicaId);
-      if (isLive(state) || size === 0) this.#absent.delete(replicaId);
+      if (state === "alive") this.#aliveAtMs.set(group, nowMs);
+      if (isLive(state) || group.size === 0) this.#absent.delete(replicaId);
       else if (!this.#absent.has(replicaId)) {
         // One that this replica never heard may be heard in a moment.
         const sinceMs = state === undefined ? nowMs + DEAD_AFTER_MS : nowMs;
@@ -200,14 +203,21 @@ export class OrphanKeeper {
     this.#fill();
   }
 
+  #adopt(record: InstanceRecord, nowMs: number): void {
+    const { registry } = this.#options;
+    const aliveAtMs = this.#aliveAtMs.get(record.group);
+    // Its owner would have told of a client that was silent for longer than its lease.
+    if (aliveAtMs !== undefined && !record.isSuspect)
+      registry.unowned.heardAtMs.set(record, aliveAtMs - DEAD_AFTER_MS - record.instance.leaseMs);
+    registry.adopt(record, registry.unowned.group, nowMs);
+    this.#adoptedCount++;
+  }
+
   #judge(record: InstanceRecord, result: ProbeResult): void {
     const { registry, clock, random, log } = this.#options;
     const { unowned } = registry;
     const nowMs = clock.nowMs();
-    if (this.#isOrphan(record)) {
-      registry.adopt(record, unowned.group, nowMs);
-      this.#adoptedCount++;
-    }
+    if (this.#isOrphan(record)) this.#adopt(record, nowMs);
     // Its client came back during the probe.
     if (!unowned.isSilent(record)) return;
     registry.suspect(record, nowMs);
