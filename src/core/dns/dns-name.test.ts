@@ -17,6 +17,8 @@ test.each([
   ["v1.2.Orders.service.dc1.consul", "default/orders", "v1.2"],
   ["_orders._tcp.service.consul", "default/orders", ""],
   ["_orders._V2.service.dc1.consul", "default/orders", "v2"],
+  ["User_Service.service.consul", "default/user-service", ""],
+  ["_user_service._tcp.service.consul", "default/user-service", ""],
   ["service.service.consul", "default/service", ""],
 ])("%s names the service %s with the tag '%s'", (text, service, tag) => {
   expect(read(text)).toMatchObject({ kind: "service", service, tag });

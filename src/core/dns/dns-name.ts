@@ -1,3 +1,4 @@
+import { serviceNameOf } from "../consul/names.ts";
 import { DEFAULT_NAMESPACE, isName, type ServiceKey, serviceKey } from "../model/names.ts";
 import { MESH_DOMAIN } from "../routing/match.ts";
 
@@ -75,7 +76,8 @@ function consulService(labels: readonly string[]): Wanted | undefined {
   // Weir has no datacenters: whichever a program was configured with is this one.
   if (marker < 1 || suffix !== "dc" || rest.length > 0) return undefined;
   const named = labels.slice(0, marker);
-  return srvForm(named) ?? { service: named.pop() ?? "", tag: named.join(".") };
+  const wanted = srvForm(named) ?? { service: named.pop() ?? "", tag: named.join(".") };
+  return { ...wanted, service: serviceNameOf(wanted.service) };
 }
 
 /** `_orders._tcp`. Source: RFC 2782. In place of the protocol, Consul takes a tag. */
