@@ -1,9 +1,10 @@
+import { invalidArgument } from "../../../core/model/violations.ts";
 import type { LeaseKey, LeaseResult } from "../../../core/registry/registry.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../ports/registry-http.ts";
 import type { RegistryService } from "../../../ports/registry-service.ts";
 import { statusOf } from "./entry.ts";
-import { statusIn } from "./fields.ts";
+import { STATUSES, statusIn } from "./fields.ts";
 import { instanceIdOf, serviceOf } from "./names.ts";
 import { registrationOf } from "./registration.ts";
 
@@ -58,11 +59,19 @@ const CALLS: Readonly<Record<string, Call>> = {
   },
   /** An operator takes an instance out of service, or back. Whether agents have let go of it, `weir drain` tells. */
   async "PUT status"(registry, { caller, query, signal }, lease) {
-    const status = statusIn(query.get("value") ?? "");
+    const status = STATUSES.find((known) => known === query.get("value")?.toUpperCase());
+    if (status === undefined) {
+      const description = `must be one of ${STATUSES.join(", ")}`;
+      throw invalidArgument([{ field: "value", description }]);
+    }
     if (status !== "UP" && status !== "UNKNOWN") await registry.drain(caller, lease, 0, signal);
     else await registry.undrain(caller, lease);
     return DONE;
   },
+  "PUT metadata": () => ({
+    status: 501,
+    body: "metadata cannot be changed alone: register the instance again with its new metadata\n",
+  }),
   async "DELETE status"(registry, { caller }, lease) {
     await registry.undrain(caller, lease);
     return DONE;

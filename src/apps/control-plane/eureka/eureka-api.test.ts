@@ -227,6 +227,10 @@ test("an operator takes an instance out of service, and back", async () => {
   expect((await ask(`PUT ${status}?value=OUT_OF_SERVICE`)).status).toBe(200);
   expect(recordOf("orders", "pc-7:orders:5000")?.isDraining).toBe(true);
   expect(await listed()).toEqual(["pc-7:orders:5000 OUT_OF_SERVICE"]);
+  for (const typo of ["", "?value=OUT_OF_SERVCE"]) {
+    await expect(ask(`PUT ${status}${typo}`)).rejects.toThrow(/value: must be one of UP, /);
+  }
+  expect((await ask("PUT /eureka/apps/ORDERS/a/metadata?b=c")).status).toBe(501);
   // Its client goes on, and knows nothing of that.
   expect((await ask("PUT /eureka/apps/ORDERS/pc-7:orders:5000?status=UP")).status).toBe(200);
   await register();

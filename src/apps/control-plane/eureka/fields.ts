@@ -10,7 +10,7 @@ const count = z.union([z.int(), z.string().transform(Number).pipe(z.int())], {
 });
 
 /** What Eureka's clients read as statuses; any other is `UNKNOWN` to them. */
-const STATUSES = ["UP", "DOWN", "STARTING", "OUT_OF_SERVICE", "UNKNOWN"] as const;
+export const STATUSES = ["UP", "DOWN", "STARTING", "OUT_OF_SERVICE", "UNKNOWN"] as const;
 
 export type Status = (typeof STATUSES)[number];
 

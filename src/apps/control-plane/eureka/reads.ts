@@ -11,7 +11,7 @@ import { serviceOf } from "./names.ts";
 /** Clients keep the list that they have; a short one would replace it. */
 const NOT_YET: HttpAnswer = {
   status: 503,
-  body: "this replica has just started and has not heard from all instances yet; ask again in half a minute\n",
+  body: "this replica has just started and has not heard from all instances yet; ask another one, or again when it has settled\n",
 };
 
 const NOT_FOUND: HttpAnswer = { status: 404, body: "there is no such application or instance\n" };
