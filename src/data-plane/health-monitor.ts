@@ -59,14 +59,17 @@ export class HealthMonitor {
     this.#options = options;
   }
 
-  /** Starts probing at once. An instance that is already probed starts over. */
-  add(instanceKey: string, plan: ProbePlan): void {
+  /**
+   * Starts probing at once. An instance that is already probed starts over.
+   * @param state `PROVEN` for one that gets requests already: it is not starting, so refused connections count
+   */
+  add(instanceKey: string, plan: ProbePlan, state = UNPROVEN): void {
     this.remove(instanceKey);
     const watched: Watched = {
       plan,
       abort: new AbortController(),
       addedAtMs: this.#options.clock.nowMs(),
-      state: UNPROVEN,
+      state,
       hasResult: false,
       cancelTimer: () => undefined,
     };
@@ -111,7 +114,7 @@ export class HealthMonitor {
     const { clock, onChange } = this.#options;
     const { plan, addedAtMs, hasResult } = watched;
     const isYoung = clock.nowMs() - addedAtMs < STARTING_MS;
-    if (result.isRefused && !hasResult && isYoung) {
+    if (result.isRefused && !hasResult && !watched.state.isProven && isYoung) {
       const intervalMs = Math.min(plan.intervalMs, STARTING_INTERVAL_MS);
       this.#probeAgain(instanceKey, watched, startedAtMs, intervalMs);
       return;

@@ -30,6 +30,9 @@ export const UNPROVEN: ProbeState = Object.freeze({
   contrary: 0,
 });
 
+/** Of an instance that is known to be healthy before its first probe. */
+export const PROVEN: ProbeState = Object.freeze({ isHealthy: true, isProven: true, contrary: 0 });
+
 /** The state after one more result. */
 export function afterProbe(
   state: ProbeState,

@@ -35,13 +35,13 @@ export function agentRoutes({ agent, host }: ConsulApiOptions): Record<string, C
       await agent.setMaintenance(caller, id, { isOn: isOn(query, "enable"), reason, signal });
       return DONE;
     },
-    "PUT agent/check/register": ({ caller, body }) => {
+    "PUT agent/check/register": async ({ caller, body }) => {
       const { serviceId, check } = readCheck(body, hostOf(caller, host));
-      agent.addCheck(caller, serviceId, check);
+      await agent.addCheck(caller, serviceId, check);
       return DONE;
     },
-    "PUT agent/check/deregister/": ({ caller }, id) => {
-      agent.removeCheck(caller, id);
+    "PUT agent/check/deregister/": async ({ caller }, id) => {
+      await agent.removeCheck(caller, id);
       return DONE;
     },
     "PUT agent/check/pass/": report("passing"),

@@ -68,7 +68,7 @@ export class ConsulAgent {
   async stop(): Promise<void> {
     for (const kept of this.services) kept.stop();
     this.#sessions.stop();
-    await this.#saved.stop();
+    await this.#saved.flush();
   }
 
   get services(): Iterable<KeptService> {
@@ -93,7 +93,7 @@ export class ConsulAgent {
   }
 
   /**
-   * Registers a service, or replaces the one with its ID.
+   * Registers a service, or replaces the one with its ID. Resolves when it is on disk, because programs register only once.
    * @param isWhole its former checks end; otherwise those with other IDs stay, as Consul has it
    * @throws MeshError when it is refused; the former one stays then
    */
@@ -109,10 +109,11 @@ export class ConsulAgent {
       : (former?.definition.checks ?? []).filter(({ id }) => !ids.has(id));
     const whole = { ...definition, checks: [...definition.checks, ...others] };
     this.#replace(caller, whole, former);
-    if (former === undefined) return;
-    const { service, instanceId, registrationId } = former;
-    if (service === this.find(definition.id)?.service) return;
-    await this.#options.registry.deregister(caller, { service, instanceId, registrationId });
+    if (former !== undefined && former.service !== this.find(definition.id)?.service) {
+      const { service, instanceId, registrationId } = former;
+      await this.#options.registry.deregister(caller, { service, instanceId, registrationId });
+    }
+    await this.#saved.flush();
   }
 
   /** Ends a service, wherever it was registered. @throws MeshError INSTANCE_NOT_FOUND */
@@ -151,20 +152,22 @@ export class ConsulAgent {
   }
 
   /** Adds a check to a service, or replaces the one with its ID. @throws MeshError */
-  addCheck(caller: Principal, serviceId: string, check: CheckDefinition): void {
+  async addCheck(caller: Principal, serviceId: string, check: CheckDefinition): Promise<void> {
     const kept = this.known(serviceId);
     const { definition } = kept;
     const [added = check] = named([check], serviceId, definition.name);
     const others = definition.checks.filter(({ id }) => id !== added.id);
     this.#replace(caller, { ...definition, checks: [...others, added] }, kept);
+    await this.#saved.flush();
   }
 
   /** @throws MeshError INSTANCE_NOT_FOUND */
-  removeCheck(caller: Principal, checkId: string): void {
+  async removeCheck(caller: Principal, checkId: string): Promise<void> {
     const kept = this.#ownerOf(checkId);
     const { definition } = kept;
     const checks = definition.checks.filter(({ id }) => id !== checkId);
     this.#replace(caller, { ...definition, checks }, kept);
+    await this.#saved.flush();
   }
 
   /** What a program says of its TTL check: a sign of life, which needs the same right as a renewal. @throws MeshError */
@@ -258,7 +261,7 @@ export class ConsulAgent {
     const [service] = found;
     if (service === undefined) throw unknownService(id);
     if (found.length === 1) return service;
-    const description = `${found.join(", ")} each have ${echo(id)}; use \`weir deregister\` or \`weir drain\``;
+    const description = `${found.join(", ")} each have ${echo(id)}; use \`weir evict\` or \`weir drain\``;
     throw invalidArgument([{ field: "ID", description }]);
   }
 }

@@ -1,3 +1,4 @@
+import { PROVEN, UNPROVEN } from "../../../core/health/probe-state.ts";
 import type { Random } from "../../../core/model/random.ts";
 import { HealthMonitor } from "../../../data-plane/health-monitor.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -54,7 +55,8 @@ export class RunningCheck {
     const { plan } = this.definition;
     const { clock, random } = this.#options;
     if (plan !== undefined) {
-      const probe = (): void => this.#monitor.add("", plan);
+      const state = this.#result.status === "critical" ? UNPROVEN : PROVEN;
+      const probe = (): void => this.#monitor.add("", plan, state);
       if (isRestored) this.#cancelStart = clock.after(random() * plan.intervalMs, probe);
       else probe();
     }

@@ -17,6 +17,7 @@ export class SavedServices {
   readonly #options: SavedServicesOptions;
   readonly #services: () => readonly SavedService[];
   #cancelSave: (() => void) | undefined;
+  #writing = Promise.resolve();
 
   /** @param services those that are to be saved now */
   constructor(options: SavedServicesOptions, services: () => readonly SavedService[]) {
@@ -31,12 +32,15 @@ export class SavedServices {
 
   changed(): void {
     if (this.#options.memory === undefined) return;
-    this.#cancelSave ??= this.#options.clock.after(SAVE_AFTER_MS, () => void this.#save());
+    this.#cancelSave ??= this.#options.clock.after(SAVE_AFTER_MS, () => void this.flush());
   }
 
-  /** Writes what has changed since the last time. */
-  async stop(): Promise<void> {
-    if (this.#cancelSave !== undefined) await this.#save();
+  /** Resolves when all changes so far are written, or the log says why not. Calls during one write share the next one. */
+  async flush(): Promise<void> {
+    const earlier = this.#writing;
+    await earlier;
+    if (this.#writing === earlier && this.#cancelSave !== undefined) this.#writing = this.#save();
+    await this.#writing;
   }
 
   async #save(): Promise<void> {
