@@ -4,6 +4,7 @@ import type { Client } from "./client.ts";
 import { CONSUL_CLIENTS } from "./consul.ts";
 import { DNS_CLIENTS } from "./dns.ts";
 import { EUREKA_CLIENTS } from "./eureka.ts";
+import { HTTP_SD_CLIENT } from "./http-sd.ts";
 import { MIGRATIONS } from "./migrate.ts";
 import { MIRROR_CLIENTS } from "./mirror.ts";
 import { NACOS_CLIENTS } from "./nacos.ts";
@@ -13,6 +14,7 @@ export const CLIENTS: readonly Client[] = [
   ...EUREKA_CLIENTS,
   ...NACOS_CLIENTS,
   ...DNS_CLIENTS,
+  HTTP_SD_CLIENT,
   ...MIRROR_CLIENTS,
   ...MIGRATIONS,
 ];

@@ -1,3 +1,4 @@
+import { NO_METADATA } from "../../src/core/model/instance.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
 import { connectApi } from "../../src/io/grpc/api-client.ts";
 import type { ControlPlaneApi, LeaseName } from "../../src/ports/control-plane-api.ts";
@@ -46,15 +47,20 @@ export async function changeOrders(
   stage.note("it saw the changes");
 }
 
-async function register(api: ControlPlaneApi, value: string): Promise<void> {
+/** @param value the instance's IP address, and its id */
+export async function register(
+  api: ControlPlaneApi,
+  value: string,
+  metadata = NO_METADATA,
+): Promise<void> {
   const ports = [{ name: "http", port: ORDERS_PORT, protocol: "http1" as const }];
   const registrationId = `${value}-process` as RegistrationId;
   const about = { id: value, address: { kind: "ip", value }, ports, registrationId } as const;
-  const instance = anInstance({ ...about, leaseMs: 300_000 });
+  const instance = anInstance({ ...about, metadata, leaseMs: 300_000 });
   await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
 }
 
-function leaseOf(instanceId: string): LeaseName {
+export function leaseOf(instanceId: string): LeaseName {
   return { namespace: "default", service: "orders", instanceId, registrationId: "" };
 }
 

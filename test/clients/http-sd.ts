@@ -1,0 +1,24 @@
+import type { Stage } from "../e2e/stage.ts";
+import { freePort } from "../support/free-port.ts";
+import type { Client } from "./client.ts";
+import { aServer, expectSoon, leaseOf, ORDERS_PORT, register } from "./orders.ts";
+import { startPrometheus } from "./prometheus.ts";
+
+export const HTTP_SD_CLIENT: Client = { name: "Prometheus http_sd_configs", isSmall: false, run };
+
+/** Targets are the instances that say where their metrics are, until they leave. */
+async function run(stage: Stage): Promise<void> {
+  const admin = `127.0.0.1:${await freePort()}`;
+  const api = await aServer(stage, ["--admin", admin]);
+  const targets = await startPrometheus(
+    stage,
+    `    http_sd_configs: [{ url: "http://${admin}/prometheus/targets", refresh_interval: 1s }]\n`,
+  );
+  await register(api, "127.0.0.1", new Map([["metrics", "/metrics"]]));
+  await register(api, "127.0.0.2");
+  await expectSoon("the targets", [`127.0.0.1:${ORDERS_PORT}`], targets);
+  await register(api, "127.0.0.1", new Map([["metrics", ":9100"]]));
+  await expectSoon("the targets after a change", ["127.0.0.1:9100"], targets);
+  await api.deregister(leaseOf("127.0.0.1"));
+  await expectSoon("the targets after the last one left", [], targets);
+}
