@@ -6,17 +6,18 @@ import { delimiter, join } from "node:path";
  * nginx: an HTTP server from another project. wrk: steady load. openssl: all kinds of certificates. python3: the
  * services of docs/joining.md. pip3: Python's gRPC, which tests install into a separate folder. nats-server: the
  * bus between replicas. initdb: PostgreSQL, whose protocol is not HTTP. prometheus: its alerts and dashboards. dig: a client of
- * DNS. haproxy: what `weir haproxy` controls. etcd: a registry that `weir mirror` follows.
+ * DNS. haproxy: what `weir haproxy` controls. etcd: a registry that `weir mirror` follows. faketime: a wrong clock.
  */
 const TOOLS = [
   ...["nginx", "wrk", "openssl", "python3", "pip3", "nats-server", "initdb", "prometheus"],
-  ...["dig", "haproxy", "etcd"],
+  ...["dig", "haproxy", "etcd", "faketime"],
 ];
 
 /** Packages whose names differ from their programs'. */
 const PACKAGES = {
   dig: process.platform === "darwin" ? "bind" : "bind9-dnsutils",
   etcd: process.platform === "darwin" ? "etcd" : "etcd-server",
+  faketime: process.platform === "darwin" ? "libfaketime" : "faketime",
   initdb: "postgresql",
   pip3: process.platform === "darwin" ? "python3" : "python3-pip",
 };

@@ -2,9 +2,12 @@ import { expect, test } from "vitest";
 import { findNatsServer } from "../support/nats-server.ts";
 import { findPrometheus } from "../support/prometheus.ts";
 import { alarms } from "./alarms.ts";
+import { findLibfaketime } from "./faked-time.ts";
 import { SMALL_SCALE } from "./scale.ts";
 
-const isInstalled = findPrometheus("prometheus") !== undefined && findNatsServer() !== undefined;
+const isInstalled = ![findPrometheus("prometheus"), findNatsServer(), findLibfaketime()].includes(
+  undefined,
+);
 
 test.skipIf(!isInstalled)(
   "a service that fails is one alert in Prometheus and one alarm of Weir, which both end",

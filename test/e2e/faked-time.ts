@@ -5,6 +5,11 @@ const LIBRARIES = ["x86_64", "aarch64"].map(
   (machine) => `/usr/lib/${machine}-linux-gnu/faketime/libfaketimeMT.so.1`,
 );
 
+/** The library's path, or `undefined` when it is not installed (`apt-get install faketime`). */
+export function findLibfaketime(): string | undefined {
+  return LIBRARIES.find((path) => existsSync(path));
+}
+
 /** A machine's wall clock that is wrong, as libfaketime shows it to one process. */
 export class FakedTime {
   readonly #path: string;
@@ -13,7 +18,7 @@ export class FakedTime {
 
   /** @param path for a small file */
   constructor(path: string) {
-    const library = LIBRARIES.find((path) => existsSync(path));
+    const library = findLibfaketime();
     if (library === undefined) {
       throw new Error("libfaketime is not installed; try: apt-get install faketime");
     }
