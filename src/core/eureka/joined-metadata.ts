@@ -30,7 +30,7 @@ export function joinMetadata(pairs: Pairs, kept: object): Metadata {
   if (text === "{}") return metadata.size === 0 ? NO_METADATA : metadata;
   for (let at = 0; at < text.length; at += MAX_METADATA_VALUE_BYTES) {
     const piece = text.slice(at, at + MAX_METADATA_VALUE_BYTES);
-    metadata.set(`eureka.${at / MAX_METADATA_VALUE_BYTES}`, piece);
+    metadata.set(keyOfPiece(at / MAX_METADATA_VALUE_BYTES), piece);
   }
   return metadata;
 }
@@ -43,10 +43,15 @@ export function partsOfMetadata(metadata: Metadata): {
   const pairs: Record<string, string> = {};
   for (const [key, value] of metadata) if (!PIECE.test(key)) pairs[key] = value;
   let text = "";
-  for (let piece = 0; metadata.has(`eureka.${piece}`); piece++) {
-    text += metadata.get(`eureka.${piece}`);
+  for (let piece = 0; metadata.has(keyOfPiece(piece)); piece++) {
+    text += metadata.get(keyOfPiece(piece));
   }
   return { pairs, text };
+}
+
+/** Nearly all instances have the first one, and share its text. */
+function keyOfPiece(number: number): string {
+  return number === 0 ? "eureka.0" : `eureka.${number}`;
 }
 
 function isPlain(key: string, value: string): boolean {
@@ -56,6 +61,7 @@ function isPlain(key: string, value: string): boolean {
 
 /** A piece may then end at any character. */
 function asciiOf(json: string): string {
+  if (!/[^\x20-\x7e]/.test(json)) return json;
   return json.replace(
     /[^\x20-\x7e]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,

@@ -5,8 +5,11 @@ const ECHO_CHARACTERS = 40;
 
 const NOT_PRINTABLE_ASCII = /[^\x20-\x7e]/g;
 
+const NOT_ASCII = /[\x80-\uffff]/;
+
 /** Length in bytes as UTF-8; a lone surrogate counts as the three bytes of its replacement. */
 export function utf8Length(text: string): number {
+  if (!NOT_ASCII.test(text)) return text.length;
   let bytes = text.length;
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i);

@@ -3,7 +3,7 @@ import { echo } from "./text.ts";
 import { checkAddress } from "./validate-address.ts";
 import { checkMetadata } from "./validate-metadata.ts";
 import { checkInstanceId, checkName, checkRegistrationId } from "./validate-names.ts";
-import { type Violations, violation } from "./violations.ts";
+import { addWithin, type Violations, violation } from "./violations.ts";
 
 /** Three renewal intervals of 5 s: one lost packet or one long pause does not remove an instance. */
 export const DEFAULT_LEASE_MS = 15_000;
@@ -37,22 +37,24 @@ export function instanceViolations(
   path: string,
   isIp: (text: string) => boolean,
 ): Violations {
-  let found = checkName(undefined, `${path}.namespace`, instance.namespace);
-  found = checkName(found, `${path}.service`, instance.service);
-  found = checkInstanceId(found, `${path}.id`, instance.id);
-  found = checkAddress(found, `${path}.address`, instance.address, isIp);
-  found = checkPorts(found, path, instance);
-  found = checkFigures(found, path, instance);
-  found = checkLocality(found, `${path}.locality`, instance.locality);
-  found = checkMetadata(found, `${path}.metadata`, instance.metadata);
-  return checkRegistrationId(found, `${path}.registration_id`, instance.registrationId);
+  let found = checkName(undefined, "namespace", instance.namespace);
+  found = checkName(found, "service", instance.service);
+  found = checkInstanceId(found, "id", instance.id);
+  found = checkAddress(found, "address", instance.address, isIp);
+  found = checkPorts(found, instance);
+  found = checkFigures(found, instance);
+  found = checkLocality(found, "locality", instance.locality);
+  found = checkMetadata(found, "metadata", instance.metadata);
+  found = checkRegistrationId(found, "registration_id", instance.registrationId);
+  return addWithin(undefined, path, found);
 }
 
 /** Adds the violations of a locality; an empty part is valid and means unknown. */
 export function checkLocality(found: Violations, field: string, locality: Locality): Violations {
-  let all = checkLocalityPart(found, `${field}.region`, locality.region);
-  all = checkLocalityPart(all, `${field}.zone`, locality.zone);
-  return checkLocalityPart(all, `${field}.sub_zone`, locality.subZone);
+  let inner = checkLocalityPart(undefined, "region", locality.region);
+  inner = checkLocalityPart(inner, "zone", locality.zone);
+  inner = checkLocalityPart(inner, "sub_zone", locality.subZone);
+  return addWithin(found, field, inner);
 }
 
 function checkLocalityPart(found: Violations, field: string, part: string): Violations {
@@ -61,23 +63,21 @@ function checkLocalityPart(found: Violations, field: string, part: string): Viol
   return violation(found, field, `${echo(part)} is not allowed; ${rule}`);
 }
 
-function checkPorts(found: Violations, path: string, { ports, address }: Instance): Violations {
+function checkPorts(found: Violations, { ports, address }: Instance): Violations {
   if (ports.length === 0 || ports.length > MAX_PORTS) {
-    return violation(found, `${path}.ports`, `${ports.length} ports; give 1 to ${MAX_PORTS}`);
+    return violation(found, "ports", `${ports.length} ports; give 1 to ${MAX_PORTS}`);
   }
   const lowest = address.kind === "unix" ? 0 : 1;
   let all = found;
-  for (const [index, port] of ports.entries()) {
-    all = checkName(all, `${path}.ports[${index}].name`, port.name);
-    if (port.port < lowest || port.port > 65_535) {
-      const rule = `is outside ${lowest}..65535`;
-      all = violation(all, `${path}.ports[${index}].port`, `${port.port} ${rule}`);
-    }
-    if (index > 0 && isTaken(ports, index, port.name)) {
+  ports.forEach(({ name, port }, index) => {
+    let inner = checkName(undefined, "name", name);
+    inner = checkRange(inner, "port", port, lowest, 65_535);
+    if (index > 0 && isTaken(ports, index, name)) {
       const rule = "is used by two ports; give each its own name";
-      all = violation(all, `${path}.ports[${index}].name`, `${echo(port.name)} ${rule}`);
+      inner = violation(inner, "name", `${echo(name)} ${rule}`);
     }
-  }
+    if (inner !== undefined) all = addWithin(all, `ports[${index}]`, inner);
+  });
   return all;
 }
 
@@ -85,15 +85,15 @@ function isTaken(ports: readonly Port[], before: number, name: string): boolean 
   return ports.findIndex((port) => port.name === name) < before;
 }
 
-function checkFigures(found: Violations, path: string, instance: Instance): Violations {
-  let all = checkRange(found, `${path}.weight`, instance.weight, 0, MAX_WEIGHT);
-  all = checkRange(all, `${path}.priority`, instance.priority, 0, MAX_PRIORITY);
+function checkFigures(found: Violations, instance: Instance): Violations {
+  let all = checkRange(found, "weight", instance.weight, 0, MAX_WEIGHT);
+  all = checkRange(all, "priority", instance.priority, 0, MAX_PRIORITY);
   if (!(instance.leaseMs >= MIN_LEASE_MS && instance.leaseMs <= MAX_LEASE_MS)) {
     const rule = `is outside ${MIN_LEASE_MS / 1000} s..${MAX_LEASE_MS / 1000} s`;
-    all = violation(all, `${path}.lease`, `${instance.leaseMs / 1000} s ${rule}`);
+    all = violation(all, "lease", `${instance.leaseMs / 1000} s ${rule}`);
   }
   if (Number.isSafeInteger(instance.generation)) return all;
-  return violation(all, `${path}.generation`, "is too large; count from 1");
+  return violation(all, "generation", "is too large; count from 1");
 }
 
 function checkRange(

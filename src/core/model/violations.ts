@@ -19,6 +19,14 @@ export function violation(found: Violations, field: string, description: string)
   return found;
 }
 
+/** Adds the violations of a part of a message, whose fields are named from `path` on. A valid part costs no names. */
+export function addWithin(found: Violations, path: string, inner: Violations): Violations {
+  if (inner === undefined) return found;
+  let all = found;
+  for (const { field, description } of inner) all = violation(all, `${path}.${field}`, description);
+  return all;
+}
+
 /** One error for all of a message's violations. */
 export function invalidArgument(violations: readonly FieldViolation[]): MeshError {
   const spelledOut = violations

@@ -102,22 +102,22 @@ function isSamePlace({ address, ports }: Instance, other: Instance): boolean {
 }
 
 /** The client's own count; for a manual registration the present one, or the next after an expiry. */
-export function generationOf({ generation }: Instance, known: ProcessState | undefined): number {
+function generationOf({ generation }: Instance, known: ProcessState | undefined): number {
   if (generation > 0) return generation;
   return known?.attachment?.instance.generation ?? (known?.end?.generation ?? 0) + 1;
 }
 
-/** Adds the registry's decisions, and shares the service's strings, which each message would duplicate. */
+/** Adds the registry's decisions, and shares the names that it has already, which each message would duplicate. */
 export function completed(
   instance: Instance,
   { namespace, name }: RegisteredService,
   registrationId: RegistrationId,
-  generation: number,
+  known: ProcessState | undefined,
 ): Instance {
   return {
     namespace,
     service: name,
-    id: instance.id,
+    id: known?.attachment?.instance.id ?? instance.id,
     address: instance.address,
     ports: instance.ports,
     weight: instance.weight,
@@ -126,7 +126,7 @@ export function completed(
     metadata: instance.metadata,
     health: instance.health,
     registrationId,
-    generation,
+    generation: generationOf(instance, known),
     leaseMs: instance.leaseMs,
   };
 }

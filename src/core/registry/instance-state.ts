@@ -54,7 +54,8 @@ export type InstanceState = readonly ProcessState[];
 export const UNDECIDED: Decision = { revision: 0, isDraining: false };
 
 /** The process that agents use: the newest one, unless it is over. Older ones are superseded. */
-export function served([newest]: InstanceState): ServedProcess | undefined {
+export function served(state: InstanceState): ServedProcess | undefined {
+  const newest = state[0];
   return newest?.attachment === undefined ? undefined : (newest as ServedProcess);
 }
 
@@ -79,6 +80,7 @@ export function join(ours: InstanceState, theirs: InstanceState): InstanceState 
 
 /** Ends every process that a newer one has replaced: `served` no longer gives it, and it may not attach again. */
 export function superseding(state: InstanceState): InstanceState {
+  if (state.length < 2) return state;
   const [newest] = state;
   const isReplaced = (process: ProcessState) =>
     process !== newest && process.end?.generation !== FOR_GOOD;

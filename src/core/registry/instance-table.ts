@@ -72,9 +72,8 @@ export class InstanceTable {
     const { state: formerState } = record.endpoint;
     record.regroup(group);
     record.setFormer(state);
-    this.digest.toggle(service.key, record.id, record.process);
+    this.digest.replace(service.key, record.id, record.process, process);
     const isChanged = record.update(process);
-    this.digest.toggle(service.key, record.id, record.process);
     if (formerGroup.ownerId === "" || record.isOwn) this.changeCount++;
     if (formerGroup.ownerId === "" && !record.isOwn)
       this.#listener.handedOver(record, generation, formerGroup);

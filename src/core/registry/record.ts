@@ -50,7 +50,7 @@ export class InstanceRecord {
 
   /** All that is known of the instance's processes. */
   get state(): InstanceState {
-    return [this.process, ...this.#former];
+    return this.#former === NONE ? [this.process] : [this.process, ...this.#former];
   }
 
   /** Whether this replica owns it and keeps its lease. */

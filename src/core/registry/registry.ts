@@ -12,7 +12,6 @@ import {
   completed,
   conflictOf,
   DEFAULT_REGISTRY_LIMITS,
-  generationOf,
   limitOf,
   type RegisterInput,
   type RegisterResult,
@@ -148,7 +147,7 @@ export class Registry {
     if (refusal !== undefined) return refusal;
 
     const to = service ?? this.#table.directory.add(key, instance.namespace, instance.service);
-    const attached = completed(instance, to, registrationId, generationOf(instance, known));
+    const attached = completed(instance, to, registrationId, known);
     const group = groupFor(instance.leaseMs, record);
     // Manual registrations are repeated instead of renewed.
     if (record?.isOwn === true && record.holds(attached, defaults)) {
@@ -163,8 +162,8 @@ export class Registry {
       decision: known?.decision ?? UNDECIDED,
       end: known?.end,
     };
-    this.#write(key, instance.id, join(state, [process]), group);
-    const registered = to.records.get(instance.id);
+    this.#write(key, attached.id, join(state, [process]), group);
+    const registered = record?.isGone === false ? record : to.records.get(instance.id);
     invariant(registered !== undefined, "a registration that nothing refused is served");
     return { kind: "registered", record: registered };
   }

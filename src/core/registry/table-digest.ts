@@ -16,8 +16,17 @@ export class TableDigest {
 
   /** Adds the newest process of an instance, or takes it away again. */
   toggle(service: ServiceKey, id: InstanceId, newest: ProcessState | undefined): void {
-    if (newest === undefined) return;
+    if (newest !== undefined) this.#toggle(bucketOf(service, id), id, newest);
+  }
+
+  /** The newest process of an instance has a later state. */
+  replace(service: ServiceKey, id: InstanceId, former: ProcessState, later: ProcessState): void {
     const bucket = bucketOf(service, id);
+    this.#toggle(bucket, id, former);
+    this.#toggle(bucket, id, later);
+  }
+
+  #toggle(bucket: number, id: InstanceId, newest: ProcessState): void {
     addVersion(id, newest);
     this.sums[2 * bucket] = (this.sums[2 * bucket] ?? 0) ^ hash.high;
     this.sums[2 * bucket + 1] = (this.sums[2 * bucket + 1] ?? 0) ^ hash.low;

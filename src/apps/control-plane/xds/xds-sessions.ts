@@ -118,10 +118,11 @@ export class XdsSessions implements Follower {
   }
 
   changed({ key, exists }: ServiceView): boolean {
+    if (this.#wildcards.size === 0 && this.#context.topics.of(key).length === 0) return false;
     const name = clusterName({ key, port: undefined });
     if (exists) for (const clusters of this.#wildcards) clusters.appeared(name, key);
     this.#refresh(key);
-    return this.#wildcards.size > 0 || this.#context.topics.of(key).length > 0;
+    return true;
   }
 
   completed(): void {
