@@ -70,6 +70,19 @@ test("a request reaches the API in its parts", async () => {
   expect(seen[0]?.query.get("tag")).toBe("x y");
 });
 
+test("more clients than one batch holds each get their own answers, in order", async () => {
+  const { send } = await aPort();
+  const put = (path: string, body: string) =>
+    `PUT ${path} HTTP/1.1\r\nHost: weir\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+  const names = Array.from({ length: 150 }, (_, number) => String(number));
+  const answers = names.map((name) =>
+    text(send(put("/a", name) + put("/later", name)).end(get("/b"))),
+  );
+  expect((await Promise.all(answers)).map((all) => all.match(/<.*>/g))).toEqual(
+    names.map((name) => [`<a ${name}>`, `<later ${name}>`, "<b >"]),
+  );
+});
+
 test("a client that waits for 100 Continue sends its chunks", async () => {
   const { url } = await aPort();
   const request = httpRequest(`${url}/a`, { method: "PUT", headers: { expect: "100-continue" } });

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { invariant } from "../../../core/model/invariant.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import { type HeadFault, MAX_HEAD_BYTES, RequestHead } from "../../http1/request-head.ts";
 import { GONE, peerOf } from "../http-caller.ts";
@@ -26,7 +27,7 @@ export interface ConnectionContext {
 const TOO_SLOW: HeadFault = { status: 408, message: "it did not arrive in time" };
 
 /** In their order. `waiting`: for an answer that takes time, such as that to a blocking query. */
-type Phase = "idle" | "reading" | "waiting" | "sending" | "closing";
+type Phase = "idle" | "reading" | "complete" | "waiting" | "sending" | "closing";
 
 /** A client's HTTP/1.1 connection. Reads each request after the kernel has taken the answer to the previous one. */
 export class RegistryConnection implements Batched {
@@ -38,8 +39,9 @@ export class RegistryConnection implements Batched {
   #phase: Phase = "idle";
   /** Duration of the phase, as counted by `waited`. */
   #waitedMs = 0;
-  /** Set from an admitted head until its body is there. */
+  /** Set from an admitted head until it is called. */
   #answerTo: AnswerTo | undefined;
+  #body = "";
   #answer: HttpAnswer | undefined;
   #isHead = false;
   /** Whether the connection closes after the present answer. */
@@ -61,8 +63,16 @@ export class RegistryConnection implements Batched {
     socket.on("close", () => this.#close());
   }
 
-  serve(): void {
-    if (this.#phase === "idle" || this.#phase === "reading") this.#read();
+  read(): void {
+    if (this.#phase !== "idle" && this.#phase !== "reading") return;
+    this.#answerTo ??= this.#readHead();
+    if (this.#answerTo !== undefined) this.#readBody();
+    if (this.#socket.isPaused() && this.#reader.unreadBytes <= MAX_HEAD_BYTES)
+      this.#socket.resume();
+  }
+
+  answer(): void {
+    if (this.#phase === "complete") this.#makeAnswer();
     const hasEnded = this.#socket.readableEnded;
     if (this.#phase === "waiting") {
       // The client has probably left, or its leaving would not be noticed. If it still reads, it gets the answer now.
@@ -99,12 +109,6 @@ export class RegistryConnection implements Batched {
     this.#context.batches.add(this);
   }
 
-  #read(): void {
-    this.#answerTo ??= this.#readHead();
-    if (this.#answerTo !== undefined) this.#readBody(this.#answerTo);
-    if (this.#reader.unreadBytes <= MAX_HEAD_BYTES) this.#socket.resume();
-  }
-
   /** @returns `undefined` while the head is incomplete, and when it was refused */
   #readHead(): AnswerTo | undefined {
     const head = this.#reader.head();
@@ -119,15 +123,19 @@ export class RegistryConnection implements Batched {
     return admitted;
   }
 
-  #readBody(answerTo: AnswerTo): void {
+  #readBody(): void {
     const body = this.#reader.body();
-    if (body === undefined) return;
+    if (typeof body === "string") {
+      this.#body = body;
+      this.#enter("complete");
+    } else if (body !== undefined) this.#refuse(badRequest(body));
+  }
+
+  #makeAnswer(): void {
+    invariant(this.#answerTo !== undefined, "a complete request was admitted");
+    const answer = this.#answerTo(this.#body, this.#gone);
     this.#answerTo = undefined;
-    if (typeof body !== "string") {
-      this.#refuse(badRequest(body));
-      return;
-    }
-    const answer = answerTo(body, this.#gone);
+    this.#body = "";
     if (answer instanceof Promise) void this.#waitFor(answer);
     else this.#answered(answer);
   }
