@@ -7,6 +7,14 @@ import type { AdminRequest } from "../../src/ports/admin-http.ts";
 /** More than the system keeps for a connection that is not read. */
 const LARGE = "x".repeat(64 * 1024 * 1024);
 
+test("a page of many parts arrives whole", async () => {
+  const body = Array.from({ length: 200_000 }, (_, number) => number).join();
+  const admin = await startAdmin("127.0.0.1:0", { "/page": () => ({ status: 200, body }) }, {});
+  onTestFinished(() => admin.stop());
+  const page = await (await fetch(`http://${admin.address}/page`)).text();
+  expect(page === body).toBe(true);
+});
+
 test("a client that does not read its page is cut off, and the page is given up", async () => {
   const asked = Promise.withResolvers<AbortSignal>();
   const page = ({ signal }: AdminRequest) => {

@@ -5,7 +5,7 @@ import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import { followCertificates, tlsOptions } from "../listener/tls-options.ts";
 import { createServer } from "../node-http.ts";
 import { encodeAnswer } from "./encoded-answer.ts";
-import { UNREAD_MS } from "./http-port.ts";
+import { PART_BYTES, UNREAD_MS } from "./http-port.ts";
 
 /** Nothing that is read here takes longer; slower peers hold sockets for nothing. */
 const REQUEST_TIMEOUT_MS = 5_000;
@@ -30,7 +30,7 @@ export function adminServer(
       const { fields, content } = encodeAnswer(ready, request.method === "HEAD");
       // Node closes the connection then. The next request on it starts without a limit.
       response.setTimeout(unreadMs);
-      response.writeHead(ready.status, fields).end(content.length === 0 ? undefined : content);
+      endInParts(response.writeHead(ready.status, fields), content);
     };
     const answer = answerTo(request, response);
     if (answer instanceof Promise) answer.then(send, () => response.destroy());
@@ -41,4 +41,15 @@ export function adminServer(
   const server = createTlsServer({ ...limits, ...tlsOptions(certificates) }, listener);
   followCertificates(server, certificates);
   return server;
+}
+
+/** Each part that the client takes restarts the timeout. */
+function endInParts(response: ServerResponse, content: Buffer): void {
+  if (content.length <= PART_BYTES) {
+    response.end(content.length === 0 ? undefined : content);
+    return;
+  }
+  response.write(content.subarray(0, PART_BYTES), (error) => {
+    if (!error) endInParts(response, content.subarray(PART_BYTES));
+  });
 }

@@ -6,6 +6,9 @@ import { parseListenAddress } from "../listener/listen-address.ts";
 /** A client that takes nothing of its answer for this long does not read, and the answer would stay in memory. */
 export const UNREAD_MS = 30_000;
 
+/** Long answers are written in such parts, because a socket does not tell how much of one write its client has taken. */
+export const PART_BYTES = 256 * 1_024;
+
 export interface RunningHttp {
   /** `host:port` as bound. */
   readonly address: string;

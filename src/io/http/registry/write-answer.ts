@@ -2,9 +2,7 @@ import type { Socket } from "node:net";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import { STATUS_CODES } from "../../node-http.ts";
 import { encodeAnswer } from "../encoded-answer.ts";
-
-/** Long answers are written in such parts, because a socket does not tell how much of one write its client has taken. */
-const PART_BYTES = 256 * 1_024;
+import { PART_BYTES } from "../http-port.ts";
 
 /**
  * Writes a response, up to its first part, with one system call. Nothing is copied, because many clients get the same list.
