@@ -88,7 +88,7 @@ export interface Catalog {
   /** A change of any service raises it. Versions compare within one epoch. */
   readonly version: number;
   readonly epoch: number;
-  /** False after a start that restored none, while instances that are not listed may exist. */
+  /** False after a start until the replica has settled, or has the former instances from its disk or from a settled peer. */
   readonly isWhole: boolean;
   /** Lists them anew at each call. */
   services(): ServiceView[];

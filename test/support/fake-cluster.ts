@@ -16,8 +16,13 @@ export class FakeCluster {
   readonly fenced: string[] = [];
 
   /** @param node its place in the network, for a process that has another one's id. */
-  replica(replicaId: string, node = replicaId): ControlPlane {
+  replica(
+    replicaId: string,
+    node = replicaId,
+    options: { readonly settleAfterMs?: number } = {},
+  ): ControlPlane {
     return aControlPlane(this.clock, {
+      ...options,
       replicaId,
       fenced: (reason) => void this.fenced.push(reason),
       cluster: {

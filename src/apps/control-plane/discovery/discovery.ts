@@ -15,7 +15,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
   readonly epoch: number;
   version = 0;
   isSettled = false;
-  /** It began with all instances of its last run, and no other replica has any. */
+  /** It has the instances from before its start: from a settled peer, or from its disk when it runs alone. */
   isRestored = false;
   #isCutOff = false;
   readonly #services = new Map<ServiceKey, PublishedService>();

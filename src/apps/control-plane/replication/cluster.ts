@@ -197,7 +197,18 @@ export class Cluster {
   #tellCompleteness(): void {
     const { discovery } = this.#context;
     if (this.members.membership.isIsolated) discovery.setCutOff(true);
-    else if (this.isSynced) discovery.setCutOff(false);
+    else if (this.isSynced) {
+      discovery.setCutOff(false);
+      discovery.isRestored ||= this.#hasAllOfSettledPeer();
+    }
+  }
+
+  #hasAllOfSettledPeer(): boolean {
+    return this.list().some(({ origin, state, flags }) => {
+      const peer = this.replicator.peers.get(origin.replicaId);
+      const hasAll = peer?.isSynced === true && peer.received.epoch === origin.epoch;
+      return hasAll && state === "alive" && flags.isSettled && !flags.isIsolated;
+    });
   }
 
   /** Where clients reach the replicas, this one first; replicas without an address are left out. */

@@ -1,0 +1,51 @@
+import { expect, test } from "vitest";
+import { anInput } from "../../../../test/support/control-plane.ts";
+import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import type { ControlPlane } from "../start.ts";
+
+const SLOW = { settleAfterMs: 90_000 };
+
+/** What Eureka's clients would get: the services, or no list. */
+function listAt({ access }: ControlPlane): string {
+  const catalog = access.registry.catalog({ name: "anonymous", peer: "test" }, "");
+  const names = catalog.services().map(({ service }) => service);
+  return catalog.isWhole ? names.join() : "no list";
+}
+
+/** Every different answer of the next 20 s. */
+async function listsAt(cluster: FakeCluster, plane: ControlPlane): Promise<string[]> {
+  const lists = new Set<string>();
+  for (let ms = 0; ms < 20_000; ms += 10) {
+    lists.add(listAt(plane));
+    await cluster.pass(10);
+  }
+  return [...lists];
+}
+
+async function withOrders(options = {}): Promise<FakeCluster> {
+  const cluster = new FakeCluster();
+  cluster.replica("one", "one", options).replica.register(anInput({ leaseMs: 300_000 }));
+  await cluster.pass(5_000);
+  return cluster;
+}
+
+test("a replica that has caught up with a settled one gives whole lists before it settles", async () => {
+  const cluster = await withOrders();
+  const fresh = cluster.replica("two", "two", SLOW);
+  expect(await listsAt(cluster, fresh)).toEqual(["no list", "orders"]);
+  expect(fresh.discovery.isComplete).toBe(false);
+});
+
+test("replicas that have all just started give none", async () => {
+  const cluster = await withOrders(SLOW);
+  expect(await listsAt(cluster, cluster.replica("two", "two", SLOW))).toEqual(["no list"]);
+});
+
+test("a replica that starts without NATS gives none until it has caught up", async () => {
+  const cluster = await withOrders();
+  cluster.network.outage();
+  const fresh = cluster.replica("two", "two", SLOW);
+  expect(await listsAt(cluster, fresh)).toEqual(["no list"]);
+  cluster.network.restore();
+  expect(await listsAt(cluster, fresh)).toEqual(["no list", "orders"]);
+});
