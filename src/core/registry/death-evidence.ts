@@ -28,19 +28,27 @@ export function replacedAtAddress(
   due: readonly RecordLeases[],
   { nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number },
 ): ReadonlySet<InstanceRecord> {
+  const { unowned } = registry;
   const silent = new Map<string, InstanceRecord[]>();
-  for (const record of [...due, registry.unowned.group].flatMap((group) => group.members())) {
+  for (const record of [...due, unowned.group].flatMap((group) => group.members())) {
+    if (unowned.has(record) && !unowned.missedAtMs.has(record))
+      unowned.missedAtMs.set(record, nowMs);
     const address = addressOf(record);
     const others = silent.get(address);
     if (others === undefined) silent.set(address, [record]);
     else others.push(record);
   }
   if (silent.size === 0) return new Set();
-  const { unowned } = registry;
+  const hlcOf = (atMs: number) => hlcAt(wallMs - (nowMs - atMs));
   const isSince = (other: InstanceRecord, record: InstanceRecord) => {
+    if (other.firstRegisteredHlc <= record.firstRegisteredHlc) return false;
     const heardAtMs = unowned.has(record) ? unowned.heardAtMs.get(record) : record.group.heardAtMs;
-    const heardHlc = heardAtMs === undefined ? 0 : hlcAt(wallMs - (nowMs - heardAtMs) + 1);
-    return other.firstRegisteredHlc > Math.max(heardHlc, record.firstRegisteredHlc);
+    if (heardAtMs !== undefined) return other.firstRegisteredHlc > hlcOf(heardAtMs + 1);
+    const missedAtMs = unowned.missedAtMs.get(record) ?? nowMs;
+    if (other.service === record.service || other.firstRegisteredHlc >= hlcOf(missedAtMs))
+      return true;
+    // After a restart it is not known whether the two ran side by side; if so, its client is back within a lease.
+    return nowMs - missedAtMs >= record.instance.leaseMs;
   };
   const replacedBy = (other: InstanceRecord) =>
     (silent.get(addressOf(other)) ?? []).filter(

@@ -120,3 +120,24 @@ test("a silent registration stays beside a service that shared its port while it
   }
   expect([removed, registry.unowned.group.size]).toEqual([[], 1]);
 });
+
+test.each([
+  { client: "comes back", isBack: true, expected: [] },
+  { client: "stays away", isBack: false, expected: ["i0 expired"] },
+])(
+  "after a restart, a registration at the port of a younger service has one lease: its client $client",
+  ({ isBack, expected }) => {
+    const [{ instance }] = adopted(1) as [InstanceRecord];
+    const younger = anInstance({ service: "metrics", address: instance.address });
+    const group = new LeaseGroup<InstanceRecord>(15_000, "", 0);
+    registry.register({ instance: younger, defaults: undefined }, () => group, {
+      nowMs: 0,
+      wallMs: WALL_MS,
+    });
+    rounds(1_000, 14_000);
+    expect(removed).toEqual([]);
+    if (isBack) registry.renew(aLease("i0"), 14_000);
+    rounds(15_000, 20_000);
+    expect(removed).toEqual(expected);
+  },
+);

@@ -11,6 +11,8 @@ export class UnownedRecords {
   readonly group: RecordLeases = new LeaseGroup<InstanceRecord>(DEFAULT_LEASE_MS, "", 0);
   /** When the client of a registration still spoke (monotonic), for those of which that is known. */
   readonly heardAtMs = new WeakMap<InstanceRecord, number>();
+  /** When a round of expiry first found a registration here (monotonic). */
+  readonly missedAtMs = new WeakMap<InstanceRecord, number>();
   readonly #refused = new Set<InstanceRecord>();
 
   has(record: InstanceRecord): boolean {
