@@ -121,8 +121,9 @@ export class HealthMonitor {
     }
     const before = watched.state;
     watched.state = afterProbe(before, result.ok, watched.plan.thresholds);
-    const isNews = !watched.hasResult || watched.state.isHealthy !== before.isHealthy;
-    watched.hasResult = true;
+    const isTolerated = !result.ok && watched.state.isHealthy;
+    const isNews = hasResult ? watched.state.isHealthy !== before.isHealthy : !isTolerated;
+    watched.hasResult ||= isNews;
     this.#probeAgain(instanceKey, watched, startedAtMs, plan.intervalMs);
     // Last, because the listener may remove the instance.
     if (isNews) onChange(instanceKey, healthIn(watched.state), result.detail);

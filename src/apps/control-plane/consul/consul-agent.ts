@@ -93,7 +93,8 @@ export class ConsulAgent {
   }
 
   /**
-   * Registers a service, or replaces the one with its ID. Resolves when it is on disk, because programs register only once.
+   * Registers a service, or replaces the one with its ID. Waits for the disk, because programs register only once; a write
+   * that fails is logged and repeated, and does not keep the program from starting.
    * @param isWhole its former checks end; otherwise those with other IDs stay, as Consul has it
    * @throws MeshError when it is refused; the former one stays then
    */
@@ -127,6 +128,7 @@ export class ConsulAgent {
       if (kept === undefined || !isGone) throw error;
     }
     if (kept !== undefined && this.find(id) === kept) this.#forget(kept);
+    await this.#saved.flush();
   }
 
   /** Drains a service, or ends that. Does not wait until no agent uses it. @throws MeshError */

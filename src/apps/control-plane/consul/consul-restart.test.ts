@@ -55,3 +55,31 @@ test("a program that died meanwhile fails its check as usual, and is not taken f
   await next.pass(4);
   expect(await next.agent("checks")).toMatchObject({ "service:web": { Status: "critical" } });
 });
+
+test("a deregistration that was answered survives a crash", async () => {
+  const { consul } = aRun();
+  await consul.put(REGISTER, { Name: "web", Port: 80 });
+  await consul.put("/v1/agent/service/deregister/web");
+  const next = aRun();
+  await next.pass(5);
+  expect(await next.agent("services")).toEqual({});
+});
+
+test("a first failure that is tolerated leaves a check as it began", async () => {
+  const { consul, pass, agent } = aRun();
+  consul.result = { ok: false, detail: "refused", isRefused: true };
+  const Check = {
+    TCP: "127.0.0.1:80",
+    Interval: "4s",
+    FailuresBeforeCritical: 3,
+    Status: "warning",
+  };
+  await consul.put(REGISTER, { Name: "web", Port: 80, Check });
+  await pass(1);
+  expect(await agent("checks")).toMatchObject({ "service:web": { Status: "warning" } });
+  consul.result = { ok: true, detail: "connected" };
+  await pass(6);
+  expect(await agent("checks")).toMatchObject({
+    "service:web": { Status: "passing", Output: "connected" },
+  });
+});
