@@ -66,7 +66,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   );
   if (restoredCount > 0) log.info({ restoredCount, epoch }, "restored instances of the last run");
   registry.publish();
-  discovery.isRestored = restoredCount > 0 && cluster === undefined;
+  if (restoredCount > 0 && cluster === undefined) discovery.restored();
 
   const identity = { epoch, replicaId };
   const snapshots = new SnapshotKeeper({ clock, log, store, registry: records, identity });

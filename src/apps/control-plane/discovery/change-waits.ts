@@ -47,6 +47,10 @@ export class ChangeWaits implements Follower {
     for (const key of [...this.#waits.keys()]) this.#end(key);
   }
 
+  restored(): void {
+    this.#end(ANY);
+  }
+
   /** A polling client is not known to send requests, so drains do not wait for it. */
   agentsOf(): [] {
     return [];

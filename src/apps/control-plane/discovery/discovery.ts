@@ -78,6 +78,13 @@ export class Discovery implements RegistryObserver, FollowedServices {
     if (this.#staged.size > 0) this.#coalescer.changed(true);
   }
 
+  /** Sets `isRestored`, and tells followers. */
+  restored(): void {
+    this.commit();
+    this.isRestored = true;
+    for (const follower of this.#followers) follower.restored?.();
+  }
+
   /** This replica now knows all services. */
   settle(): void {
     this.commit();

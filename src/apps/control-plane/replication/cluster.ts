@@ -199,7 +199,7 @@ export class Cluster {
     if (this.members.membership.isIsolated) discovery.setCutOff(true);
     else if (this.isSynced) {
       discovery.setCutOff(false);
-      discovery.isRestored ||= this.#hasAllOfSettledPeer();
+      if (!discovery.isRestored && this.#hasAllOfSettledPeer()) discovery.restored();
     }
   }
 

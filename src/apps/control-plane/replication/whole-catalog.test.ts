@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { TestConsul } from "../../../../test/support/consul-door.ts";
 import { anInput } from "../../../../test/support/control-plane.ts";
 import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
 import type { ControlPlane } from "../start.ts";
@@ -48,4 +49,13 @@ test("a replica that starts without NATS gives none until it has caught up", asy
   expect(await listsAt(cluster, fresh)).toEqual(["no list"]);
   cluster.network.restore();
   expect(await listsAt(cluster, fresh)).toEqual(["no list", "orders"]);
+});
+
+test("a Consul client that waits with the index of another replica gets its list then", async () => {
+  const cluster = await withOrders();
+  const consul = new TestConsul(cluster.replica("two", "two", SLOW), cluster.clock);
+  const lists: unknown[] = [];
+  void consul.get("/v1/catalog/services?index=7").then(({ body }) => lists.push(body));
+  await cluster.pass(20_000);
+  expect(lists).toEqual([{ orders: [] }]);
 });
