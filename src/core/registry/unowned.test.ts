@@ -141,3 +141,12 @@ test.each([
     expect(removed).toEqual(expected);
   },
 );
+
+test("after a restart, a younger instance of the same service at its port ends a registration at once", () => {
+  adopted(1);
+  const group = new LeaseGroup<InstanceRecord>(15_000, "", 0);
+  const input = { instance: anInstance({ id: "younger" }), defaults: undefined };
+  registry.register(input, () => group, { nowMs: 0, wallMs: WALL_MS });
+  rounds(1_000, 1_000);
+  expect(removed).toEqual(["i0 expired"]);
+});
