@@ -1,5 +1,5 @@
 import { type Metadata, NO_METADATA } from "../model/instance.ts";
-import { utf8Length } from "../model/text.ts";
+import { printableAscii, utf8Length } from "../model/text.ts";
 import { MAX_METADATA_PAIRS, MAX_METADATA_VALUE_BYTES } from "../model/validate-metadata.ts";
 
 /** What Weir has no field for is written as one JSON text, in pieces: `eureka.0`, `eureka.1`. */
@@ -26,7 +26,8 @@ export function joinMetadata(pairs: Pairs, kept: object): Metadata {
     else others.push([key, value]);
   }
   const rest = others.length === 0 ? kept : { ...kept, metadata: Object.fromEntries(others) };
-  const text = asciiOf(JSON.stringify(rest));
+  // A piece may then end at any character.
+  const text = printableAscii(JSON.stringify(rest));
   if (text === "{}") return metadata.size === 0 ? NO_METADATA : metadata;
   for (let at = 0; at < text.length; at += MAX_METADATA_VALUE_BYTES) {
     const piece = text.slice(at, at + MAX_METADATA_VALUE_BYTES);
@@ -57,13 +58,4 @@ function keyOfPiece(number: number): string {
 function isPlain(key: string, value: string): boolean {
   const fits = KEY.test(key) && !PIECE.test(key) && utf8Length(value) <= MAX_METADATA_VALUE_BYTES;
   return fits && value.isWellFormed();
-}
-
-/** A piece may then end at any character. */
-function asciiOf(json: string): string {
-  if (!/[^\x20-\x7e]/.test(json)) return json;
-  return json.replace(
-    /[^\x20-\x7e]/g,
-    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
 }

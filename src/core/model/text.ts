@@ -28,13 +28,18 @@ function isPairAt(text: string, index: number): boolean {
 
 /** Quotes and shortens the text, and escapes everything but printable ASCII: safe in logs, terminals and headers. */
 export function echo(text: string): string {
-  const start = text
-    .slice(0, ECHO_CHARACTERS)
-    .replace(/["\\]/g, "\\$&")
-    .replace(NOT_PRINTABLE_ASCII, escapeUnit);
+  const start = printableAscii(text.slice(0, ECHO_CHARACTERS).replace(/["\\]/g, "\\$&"));
   return text.length <= ECHO_CHARACTERS
     ? `"${start}"`
     : `"${start}..." (${text.length} characters)`;
+}
+
+/** Writes all other characters as JSON does: `\u00e9`. */
+export function printableAscii(text: string): string {
+  // A replacement by a function is slow even where nothing matches.
+  return text.search(NOT_PRINTABLE_ASCII) < 0
+    ? text
+    : text.replace(NOT_PRINTABLE_ASCII, escapeUnit);
 }
 
 function escapeUnit(unit: string): string {
