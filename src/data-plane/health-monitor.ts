@@ -46,7 +46,7 @@ interface Watched {
   readonly abort: AbortController;
   readonly addedAtMs: number;
   state: ProbeState;
-  hasResult: boolean;
+  hasReported: boolean;
   cancelTimer: () => void;
 }
 
@@ -70,7 +70,7 @@ export class HealthMonitor {
       abort: new AbortController(),
       addedAtMs: this.#options.clock.nowMs(),
       state,
-      hasResult: false,
+      hasReported: false,
       cancelTimer: () => undefined,
     };
     this.#watched.set(instanceKey, watched);
@@ -112,9 +112,9 @@ export class HealthMonitor {
   #record(instanceKey: string, watched: Watched, result: ProbeResult, startedAtMs: number): void {
     if (watched.abort.signal.aborted) return;
     const { clock, onChange } = this.#options;
-    const { plan, addedAtMs, hasResult } = watched;
+    const { plan, addedAtMs, hasReported } = watched;
     const isYoung = clock.nowMs() - addedAtMs < STARTING_MS;
-    if (result.isRefused && !hasResult && !watched.state.isProven && isYoung) {
+    if (result.isRefused && !hasReported && !watched.state.isProven && isYoung) {
       const intervalMs = Math.min(plan.intervalMs, STARTING_INTERVAL_MS);
       this.#probeAgain(instanceKey, watched, startedAtMs, intervalMs);
       return;
@@ -122,8 +122,8 @@ export class HealthMonitor {
     const before = watched.state;
     watched.state = afterProbe(before, result.ok, watched.plan.thresholds);
     const isTolerated = !result.ok && watched.state.isHealthy;
-    const isNews = hasResult ? watched.state.isHealthy !== before.isHealthy : !isTolerated;
-    watched.hasResult ||= isNews;
+    const isNews = hasReported ? watched.state.isHealthy !== before.isHealthy : !isTolerated;
+    watched.hasReported ||= isNews;
     this.#probeAgain(instanceKey, watched, startedAtMs, plan.intervalMs);
     // Last, because the listener may remove the instance.
     if (isNews) onChange(instanceKey, healthIn(watched.state), result.detail);
