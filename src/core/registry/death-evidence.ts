@@ -31,8 +31,6 @@ export function replacedAtAddress(
   const { unowned } = registry;
   const silent = new Map<string, InstanceRecord[]>();
   for (const record of [...due, unowned.group].flatMap((group) => group.members())) {
-    if (unowned.has(record) && !unowned.missedAtMs.has(record))
-      unowned.missedAtMs.set(record, nowMs);
     const address = addressOf(record);
     const others = silent.get(address);
     if (others === undefined) silent.set(address, [record]);

@@ -59,6 +59,7 @@ export function expireDue(
   time: RoundTime,
   hold?: ExpiryHold,
 ): Expired {
+  registry.unowned.beginRound(time.nowMs);
   const due = registry.leases.takeDue(time.nowMs);
   const expired = { silent: 0, refused: 0, replaced: 0 };
   for (const record of replacedAtAddress(registry, due, time)) {

@@ -150,3 +150,25 @@ test("after a restart, a younger instance of the same service at its port ends a
   rounds(1_000, 1_000);
   expect(removed).toEqual(["i0 expired"]);
 });
+
+test.each([
+  { first: "unknown", heardAtMs: undefined },
+  { first: "known", heardAtMs: 0 },
+])(
+  "a registration that loses its owner again has a lease again; when it fell silent first was $first",
+  ({ heardAtMs }) => {
+    const [record] = adopted(1) as [InstanceRecord];
+    if (heardAtMs !== undefined) registry.unowned.heardAtMs.set(record, heardAtMs);
+    rounds(0, 1_000);
+    registry.renew(aLease("i0"), 2_000);
+    const input = { instance: anInstance({ service: "metrics" }), defaults: undefined };
+    const group = new LeaseGroup<InstanceRecord>(15_000, "", 3_000);
+    registry.register(input, () => group, { nowMs: 3_000, wallMs: WALL_MS + 3_000 });
+    rounds(3_000, 9_000);
+    registry.regroup(record, registry.unowned.group);
+    rounds(10_000, 24_000);
+    expect(removed).toEqual([]);
+    rounds(25_000, 25_000);
+    expect(removed).toEqual(["i0 expired"]);
+  },
+);

@@ -10,9 +10,9 @@ export class UnownedRecords {
   /** Never in the lease wheel. */
   readonly group: RecordLeases = new LeaseGroup<InstanceRecord>(DEFAULT_LEASE_MS, "", 0);
   /** When the client of a registration still spoke (monotonic), for those of which that is known. */
-  readonly heardAtMs = new WeakMap<InstanceRecord, number>();
+  readonly heardAtMs = new Map<InstanceRecord, number>();
   /** When a round of expiry first found a registration here (monotonic). */
-  readonly missedAtMs = new WeakMap<InstanceRecord, number>();
+  readonly missedAtMs = new Map<InstanceRecord, number>();
   readonly #refused = new Set<InstanceRecord>();
 
   has(record: InstanceRecord): boolean {
@@ -22,6 +22,14 @@ export class UnownedRecords {
   /** Whether a registration of this replica has a client that is silent, or none. */
   isSilent(record: InstanceRecord): boolean {
     return this.has(record) || (record.isOwn && record.isSuspect && !record.isGone);
+  }
+
+  /** Begins a round of expiry. The times of an earlier silence say nothing about the next one. */
+  beginRound(nowMs: number): void {
+    for (const times of [this.heardAtMs, this.missedAtMs])
+      for (const record of times.keys()) if (!this.has(record)) times.delete(record);
+    for (const record of this.group.members())
+      if (!this.missedAtMs.has(record)) this.missedAtMs.set(record, nowMs);
   }
 
   /** A probe found its port closed: it may expire, as far as self-preservation allows. */
