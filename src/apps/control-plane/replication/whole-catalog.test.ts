@@ -51,6 +51,16 @@ test("a replica that starts without NATS gives none until it has caught up", asy
   expect(await listsAt(cluster, fresh)).toEqual(["no list", "orders"]);
 });
 
+test("a settled replica that is heard, and dies before it has sent its records, does not count", async () => {
+  const cluster = await withOrders();
+  cluster.replica("three", "three", SLOW);
+  const fresh = cluster.replica("two", "two", SLOW);
+  cluster.network.cut(["two", "three"], ["one"]);
+  expect(await listsAt(cluster, fresh)).toEqual(["no list"]);
+  cluster.network.kill("one");
+  expect(await listsAt(cluster, fresh)).toEqual(["no list"]);
+});
+
 test("a Consul client that waits with the index of another replica gets its list then", async () => {
   const cluster = await withOrders();
   const consul = new TestConsul(cluster.replica("two", "two", SLOW), cluster.clock);
