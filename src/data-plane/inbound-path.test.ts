@@ -60,12 +60,13 @@ test("callers limit the time, and what they ask for is counted until it ends", (
   const requests = [send(), send(), send()];
   expect(requests[0]?.asked.timeoutMs).toBe(Number.POSITIVE_INFINITY);
   clock.advance(1_000);
-  expect(path.report().inFlight).toBeCloseTo(2.25, 2);
+  expect(path.report(200).inFlight).toBeCloseTo(2.25, 2);
   requests[0]?.end("responded", 200);
   requests[1]?.end("responded", 500);
   requests[2]?.end("client-gone");
   clock.advance(1_000);
-  expect(path.report()).toMatchObject({ requestsPerSecond: 1, failuresPerSecond: 0.5 });
+  send();
+  expect(path.report(200)).toMatchObject({ requestsPerSecond: 1.5, failuresPerSecond: 0.5 });
   expect(lines).toMatchObject([
     { service: "default/orders", endpoint: "o-1", status: 200, bytes: 7, ms: 1_000, flags: "" },
     { status: 500, flags: "" },

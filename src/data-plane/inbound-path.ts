@@ -2,7 +2,7 @@ import type { ServedReport } from "../core/balancing/load-report.ts";
 import { ServedLoad, type ServedRequest } from "../core/balancing/served-load.ts";
 import { invariant } from "../core/model/invariant.ts";
 import { serviceKey } from "../core/model/names.ts";
-import { type AttemptEnd, outcomeOfAttempt } from "../core/resilience/outcome.ts";
+import { type AttemptEnd, outcomeOfAttempt, outcomeOfStatus } from "../core/resilience/outcome.ts";
 import { spokenOn } from "../core/routing/port-choice.ts";
 import type { Clock } from "../ports/clock.ts";
 import type {
@@ -107,13 +107,14 @@ export class InboundPath implements ExchangeHandler {
   }
 
   /** Shared by all requests. */
-  readonly report = (): ServedReport => this.served.report(this.clock.nowMs(), true);
+  readonly report = (status: number): ServedReport =>
+    this.served.report(this.clock.nowMs(), outcomeOfStatus(status));
 }
 
 /** One request on its way to the program. */
 class InboundRequest implements AttemptListener {
   readonly wantsReport = false;
-  readonly ownReport: () => ServedReport;
+  readonly ownReport: (status: number) => ServedReport;
   readonly #path: InboundPath;
   readonly #exchange: Exchange;
   readonly #served: ServedRequest;

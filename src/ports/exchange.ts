@@ -42,8 +42,9 @@ export interface AttemptListener {
   /**
    * For an agent beside the endpoint, which reports its load in its place: called when the response begins, for clients that
    * ask. The endpoint then gets no such request.
+   * @param status of that response, as for `attemptEnded`
    */
-  readonly ownReport?: (() => ServedReport) | undefined;
+  readonly ownReport?: ((status: number) => ServedReport) | undefined;
 
   /**
    * The first part of the response arrived, in an attempt that may last much longer (a stream): the response

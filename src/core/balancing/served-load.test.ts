@@ -54,3 +54,18 @@ test("a stream that lasts for minutes says nothing about how long requests take"
   served.end(served.begin(20), "success", 600_020);
   expect(served.report(600_020).idleMs).toBe(20);
 });
+
+test.each([
+  { outcome: "success", requestsPerSecond: 1, failuresPerSecond: 0 },
+  { outcome: "failure", requestsPerSecond: 1, failuresPerSecond: 1 },
+  { outcome: "cancelled", requestsPerSecond: 0, failuresPerSecond: 0 },
+] as const)(
+  "a response has the rates that hold after its end: $outcome",
+  ({ outcome, ...rates }) => {
+    const served = new ServedLoad(0);
+    const request = served.begin(0);
+    expect(served.report(20, outcome)).toMatchObject(rates);
+    served.end(request, outcome, 20);
+    expect(served.report(20)).toMatchObject(rates);
+  },
+);

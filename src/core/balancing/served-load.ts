@@ -80,10 +80,15 @@ export class ServedLoad {
       (tookMs / Math.max(1, meanInFlight) - this.#idleMs) / Math.min(RESPONSES, this.#successes);
   }
 
-  /** @param isAnswering the report goes out with the head of a response, whose request has not ended yet */
-  report(nowMs: number, isAnswering = false): ServedReport {
+  /**
+   * @param answering how the response that carries the report turned out; its request has not ended yet. The rates count it:
+   * gRPC's libraries give no weight to an instance with a rate of 0, and far too much to one whose quick failure is not told.
+   */
+  report(nowMs: number, answering?: Outcome): ServedReport {
     this.#advance(nowMs);
-    const now = this.#inFlight - (isAnswering ? 1 : 0);
+    const now = this.#inFlight - (answering === undefined ? 0 : 1);
+    const failing = answering === "failure" ? 1 : 0;
+    const ending = answering === "success" ? 1 : failing;
     const { atMs, load, requests, failures } = this.#since;
     const ms = Math.max(MIN_RATE_MS, nowMs - atMs);
     return {
@@ -91,8 +96,8 @@ export class ServedLoad {
       idleMs: this.#idleMs,
       errorRate: this.#errorRate,
       meanInFlight: (this.#load - load) / ms,
-      requestsPerSecond: ((this.#requests - requests) * 1_000) / ms,
-      failuresPerSecond: ((this.#failures - failures) * 1_000) / ms,
+      requestsPerSecond: ((this.#requests + ending - requests) * 1_000) / ms,
+      failuresPerSecond: ((this.#failures + failing - failures) * 1_000) / ms,
     };
   }
 

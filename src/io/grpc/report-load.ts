@@ -25,9 +25,10 @@ export function reportLoadInterceptorOn(clock: Clock): ServerInterceptor {
         }),
       sendStatus(status, next) {
         const metadata = status.metadata ?? new Metadata();
-        const report = encodeOrcaReport(served.report(clock.nowMs(), !isOver));
+        const outcome = outcomeOfCall(status.code);
+        const report = encodeOrcaReport(served.report(clock.nowMs(), isOver ? undefined : outcome));
         metadata.set(GRPC_REPORT, Buffer.from(report));
-        end(outcomeOfCall(status.code));
+        end(outcome);
         next({ ...status, metadata });
       },
     });

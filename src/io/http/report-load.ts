@@ -17,7 +17,8 @@ export function reportLoadOf(server: Pick<Server, "prependListener">, clock: Clo
     });
     if (request.headers[REPORT_WISH.name] === undefined) return;
     onHeaders(response, () => {
-      response.setHeader(REPORT_HEADER, orcaReport(served.report(clock.nowMs(), true)));
+      const report = served.report(clock.nowMs(), outcomeOfStatus(response.statusCode));
+      response.setHeader(REPORT_HEADER, orcaReport(report));
     });
   });
 }

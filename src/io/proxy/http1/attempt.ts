@@ -68,7 +68,8 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     const { head, client } = context;
     const ownReport = head.asksForReport ? listener.ownReport : undefined;
     const request = ownReport === undefined ? head : withoutReport(head);
-    const addedLines = () => context.addedLines + (ownReport ? reportLine(ownReport()) : "");
+    const addedLines = (status: number) =>
+      context.addedLines + (ownReport ? reportLine(ownReport(status)) : "");
     this.response = new ResponseRelay(request, client, pool.heads, addedLines);
     this.#context = context;
     this.#pool = pool;

@@ -77,7 +77,7 @@ export class ResponseRelay {
   readonly #request: RelayedRequest;
   readonly #sink: AnswerSink;
   readonly #heads: ResponseHeads;
-  readonly #addedLines: () => string;
+  readonly #addedLines: (status: number) => string;
   #head: ResponseHead | undefined;
   #body: BodyFraming = NO_BODY;
   /** An incomplete head, or the held part of a short body. */
@@ -91,7 +91,7 @@ export class ResponseRelay {
     request: RelayedRequest,
     sink: AnswerSink,
     heads: ResponseHeads,
-    addedLines: () => string,
+    addedLines: (status: number) => string,
   ) {
     this.#addedLines = addedLines;
     this.#heads = heads;
@@ -212,7 +212,7 @@ export class ResponseRelay {
       lines +
       coding +
       wish +
-      this.#addedLines() +
+      this.#addedLines(status) +
       this.#sink.connectionLines(this.isUndelimited || isUnread)
     );
   }
@@ -224,7 +224,7 @@ export class ResponseRelay {
     }
     this.state = "switched";
     const wish = `connection: upgrade\r\nupgrade: ${head.upgrade}\r\n\r\n`;
-    this.#sink.write(head.lines + this.#addedLines() + wish, rest);
+    this.#sink.write(head.lines + this.#addedLines(head.status) + wish, rest);
   }
 
   /** Writes what belongs to the body, behind `head`. */

@@ -97,7 +97,7 @@ export class Http2Attempt implements StreamWaiter, AnswerUser {
     if (isHead) this.#begin(block.status, isEnd);
     this.#grpcStatus = block.grpcStatus ?? this.#grpcStatus;
     if (block.loadReport !== "" || block.grpcReport !== "") this.#readReport(block);
-    const bytes = withReport(block, isEnd, request, this.#listener);
+    const bytes = withReport(block, isEnd, this.#resultStatus, request, this.#listener);
     stream.headers(isHead && added ? withField(bytes, added.name, added.value) : bytes, isEnd);
     if (isEnd) this.#finish();
   }
@@ -202,11 +202,18 @@ export class Http2Attempt implements StreamWaiter, AnswerUser {
     if (traffic !== "grpc") stream.dueTick = ticker.after(this.#limits.idleTimeoutMs);
   }
 
+  get #grpcCode(): number {
+    return this.#grpcStatus ?? grpcCodeOfAnswer(this.#status);
+  }
+
+  /** gRPC calls fail under an HTTP status of 200, so their own status counts. */
+  get #resultStatus(): number {
+    return this.#exchange.traffic === "grpc" ? httpStatusOf(this.#grpcCode) : this.#status;
+  }
+
   #finish(): void {
-    const isCall = this.#exchange.traffic === "grpc";
-    const code = this.#grpcStatus ?? grpcCodeOfAnswer(this.#status);
-    this.#exchange.grpcStatus = code;
-    this.#end("responded", isCall ? httpStatusOf(code) : this.#status, "");
+    this.#exchange.grpcStatus = this.#grpcCode;
+    this.#end("responded", this.#resultStatus, "");
   }
 
   /** Ends the attempt. A response that the client has received in part is broken off. */

@@ -15,19 +15,21 @@ export function reportIn({ loadReport, grpcReport }: ResponseBlock): LoadReport 
 /**
  * The block for the client: with the endpoint's report if it asked for one, or with that of the agent beside the endpoint.
  * @param isEnd gRPC calls report in their trailers, and whether or not the client asks: none does.
+ * @param status of the response so far, as for `attemptEnded`
  */
 export function withReport(
   block: ResponseBlock,
   isEnd: boolean,
+  status: number,
   { isGrpc, reportWish }: RequestBlock,
   { ownReport }: AttemptListener,
 ): Buffer {
-  const { bytes, loadReport, grpcReport, status } = block;
+  const { bytes, loadReport, grpcReport } = block;
   if (ownReport !== undefined) {
     if (isGrpc)
-      return isEnd ? withField(bytes, GRPC_REPORT, merged(ownReport(), grpcReport)) : bytes;
-    const isHead = reportWish !== "" && status >= 200;
-    return isHead ? withField(bytes, REPORT_HEADER, orcaReport(ownReport())) : bytes;
+      return isEnd ? withField(bytes, GRPC_REPORT, merged(ownReport(status), grpcReport)) : bytes;
+    const isHead = reportWish !== "" && block.status >= 200;
+    return isHead ? withField(bytes, REPORT_HEADER, orcaReport(ownReport(status))) : bytes;
   }
   if (reportWish === "") return bytes;
   return withField(withField(bytes, REPORT_HEADER, loadReport), GRPC_REPORT, grpcReport);
