@@ -116,12 +116,13 @@ test.each([
   },
 ])("gRPC's weighted_round_robin prefers the quicker of $what", async ({ start }) => {
   const ports = [await start("slow", 50), await start("quick", 1)];
-  const policy = { weighted_round_robin: { blackout_period: "0s", weight_update_period: "0.1s" } };
+  // Both must have answered before weights count: findings/grpc-js-weighted-round-robin-newcomer.sh.
+  const policy = { weighted_round_robin: { blackout_period: "2s", weight_update_period: "0.1s" } };
   const client = new EchoClient(`ipv4:${ports.map((port) => `127.0.0.1:${port}`).join()}`, {
     "grpc.service_config": JSON.stringify({ loadBalancingConfig: [policy] }),
   });
-  await waitUntil("most calls go to the quicker one", 20_000, async () => {
-    const { quick = 0 } = await client.tally(20);
-    return quick >= 16;
+  await waitUntil("most calls go to the quicker one", 40_000, async () => {
+    const { quick = 0 } = await client.tally(200);
+    return quick >= 140;
   });
 });
