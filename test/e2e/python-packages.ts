@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
@@ -20,11 +21,9 @@ export async function pythonWith(
 ): Promise<readonly string[]> {
   const python = ["env", `PYTHONPATH=${folder}`, "python3"];
   // They may be there and not work: Python itself was replaced by a newer one since.
-  const works = await run("env", [...python.slice(1), "-c", check]).then(
-    () => true,
-    () => false,
-  );
-  if (!works) await install(folder, packages);
+  if (existsSync(folder))
+    await run("env", [...python.slice(1), "-c", check]).catch(() => remove(folder));
+  if (!existsSync(folder)) await install(folder, packages);
   return python;
 }
 
@@ -34,6 +33,15 @@ async function install(folder: string, packages: readonly string[]): Promise<voi
   const unfinished = await mkdtemp(join(dirname(folder), "unfinished-"));
   const pip = ["-m", "pip", "install", "--quiet", "--only-binary", ":all:", "--no-deps"];
   await run("python3", [...pip, "--target", unfinished, ...packages]);
-  await rm(folder, { recursive: true, force: true });
-  await rename(unfinished, folder);
+  try {
+    await rename(unfinished, folder);
+  } catch (error) {
+    if (!existsSync(folder)) throw error;
+    // The other run was quicker, and its programs may be running from there.
+    await remove(unfinished);
+  }
+}
+
+function remove(folder: string): Promise<void> {
+  return rm(folder, { recursive: true, force: true });
 }
