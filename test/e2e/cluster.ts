@@ -6,7 +6,7 @@ import { freePort } from "../support/free-port.ts";
 import { NatsServerProcess } from "../support/nats-server.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
 import { waitUntil } from "../support/wait-until.ts";
-import { answer } from "./control-plane.ts";
+import { answer, reconnected } from "./control-plane.ts";
 import type { Program, Stage } from "./stage.ts";
 
 const START_TIMEOUT_MS = 20_000;
@@ -131,7 +131,7 @@ export async function startReplica(stage: Stage, options: ReplicaOptions): Promi
   args.push("--state-dir", join(stage.directory, id), ...(options.args ?? []));
   if (settleAfter !== undefined) args.push("--settle-after", settleAfter);
   let program: Program;
-  const restart = async (): Promise<void> => {
+  const start = async (): Promise<void> => {
     program = stage.weir(id, args, options.within);
     const ended = program.exited.then((exit) => {
       throw new Error(`${id} ended with ${exit} instead of serving`);
@@ -141,10 +141,11 @@ export async function startReplica(stage: Stage, options: ReplicaOptions): Promi
     });
     await Promise.race([serves, ended]);
   };
-  await restart();
+  await start();
+  const { registry, admin } = clientsOf(stage, address);
   return {
-    ...{ id, address, adminAddress, restart, cut, heal, program: () => program },
-    ...clientsOf(stage, address),
+    ...{ id, address, adminAddress, registry, admin, cut, heal, program: () => program },
+    restart: () => start().then(() => reconnected(registry, admin)),
     kill: async () => {
       program.signal("SIGKILL");
       await program.exited;

@@ -1,5 +1,6 @@
 import { join } from "node:path";
-import { type ClientUnaryCall, credentials, type ServiceError } from "@grpc/grpc-js";
+import { promisify } from "node:util";
+import { type Client, type ClientUnaryCall, credentials, type ServiceError } from "@grpc/grpc-js";
 import { AdminServiceClient, type GetStatusResponse } from "../../src/gen/weir/v1/admin.ts";
 import { RegistryServiceClient } from "../../src/gen/weir/v1/registry.ts";
 import { freePort } from "../support/free-port.ts";
@@ -58,7 +59,14 @@ export async function startControlPlane(
     admin.close();
     return undefined;
   });
-  return { address, adminAddress, registry, admin, program: () => program, restart: start };
+  const restart = () => start().then(() => reconnected(registry, admin));
+  return { address, adminAddress, registry, admin, program: () => program, restart };
+}
+
+/** A client that called a dead server fails every call until its backoff is over, even if the server is back. */
+export async function reconnected(...clients: readonly Client[]): Promise<void> {
+  const deadline = Date.now() + START_TIMEOUT_MS;
+  await Promise.all(clients.map((client) => promisify(client.waitForReady).call(client, deadline)));
 }
 
 /** A unary call as a promise: `answer((callback) => client.method(request, callback))`. */
