@@ -1,3 +1,4 @@
+import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import { PlainLineReporter } from "./test/support/plain-line-reporter.ts";
 
@@ -13,6 +14,8 @@ const hookTimeout = testTimeout;
 export default defineConfig({
   test: {
     reporters: ["default", new PlainLineReporter()],
+    // The default leaves one core to the runner, which is half of a small machine.
+    maxWorkers: Math.max(2, availableParallelism() - 1),
     projects: [
       {
         test: {
@@ -56,8 +59,8 @@ export default defineConfig({
           include: ["test/e2e/**/*.test.ts"],
           testTimeout: 2 * testTimeout,
           hookTimeout,
-          // A load test beside another one measures the other one.
-          fileParallelism: false,
+          // At their small scale these mostly wait for leases and drains.
+          maxWorkers: 2,
           sequence: { groupOrder: 2 },
         },
       },
