@@ -46,7 +46,11 @@ async function build(target) {
   const fresh = `${program}.${process.pid}.new`;
   try {
     const bundle = await rolldown({
-      input: join(root, "src/apps/cli/main.ts"),
+      input: {
+        main: join(root, "src/apps/cli/main.ts"),
+        // `weir demo` starts it as a process, from the file beside its own.
+        "plain-service": join(root, "src/apps/demo/plain-service.ts"),
+      },
       platform: "node",
       tsconfig: false,
       // grpc-js loads it only for channelz, which Weir does not use, and it is as large as grpc-js.
