@@ -3,11 +3,9 @@ import { createWriteStream } from "node:fs";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { type Nginx, type NginxOptions, startNginx } from "../support/nginx.ts";
+import { MAIN as WEIR } from "../support/weir-process.ts";
 import type { Run } from "./scale.ts";
-
-const WEIR = fileURLToPath(new URL("../../src/apps/cli/main.ts", import.meta.url));
 
 /** A program asked to end gets as long as its own graceful end may take, then SIGKILL. */
 const STOP_TIMEOUT_MS = 15_000;

@@ -2,7 +2,6 @@ import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { serverConfigFrom } from "../../src/apps/control-plane/config.ts";
@@ -10,10 +9,9 @@ import { runServer } from "../../src/apps/control-plane/main.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
 import { connectApi } from "../../src/io/grpc/api-client.ts";
 import { anInstance } from "../support/builders.ts";
-import { WeirProcess } from "../support/weir-process.ts";
+import { MAIN, WeirProcess } from "../support/weir-process.ts";
 
 /** Completion by the shells themselves. */
-const MAIN = fileURLToPath(new URL("../../src/apps/cli/main.ts", import.meta.url));
 
 const run = promisify(execFile);
 

@@ -1,8 +1,8 @@
-import { fileURLToPath } from "node:url";
+import { builtProgram } from "./built-program.ts";
 import { RunningProcess } from "./running-process.ts";
 
-/** The command's sources. */
-export const MAIN = fileURLToPath(new URL("../../src/apps/cli/main.ts", import.meta.url));
+/** The command, bundled from the current sources. */
+export const MAIN = builtProgram();
 
 /** A `weir` process of a test. */
 export class WeirProcess extends RunningProcess {
