@@ -18,6 +18,11 @@ const FILES = ["envoy", "xds"].flatMap((folder) =>
     .map((name) => `${folder}/${name}`),
 );
 
+/** Newer than that copy. Envoy itself judges these, in test/e2e/envoy-policies.test.ts. */
+const NEWER = [
+  "envoy.extensions.upstreams.http.v3.HttpProtocolOptions: hash_policy = 10 LABEL_REPEATED TYPE_MESSAGE HashPolicy",
+];
+
 interface Field {
   readonly name: string;
   readonly number: number;
@@ -56,5 +61,5 @@ test("every field of the excerpt of Envoy's API is one of the original", () => {
     const known = new Set(originals.get(message));
     return fields.filter((field) => !known.has(field)).map((field) => `${message}: ${field}`);
   });
-  expect(wrong).toEqual([]);
+  expect(wrong).toEqual(NEWER);
 });

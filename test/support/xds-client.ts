@@ -4,6 +4,7 @@ import type { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
 import type { XdsType } from "../../src/core/xds/resource.ts";
 import { Cluster } from "../../src/gen/envoy/config/cluster/v3/cluster.ts";
+import { TypedExtensionConfig } from "../../src/gen/envoy/config/core/v3/base.ts";
 import {
   ClusterLoadAssignment,
   LbEndpoint,
@@ -136,6 +137,7 @@ function memberText({ hostIdentifier, loadBalancingWeight }: LbEndpoint): string
 }
 
 const NAMES: Readonly<Record<XdsType, (bytes: Buffer) => string>> = {
+  filter: (bytes) => TypedExtensionConfig.decode(bytes).name,
   listener: (bytes) => Listener.decode(bytes).name,
   route: (bytes) => RouteConfiguration.decode(bytes).name,
   cluster: (bytes) => Cluster.decode(bytes).name,

@@ -4,7 +4,7 @@ const TYPE = "type.googleapis.com/envoy";
 
 /**
  * A file of listeners that Envoy watches: it takes a new one, moved to the same place, without losing a connection. Their
- * clusters come from Weir.
+ * clusters and session filters come from Weir, so a policy changes nothing in the file.
  */
 export function envoyListeners(gateways: readonly Gateway[]): object {
   return { resources: gateways.map(listenerOf) };
@@ -58,6 +58,7 @@ function connectionManager(name: string, routes: readonly GatewayRoute[]): objec
     strip_any_host_port: true,
     upgrade_configs: [{ upgrade_type: "websocket" }],
     http_filters: [
+      ...[...new Set(routes.map(({ cluster }) => cluster))].map(sessionFilter),
       {
         name: "router",
         typed_config: { "@type": `${TYPE}.extensions.filters.http.router.v3.Router` },
@@ -70,8 +71,24 @@ function connectionManager(name: string, routes: readonly GatewayRoute[]): objec
       virtual_hosts: hosts.map((host) => ({
         name: host,
         domains: [host],
-        routes: routesFor(host, routes).map(routeOf),
+        routes: routesFor(host, routes).flatMap(routesOf),
       })),
+    },
+  };
+}
+
+const SESSIONS = `${TYPE}.extensions.filters.http.stateful_session.v3.StatefulSession`;
+
+/** One for each service, which only its routes turn on. */
+function sessionFilter(cluster: string): object {
+  return {
+    name: cluster,
+    disabled: true,
+    config_discovery: {
+      config_source: { resource_api_version: "V3", ads: {}, initial_fetch_timeout: "5s" },
+      type_urls: [SESSIONS],
+      // No sessions, for a control plane that is away or serves no filters.
+      default_config: { "@type": SESSIONS },
     },
   };
 }
@@ -85,33 +102,63 @@ function routesFor(host: string, routes: readonly GatewayRoute[]): GatewayRoute[
   return [...own, ...others].sort((a, b) => b.path.length - a.path.length);
 }
 
-function routeOf({ path, cluster, stripsPath }: GatewayRoute): object {
+/** Failures after which nothing was processed. */
+const UNPROCESSED = "connect-failure,refused-stream,reset-before-request";
+
+/** Source: RFC 9110, 9.2.2. */
+const IDEMPOTENT = {
+  name: ":method",
+  string_match: { safe_regex: { regex: "GET|HEAD|OPTIONS|TRACE|PUT|DELETE" } },
+};
+
+/** As in agents, an idempotent request is also retried when its connection breaks before the response. */
+function routesOf(route: GatewayRoute): object[] {
+  return [routeOf(route, [IDEMPOTENT], `${UNPROCESSED},reset`), routeOf(route, [], UNPROCESSED)];
+}
+
+function routeOf(
+  { path, cluster, stripsPath }: GatewayRoute,
+  headers: readonly object[],
+  retryOn: string,
+): object {
   return {
-    match: path === "" ? { prefix: "/" } : { path_separated_prefix: path },
+    match: { ...(path === "" ? { prefix: "/" } : { path_separated_prefix: path }), headers },
     route: {
       cluster,
       // For services that send a client always to the same instance.
       hash_policy: [{ connection_properties: { source_ip: true } }],
       // Envoy would end every request and stream after 15 s.
       timeout: "0s",
-      // Only where nothing was processed, and at another instance.
-      retry_policy: {
-        retry_on: "connect-failure,refused-stream",
-        num_retries: 2,
-        retry_host_predicate: [
-          {
-            name: "previous",
-            typed_config: {
-              "@type": `${TYPE}.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate`,
-            },
-          },
-        ],
-        host_selection_retry_max_attempts: 3,
-      },
+      retry_policy: { retry_on: retryOn, ...AT_ANOTHER_INSTANCE },
       ...(stripsPath && path !== "" && { regex_rewrite: withoutPath(path) }),
+    },
+    typed_per_filter_config: {
+      [cluster]: { "@type": `${TYPE}.config.route.v3.FilterConfig`, config: {} },
     },
   };
 }
+
+const AT_ANOTHER_INSTANCE = {
+  num_retries: 2,
+  retry_host_predicate: [
+    {
+      name: "previous",
+      typed_config: {
+        "@type": `${TYPE}.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate`,
+      },
+    },
+  ],
+  // Envoy picks until it finds another one, and a dead instance wins most picks: it has the fewest requests.
+  host_selection_retry_max_attempts: 200,
+  // The last attempt goes to a backup, if there is one.
+  retry_priority: {
+    name: "previous",
+    typed_config: {
+      "@type": `${TYPE}.extensions.retry.priority.previous_priorities.v3.PreviousPrioritiesConfig`,
+      update_frequency: 2,
+    },
+  },
+};
 
 /** `/orders/7` becomes `/7`, and `/orders` becomes `/`. */
 function withoutPath(path: string): object {

@@ -32,6 +32,8 @@ export interface ServiceAgent {
   inFlightTo(registrationId: RegistrationId): number | undefined;
   /** For an agent that never says what it has under way: what is left of its calls of before `version`. */
   callsBefore?(version: number): EarlierCalls;
+  /** For such an agent: whether its sessions may stay at a draining registration, or their last calls may still run. */
+  hasSessionsAt?(registrationId: RegistrationId): boolean;
 }
 
 /** An agent that holds a drain up, and why. */
@@ -120,6 +122,9 @@ function whyPending(
   { registrationId, hasEnded, outSince }: BarrierInput,
 ): Omit<PendingAgent, "agentId"> | undefined {
   const { lostForMs, countsForMs = LOST_AGENT_MS, ackedVersion } = agent;
+  if (agent.hasSessionsAt?.(registrationId) === true) {
+    return { kind: "in-flight", detail: "its sessions stay there until sessionDrain is over" };
+  }
   const calls = outSince === undefined ? undefined : agent.callsBefore?.(neededVersion);
   if (calls !== undefined && calls !== "running" && agent.isHolding !== true) return undefined;
   if (lostForMs !== undefined) {

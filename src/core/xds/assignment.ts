@@ -1,7 +1,7 @@
-import { DRAINING, endpointClass, UNUSABLE } from "../balancing/endpoint-class.ts";
+import { DRAINING, endpointClass, ORDINARY, UNUSABLE } from "../balancing/endpoint-class.ts";
 import type { Endpoint } from "../model/endpoint.ts";
 import type { Address, Locality } from "../model/instance.ts";
-import type { InstanceId } from "../model/names.ts";
+import type { InstanceId, RegistrationId } from "../model/names.ts";
 import { choosePort, type Traffic } from "../routing/port-choice.ts";
 
 /** Endpoints that clients treat alike. */
@@ -22,6 +22,8 @@ export interface GroupMember {
   readonly port: number;
   /** At least 1. */
   readonly weight: number;
+  /** It gets only the requests of sessions that it has already. */
+  readonly isForSessions?: boolean;
 }
 
 export interface AssignmentRules {
@@ -33,19 +35,31 @@ export interface AssignmentRules {
    * of one weight form a locality.
    */
   readonly weighsLocalities: boolean;
+  /** Whether sessions stay at an endpoint that gets no new requests. Default: the client keeps no sessions. */
+  readonly keepsSessions?: ((endpoint: Endpoint) => boolean) | undefined;
   /** The address to connect to; `undefined` for one that this client cannot use, or that is not known yet. */
   addressOf(address: Address): Address | undefined;
+}
+
+/** Whether clients know two endpoints of one priority. gRPC's libraries fail calls rather than use an ejected one. */
+export function hasSpare(endpoints: readonly Endpoint[]): boolean {
+  const priorities = endpoints
+    .filter((one) => endpointClass(one) === ORDINARY)
+    .map(({ priority }) => priority);
+  return new Set(priorities).size < priorities.length;
 }
 
 export interface Assignment {
   readonly groups: readonly EndpointGroup[];
   /** Nothing but draining endpoints is left, so clients go on calling them. */
   readonly keepsDraining: boolean;
+  /** Processes that drain, and are listed for their sessions. */
+  readonly sessionsAt: readonly RegistrationId[];
 }
 
 /**
  * The endpoints that clients should use, in the form that all of them accept: only those of the best class, because clients
- * of gRPC choose among all that they are given, and no address twice.
+ * of gRPC choose among all that they are given, and no address twice. Others are listed only for their sessions.
  */
 export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRules): Assignment {
   const usable = endpoints.flatMap((endpoint) => {
@@ -55,10 +69,16 @@ export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRu
   const best = usable.reduce((least, { rank }) => Math.min(least, rank), UNUSABLE);
   const seen = new Set<string>();
   const groups = new Map<string, EndpointGroup & { weight: number; members: GroupMember[] }>();
+  const serving = usable.filter(({ rank }) => rank === best && rank < UNUSABLE);
+  const staying = usable
+    .filter(
+      ({ endpoint, rank }) => rank > best && rank < UNUSABLE && rules.keepsSessions?.(endpoint),
+    )
+    .map((one) => ({ ...one, member: { ...one.member, isForSessions: true } }));
   // A doubled address counts where it serves first.
-  for (const { endpoint, member, rank } of usable.sort(byPriority)) {
+  for (const { endpoint, member } of [...serving.sort(byPriority), ...staying]) {
     const place = `${member.address.value}:${member.port}`;
-    if (rank !== best || best === UNUSABLE || seen.has(place)) continue;
+    if (seen.has(place)) continue;
     seen.add(place);
     const locality = localityOf(endpoint, member, rules);
     const key = `${locality.region}/${locality.zone}/${locality.subZone}`;
@@ -69,11 +89,16 @@ export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRu
       members: [],
     };
     group.members.push(member);
-    if (rules.weighsLocalities) group.weight += member.weight;
+    // Those for sessions come last, and add no weight to a group that has one.
+    if (member.isForSessions) group.weight ||= 1;
+    else if (rules.weighsLocalities) group.weight += member.weight;
     groups.set(key, group);
   }
   const keepsDraining = best >= DRAINING && best < UNUSABLE;
-  return { groups: withoutGaps([...groups.values()]), keepsDraining };
+  const sessionsAt = staying.flatMap(({ endpoint, rank }) =>
+    rank >= DRAINING ? [endpoint.registrationId] : [],
+  );
+  return { groups: withoutGaps([...groups.values()]), keepsDraining, sessionsAt };
 }
 
 function byPriority(a: { endpoint: Endpoint }, b: { endpoint: Endpoint }): number {

@@ -1,25 +1,46 @@
+import type { Balancing } from "../balancing/balancing.ts";
 import type { Protocol } from "../model/instance.ts";
+import type { ServiceKey } from "../model/names.ts";
 import type { EndpointGroup, GroupMember } from "./assignment.ts";
 import type { XdsClientKind } from "./client-kind.ts";
 
 /**
  * `listener` names a route, `route` a cluster, and `cluster` its `endpoints`; these may name collections of one `member` for
- * each endpoint. Source: xDS, where they are LDS, RDS, CDS, EDS and LEDS.
+ * each endpoint. `filter` is the session filter of a cluster, for listeners that Envoy reads from a file. Source: xDS, where
+ * they are LDS, RDS, CDS, EDS, LEDS and ECDS.
  */
-export const XDS_TYPES = ["listener", "route", "cluster", "endpoints", "member"] as const;
+export const XDS_TYPES = ["listener", "route", "cluster", "endpoints", "member", "filter"] as const;
 
 export type XdsType = (typeof XDS_TYPES)[number];
 
+/** Where the clients of a service keep their sessions. */
+export interface ServiceSession {
+  readonly service: ServiceKey;
+  /** `cookie:NAME` or `header:NAME`. */
+  readonly field: string;
+}
+
 /** What a resource says, before it is encoded. */
 export type XdsContent =
-  | { readonly type: "listener"; readonly name: string }
-  | { readonly type: "route"; readonly name: string; readonly cluster: string }
+  | {
+      readonly type: "listener" | "filter";
+      readonly name: string;
+      readonly session?: ServiceSession | undefined;
+    }
+  | {
+      readonly type: "route";
+      readonly name: string;
+      readonly cluster: string;
+      readonly hashOn?: string | undefined;
+    }
   | {
       readonly type: "cluster";
       readonly name: string;
       readonly protocol: Protocol;
-      /** A balancing policy's name; `""` leaves it to the client. */
-      readonly policy: string;
+      /** Only what the client follows. */
+      readonly balancing: Balancing;
+      /** Another endpoint can take the requests of one that is ejected. */
+      readonly hasSpare: boolean;
       readonly client: XdsClientKind;
     }
   | {

@@ -1,4 +1,5 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import type { RegistrationId } from "../../../core/model/names.ts";
 import type { GroupMember } from "../../../core/xds/assignment.ts";
 import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
 import { memberName } from "../../../core/xds/collection-name.ts";
@@ -10,6 +11,7 @@ import type { Answering, Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.
 export interface CollectionContent {
   readonly members: readonly GroupMember[];
   readonly keepsDraining: boolean;
+  readonly sessionsAt: readonly RegistrationId[];
 }
 
 export interface CollectionTopicOptions {
@@ -32,7 +34,7 @@ export class CollectionTopic<Subscription> implements Topic<Subscription> {
   readonly #log = new MemberLog();
   /** What each member was encoded from. */
   #encodedFrom = new Map<string, string>();
-  #keepsDraining = false;
+  #drains: Omit<CollectionContent, "members"> = { keepsDraining: false, sessionsAt: [] };
   #isMade = false;
   readonly #answers = new Map<string, XdsAnswer>();
 
@@ -70,25 +72,25 @@ export class CollectionTopic<Subscription> implements Topic<Subscription> {
   }
 
   #make(): void {
-    const { members, keepsDraining } = this.#options.make();
+    const { members, ...drains } = this.#options.make();
     const encodedFrom = new Map<string, string>();
     const resources = new Map<string, XdsResource>();
     for (const member of members) {
       const name = memberName(this.name, member.id);
-      const basis = `${member.address.value} ${member.port} ${member.weight}`;
+      const basis = `${member.address.value} ${member.port} ${member.weight} ${member.isForSessions}`;
       const known = this.#encodedFrom.get(name) === basis ? this.#log.get(name) : undefined;
       encodedFrom.set(name, basis);
       resources.set(name, known ?? this.#options.encode(name, member));
     }
     this.#encodedFrom = encodedFrom;
     this.#log.update(resources);
-    this.#keepsDraining = keepsDraining;
+    this.#drains = drains;
     this.#isMade = true;
   }
 
   #updateOf({ changed, removed }: MemberChanges): TopicUpdate {
     const contentVersion = String(this.#log.version);
-    const flags = { keepsDraining: this.#keepsDraining, isProvisional: false };
+    const flags = { ...this.#drains, isProvisional: false };
     return { contentVersion, resources: changed, removed, ...flags };
   }
 }

@@ -37,6 +37,7 @@ export class LostClients {
         lostForMs: nowMs - lostAtMs,
         countsForMs,
         inFlightTo: () => undefined,
+        hasSessionsAt: (id) => subscription.hasSessionsAt(id),
         callsBefore: (version) => subscription.callsBefore(version),
       };
     }

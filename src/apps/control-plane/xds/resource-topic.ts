@@ -1,4 +1,5 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import type { RegistrationId } from "../../../core/model/names.ts";
 import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
 import type { XdsResource, XdsType } from "../../../core/xds/resource.ts";
 import type { Answering, Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
@@ -7,6 +8,7 @@ import type { Answering, Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.
 export interface TopicContent {
   readonly resource: XdsResource;
   readonly keepsDraining?: boolean;
+  readonly sessionsAt?: readonly RegistrationId[];
   readonly isProvisional?: boolean;
 }
 
@@ -68,9 +70,14 @@ export class ResourceTopic<Subscription> implements Topic<Subscription> {
   }
 
   #make(kind: XdsClientKind): TopicUpdate {
-    const { resource, keepsDraining = false, isProvisional = false } = this.#options.make(kind);
+    const {
+      resource,
+      sessionsAt,
+      keepsDraining = false,
+      isProvisional = false,
+    } = this.#options.make(kind);
     const { version: contentVersion } = resource;
-    const flags = { keepsDraining, isProvisional };
+    const flags = { keepsDraining, sessionsAt, isProvisional };
     const update = { contentVersion, resources: [resource], removed: [], ...flags };
     this.#updates.set(kind, update);
     return update;

@@ -4,6 +4,7 @@ import {
   CALLS_END_WITHIN_MS,
   type EarlierCalls,
 } from "../../../core/drains/quiet-client.ts";
+import type { RegistrationId } from "../../../core/model/names.ts";
 import type { Topic, TopicUpdate } from "./topic.ts";
 
 /** What a stream follows of one type, as its subscriptions know it. */
@@ -17,6 +18,8 @@ export interface SubscriptionOwner {
   wasIdleSince(cluster: string, sinceMs: number): boolean;
   nowMs(): number;
 }
+
+const NONE: readonly RegistrationId[] = [];
 
 /** A stream's cursor in one topic. */
 export class XdsSubscription implements ServiceAgent {
@@ -33,6 +36,9 @@ export class XdsSubscription implements ServiceAgent {
   #firstVersion: number | undefined;
   #keepsDraining = false;
   readonly #applied = new AppliedVersions();
+  #sessionsAt: readonly RegistrationId[] = NONE;
+  /** Since when the client has sent no session to a draining process; `undefined` while it may. Most have none. */
+  #sessionsLeftAtMs: Map<RegistrationId, number | undefined> | undefined;
 
   constructor(owner: SubscriptionOwner, topic: Topic<XdsSubscription>, isReturning: boolean) {
     this.owner = owner;
@@ -54,10 +60,15 @@ export class XdsSubscription implements ServiceAgent {
   }
 
   /** @returns whether the client needs it: it has this content already, or is getting it */
-  sending({ contentVersion, keepsDraining }: TopicUpdate): boolean {
+  sending({ contentVersion, keepsDraining, sessionsAt = NONE }: TopicUpdate): boolean {
     this.sentVersion = this.topic.view?.version ?? 0;
     if (!keepsDraining) this.#firstVersion ??= this.sentVersion;
     this.#keepsDraining = keepsDraining;
+    this.#sessionsAt = sessionsAt;
+    for (const id of sessionsAt) {
+      this.#sessionsLeftAtMs ??= new Map();
+      this.#sessionsLeftAtMs.set(id, undefined);
+    }
     if (contentVersion === this.contentVersion) return false;
     this.contentVersion = contentVersion;
     return true;
@@ -67,6 +78,17 @@ export class XdsSubscription implements ServiceAgent {
   applied(nowMs: number): void {
     this.isHolding = this.#keepsDraining;
     this.#applied.applied(this.sentVersion, nowMs);
+    const left = this.#sessionsLeftAtMs;
+    if (left === undefined) return;
+    for (const [id, atMs] of left) {
+      if (atMs === undefined && !this.#sessionsAt.includes(id)) left.set(id, nowMs);
+      else if (nowMs - (atMs ?? nowMs) >= CALLS_END_WITHIN_MS) left.delete(id);
+    }
+  }
+
+  hasSessionsAt(id: RegistrationId): boolean {
+    if (this.#sessionsLeftAtMs?.has(id) !== true) return false;
+    return this.#callsOfBefore(this.#sessionsLeftAtMs.get(id)) === "running";
   }
 
   /** Libraries do not report what they have at a single endpoint. */
@@ -77,7 +99,10 @@ export class XdsSubscription implements ServiceAgent {
   callsBefore(version: number): EarlierCalls {
     // It never heard of what was there before.
     if (!this.isReturning && (this.#firstVersion ?? -1) >= version) return "over";
-    const sinceMs = this.#applied.sinceMs(version);
+    return this.#callsOfBefore(this.#applied.sinceMs(version));
+  }
+
+  #callsOfBefore(sinceMs: number | undefined): EarlierCalls {
     if (sinceMs === undefined) return "running";
     if (this.owner.wasIdleSince(this.topic.cluster, sinceMs)) return "over";
     return this.owner.nowMs() - sinceMs >= CALLS_END_WITHIN_MS ? "assumed-over" : "running";

@@ -1,4 +1,5 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import type { RegistrationId } from "../../../core/model/names.ts";
 import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
 import type { XdsResource, XdsType } from "../../../core/xds/resource.ts";
 import type { XdsVariant } from "../../../ports/xds-service.ts";
@@ -26,6 +27,8 @@ export interface TopicUpdate {
   readonly removed: readonly string[];
   /** Endpoints that drain are listed, because there are no others. */
   readonly keepsDraining: boolean;
+  /** Processes that drain, and are listed for their sessions. */
+  readonly sessionsAt?: readonly RegistrationId[] | undefined;
   /** An address is being looked up, and there is none yet. */
   readonly isProvisional: boolean;
 }

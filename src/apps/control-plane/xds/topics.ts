@@ -1,4 +1,3 @@
-import { policyOf } from "../../../core/balancing/balancing.ts";
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import { hash64 } from "../../../core/model/hash.ts";
 import type { Address, Protocol } from "../../../core/model/instance.ts";
@@ -9,8 +8,10 @@ import {
   assignmentOf,
   type EndpointGroup,
   type GroupMember,
+  hasSpare,
   NOWHERE,
 } from "../../../core/xds/assignment.ts";
+import { balancingFor } from "../../../core/xds/client-balancing.ts";
 import { isEnvoy, type XdsClientKind } from "../../../core/xds/client-kind.ts";
 import { clusterProtocol } from "../../../core/xds/cluster-protocol.ts";
 import { collectionName, groupId, parseCollectionName } from "../../../core/xds/collection-name.ts";
@@ -19,6 +20,7 @@ import { clusterName, type NamedPort, parseResourceName } from "../../../core/xd
 import type { FollowedServices } from "../../../ports/follower.ts";
 import type { XdsEncoder } from "../../../ports/xds-service.ts";
 import { type CollectionContent, CollectionTopic } from "./collection-topic.ts";
+import type { DrainingSessions } from "./draining-sessions.ts";
 import type { HostAddresses } from "./host-addresses.ts";
 import { ResourceTopic, type TopicContent } from "./resource-topic.ts";
 import type { SharedLists } from "./shared-lists.ts";
@@ -29,6 +31,7 @@ export interface TopicsOptions {
   readonly discovery: FollowedServices;
   readonly encoder: XdsEncoder;
   readonly hosts: HostAddresses;
+  readonly sessions: DrainingSessions;
   readonly lists: SharedLists;
 }
 
@@ -51,18 +54,14 @@ export class Topics {
   find(type: XdsType, name: string, refusal: Refusal): Topic<XdsSubscription> {
     if (type === "member") return this.#collection(name, refusal);
     const parsed = parseResourceName(name);
-    const problem = typeof parsed === "string" ? parsed : refusal(parsed.key);
-    if (type === "listener") return this.#fixed({ type, name });
-    if (type === "route") {
-      const cluster = problem === undefined ? clusterName(parsed as NamedPort) : unquoted(problem);
-      return this.#fixed({ type, name, cluster });
-    }
-    if (typeof parsed === "string" || problem !== undefined) return this.#empty(type, name);
-    return this.#shared(type, name, parsed.key, (view) =>
-      type === "cluster"
-        ? this.#clusterOf(name, view, parsed.port)
-        : this.#endpointsOf(name, view, parsed),
-    );
+    if (typeof parsed === "string") return this.#refused(type, name, parsed);
+    const problem = refusal(parsed.key);
+    if (problem !== undefined) return this.#refused(type, name, problem);
+    return this.#shared(type, name, parsed.key, (view) => {
+      if (type === "cluster") return this.#clusterOf(name, view, parsed.port);
+      if (type === "endpoints") return this.#endpointsOf(name, view, parsed);
+      return this.#ofPolicy(type, name, view, parsed);
+    });
   }
 
   /** Names of all resources of a type that the client may have. */
@@ -88,6 +87,7 @@ export class Topics {
     if (others?.size === 0) {
       this.#byService.delete(view.key);
       this.#options.hosts.use(view.key, []);
+      this.#options.sessions.forget(view.key);
     }
     this.#options.discovery.release(view.key);
   }
@@ -110,14 +110,37 @@ export class Topics {
 
   #clusterOf(name: string, view: ServiceView, port: string | undefined): Topic<XdsSubscription> {
     const type = "cluster";
-    const settings = (): { protocol: Protocol; policy: string } => ({
-      protocol: clusterProtocol(view.endpoints(), port, view.defaults?.protocol),
-      policy: policyOf(view.defaults?.policy ?? ""),
-    });
-    const make = (client: XdsClientKind): TopicContent => ({
-      resource: this.#encode({ type, name, ...settings(), client }),
-    });
+    const settings = (): { protocol: Protocol; text: string; hasSpare: boolean } => {
+      const endpoints = view.endpoints();
+      const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
+      return { protocol, text: policyTextOf(view), hasSpare: hasSpare(endpoints) };
+    };
+    const make = (client: XdsClientKind): TopicContent => {
+      const { text, ...more } = settings();
+      const balancing = balancingFor(client, text);
+      return { resource: this.#encode({ type, name, ...more, balancing, client }) };
+    };
     const basis = (): string => JSON.stringify(settings());
+    return new ResourceTopic({ type, name, view, make, basis, answering: this.#answering });
+  }
+
+  /** A resource that changes only with the service's policy. */
+  #ofPolicy(
+    type: "listener" | "route" | "filter",
+    name: string,
+    view: ServiceView,
+    named: NamedPort,
+  ): Topic<XdsSubscription> {
+    const basis = (): string => policyTextOf(view);
+    const make = (client: XdsClientKind): TopicContent => {
+      const { hashOn, session: field } = balancingFor(client, basis());
+      const session = field === undefined ? undefined : { service: view.key, field };
+      const content =
+        type === "route"
+          ? { type, name, cluster: clusterName(named), hashOn }
+          : { type, name, session };
+      return { resource: this.#encode(content) };
+    };
     return new ResourceTopic({ type, name, view, make, basis, answering: this.#answering });
   }
 
@@ -140,9 +163,13 @@ export class Topics {
     if (parsed === undefined || refusal(parsed.key) !== undefined) return this.#noCollection(name);
     return this.#shared("member", name, parsed.key, (view) => {
       const make = (): CollectionContent => {
-        const { groups, keepsDraining } = this.#assign(view, parsed.port, "envoy-delta");
+        const { groups, keepsDraining, sessionsAt } = this.#assign(
+          view,
+          parsed.port,
+          "envoy-delta",
+        );
         const group = groups.find((one) => groupId(one) === parsed.groupId);
-        return { members: group?.members ?? [], keepsDraining };
+        return { members: group?.members ?? [], keepsDraining, sessionsAt };
       };
       const encode = (member: string, content: GroupMember): XdsResource =>
         this.#encode({ type: "member", name: member, member: content });
@@ -163,19 +190,21 @@ export class Topics {
     };
   }
 
-  #empty(type: "cluster" | "endpoints", name: string): Topic<XdsSubscription> {
+  #refused(
+    type: Exclude<XdsType, "member">,
+    name: string,
+    problem: string,
+  ): Topic<XdsSubscription> {
+    const contentFor = (client: XdsClientKind): XdsContent => {
+      if (type === "route") return { type, name, cluster: unquoted(problem) };
+      if (type === "endpoints") return { type, name, groups: client === "java" ? NOWHERE : [] };
+      if (type !== "cluster") return { type, name };
+      const balancing = balancingFor(client, "");
+      return { type, name, protocol: "grpc", balancing, hasSpare: false, client };
+    };
     const make = (client: XdsClientKind): TopicContent => ({
-      resource:
-        type === "cluster"
-          ? this.#encode({ type, name, protocol: "grpc", policy: "", client })
-          : this.#encode({ type, name, groups: client === "java" ? NOWHERE : [] }),
+      resource: this.#encode(contentFor(client)),
     });
-    return new ResourceTopic({ type, name, view: undefined, make, answering: this.#answering });
-  }
-
-  #fixed(content: XdsContent): Topic<XdsSubscription> {
-    const { type, name } = content;
-    const make = (): TopicContent => ({ resource: this.#encode(content) });
     return new ResourceTopic({ type, name, view: undefined, make, answering: this.#answering });
   }
 
@@ -191,10 +220,13 @@ export class Topics {
     );
     const hosts = this.#options.hosts.use(view.key, names);
     const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
+    const { policy, session, sessionDrainMs = 0 } = balancingFor(client, policyTextOf(view));
     const assignment = assignmentOf(endpoints, {
       traffic: isProxy ? TRAFFIC[protocol] : "grpc",
       port,
-      weighsLocalities: !isProxy && policyOf(view.defaults?.policy ?? "") !== "source_hash",
+      weighsLocalities: !isProxy && policy !== "source_hash",
+      keepsSessions:
+        session === undefined ? undefined : this.#options.sessions.follow(view, sessionDrainMs),
       addressOf: (address) => addressFor(address, isProxy, hosts),
     });
     const isEmpty = assignment.groups.length === 0;
@@ -209,6 +241,10 @@ export class Topics {
 
   readonly #answering: Answering = ({ type, name }, { resources, removed }, variant) =>
     this.#options.lists.encode({ type, names: [name], resources, removed }, variant);
+}
+
+function policyTextOf({ defaults }: ServiceView): string {
+  return defaults?.policy ?? "";
 }
 
 /** Of what never changes. */

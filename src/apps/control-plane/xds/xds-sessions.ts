@@ -16,6 +16,7 @@ import type {
 } from "../../../ports/xds-service.ts";
 import { inSlices } from "../in-slices.ts";
 import { clientViews } from "./client-views.ts";
+import { DrainingSessions } from "./draining-sessions.ts";
 import { HostAddresses } from "./host-addresses.ts";
 import { LoadReports, type ReportedRequests } from "./load-reports.ts";
 import { LostClients } from "./lost-clients.ts";
@@ -55,6 +56,7 @@ export class XdsSessions implements Follower {
     this.#clock = clock;
     this.#discovery = discovery;
     const hosts = new HostAddresses(clock, resolver, (service) => this.#refresh(service));
+    const sessions = new DrainingSessions(clock, (service) => this.#refresh(service));
     let answers = 0;
     this.#lists = new SharedLists(encoder, () => String(++answers));
     const progressed = (key: ServiceKey): void => this.#progress(key);
@@ -67,7 +69,7 @@ export class XdsSessions implements Follower {
         progressed,
       },
       lists: this.#lists,
-      topics: new Topics({ discovery, encoder, hosts, lists: this.#lists }),
+      topics: new Topics({ discovery, encoder, hosts, sessions, lists: this.#lists }),
       loads: this.#loads,
       lost: this.#lost,
       wildcards: this.#wildcards,

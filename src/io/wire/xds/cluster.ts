@@ -1,32 +1,30 @@
+import type { Balancing } from "../../../core/balancing/balancing.ts";
 import type { Protocol } from "../../../core/model/instance.ts";
-import { isEnvoy, type XdsClientKind } from "../../../core/xds/client-kind.ts";
+import { isEnvoy } from "../../../core/xds/client-kind.ts";
+import type { XdsContent } from "../../../core/xds/resource.ts";
 import {
   Cluster,
   Cluster_DiscoveryType as DiscoveryType,
   Cluster_LbPolicy as LbPolicy,
   type LoadBalancingPolicy,
 } from "../../../gen/envoy/config/cluster/v3/cluster.ts";
-import { RoutingPriority } from "../../../gen/envoy/config/core/v3/base.ts";
+import { HealthStatus } from "../../../gen/envoy/config/core/v3/health_check.ts";
 import { WrrLocality } from "../../../gen/envoy/extensions/load_balancing_policies/wrr_locality/v3/wrr_locality.ts";
 import { HttpProtocolOptions } from "../../../gen/envoy/extensions/upstreams/http/v3/http_protocol_options.ts";
 import type { Any } from "../../../gen/google/protobuf/any.ts";
 import { any } from "./any.ts";
 import { THIS_SERVER, THIS_STREAM } from "./config-source.ts";
+import { hashPolicies } from "./hash-policy.ts";
+import { CIRCUIT_BREAKERS, ENVOY_OUTLIERS, GRPC_OUTLIERS } from "./resilience.ts";
 
 const CONNECT_TIMEOUT = { seconds: 5n, nanos: 0 };
 
-/** Clients stop at 1,024 requests by themselves. Limits belong to those that know the service. */
-const NO_LIMIT = 4_294_967_295;
-
-interface ClusterContent {
-  readonly name: string;
-  readonly protocol: Protocol;
-  readonly policy: string;
-  readonly client: XdsClientKind;
-}
+type ClusterContent = Extract<XdsContent, { type: "cluster" }>;
 
 /** `envoy.config.cluster.v3.Cluster`. */
-export function encodeCluster({ name, protocol, policy, client }: ClusterContent): Uint8Array {
+export function encodeCluster(content: ClusterContent): Uint8Array {
+  const { name, protocol, balancing, client } = content;
+  const { policy } = balancing;
   const isProxy = isEnvoy(client);
   const lbPolicy = isProxy ? envoyPolicy(policy) : grpcPolicy(policy);
   return Cluster.encode({
@@ -37,24 +35,40 @@ export function encodeCluster({ name, protocol, policy, client }: ClusterContent
     lbPolicy,
     lbConfig: lbPolicy === LbPolicy.LEAST_REQUEST ? BY_WEIGHT : undefined,
     loadBalancingPolicy: isProxy || policy === "source_hash" ? undefined : GRPC_BALANCING,
-    circuitBreakers: {
-      thresholds: [
-        {
-          priority: RoutingPriority.DEFAULT,
-          maxConnections: NO_LIMIT,
-          maxPendingRequests: NO_LIMIT,
-          maxRequests: NO_LIMIT,
-        },
-      ],
-    },
-    // Otherwise Envoy sends requests to all endpoints, dead ones included, when most of them are unhealthy.
-    commonLbConfig: { healthyPanicThreshold: { value: 0 } },
+    circuitBreakers: CIRCUIT_BREAKERS,
+    outlierDetection: outliersOf(content),
+    commonLbConfig: commonConfig(balancing),
     // gRPC's libraries always speak HTTP/2.
     typedExtensionProtocolOptions: isProxy
-      ? new Map([[HTTP_OPTIONS, httpOptions(protocol)]])
+      ? new Map([[HTTP_OPTIONS, httpOptions(protocol, balancing)]])
       : new Map(),
-    lrsServer: client === "grpc" || client === "java" ? THIS_SERVER : undefined,
+    lrsServer: isProxy || client === "node" ? undefined : THIS_SERVER,
   }).finish();
+}
+
+function outliersOf({ client, hasSpare }: ClusterContent): Cluster["outlierDetection"] {
+  if (isEnvoy(client)) return ENVOY_OUTLIERS;
+  return hasSpare ? GRPC_OUTLIERS : undefined;
+}
+
+/** Unhealthy endpoints are never listed, so `UNHEALTHY` means ejected: one user's errors move no other user's session. */
+const SESSIONS_STAY = {
+  statuses: [
+    HealthStatus.UNKNOWN,
+    HealthStatus.HEALTHY,
+    HealthStatus.UNHEALTHY,
+    HealthStatus.DRAINING,
+  ],
+};
+
+function commonConfig({ maxLoad, session }: Balancing): Cluster["commonLbConfig"] {
+  return {
+    // In percent: Envoy uses ejected endpoints only when no other is left.
+    healthyPanicThreshold: { value: 1 },
+    consistentHashingLbConfig:
+      maxLoad === undefined ? undefined : { hashBalanceFactor: Math.round(maxLoad * 100) },
+    overrideHostStatus: session === undefined ? undefined : SESSIONS_STAY,
+  };
 }
 
 /** Where weights differ, Envoy would otherwise send too little to the endpoints with the larger ones. */
@@ -103,7 +117,7 @@ function policies(...configs: readonly Any[]): LoadBalancingPolicy {
 
 const HTTP_OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
 
-function httpOptions(protocol: Protocol): Any {
+function httpOptions(protocol: Protocol, { hashOn = "ip" }: Balancing): Any {
   const isHttp2 = protocol === "grpc" || protocol === "http2";
   const protocolConfig = isHttp2
     ? { $case: "http2ProtocolOptions" as const, value: {} }
@@ -112,6 +126,8 @@ function httpOptions(protocol: Protocol): Any {
     "extensions.upstreams.http.v3.HttpProtocolOptions",
     HttpProtocolOptions.encode({
       upstreamProtocolOptions: { $case: "explicitHttpConfig", value: { protocolConfig } },
+      // It overrides that of the route, which is in a file that no policy changes.
+      hashPolicy: hashOn === "ip" ? [] : hashPolicies(hashOn, "address"),
     }),
   );
 }

@@ -8,6 +8,7 @@ import { asBuffer } from "../update.ts";
 import { encodeCluster } from "./cluster.ts";
 import { encodeEndpoints, encodeMember } from "./endpoints.ts";
 import { encodeListener, encodeRoute } from "./listener.ts";
+import { encodeSessionFilter } from "./session-filter.ts";
 import { TYPE_URLS } from "./types.ts";
 
 export const xdsEncoder: XdsEncoder = { resource, update };
@@ -15,9 +16,11 @@ export const xdsEncoder: XdsEncoder = { resource, update };
 function resource(content: XdsContent): Uint8Array {
   switch (content.type) {
     case "listener":
-      return encodeListener(content.name);
+      return encodeListener(content.name, content.session);
+    case "filter":
+      return encodeSessionFilter(content.name, content.session);
     case "route":
-      return encodeRoute(content.name, content.cluster);
+      return encodeRoute(content.name, content.cluster, content.hashOn);
     case "cluster":
       return encodeCluster(content);
     case "endpoints":

@@ -1,4 +1,5 @@
 import type { EndpointGroup, GroupMember } from "../../../core/xds/assignment.ts";
+import { HealthStatus } from "../../../gen/envoy/config/core/v3/health_check.ts";
 import {
   ClusterLoadAssignment,
   LbEndpoint,
@@ -32,7 +33,12 @@ export function encodeMember(member: GroupMember): Uint8Array {
   return LbEndpoint.encode(memberToWire(member)).finish();
 }
 
-function memberToWire({ address: { kind, value }, port, weight }: GroupMember): LbEndpoint {
+function memberToWire({
+  address: { kind, value },
+  port,
+  weight,
+  isForSessions,
+}: GroupMember): LbEndpoint {
   const address =
     kind === "unix"
       ? { $case: "pipe" as const, value: { path: value } }
@@ -42,6 +48,7 @@ function memberToWire({ address: { kind, value }, port, weight }: GroupMember): 
         };
   return {
     hostIdentifier: { $case: "endpoint", value: { address: { address } } },
+    healthStatus: isForSessions ? HealthStatus.DRAINING : HealthStatus.UNKNOWN,
     loadBalancingWeight: weight,
   };
 }

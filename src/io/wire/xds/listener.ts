@@ -1,30 +1,31 @@
+import type { ServiceSession } from "../../../core/xds/resource.ts";
 import { Listener } from "../../../gen/envoy/config/listener/v3/listener.ts";
-import {
-  type RouteAction_HashPolicy,
-  RouteConfiguration,
-} from "../../../gen/envoy/config/route/v3/route.ts";
+import { RouteConfiguration } from "../../../gen/envoy/config/route/v3/route.ts";
 import { HttpConnectionManager } from "../../../gen/envoy/extensions/filters/network/http_connection_manager/v3/http_connection_manager.ts";
 import { any } from "./any.ts";
 import { THIS_STREAM } from "./config-source.ts";
+import { hashPolicies } from "./hash-policy.ts";
+import { sessionFilter } from "./session-filter.ts";
 
 /** `envoy.config.listener.v3.Listener` for a client of gRPC: its calls go where the route of the same name says. */
-export function encodeListener(name: string): Uint8Array {
+export function encodeListener(name: string, session?: ServiceSession): Uint8Array {
+  const filters = [
+    ...(session === undefined ? [] : [{ name: "session", value: sessionFilter(session) }]),
+    // Most clients refuse a listener without it.
+    { name: "router", value: any("extensions.filters.http.router.v3.Router") },
+  ];
   const manager = HttpConnectionManager.encode({
     statPrefix: name,
     routeSpecifier: {
       $case: "rds",
       value: { configSource: THIS_STREAM, routeConfigName: name },
     },
-    // Most clients refuse a listener without it.
-    httpFilters: [
-      {
-        name: "router",
-        configType: {
-          $case: "typedConfig",
-          value: any("extensions.filters.http.router.v3.Router"),
-        },
-      },
-    ],
+    httpFilters: filters.map(({ name: filter, value }) => ({
+      name: filter,
+      configType: { $case: "typedConfig", value },
+      // Older versions of the C core do not know the session filter.
+      isOptional: filter === "session",
+    })),
   });
   return Listener.encode({
     name,
@@ -37,13 +38,8 @@ export function encodeListener(name: string): Uint8Array {
   }).finish();
 }
 
-/** For services that send a client always to the same instance: a channel is what a client's address is to an agent. */
-const BY_CHANNEL: RouteAction_HashPolicy = {
-  policySpecifier: { $case: "filterState", value: { key: "io.grpc.channel_id" } },
-};
-
 /** `envoy.config.route.v3.RouteConfiguration`: every call to one cluster, whatever host it names. */
-export function encodeRoute(name: string, cluster: string): Uint8Array {
+export function encodeRoute(name: string, cluster: string, hashOn?: string): Uint8Array {
   return RouteConfiguration.encode({
     name,
     virtualHosts: [
@@ -57,7 +53,7 @@ export function encodeRoute(name: string, cluster: string): Uint8Array {
               $case: "route",
               value: {
                 clusterSpecifier: { $case: "cluster", value: cluster },
-                hashPolicy: [BY_CHANNEL],
+                hashPolicy: hashPolicies(hashOn, "channel"),
               },
             },
           },

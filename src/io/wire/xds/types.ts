@@ -7,6 +7,7 @@ export const TYPE_URLS: Readonly<Record<XdsType, string>> = {
   cluster: "type.googleapis.com/envoy.config.cluster.v3.Cluster",
   endpoints: "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment",
   member: "type.googleapis.com/envoy.config.endpoint.v3.LbEndpoint",
+  filter: "type.googleapis.com/envoy.config.core.v3.TypedExtensionConfig",
 };
 
 const TYPES = new Map(Object.entries(TYPE_URLS).map(([type, url]) => [url, type as XdsType]));

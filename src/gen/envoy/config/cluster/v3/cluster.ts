@@ -12,6 +12,7 @@ import { UInt32Value } from "../../../../google/protobuf/wrappers.ts";
 import { Percent } from "../../../type/v3/percent.ts";
 import { RoutingPriority, RuntimeDouble, TypedExtensionConfig } from "../../core/v3/base.ts";
 import { ConfigSource } from "../../core/v3/config_source.ts";
+import { HealthStatusSet } from "../../core/v3/health_check.ts";
 
 export const protobufPackage = "envoy.config.cluster.v3";
 
@@ -28,6 +29,25 @@ export interface CircuitBreakers_Thresholds {
   maxConnections: number | undefined;
   maxPendingRequests: number | undefined;
   maxRequests: number | undefined;
+  retryBudget: CircuitBreakers_Thresholds_RetryBudget | undefined;
+}
+
+export interface CircuitBreakers_Thresholds_RetryBudget {
+  budgetPercent: Percent | undefined;
+  minRetryConcurrency: number | undefined;
+}
+
+export interface OutlierDetection {
+  consecutive5xx: number | undefined;
+  interval: Duration | undefined;
+  baseEjectionTime: Duration | undefined;
+  maxEjectionPercent: number | undefined;
+  enforcingSuccessRate: number | undefined;
+  failurePercentageThreshold: number | undefined;
+  enforcingFailurePercentage: number | undefined;
+  failurePercentageMinimumHosts: number | undefined;
+  failurePercentageRequestVolume: number | undefined;
+  maxEjectionTime: Duration | undefined;
 }
 
 export interface LoadBalancingPolicy {
@@ -45,6 +65,7 @@ export interface Cluster {
   connectTimeout: Duration | undefined;
   lbPolicy: Cluster_LbPolicy;
   circuitBreakers: CircuitBreakers | undefined;
+  outlierDetection: OutlierDetection | undefined;
   commonLbConfig: Cluster_CommonLbConfig | undefined;
   lbConfig: { $case: "leastRequestLbConfig"; value: Cluster_LeastRequestLbConfig } | undefined;
   typedExtensionProtocolOptions: Map<string, Any>;
@@ -91,6 +112,12 @@ export interface Cluster_LeastRequestLbConfig {
 
 export interface Cluster_CommonLbConfig {
   healthyPanicThreshold: Percent | undefined;
+  consistentHashingLbConfig: Cluster_CommonLbConfig_ConsistentHashingLbConfig | undefined;
+  overrideHostStatus: HealthStatusSet | undefined;
+}
+
+export interface Cluster_CommonLbConfig_ConsistentHashingLbConfig {
+  hashBalanceFactor: number | undefined;
 }
 
 export interface Cluster_TypedExtensionProtocolOptionsEntry {
@@ -145,7 +172,13 @@ export const CircuitBreakers: MessageFns<CircuitBreakers> = {
 };
 
 function createBaseCircuitBreakers_Thresholds(): CircuitBreakers_Thresholds {
-  return { priority: 0, maxConnections: undefined, maxPendingRequests: undefined, maxRequests: undefined };
+  return {
+    priority: 0,
+    maxConnections: undefined,
+    maxPendingRequests: undefined,
+    maxRequests: undefined,
+    retryBudget: undefined,
+  };
 }
 
 export const CircuitBreakers_Thresholds: MessageFns<CircuitBreakers_Thresholds> = {
@@ -161,6 +194,9 @@ export const CircuitBreakers_Thresholds: MessageFns<CircuitBreakers_Thresholds> 
     }
     if (message.maxRequests !== undefined) {
       UInt32Value.encode({ value: message.maxRequests! }, writer.uint32(34).fork()).join();
+    }
+    if (message.retryBudget !== undefined) {
+      CircuitBreakers_Thresholds_RetryBudget.encode(message.retryBudget, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -208,6 +244,227 @@ export const CircuitBreakers_Thresholds: MessageFns<CircuitBreakers_Thresholds> 
             }
 
             message.maxRequests = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.retryBudget = CircuitBreakers_Thresholds_RetryBudget.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCircuitBreakers_Thresholds_RetryBudget(): CircuitBreakers_Thresholds_RetryBudget {
+  return { budgetPercent: undefined, minRetryConcurrency: undefined };
+}
+
+export const CircuitBreakers_Thresholds_RetryBudget: MessageFns<CircuitBreakers_Thresholds_RetryBudget> = {
+  encode(message: CircuitBreakers_Thresholds_RetryBudget, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.budgetPercent !== undefined) {
+      Percent.encode(message.budgetPercent, writer.uint32(10).fork()).join();
+    }
+    if (message.minRetryConcurrency !== undefined) {
+      UInt32Value.encode({ value: message.minRetryConcurrency! }, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CircuitBreakers_Thresholds_RetryBudget {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCircuitBreakers_Thresholds_RetryBudget();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.budgetPercent = Percent.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.minRetryConcurrency = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseOutlierDetection(): OutlierDetection {
+  return {
+    consecutive5xx: undefined,
+    interval: undefined,
+    baseEjectionTime: undefined,
+    maxEjectionPercent: undefined,
+    enforcingSuccessRate: undefined,
+    failurePercentageThreshold: undefined,
+    enforcingFailurePercentage: undefined,
+    failurePercentageMinimumHosts: undefined,
+    failurePercentageRequestVolume: undefined,
+    maxEjectionTime: undefined,
+  };
+}
+
+export const OutlierDetection: MessageFns<OutlierDetection> = {
+  encode(message: OutlierDetection, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.consecutive5xx !== undefined) {
+      UInt32Value.encode({ value: message.consecutive5xx! }, writer.uint32(10).fork()).join();
+    }
+    if (message.interval !== undefined) {
+      Duration.encode(message.interval, writer.uint32(18).fork()).join();
+    }
+    if (message.baseEjectionTime !== undefined) {
+      Duration.encode(message.baseEjectionTime, writer.uint32(26).fork()).join();
+    }
+    if (message.maxEjectionPercent !== undefined) {
+      UInt32Value.encode({ value: message.maxEjectionPercent! }, writer.uint32(34).fork()).join();
+    }
+    if (message.enforcingSuccessRate !== undefined) {
+      UInt32Value.encode({ value: message.enforcingSuccessRate! }, writer.uint32(50).fork()).join();
+    }
+    if (message.failurePercentageThreshold !== undefined) {
+      UInt32Value.encode({ value: message.failurePercentageThreshold! }, writer.uint32(130).fork()).join();
+    }
+    if (message.enforcingFailurePercentage !== undefined) {
+      UInt32Value.encode({ value: message.enforcingFailurePercentage! }, writer.uint32(138).fork()).join();
+    }
+    if (message.failurePercentageMinimumHosts !== undefined) {
+      UInt32Value.encode({ value: message.failurePercentageMinimumHosts! }, writer.uint32(154).fork()).join();
+    }
+    if (message.failurePercentageRequestVolume !== undefined) {
+      UInt32Value.encode({ value: message.failurePercentageRequestVolume! }, writer.uint32(162).fork()).join();
+    }
+    if (message.maxEjectionTime !== undefined) {
+      Duration.encode(message.maxEjectionTime, writer.uint32(170).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OutlierDetection {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOutlierDetection();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.consecutive5xx = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.interval = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.baseEjectionTime = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.maxEjectionPercent = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.enforcingSuccessRate = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.failurePercentageThreshold = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.enforcingFailurePercentage = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+          case 19: {
+            if (tag !== 154) {
+              break;
+            }
+
+            message.failurePercentageMinimumHosts = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.failurePercentageRequestVolume = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.maxEjectionTime = Duration.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -323,6 +580,7 @@ function createBaseCluster(): Cluster {
     connectTimeout: undefined,
     lbPolicy: 0,
     circuitBreakers: undefined,
+    outlierDetection: undefined,
     commonLbConfig: undefined,
     lbConfig: undefined,
     typedExtensionProtocolOptions: new Map(),
@@ -352,6 +610,9 @@ export const Cluster: MessageFns<Cluster> = {
     }
     if (message.circuitBreakers !== undefined) {
       CircuitBreakers.encode(message.circuitBreakers, writer.uint32(82).fork()).join();
+    }
+    if (message.outlierDetection !== undefined) {
+      OutlierDetection.encode(message.outlierDetection, writer.uint32(154).fork()).join();
     }
     if (message.commonLbConfig !== undefined) {
       Cluster_CommonLbConfig.encode(message.commonLbConfig, writer.uint32(218).fork()).join();
@@ -432,6 +693,14 @@ export const Cluster: MessageFns<Cluster> = {
             }
 
             message.circuitBreakers = CircuitBreakers.decode(reader, reader.uint32());
+            continue;
+          }
+          case 19: {
+            if (tag !== 154) {
+              break;
+            }
+
+            message.outlierDetection = OutlierDetection.decode(reader, reader.uint32());
             continue;
           }
           case 27: {
@@ -597,13 +866,22 @@ export const Cluster_LeastRequestLbConfig: MessageFns<Cluster_LeastRequestLbConf
 };
 
 function createBaseCluster_CommonLbConfig(): Cluster_CommonLbConfig {
-  return { healthyPanicThreshold: undefined };
+  return { healthyPanicThreshold: undefined, consistentHashingLbConfig: undefined, overrideHostStatus: undefined };
 }
 
 export const Cluster_CommonLbConfig: MessageFns<Cluster_CommonLbConfig> = {
   encode(message: Cluster_CommonLbConfig, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.healthyPanicThreshold !== undefined) {
       Percent.encode(message.healthyPanicThreshold, writer.uint32(10).fork()).join();
+    }
+    if (message.consistentHashingLbConfig !== undefined) {
+      Cluster_CommonLbConfig_ConsistentHashingLbConfig.encode(
+        message.consistentHashingLbConfig,
+        writer.uint32(58).fork(),
+      ).join();
+    }
+    if (message.overrideHostStatus !== undefined) {
+      HealthStatusSet.encode(message.overrideHostStatus, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -627,6 +905,76 @@ export const Cluster_CommonLbConfig: MessageFns<Cluster_CommonLbConfig> = {
             }
 
             message.healthyPanicThreshold = Percent.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.consistentHashingLbConfig = Cluster_CommonLbConfig_ConsistentHashingLbConfig.decode(
+              reader,
+              reader.uint32(),
+            );
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.overrideHostStatus = HealthStatusSet.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCluster_CommonLbConfig_ConsistentHashingLbConfig(): Cluster_CommonLbConfig_ConsistentHashingLbConfig {
+  return { hashBalanceFactor: undefined };
+}
+
+export const Cluster_CommonLbConfig_ConsistentHashingLbConfig: MessageFns<
+  Cluster_CommonLbConfig_ConsistentHashingLbConfig
+> = {
+  encode(
+    message: Cluster_CommonLbConfig_ConsistentHashingLbConfig,
+    writer: BinaryWriter = new BinaryWriter(),
+  ): BinaryWriter {
+    if (message.hashBalanceFactor !== undefined) {
+      UInt32Value.encode({ value: message.hashBalanceFactor! }, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Cluster_CommonLbConfig_ConsistentHashingLbConfig {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCluster_CommonLbConfig_ConsistentHashingLbConfig();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.hashBalanceFactor = UInt32Value.decode(reader, reader.uint32()).value;
             continue;
           }
         }

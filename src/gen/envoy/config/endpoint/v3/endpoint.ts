@@ -10,6 +10,7 @@ import { UInt32Value } from "../../../../google/protobuf/wrappers.ts";
 import { Address } from "../../core/v3/address.ts";
 import { Locality } from "../../core/v3/base.ts";
 import { ConfigSource } from "../../core/v3/config_source.ts";
+import { HealthStatus } from "../../core/v3/health_check.ts";
 
 export const protobufPackage = "envoy.config.endpoint.v3";
 
@@ -23,6 +24,7 @@ export interface Endpoint {
 
 export interface LbEndpoint {
   hostIdentifier: { $case: "endpoint"; value: Endpoint } | undefined;
+  healthStatus: HealthStatus;
   loadBalancingWeight: number | undefined;
 }
 
@@ -91,7 +93,7 @@ export const Endpoint: MessageFns<Endpoint> = {
 };
 
 function createBaseLbEndpoint(): LbEndpoint {
-  return { hostIdentifier: undefined, loadBalancingWeight: undefined };
+  return { hostIdentifier: undefined, healthStatus: 0, loadBalancingWeight: undefined };
 }
 
 export const LbEndpoint: MessageFns<LbEndpoint> = {
@@ -100,6 +102,9 @@ export const LbEndpoint: MessageFns<LbEndpoint> = {
       case "endpoint":
         Endpoint.encode(message.hostIdentifier.value, writer.uint32(10).fork()).join();
         break;
+    }
+    if (message.healthStatus !== 0) {
+      writer.uint32(16).int32(message.healthStatus);
     }
     if (message.loadBalancingWeight !== undefined) {
       UInt32Value.encode({ value: message.loadBalancingWeight! }, writer.uint32(34).fork()).join();
@@ -126,6 +131,14 @@ export const LbEndpoint: MessageFns<LbEndpoint> = {
             }
 
             message.hostIdentifier = { $case: "endpoint", value: Endpoint.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.healthStatus = reader.int32() as any;
             continue;
           }
           case 4: {

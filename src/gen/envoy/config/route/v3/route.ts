@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { RegexMatchAndSubstitute } from "../../../type/matcher/v3/regex.ts";
 
 export const protobufPackage = "envoy.config.route.v3";
 
@@ -23,7 +24,26 @@ export interface RouteAction {
 }
 
 export interface RouteAction_HashPolicy {
-  policySpecifier: { $case: "filterState"; value: RouteAction_HashPolicy_FilterState } | undefined;
+  policySpecifier:
+    | { $case: "header"; value: RouteAction_HashPolicy_Header }
+    | { $case: "cookie"; value: RouteAction_HashPolicy_Cookie }
+    | { $case: "connectionProperties"; value: RouteAction_HashPolicy_ConnectionProperties }
+    | { $case: "filterState"; value: RouteAction_HashPolicy_FilterState }
+    | undefined;
+  terminal: boolean;
+}
+
+export interface RouteAction_HashPolicy_Header {
+  headerName: string;
+  regexRewrite: RegexMatchAndSubstitute | undefined;
+}
+
+export interface RouteAction_HashPolicy_Cookie {
+  name: string;
+}
+
+export interface RouteAction_HashPolicy_ConnectionProperties {
+  sourceIp: boolean;
 }
 
 export interface RouteAction_HashPolicy_FilterState {
@@ -154,15 +174,28 @@ export const RouteAction: MessageFns<RouteAction> = {
 };
 
 function createBaseRouteAction_HashPolicy(): RouteAction_HashPolicy {
-  return { policySpecifier: undefined };
+  return { policySpecifier: undefined, terminal: false };
 }
 
 export const RouteAction_HashPolicy: MessageFns<RouteAction_HashPolicy> = {
   encode(message: RouteAction_HashPolicy, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.policySpecifier?.$case) {
+      case "header":
+        RouteAction_HashPolicy_Header.encode(message.policySpecifier.value, writer.uint32(10).fork()).join();
+        break;
+      case "cookie":
+        RouteAction_HashPolicy_Cookie.encode(message.policySpecifier.value, writer.uint32(18).fork()).join();
+        break;
+      case "connectionProperties":
+        RouteAction_HashPolicy_ConnectionProperties.encode(message.policySpecifier.value, writer.uint32(26).fork())
+          .join();
+        break;
       case "filterState":
         RouteAction_HashPolicy_FilterState.encode(message.policySpecifier.value, writer.uint32(50).fork()).join();
         break;
+    }
+    if (message.terminal !== false) {
+      writer.uint32(32).bool(message.terminal);
     }
     return writer;
   },
@@ -180,6 +213,39 @@ export const RouteAction_HashPolicy: MessageFns<RouteAction_HashPolicy> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.policySpecifier = {
+              $case: "header",
+              value: RouteAction_HashPolicy_Header.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.policySpecifier = {
+              $case: "cookie",
+              value: RouteAction_HashPolicy_Cookie.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.policySpecifier = {
+              $case: "connectionProperties",
+              value: RouteAction_HashPolicy_ConnectionProperties.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
           case 6: {
             if (tag !== 50) {
               break;
@@ -189,6 +255,166 @@ export const RouteAction_HashPolicy: MessageFns<RouteAction_HashPolicy> = {
               $case: "filterState",
               value: RouteAction_HashPolicy_FilterState.decode(reader, reader.uint32()),
             };
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.terminal = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRouteAction_HashPolicy_Header(): RouteAction_HashPolicy_Header {
+  return { headerName: "", regexRewrite: undefined };
+}
+
+export const RouteAction_HashPolicy_Header: MessageFns<RouteAction_HashPolicy_Header> = {
+  encode(message: RouteAction_HashPolicy_Header, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.headerName !== "") {
+      writer.uint32(10).string(message.headerName);
+    }
+    if (message.regexRewrite !== undefined) {
+      RegexMatchAndSubstitute.encode(message.regexRewrite, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RouteAction_HashPolicy_Header {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouteAction_HashPolicy_Header();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.headerName = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.regexRewrite = RegexMatchAndSubstitute.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRouteAction_HashPolicy_Cookie(): RouteAction_HashPolicy_Cookie {
+  return { name: "" };
+}
+
+export const RouteAction_HashPolicy_Cookie: MessageFns<RouteAction_HashPolicy_Cookie> = {
+  encode(message: RouteAction_HashPolicy_Cookie, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RouteAction_HashPolicy_Cookie {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouteAction_HashPolicy_Cookie();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRouteAction_HashPolicy_ConnectionProperties(): RouteAction_HashPolicy_ConnectionProperties {
+  return { sourceIp: false };
+}
+
+export const RouteAction_HashPolicy_ConnectionProperties: MessageFns<RouteAction_HashPolicy_ConnectionProperties> = {
+  encode(
+    message: RouteAction_HashPolicy_ConnectionProperties,
+    writer: BinaryWriter = new BinaryWriter(),
+  ): BinaryWriter {
+    if (message.sourceIp !== false) {
+      writer.uint32(8).bool(message.sourceIp);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RouteAction_HashPolicy_ConnectionProperties {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouteAction_HashPolicy_ConnectionProperties();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sourceIp = reader.bool();
             continue;
           }
         }

@@ -7,6 +7,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Http1ProtocolOptions, Http2ProtocolOptions } from "../../../../config/core/v3/protocol.ts";
+import { RouteAction_HashPolicy } from "../../../../config/route/v3/route.ts";
 
 export const protobufPackage = "envoy.extensions.upstreams.http.v3";
 
@@ -16,6 +17,7 @@ export const protobufFileName = "envoy/extensions/upstreams/http/v3/http_protoco
 
 export interface HttpProtocolOptions {
   upstreamProtocolOptions: { $case: "explicitHttpConfig"; value: HttpProtocolOptions_ExplicitHttpConfig } | undefined;
+  hashPolicy: RouteAction_HashPolicy[];
 }
 
 export interface HttpProtocolOptions_ExplicitHttpConfig {
@@ -26,7 +28,7 @@ export interface HttpProtocolOptions_ExplicitHttpConfig {
 }
 
 function createBaseHttpProtocolOptions(): HttpProtocolOptions {
-  return { upstreamProtocolOptions: undefined };
+  return { upstreamProtocolOptions: undefined, hashPolicy: [] };
 }
 
 export const HttpProtocolOptions: MessageFns<HttpProtocolOptions> = {
@@ -36,6 +38,9 @@ export const HttpProtocolOptions: MessageFns<HttpProtocolOptions> = {
         HttpProtocolOptions_ExplicitHttpConfig.encode(message.upstreamProtocolOptions.value, writer.uint32(26).fork())
           .join();
         break;
+    }
+    for (const v of message.hashPolicy) {
+      RouteAction_HashPolicy.encode(v!, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -62,6 +67,14 @@ export const HttpProtocolOptions: MessageFns<HttpProtocolOptions> = {
               $case: "explicitHttpConfig",
               value: HttpProtocolOptions_ExplicitHttpConfig.decode(reader, reader.uint32()),
             };
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.hashPolicy.push(RouteAction_HashPolicy.decode(reader, reader.uint32()));
             continue;
           }
         }

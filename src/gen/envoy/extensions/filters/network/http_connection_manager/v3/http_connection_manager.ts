@@ -24,6 +24,7 @@ export interface Rds {
 export interface HttpFilter {
   name: string;
   configType: { $case: "typedConfig"; value: Any } | undefined;
+  isOptional: boolean;
 }
 
 export interface HttpConnectionManager {
@@ -90,7 +91,7 @@ export const Rds: MessageFns<Rds> = {
 };
 
 function createBaseHttpFilter(): HttpFilter {
-  return { name: "", configType: undefined };
+  return { name: "", configType: undefined, isOptional: false };
 }
 
 export const HttpFilter: MessageFns<HttpFilter> = {
@@ -102,6 +103,9 @@ export const HttpFilter: MessageFns<HttpFilter> = {
       case "typedConfig":
         Any.encode(message.configType.value, writer.uint32(34).fork()).join();
         break;
+    }
+    if (message.isOptional !== false) {
+      writer.uint32(48).bool(message.isOptional);
     }
     return writer;
   },
@@ -133,6 +137,14 @@ export const HttpFilter: MessageFns<HttpFilter> = {
             }
 
             message.configType = { $case: "typedConfig", value: Any.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.isOptional = reader.bool();
             continue;
           }
         }

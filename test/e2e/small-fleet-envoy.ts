@@ -1,0 +1,31 @@
+import { EnvoyFleet } from "./envoy-fleet.ts";
+import { runOf } from "./scale.ts";
+import { Stage } from "./stage.ts";
+
+const CLIENTS = 20;
+const REQUESTS_EACH = 50;
+
+/** Envoy by xDS, one of three instances crashed and still listed, 20 concurrent clients. Half of them send POST. */
+export async function smallFleetEnvoy(
+  say: (line: string) => void = () => undefined,
+): Promise<{ readonly requests: number; readonly failed: number }> {
+  const counts = { requests: 0, failed: 0 };
+  await Stage.run(say, async (stage) => {
+    const fleet = await EnvoyFleet.start(stage, ["app"]);
+    const [crashed] = await fleet.join("app", ["a", "b", "c"]);
+    await crashed?.crash();
+    const client = async (_: unknown, index: number): Promise<void> => {
+      for (let i = 0; i < REQUESTS_EACH; i++) {
+        const response = await fleet
+          .get("/app", {}, index % 2 === 0 ? "GET" : "POST")
+          .catch(() => undefined);
+        counts.requests += 1;
+        if (response?.status !== 200) counts.failed += 1;
+      }
+    };
+    await Promise.all(Array.from({ length: CLIENTS }, client));
+    const shortfalls = counts.failed === 0 ? [] : [`${counts.failed} requests failed`];
+    return runOf("small-fleet-envoy", counts, shortfalls);
+  });
+  return counts;
+}
