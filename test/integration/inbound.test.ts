@@ -182,3 +182,14 @@ test("an agent that stops completes the requests of others", async () => {
   expect((await answer).body).toBe("done");
   await stopped;
 });
+
+test("with inbound: auto, callers reach the program through a port that the agent chose, which reports the load", async () => {
+  const { address } = await aControlPlaneServer();
+  const { port } = await aServer((_, response) => response.end("hello"));
+  const agent = await anAgent(address, [`id: o-1, port: ${port}, inbound: auto`]);
+  const { "o-1": chosen = 0 } = await agent.ports(1);
+  expect(chosen).not.toBe(port);
+  const { body, headers } = await ask({ port: chosen }, { headers: { [WISH]: "TEXT" } });
+  expect(body).toBe("hello");
+  expect(headers[REPORT]).toContain("in_flight");
+});

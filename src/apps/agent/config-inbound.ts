@@ -1,10 +1,10 @@
 import type { SettingViolation } from "../../config/parse-settings.ts";
 import type { LocalInstance } from "../../data-plane/local-instance.ts";
-import type { AgentInstanceSettings } from "./config-schema.ts";
+import { type AgentInstanceSettings, AUTO } from "./config-schema.ts";
 
 /** A local instance, and where the agent takes the requests for it. */
 export interface AgentInstance extends LocalInstance {
-  /** `10.0.0.7:18081`; port 0 lets the system choose. `undefined`: others connect to the program itself. */
+  /** `10.0.0.7:18081`; port 0 lets the system choose, and `auto` the agent. `undefined`: others connect to the program itself. */
   readonly inbound?: string | undefined;
 }
 
@@ -13,7 +13,7 @@ const THIS_MACHINE = "127.0.0.1";
 /** Others reach the instance where the agent listens for it, unless its settings name another address. */
 export function advertised(entry: AgentInstanceSettings): AgentInstanceSettings {
   const { inbound, address } = entry;
-  if (inbound === undefined || address !== THIS_MACHINE) return entry;
+  if (inbound === undefined || inbound === AUTO || address !== THIS_MACHINE) return entry;
   return { ...entry, address: hostOf(inbound) };
 }
 

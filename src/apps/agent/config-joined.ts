@@ -1,6 +1,5 @@
 import { hostname } from "node:os";
 import { z } from "zod";
-import { address as hostAndPort } from "../../config/fields.ts";
 import { parseSettings, settingsError } from "../../config/parse-settings.ts";
 import { idField, serviceField, wholeNumber } from "../../config/word-fields.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
@@ -8,6 +7,7 @@ import {
   type AgentInstanceSettings,
   type AgentSettings,
   agentInstanceSchema,
+  inboundField,
 } from "./config-schema.ts";
 
 /** The flags that describe one entry of `instances`. */
@@ -18,7 +18,7 @@ const joinSchema = z.strictObject({
   port: wholeNumber(1, 65_535).optional(),
   health: z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
   address: z.string().min(1).optional(),
-  inbound: hostAndPort.optional(),
+  inbound: inboundField.optional(),
   instance: idField.optional(),
 });
 

@@ -17,11 +17,29 @@ const networks = words.pipe(
   ),
 );
 
+/** For `inbound`, and for the `address` of such an instance when none is given: the agent chooses when it starts. */
+export const AUTO = "auto";
+
+export const inboundField = z
+  .string()
+  .refine((text) => text === AUTO || address.safeParse(text).success, {
+    error: ({ input }) =>
+      `${input} is not an address; write auto, or HOST:PORT like 10.0.0.7:18080`,
+  });
+
 /** An entry of `instances`. */
-export const agentInstanceSchema = instanceSchema.extend({
-  // Where the agent takes the requests for it, so that it can report the load.
-  inbound: address.optional(),
-});
+export const agentInstanceSchema = instanceSchema
+  .extend({
+    address: instanceSchema.shape.address.unwrap().optional(),
+    // Where the agent takes the requests for it, so that it can report the load.
+    inbound: inboundField.optional(),
+  })
+  .transform((entry) => ({
+    ...entry,
+    address:
+      entry.address ??
+      (entry.inbound === AUTO ? AUTO : instanceSchema.shape.address.parse(undefined)),
+  }));
 
 export type AgentInstanceSettings = z.infer<typeof agentInstanceSchema>;
 

@@ -12,6 +12,7 @@ import { grpcWatchSource } from "../../io/grpc/watch-client.ts";
 import { systemNameResolver } from "../../io/host-lookup.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
 import { type OpenListenerSecurity, openListenerSecurity } from "../../io/listener-security.ts";
+import { systemNetwork } from "../../io/local-network.ts";
 import { httpProber } from "../../io/probe/http-prober.ts";
 import { tcpProber } from "../../io/probe/tcp-prober.ts";
 import { programLog } from "../../io/program-log.ts";
@@ -26,6 +27,7 @@ import { openOtlpSpanWriter } from "../../io/traces/otlp-span-writer.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { Log } from "../../ports/log.ts";
 import type { AgentConfig } from "./config.ts";
+import { withInboundAddresses } from "./inbound-auto.ts";
 import { assembleAgent } from "./start.ts";
 
 /** A stopping agent aborts requests that take longer: supervisors usually allow 30 s for a stop. */
@@ -75,7 +77,8 @@ export async function runAgent(
   const log = programLog({ level, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, systemClock, log);
   try {
-    return await startAgent(config, { ...startedFor, softwareVersion, log, security });
+    const resolved = await withInboundAddresses(config, systemNetwork);
+    return await startAgent(resolved, { ...startedFor, softwareVersion, log, security });
   } catch (error) {
     security.stop();
     throw error;
@@ -127,11 +130,11 @@ async function startAgent(
     pools.destroy();
     throw error;
   });
-  const { listenAddress } = bound;
-  const id = config.id === "" ? defaultId(listenAddress) : config.id;
-  agent.start(id, { admin: admin.address, inbound: inboundAddresses });
+  const id = config.id === "" ? defaultId(bound.listenAddress) : config.id;
+  const ports = { admin: admin.address, inbound: inboundAddresses };
+  agent.start(id, ports);
   releaseStartMemory();
-  log.info({ id, listen: listenAddress, admin: admin.address }, "the agent is up");
+  log.info({ id, listen: bound.listenAddress, ...ports }, "the agent is up");
   let left: Promise<void> | undefined;
   const leave = (drainMs = config.drainDeadline): Promise<void> => {
     left ??= agent.leave(drainMs);

@@ -81,8 +81,8 @@ export function withAgentFlags(command: Command): Command {
       .option("--health <path>", "its HTTP health check (default: whether the port accepts)")
       .option("--address <host>", "its address for other agents (default 127.0.0.1)")
       .option(
-        "--inbound <host:port>",
-        "take the requests for it here, and tell clients how busy it is",
+        "--inbound <auto|host:port>",
+        "take the requests for it here, and tell clients how busy it is; auto picks address and port",
       )
       .option("--instance <id>", "its id (default: host name and port)")
       .option("--drain-deadline <duration>", "how long a stop waits for other agents (default 20s)")

@@ -3,3 +3,13 @@ export function isLoopback(address: string): boolean {
   const host = address.slice(0, address.lastIndexOf(":"));
   return host === "localhost" || host === "[::1]" || /^127(\.\d{1,3}){3}$/.test(host);
 }
+
+/**
+ * True for a host name or address that always means the local machine.
+ *
+ * @param host with or without brackets; also an IPv4 address as a peer's socket shows it, `::ffff:127.0.0.1`.
+ */
+export function isThisMachine(host: string): boolean {
+  const bare = host.replace(/^\[|\]$/g, "");
+  return bare === "localhost" || bare === "::1" || /^(::ffff:)?127\./.test(bare);
+}

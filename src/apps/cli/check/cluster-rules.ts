@@ -1,9 +1,9 @@
+import { isThisMachine } from "../../../core/model/loopback.ts";
 import type { ClusterSummary, MemberSummary } from "../../../ports/cluster-api.ts";
 import { formatDuration } from "../duration.ts";
 import { hostOf } from "./connection-rules.ts";
 import type { CheckFacts } from "./facts.ts";
 import { type Found, onlyIf, type Rule, someOf, weir } from "./rule.ts";
-import { isThisMachine } from "./this-machine.ts";
 
 /** From here on, the replicas' logs contradict each other. */
 const CLOCK_WARNING_MS = 1_000;

@@ -76,6 +76,8 @@ export interface AdminPortFacts {
 export interface ServiceFacts extends ServiceSummary {
   /** `undefined` when there were too many services to list each. */
   readonly instances: readonly InstanceListing[] | undefined;
+  /** Overrides `policy`, which is what the instances ask for. */
+  readonly operatorPolicy?: string | undefined;
 }
 
 export interface TakenPort {

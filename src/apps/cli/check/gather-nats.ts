@@ -1,8 +1,8 @@
+import { isThisMachine } from "../../../core/model/loopback.ts";
 import type { CheckProbe } from "../../../ports/check-probe.ts";
 import type { ClusterSummary } from "../../../ports/cluster-api.ts";
 import { hostOf } from "./connection-rules.ts";
 import type { NatsServerFacts } from "./facts.ts";
-import { isThisMachine } from "./this-machine.ts";
 
 /** The default port of NATS' monitoring pages. Source: docs.nats.io. */
 const MONITORING_PORT = 8222;

@@ -1,4 +1,5 @@
 import { NO_METADATA } from "../../../core/model/instance.ts";
+import { isThisMachine } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { CheckProbe, ProbeTrust } from "../../../ports/check-probe.ts";
 import type {
@@ -8,6 +9,7 @@ import type {
 } from "../../../ports/control-plane-api.ts";
 import { clusterOf } from "../cluster-of.ts";
 import type { CliContext } from "../context.ts";
+import { operatorPolicies } from "../operator-policies.ts";
 import { hostOf, portOf } from "./connection-rules.ts";
 import type {
   AdminPortFacts,
@@ -20,7 +22,6 @@ import type {
 } from "./facts.ts";
 import { gatherAgent } from "./gather-agent.ts";
 import { gatherNats } from "./gather-nats.ts";
-import { isThisMachine } from "./this-machine.ts";
 
 /** How many services have their instances listed, the most suspicious first: this takes about a second. */
 const MAX_LISTED_SERVICES = 200;
@@ -141,7 +142,16 @@ async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<
     }
   };
   await Promise.all(Array.from({ length: LISTS_AT_ONCE }, worker));
-  return summaries.map((summary) => ({ ...summary, instances: listed.get(summary) }));
+  // A policy store that cannot be read has its own rules, and must not hide the services.
+  const decided = await operatorPolicies(api, namespace).catch((error: unknown) => {
+    if (error instanceof MeshError) return undefined;
+    throw error;
+  });
+  return summaries.map((summary) => ({
+    ...summary,
+    instances: listed.get(summary),
+    operatorPolicy: decided?.of({ namespace: summary.namespace, service: summary.name }),
+  }));
 }
 
 /** A service may have been forgotten since it was listed. */

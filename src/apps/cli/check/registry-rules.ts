@@ -1,10 +1,10 @@
+import { isThisMachine } from "../../../core/model/loopback.ts";
 import type { InstanceListing } from "../../../ports/control-plane-api.ts";
 import { formatDuration } from "../duration.ts";
 import { hostOf } from "./connection-rules.ts";
 import type { CheckFacts, ServiceFacts } from "./facts.ts";
 import { onlyIf, type Rule, someOf, weir } from "./rule.ts";
 import { idsOf, isSilent, nameOf } from "./service-rules.ts";
-import { isThisMachine } from "./this-machine.ts";
 
 /** More would not fit into a line that people read. */
 const MAX_COMMANDS = 3;

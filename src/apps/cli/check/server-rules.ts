@@ -1,10 +1,10 @@
+import { isThisMachine } from "../../../core/model/loopback.ts";
 import type { ServerState } from "../../../ports/control-plane-api.ts";
 import type { ProcessState } from "../../../ports/server-host.ts";
 import { formatDuration } from "../duration.ts";
 import { hostOf } from "./connection-rules.ts";
 import type { CheckFacts } from "./facts.ts";
 import { type Found, onlyIf, type Rule, weir } from "./rule.ts";
-import { isThisMachine } from "./this-machine.ts";
 
 /** Certificates tolerate 2 s; at 30 s, timestamps in logs contradict each other. */
 const CLOCK_WARNING_MS = 2_000;
