@@ -122,11 +122,11 @@ export interface Exchange {
   header(name: string): string;
 
   /**
-   * Adds a header to the response of the next attempt; it replaces the one that was added before. Missing where no client would
+   * Adds a header, once for each value, to the response of the next attempt; it replaces what was added before. Missing where no client would
    * see it.
    * @param name in lower case.
    */
-  addHeader?(name: string, value: string): void;
+  addHeader?(name: string, values: readonly string[]): void;
 
   /**
    * Sends the request once and relays the response to the client. When the attempt ends in a way that
@@ -163,4 +163,11 @@ export interface ExchangeHandler {
    * @returns HTTP when the protocol is not set; `undefined` for a host outside the mesh.
    */
   protocolOf(host: string): Promise<Protocol | undefined>;
+}
+
+/** A header of the mesh itself, for the final response. */
+export interface AddedHeader {
+  /** In lower case. */
+  readonly name: string;
+  readonly values: readonly string[];
 }

@@ -45,8 +45,10 @@ async function ask(proxy: TestProxy, headers: Record<string, string> = {}) {
 
 /** As a browser sends it back. */
 function pairOf(cookie: unknown): string {
-  expect(cookie).toMatch(/^cart=[\w-]{16}; Path=\/; HttpOnly$/);
-  return String(cookie).split(";", 1)[0] ?? "";
+  const [shared = "", own] = cookie as string[];
+  expect(shared).toMatch(/^cart=[\w-]{16}; Path=\/; HttpOnly$/);
+  expect(own).toBe(shared.replace("cart=", "cart.default.orders="));
+  return [shared, own].map((line) => line?.split(";", 1)[0]).join("; ");
 }
 
 async function answersTo(proxy: TestProxy, headers: Record<string, string>, count = 10) {
@@ -129,7 +131,7 @@ test.each(["http1", "http2"] as const)(
       const [head] = await once(stream, "response");
       let id = "";
       for await (const part of stream) id += part;
-      return { id, cookie: head["set-cookie"]?.[0] };
+      return { id, cookie: head["set-cookie"] };
     };
     const first = await askOver2({});
     const cookie = pairOf(first.cookie);

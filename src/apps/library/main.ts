@@ -27,6 +27,7 @@ import { httpProber } from "../../io/probe/http-prober.ts";
 import { tcpProber } from "../../io/probe/tcp-prober.ts";
 import { stopSignal } from "../../io/stop-signals.ts";
 import { systemClock } from "../../io/system-clock.ts";
+import { sessionSigner } from "../../io/tls/session-signer.ts";
 import type { LastKnownGood } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
 import { type HttpClients, type MeshWorld, OpenMesh } from "./mesh.ts";
@@ -116,6 +117,7 @@ function meshWorld(config: MeshConfig, log: Log): MeshWorld<MeshFetch> {
       config.stateDir === ""
         ? NOTHING_KEPT
         : lastKnownGoodIn(config.stateDir, "stateDir", systemClock, log),
+    signer: sessionSigner(config.sessionKeyFile),
     retirePool: (key) => pools.retire(key),
     openApi: (address) => connectApi(address, access),
     openHttp: (handler, identity): HttpClients<MeshFetch> => {

@@ -29,6 +29,8 @@ const meshSchema = z.strictObject({
     .prefault({}),
   token: z.string().min(1).optional(),
   tokenFile: filePath.optional(),
+  // The secret of the agents, so that they and this program honour the same sessions.
+  sessionKeyFile: filePath.optional(),
   // Allows sending the token over a network in plaintext.
   insecure: flag.default(false),
   // Off, because an instance that was killed may already have executed the call.

@@ -6,6 +6,7 @@ import { REPORT_HEADER, REPORT_WISH, readOrcaReport } from "../../core/balancing
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
 import type {
+  AddedHeader,
   AttemptLimits,
   AttemptListener,
   AttemptTarget,
@@ -16,7 +17,7 @@ import type {
 import { attemptFailure, isNotSent, isProgramFault, UNSENT } from "./attempt-error.ts";
 import { ProgramBody } from "./dispatch-body.ts";
 import { failureOf } from "./dispatch-failure.ts";
-import { headerValue, withHeader, withoutHeader } from "./dispatch-headers.ts";
+import { addTo, headerValue, withHeader, withoutHeader, withRawAdded } from "./dispatch-headers.ts";
 import type { UpstreamPools } from "./upstream-pools.ts";
 
 /** What all exchanges of a program share. */
@@ -66,6 +67,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   #bytesSent = 0;
   #bytesSeen = 0;
   #failure: Error | undefined;
+  #added: AddedHeader | undefined;
   /** The program has heard the last word. */
   #isOver = false;
 
@@ -95,15 +97,20 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     return headerValue(this.#options.headers, name);
   }
 
+  addHeader(name: string, values: readonly string[]): void {
+    this.#added = { name, values };
+  }
+
   get paused(): boolean {
     return this.#isPaused;
   }
 
   get rawHeaders() {
     const headers = this.#controller?.rawHeaders ?? null;
+    if (!Array.isArray(headers)) return headers;
     const isWanted = this.header(REPORT_WISH.name) !== "";
-    if (isWanted || !Array.isArray(headers)) return headers;
-    return withoutHeader<string | Buffer>(headers, REPORT_HEADER) as typeof headers;
+    const shown = isWanted ? headers : withoutHeader<string | Buffer>(headers, REPORT_HEADER);
+    return (this.#status === 0 ? shown : withRawAdded(shown, this.#added)) as typeof headers;
   }
 
   get rawTrailers() {
@@ -215,6 +222,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       this.#status = status;
       this.#stopTimer();
       this.#readReport(this.#listener, headers);
+      addTo(headers, this.#added);
     }
     this.#handler.onResponseStart?.(this, status, headers, text);
   }
@@ -257,6 +265,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     }
     this.#status = status;
     this.#stopTimer();
+    addTo(headers, this.#added);
     this.#isOver = true;
     socket.once("close", () => this.#end("responded", status, ""));
     this.#handler.onRequestUpgrade?.(this, status, headers, socket);

@@ -1,4 +1,5 @@
 import type { Dispatcher } from "undici";
+import type { AddedHeader } from "../../ports/exchange.ts";
 
 type Headers = Dispatcher.DispatchOptions["headers"];
 
@@ -58,4 +59,26 @@ export function withoutHeader<Part extends string | Buffer>(
     const own = rawHeaders[i - (i % 2)];
     return own?.length !== name.length || own.toString().toLowerCase() !== name;
   });
+}
+
+/** Adds to the parsed headers of a response, after the endpoint's own values. */
+export function addTo(
+  headers: Record<string, string | string[] | undefined>,
+  added: AddedHeader | undefined,
+): void {
+  if (added === undefined) return;
+  const values = [headers[added.name] ?? [], added.values].flat();
+  headers[added.name] = values.length === 1 ? values[0] : values;
+}
+
+/** The same for raw headers: names and values in turn. */
+export function withRawAdded(
+  headers: readonly (string | Buffer)[],
+  added: AddedHeader | undefined,
+): readonly (string | Buffer)[] {
+  if (added === undefined) return headers;
+  return [
+    ...headers,
+    ...added.values.flatMap((value) => [Buffer.from(added.name), Buffer.from(value)]),
+  ];
 }

@@ -87,8 +87,8 @@ export class Http1Exchange implements Exchange, AttemptContext {
     return fieldValue(this.head.text, name);
   }
 
-  addHeader(name: string, value: string): void {
-    this.addedLines = `${name}: ${value}\r\n`;
+  addHeader(name: string, values: readonly string[]): void {
+    this.addedLines = values.map((value) => `${name}: ${value}\r\n`).join("");
   }
 
   attempt(

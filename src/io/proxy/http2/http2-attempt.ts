@@ -97,8 +97,11 @@ export class Http2Attempt implements StreamWaiter, AnswerUser {
     if (isHead) this.#begin(block.status, isEnd);
     this.#grpcStatus = block.grpcStatus ?? this.#grpcStatus;
     if (block.loadReport !== "" || block.grpcReport !== "") this.#readReport(block);
-    const bytes = withReport(block, isEnd, this.#resultStatus, request, this.#listener);
-    stream.headers(isHead && added ? withField(bytes, added.name, added.value) : bytes, isEnd);
+    let bytes = withReport(block, isEnd, this.#resultStatus, request, this.#listener);
+    if (isHead && added !== undefined) {
+      for (const value of added.values) bytes = withField(bytes, added.name, value);
+    }
+    stream.headers(bytes, isEnd);
     if (isEnd) this.#finish();
   }
 

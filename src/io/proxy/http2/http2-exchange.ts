@@ -1,6 +1,7 @@
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 import type { RequestTarget } from "../../../core/routing/request-target.ts";
 import type {
+  AddedHeader,
   AttemptLimits,
   AttemptListener,
   AttemptTarget,
@@ -19,7 +20,7 @@ import { HeldBytes } from "./held-bytes.ts";
 import { Http2Attempt } from "./http2-attempt.ts";
 import type { Http2Stream, StreamUser } from "./http2-stream.ts";
 import type { RequestBlock } from "./request-block.ts";
-import type { AddedHeader, StreamAttempt, StreamExchange } from "./stream-attempt.ts";
+import type { StreamAttempt, StreamExchange } from "./stream-attempt.ts";
 import { grpcCodeOf, refuseStream, trailersOf } from "./stream-refusal.ts";
 
 /**
@@ -80,8 +81,8 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     return this.request.header(name);
   }
 
-  addHeader(name: string, value: string): void {
-    this.added = { name, value };
+  addHeader(name: string, values: readonly string[]): void {
+    this.added = { name, values };
   }
 
   attempt(

@@ -1,14 +1,8 @@
 import type { Traffic } from "../../../core/routing/port-choice.ts";
+import type { AddedHeader } from "../../../ports/exchange.ts";
 import type { UploadPace } from "../upload-pace.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import type { RequestBlock } from "./request-block.ts";
-
-/** A header of the agent itself, for the final response. */
-export interface AddedHeader {
-  /** In lower case. */
-  readonly name: string;
-  readonly value: string;
-}
 
 /** Shared by all attempts of one client's stream. */
 export interface StreamExchange {

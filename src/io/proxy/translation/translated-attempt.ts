@@ -64,7 +64,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
     );
     this.#inner = new Http1Exchange(this.#pools, this, head, exchange);
     const { added } = exchange;
-    if (added !== undefined) this.#inner.addHeader(added.name, added.value);
+    if (added !== undefined) this.#inner.addHeader(added.name, added.values);
     exchange.uploadTo(this);
     this.#inner.attempt(target, limits, route, timeoutMs, {
       wantsReport: listener.wantsReport,
