@@ -140,6 +140,8 @@ export interface AgentSummary {
   readonly versionsBehind: number;
   /** Of a client that speaks xDS: some clusters that it asked for. Its id may be that of many processes. */
   readonly xdsClusters?: readonly string[] | undefined;
+  /** Of such a client: it asked for the filters by which Envoy keeps sessions. */
+  readonly hasSessionFilters?: boolean | undefined;
 }
 
 export interface ServerState {

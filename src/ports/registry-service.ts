@@ -183,6 +183,8 @@ export interface AgentView {
   readonly metricsAddress?: string | undefined;
   /** Of a client that speaks xDS: some clusters whose endpoints it asked for. */
   readonly xdsClusters?: readonly string[];
+  /** Of such a client: it asked for the filters by which Envoy keeps sessions. */
+  readonly hasSessionFilters?: boolean;
 }
 
 export interface ServerStatus {

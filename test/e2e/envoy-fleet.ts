@@ -1,8 +1,7 @@
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { freePort } from "../support/free-port.ts";
 import { waitUntil } from "../support/wait-until.ts";
+import { applyPolicy } from "./apply-policy.ts";
 import { type ControlPlane, startControlPlane, waitUntilSettled } from "./control-plane.ts";
 import { Keeper, type KeptProcess } from "./keeper.ts";
 import type { Stage } from "./stage.ts";
@@ -80,11 +79,7 @@ export class EnvoyFleet {
     return { status: response.status, body: await response.text(), headers: response.headers };
   }
 
-  async apply(service: string, balancing: object): Promise<void> {
-    const file = join(this.#stage.directory, `${service}-policy.json`);
-    await writeFile(file, JSON.stringify({ service, balancing }));
-    const args = ["policy", "apply", "-f", file, "--server", this.plane.address];
-    const { exit, stderr } = await this.#stage.command(args);
-    if (exit !== 0) throw new Error(`weir policy apply ended with ${exit}: ${stderr}`);
+  apply(service: string, balancing: object): Promise<void> {
+    return applyPolicy(this.#stage, this.plane, service, balancing);
   }
 }

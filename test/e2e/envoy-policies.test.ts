@@ -127,6 +127,9 @@ withEnvoy(
     await fleet.join("app", ["a", "b"]);
     await fleet.apply("app", { policy: "adaptive", session: "cookie:home", sessionDrain: "6s" });
     const user = await aBrowserAt(fleet, "a");
+    const { stdout } = await stage.command(["check", "--server", fleet.plane.address]);
+    expect(stdout).toContain("xds-policy-unsupported");
+    expect(stdout).not.toContain("xds-no-session-filter");
     const drain = stage.command(["drain", "app", "a", "--server", fleet.plane.address]);
     await until("no new users", async () => (await reached(() => fleet.get("/app"))) === "b");
     expect(await reached(() => user.get(), 5)).toBe("a");

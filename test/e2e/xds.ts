@@ -1,6 +1,6 @@
-import { writeFile } from "node:fs/promises";
 import { Protocol } from "../../src/gen/weir/v1/types.ts";
 import { waitUntil } from "../support/wait-until.ts";
+import { applyPolicy } from "./apply-policy.ts";
 import { type ControlPlane, startControlPlane, waitUntilSettled } from "./control-plane.ts";
 import { drainAndKill } from "./drain-and-kill.ts";
 import type { GrpcCaller, GrpcReport } from "./grpc-caller.ts";
@@ -55,7 +55,9 @@ export function xds(scale: Scale, say: (line: string) => void): Promise<Run> {
     };
     await growsAndFailsOver(setting);
     await vanishesAndReturns(setting);
+    await ejectsAnOutlier(setting);
     await losesItsControlPlane(setting);
+    await hashes(setting);
     const { situations, shortfalls } = setting;
     shortfalls.push(...(await runExamples(stage, plane, scale.xds.clients)));
     const figures = { clients: clients.length, situations, failed: shortfalls.length };
@@ -92,6 +94,35 @@ async function vanishesAndReturns(setting: Setting): Promise<void> {
   await expectShares(setting, "when an instance is back", { c: 1 });
 }
 
+/** The control plane stands in for a broken instance: it accepts connections, and knows none of the methods. */
+async function ejectsAnOutlier(setting: Setting): Promise<void> {
+  const { keeper, plane } = setting;
+  const broken = { name: "broken", port: Number(plane.address.split(":").at(-1)), pid: 0 };
+  const when = "when one of two instances fails every call";
+  await keeper.register(broken);
+  await expectAll(setting, when, async (client) => {
+    await until(client, when, ({ failures }) => failures.length > 0);
+    await until(client, when, ({ failures }) => failures.length === 0);
+    return undefined;
+  });
+  await keeper.deregister(broken);
+  await expectShares(setting, "after the outlier left", { c: 1 });
+}
+
+/** Calls without the key are hashed by their client. No client rejects parameters that it cannot follow. */
+async function hashes(setting: Setting): Promise<void> {
+  await apply(setting, "source_hash?hashOn=header:x-user&session=cookie:home");
+  const when = "with source_hash";
+  await expectAll(setting, when, async (client) => {
+    await until(
+      client,
+      when,
+      ({ answered, failures }) => failures.length === 0 && Object.keys(answered).length === 1,
+    );
+    return undefined;
+  });
+}
+
 async function losesItsControlPlane(setting: Setting): Promise<void> {
   const { plane } = setting;
   const program = plane.program();
@@ -111,18 +142,8 @@ function start(
   return startInstance(stage, keeper, python, name, more);
 }
 
-async function apply({ stage, plane }: Setting, balancing: string): Promise<void> {
-  const file = `${stage.directory}/policy.json`;
-  await writeFile(file, JSON.stringify({ service: SERVICE, balancing }));
-  const { exit, stderr } = await stage.command([
-    "policy",
-    "apply",
-    "-f",
-    file,
-    "--server",
-    plane.address,
-  ]);
-  if (exit !== 0) throw new Error(`weir policy apply ended with ${exit}: ${stderr}`);
+function apply({ stage, plane }: Setting, balancing: string): Promise<void> {
+  return applyPolicy(stage, plane, SERVICE, balancing);
 }
 
 /** Every client's calls fail at once, and say that the service is not there. */

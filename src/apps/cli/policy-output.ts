@@ -2,6 +2,7 @@ import type { ChangedPolicy, PolicyListing } from "../../ports/policy-api.ts";
 import type { ConnectionOptions } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
+import { departureNotes } from "./policy-departures.ts";
 import { type Column, printable, table } from "./table.ts";
 
 const COLUMNS: readonly Column<PolicyListing>[] = [
@@ -68,6 +69,9 @@ export function printChanged(
   const { policy, revision } = listing;
   const { terminal } = context;
   if (warning !== "") terminal.say(`note: ${printable(warning)}`);
+  for (const note of departureNotes(policy.balancing)) {
+    terminal.say(`note: ${printable(`${policy.namespace}/${policy.service}`)} by xDS: ${note}`);
+  }
   if (options.output === "json") {
     printJson(context, asJson(listing));
     return;

@@ -23,6 +23,28 @@ describe("apply", () => {
     expect(cli.out).toContain("applied shop/carts: peak_ewma (revision 7)");
   });
 
+  test.each([
+    [
+      "source_hash?hashOn=path&maxLoad=1.5",
+      /gRPC's libraries, hashOn is ignored.*maxLoad is ignored.*Envoy before 1.37, hashOn/s,
+    ],
+    ["source_hash?hashOn=header:key-bin", /gRPC's libraries, hashOn is ignored/],
+    [
+      "adaptive?session=cookie:a&sessionDrain=1m",
+      /gRPC for Go, Java, Node, session and sessionDrain are ignored/,
+    ],
+    [
+      "adaptive?session=header:a",
+      /gRPC's libraries, session is ignored.*Envoy, the session holds the instance's address/s,
+    ],
+    ["peak_ewma", /Envoy, peak_ewma becomes least_request/],
+    ["weighted_round_robin", /^$/],
+  ])("names what clients of xDS cannot do of %s", async (balancing, notes) => {
+    cli.files.set("p.json", JSON.stringify({ service: "orders", balancing }));
+    expect(await cli.run("policy apply -f p.json")).toBe(0);
+    expect(cli.said).toMatch(notes);
+  });
+
   test("accepts the output of get, with its etag", async () => {
     cli.api.policies.present = [aListing(orders)];
     await cli.run("policy get orders -o json");

@@ -126,6 +126,9 @@ function agentToWire(agent: AgentView): Agent {
     lastRejection: agent.lastRejection,
     connected: msToDuration(agent.connectedMs),
     versionsBehind: BigInt(agent.versionsBehind),
-    xds: agent.xdsClusters && { clusters: [...agent.xdsClusters] },
+    xds: agent.xdsClusters && {
+      clusters: [...agent.xdsClusters],
+      hasSessionFilters: agent.hasSessionFilters === true,
+    },
   };
 }

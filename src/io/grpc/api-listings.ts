@@ -117,6 +117,7 @@ export function agentSummary(agent: Agent, replicaId: string): AgentSummary {
     connectedMs: durationToMs(agent.connected) ?? 0,
     versionsBehind: Number(agent.versionsBehind),
     xdsClusters: agent.xds?.clusters,
+    hasSessionFilters: agent.xds?.hasSessionFilters,
   };
 }
 

@@ -1,9 +1,13 @@
 import type { Port, Protocol } from "../../../src/core/model/instance.ts";
+import type { AgentSummary } from "../../../src/ports/control-plane-api.ts";
 import type { anInstance } from "../builders.ts";
 import { ALONE } from "../fake-control-plane-api.ts";
 import { agent, agents, type Change, type Fault, localInstance, orders } from "./changes.ts";
 
 const GRPC = { id: "py", softwareVersion: "gRPC Go 1" };
+
+/** A policy that every client follows. */
+const FOLLOWED = "weighted_round_robin";
 
 const port = (number: number, protocol: Protocol): Port => ({
   name: "main",
@@ -17,8 +21,18 @@ const called =
   (well) => {
     const other = { id: "b", ports: [port(81, "grpc")] };
     const listed = orders({ id: "a", ...instance }, other)(well);
-    return agents({ ...GRPC, xdsClusters: ["default/orders"] })(listed);
+    return balanced(FOLLOWED, { ...GRPC, xdsClusters: ["default/orders"] })(listed);
   };
+
+const ENVOY = { id: "edge", softwareVersion: "envoy 1.36.4", xdsClusters: [] };
+
+/** Every service has this policy of an operator, and this client. */
+const balanced =
+  (operatorPolicy: string, client: Partial<AgentSummary>): Change =>
+  (well) => ({
+    ...agents(client)(well),
+    services: well.services?.map((service) => ({ ...service, operatorPolicy })),
+  });
 
 /** Faults of agents. */
 export const AGENTS_FAULTS: readonly Fault[] = [
@@ -73,7 +87,7 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   },
   {
     id: "xds-unknown-service",
-    change: agents({ ...GRPC, xdsClusters: ["shop/cart", "default/orders:admin"] }),
+    change: balanced(FOLLOWED, { ...GRPC, xdsClusters: ["shop/cart", "default/orders:admin"] }),
     says: /py at 127\.0\.0\.1:40000 asks for it/,
     mends: /weir register shop\/cart/,
   },
@@ -94,6 +108,27 @@ export const AGENTS_FAULTS: readonly Fault[] = [
     change: called({ ports: [port(80, "grpc"), port(80, "grpc")] }),
     says: /more than once: 127\.0\.0\.1:80/,
     mends: /weir evict/,
+  },
+  {
+    id: "xds-policy-unsupported",
+    change: (well) =>
+      balanced("source_hash?maxLoad=1.5", { ...GRPC, xdsClusters: ["default/orders"] })(
+        called({ ports: [port(80, "grpc")] })(well),
+      ),
+    says: /py \(gRPC Go 1\), maxLoad is ignored/,
+    mends: /weir agent/,
+  },
+  {
+    id: "xds-policy-unsupported",
+    change: balanced("source_hash?hashOn=path", ENVOY),
+    says: /envoy 1\.36\.4\), hashOn is ignored/,
+    mends: /weir agent/,
+  },
+  {
+    id: "xds-no-session-filter",
+    change: balanced("source_hash?session=cookie:home", ENVOY),
+    says: /no sessions of .*orders/,
+    mends: /weir xds listeners/,
   },
   {
     id: "xds-without-id",

@@ -9,6 +9,7 @@ import { REGISTRY_RULES } from "./registry-rules.ts";
 import type { Rule } from "./rule.ts";
 import { SERVER_RULES } from "./server-rules.ts";
 import { SERVICE_RULES } from "./service-rules.ts";
+import { XDS_POLICY_RULES } from "./xds-policy-rules.ts";
 import { XDS_RULES } from "./xds-rules.ts";
 
 /** Every kind of fault that `weir check` finds; docs/checks.md lists the same ones. */
@@ -23,5 +24,6 @@ export const ALL_RULES: readonly Rule[] = [
   ...SERVICE_RULES,
   ...FLEET_RULES,
   ...XDS_RULES,
+  ...XDS_POLICY_RULES,
   ...AGENT_RULES,
 ];

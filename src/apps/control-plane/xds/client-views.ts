@@ -40,9 +40,19 @@ function viewOf(first: XdsStream, streams: readonly XdsStream[], nowMs: number):
     locality: node.locality,
     lastRejection: types.find(({ rejection }) => rejection !== "")?.rejection.slice(0, 500) ?? "",
     connectedMs: nowMs - first.openedAtMs,
-    xdsClusters: endpoints.slice(0, MAX_LISTED).map(({ topic }) => topic.name),
+    xdsClusters: [...endpoints.filter(isNotable), ...endpoints.filter((one) => !isNotable(one))]
+      .slice(0, MAX_LISTED)
+      .map(({ topic }) => topic.name),
+    hasSessionFilters: types.some(
+      ({ type, subscriptions }) => type === "filter" && subscriptions.size > 0,
+    ),
     versionsBehind: state === "synced" ? 0 : Math.max(0, ...endpoints.map(behind)),
   };
+}
+
+/** Listed first, because `weir check` judges them: unknown services, and policies with parameters. */
+function isNotable({ topic: { view } }: XdsSubscription): boolean {
+  return view?.exists !== true || view.defaults?.policy.includes("?") === true;
 }
 
 function stateOf(types: readonly TypeStream[]): AgentState {

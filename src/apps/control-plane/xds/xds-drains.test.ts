@@ -180,3 +180,35 @@ test("a drain does not wait for clients that never heard of the instance", async
   clock.advance(300);
   expect(await drain.result).toMatchObject({ outcome: "safe", pending: [] });
 });
+
+async function withPolicy(balancing: string): Promise<void> {
+  const policy = { namespace: "default", service: "orders", balancing };
+  const change = { etag: "", isValidateOnly: false, requestId: "" };
+  await plane.access.policies.apply({ name: "me", peer: "" }, policy, change);
+  clock.advance(10);
+}
+
+test.each([
+  ["gRPC C-core linux Python", "0 10.0.0.2:8080*100, 0 10.0.0.1:8080*100", []],
+  ["gRPC Go", "0 10.0.0.2:8080*100", ["safe"]],
+])(
+  "a drain waits for sessionDrain only at clients that keep sessions: %s",
+  async (userAgent, listed, ends) => {
+    register(1, 2);
+    await withPolicy("adaptive?session=cookie:home&sessionDrain=30s");
+    const client = new XdsTestClient(plane, { userAgent })
+      .ask("endpoints", "default/orders")
+      .ack("endpoints");
+    const drain = startDrain();
+    await new Promise(setImmediate);
+    clock.advance(100);
+    expect(client.ack("endpoints").endpoints).toBe(listed);
+    clock.advance(31_000);
+    expect(client.ack("endpoints").endpoints).toBe("0 10.0.0.2:8080*100");
+    clock.advance(9_000);
+    await new Promise(setImmediate);
+    expect(drain.ends).toEqual(ends);
+    clock.advance(2_000);
+    expect((await drain.result).outcome).toBe("safe");
+  },
+);

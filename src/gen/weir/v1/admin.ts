@@ -242,8 +242,10 @@ export interface Agent {
 
 /** What is known of a client that speaks xDS. */
 export interface XdsClient {
-  /** The first ten clusters whose endpoints it asked for: `NAMESPACE/SERVICE`, or why it gets none. */
+  /** Up to ten clusters whose endpoints it asked for: `NAMESPACE/SERVICE`, or why it gets none. */
   clusters: string[];
+  /** It asked for session filters, as Envoy does with the listeners of `weir xds listeners`. */
+  hasSessionFilters: boolean;
 }
 
 /** See AdminService.ListAgents. */
@@ -868,13 +870,16 @@ export const Agent: MessageFns<Agent> = {
 };
 
 function createBaseXdsClient(): XdsClient {
-  return { clusters: [] };
+  return { clusters: [], hasSessionFilters: false };
 }
 
 export const XdsClient: MessageFns<XdsClient> = {
   encode(message: XdsClient, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.clusters) {
       writer.uint32(10).string(v!);
+    }
+    if (message.hasSessionFilters !== false) {
+      writer.uint32(16).bool(message.hasSessionFilters);
     }
     return writer;
   },
@@ -898,6 +903,14 @@ export const XdsClient: MessageFns<XdsClient> = {
             }
 
             message.clusters.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.hasSessionFilters = reader.bool();
             continue;
           }
         }

@@ -34,7 +34,7 @@ export function encodeCluster(content: ClusterContent): Uint8Array {
     connectTimeout: CONNECT_TIMEOUT,
     lbPolicy,
     lbConfig: lbPolicy === LbPolicy.LEAST_REQUEST ? BY_WEIGHT : undefined,
-    loadBalancingPolicy: isProxy || policy === "source_hash" ? undefined : GRPC_BALANCING,
+    loadBalancingPolicy: isProxy || policy === "source_hash" ? undefined : grpcBalancing(policy),
     circuitBreakers: CIRCUIT_BREAKERS,
     outlierDetection: outliersOf(content),
     commonLbConfig: commonConfig(balancing),
@@ -89,20 +89,24 @@ function grpcPolicy(policy: string): LbPolicy {
   return policy === "source_hash" ? LbPolicy.RING_HASH : LbPolicy.ROUND_ROBIN;
 }
 
-/** Each client takes the first policy that it knows. Some refuse least requests when that stands alone. */
-const GRPC_BALANCING: LoadBalancingPolicy = policies(
-  any(
-    "extensions.load_balancing_policies.wrr_locality.v3.WrrLocality",
-    WrrLocality.encode({
-      endpointPickingPolicy: policies(
-        any(
-          "extensions.load_balancing_policies.client_side_weighted_round_robin.v3.ClientSideWeightedRoundRobin",
-        ),
-        any("extensions.load_balancing_policies.round_robin.v3.RoundRobin"),
-      ),
-    }),
-  ),
+const BY_LOAD = any(
+  "extensions.load_balancing_policies.client_side_weighted_round_robin.v3.ClientSideWeightedRoundRobin",
 );
+
+const ROUND_ROBIN = any("extensions.load_balancing_policies.round_robin.v3.RoundRobin");
+
+/** Each client takes the first policy that it knows. Some refuse least requests when that stands alone. */
+function grpcBalancing(policy: string): LoadBalancingPolicy {
+  const endpointPickingPolicy = IN_TURN.includes(policy)
+    ? policies(ROUND_ROBIN)
+    : policies(BY_LOAD, ROUND_ROBIN);
+  return policies(
+    any(
+      "extensions.load_balancing_policies.wrr_locality.v3.WrrLocality",
+      WrrLocality.encode({ endpointPickingPolicy }),
+    ),
+  );
+}
 
 function policies(...configs: readonly Any[]): LoadBalancingPolicy {
   return {

@@ -1,0 +1,85 @@
+import { serviceKey } from "../../../core/model/names.ts";
+import { departuresOf } from "../../../core/xds/client-balancing.ts";
+import { clientKindOf } from "../../../core/xds/client-kind.ts";
+import { parseResourceName } from "../../../core/xds/resource-name.ts";
+import type { AgentSummary } from "../../../ports/control-plane-api.ts";
+import type { ServiceFacts } from "./facts.ts";
+import { type Found, type Rule, someOf } from "./rule.ts";
+import { nameOf } from "./service-rules.ts";
+
+const policyOf = ({ operatorPolicy, policy }: ServiceFacts): string => operatorPolicy ?? policy;
+
+const isProxy = ({ softwareVersion, xdsClusters }: AgentSummary): boolean =>
+  xdsClusters !== undefined && /^envoy\b/.test(softwareVersion);
+
+const clientName = ({ id, peer, softwareVersion }: AgentSummary): string =>
+  `${id || peer} (${softwareVersion})`;
+
+/** Envoy is sent every service. */
+function calls(agent: AgentSummary, { namespace, name }: ServiceFacts): boolean {
+  const isIt = (cluster: string): boolean => {
+    const parsed = parseResourceName(cluster);
+    return typeof parsed !== "string" && parsed.key === serviceKey(namespace, name);
+  };
+  return isProxy(agent) || (agent.xdsClusters?.some(isIt) ?? false);
+}
+
+/** One finding for each departure, with the clients that have it. */
+function departuresAt(service: ServiceFacts, agents: readonly AgentSummary[]): Found[] {
+  const found = new Map<string, { isIgnored: boolean; clients: string[] }>();
+  for (const agent of agents.filter((one) => calls(one, service))) {
+    const kind = isProxy(agent) ? "envoy" : clientKindOf(agent.softwareVersion, false);
+    const [, minor] = /^envoy v?1\.(\d+)/.exec(agent.softwareVersion) ?? [];
+    for (const { text, isIgnored } of departuresOf(
+      kind,
+      policyOf(service),
+      minor === undefined ? undefined : Number(minor),
+    )) {
+      const entry = found.get(text) ?? { isIgnored, clients: [] };
+      entry.clients.push(clientName(agent));
+      found.set(text, entry);
+    }
+  }
+  return [...found].map(([text, { isIgnored, clients }]) => ({
+    subject: nameOf(service),
+    severity: isIgnored ? "warning" : "info",
+    what: `In ${someOf(clients)}, ${text}.`,
+    fix: "weir agent -- COMMAND    # beside these clients, where they need the whole policy",
+  }));
+}
+
+/** What clients of xDS cannot do of the policies of services. */
+export const XDS_POLICY_RULES: readonly Rule[] = [
+  {
+    id: "xds-policy-unsupported",
+    severity: "warning",
+    title: "A client of xDS cannot follow all of a service's policy",
+    why: "Its requests are balanced differently from those that pass an agent.",
+    find: ({ agents, services }) => {
+      const clients = agents?.filter(({ xdsClusters }) => xdsClusters !== undefined);
+      return (
+        clients &&
+        services
+          ?.filter((service) => policyOf(service) !== "")
+          .flatMap((service) => departuresAt(service, clients))
+      );
+    },
+  },
+  {
+    id: "xds-no-session-filter",
+    severity: "warning",
+    title: "Services have sessions, and the listeners of an Envoy have no session filters",
+    why: "That Envoy sets no cookie, and sends a client to any instance.",
+    find: ({ agents, services }) => {
+      if (agents === undefined || services === undefined) return undefined;
+      const names = services.filter((one) => /[?&]session=/.test(policyOf(one))).map(nameOf);
+      return agents
+        .filter((agent) => names.length > 0 && isProxy(agent) && agent.hasSessionFilters !== true)
+        .map((agent) => ({
+          subject: clientName(agent),
+          what: `It keeps no sessions of ${someOf(names)}.`,
+          fix: "weir xds listeners edge.yaml > new.json && mv new.json listeners.json",
+        }));
+    },
+  },
+];

@@ -1,0 +1,24 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { ControlPlane } from "./control-plane.ts";
+import type { Stage } from "./stage.ts";
+
+/** Runs `weir policy apply`. @param balancing as in a policy file: a text, or its fields */
+export async function applyPolicy(
+  stage: Stage,
+  plane: ControlPlane,
+  service: string,
+  balancing: string | object,
+): Promise<void> {
+  const file = join(stage.directory, `${service}-policy.json`);
+  await writeFile(file, JSON.stringify({ service, balancing }));
+  const { exit, stderr } = await stage.command([
+    "policy",
+    "apply",
+    "-f",
+    file,
+    "--server",
+    plane.address,
+  ]);
+  if (exit !== 0) throw new Error(`weir policy apply ended with ${exit}: ${stderr}`);
+}
