@@ -5,13 +5,10 @@ import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../test/support/free-port.ts";
-import { builtPackage, checkoutOf } from "./checkout.ts";
+import { builtPackage } from "./built-package.ts";
 import { median, round } from "./median.ts";
 import { end, startWeirServer } from "./processes.ts";
 import type { BenchResult } from "./result.ts";
-
-/** The last commit before the command's files were joined and loaded per verb. */
-const COMMIT_BEFORE = "6b6f259";
 
 /** Interval of the requests for an agent's readiness. */
 const POLL_MS = 5;
@@ -24,24 +21,22 @@ export interface CliOptions {
 type Round = Readonly<Record<"help_ms" | "endpoints_ms" | "agent_ready_ms", number>>;
 
 export async function cli({ rounds, say }: CliOptions): Promise<BenchResult> {
-  const packages = [builtPackage(), builtPackage(checkoutOf(COMMIT_BEFORE))] as const;
-  const [now, before] = packages.map((folder) => join(folder, "dist/apps/cli/main.js"));
+  const folder = builtPackage();
+  const program = join(folder, "dist/apps/cli/main.js");
   const server = await startWeirServer();
   const own: Round[] = [];
-  const former: Round[] = [];
   try {
     const register = ["register", "hello", "127.0.0.1:1", "--once", "--lease", "300s"];
-    await untilExit(now ?? "", [...register, "--server", server.address]);
+    await untilExit(program, [...register, "--server", server.address]);
     for (let number = 1; number <= rounds; number++) {
-      own.push(await oneRound(now ?? "", server.address));
-      former.push(await oneRound(before ?? "", server.address));
-      say(`${number}: ${JSON.stringify(own.at(-1))}, before ${JSON.stringify(former.at(-1))}`);
+      own.push(await oneRound(program, server.address));
+      say(`${number}: ${JSON.stringify(own.at(-1))}`);
     }
   } finally {
     await server.stop();
-    for (const folder of packages) rmSync(folder, { recursive: true, force: true });
+    rmSync(folder, { recursive: true, force: true });
   }
-  return { figures: medians(own, ""), peers: medians(former, "before_") };
+  return { figures: medians(own), peers: {} };
 }
 
 async function oneRound(program: string, server: string): Promise<Round> {
@@ -52,10 +47,10 @@ async function oneRound(program: string, server: string): Promise<Round> {
   };
 }
 
-function medians(rounds: readonly Round[], prefix: string): Record<string, number> {
+function medians(rounds: readonly Round[]): Record<string, number> {
   const names = ["help_ms", "endpoints_ms", "agent_ready_ms"] as const;
   return Object.fromEntries(
-    names.map((name) => [`${prefix}${name}`, round(median(rounds.map((one) => one[name])))]),
+    names.map((name) => [name, round(median(rounds.map((one) => one[name])))]),
   );
 }
 

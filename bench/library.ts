@@ -82,6 +82,7 @@ async function oneRound(
   i: number,
   say: (line: string) => void,
 ): Promise<void> {
+  if (i < 0) say("warm-up");
   // The order is reversed each time, so that other load on the machine affects all ways alike.
   const order = i % 2 === 0 ? contestants : contestants.toReversed();
   for (const { way, child, spans } of order) {

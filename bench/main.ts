@@ -1,4 +1,4 @@
-/** `npm run bench -- NAME [--json] [--rounds N] [--only PART] [--quick] [--watchers N]`. */
+/** `npm run bench -- NAME [--json] [--quick | --long] [--rounds N] [--only PART] [--watchers N]`. */
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import type { BenchResult } from "./result.ts";
@@ -8,6 +8,8 @@ interface BenchOptions {
   readonly only: string;
   /** Shorter runs, for a first impression. */
   readonly quick: boolean;
+  /** As long as steady figures need. Without it, a bench ends within four minutes on two cores. */
+  readonly long: boolean;
   /** Of the storm; `0` for its default. */
   readonly watchers: number;
   readonly say: (line: string) => void;
@@ -33,32 +35,69 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   xds: async (options) => (await import("./xds.ts")).xds(options),
 };
 
-const USAGE = `usage: npm run bench -- ${Object.keys(BENCHES).join("|")} [--json] [--rounds N] [--only PART] [--quick] [--watchers N]`;
+const USAGE = `usage: npm run bench -- ${Object.keys(BENCHES).join("|")} [--json] [--quick | --long] [--rounds N] [--only PART] [--watchers N]`;
 
-/** Rounds over which medians are taken. */
-const DEFAULT_ROUNDS = "21";
+/** Rounds over which medians are taken with `--long`, and always by benches whose rounds are short. */
+const LONG_ROUNDS = 21;
+
+/** Rounds of the other benches, by default and with `--quick`. */
+const ROUNDS: Readonly<Record<string, { readonly usual: number; readonly quick: number }>> = {
+  library: { usual: 15, quick: 3 },
+  propagate: { usual: 2, quick: 1 },
+  proxy: { usual: 5, quick: 1 },
+  "proxy-h2": { usual: 5, quick: 1 },
+  // The sixth round is the first that registers instances again.
+  register: { usual: 9, quick: 6 },
+  registries: { usual: 5, quick: 1 },
+  storm: { usual: 1, quick: 1 },
+  telemetry: { usual: 11, quick: 3 },
+  watch: { usual: 11, quick: 3 },
+  xds: { usual: 11, quick: 3 },
+};
+
+/** The longest time without a line of progress. */
+const SILENCE_MS = 15_000;
+
+/** Prints lines of progress with the time since the start, and a line of its own during a long step. */
+function progress(): (line: string) => void {
+  const say = (line: string): void => {
+    process.stderr.write(`${(performance.now() / 1_000).toFixed(0).padStart(4)} s  ${line}\n`);
+    silence.refresh();
+  };
+  const silence = setTimeout(() => say("still running"), SILENCE_MS).unref();
+  return say;
+}
+
+function refuse(problem: string): number {
+  process.stderr.write(`${problem}\n${USAGE}\n`);
+  return 2;
+}
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       json: { type: "boolean", default: false },
-      rounds: { type: "string", default: DEFAULT_ROUNDS },
+      rounds: { type: "string" },
       only: { type: "string", default: "" },
       quick: { type: "boolean", default: false },
+      long: { type: "boolean", default: false },
       watchers: { type: "string", default: "0" },
     },
   });
   const name = positionals[0] ?? "";
   const bench = Object.hasOwn(BENCHES, name) ? BENCHES[name] : undefined;
-  if (bench === undefined || positionals.length !== 1) {
-    process.stderr.write(`${USAGE}\n`);
-    return 2;
-  }
-  const say = (line: string): void => void process.stderr.write(`${line}\n`);
-  const { only, quick } = values;
-  const [rounds, watchers] = [Number(values.rounds), Number(values.watchers)];
-  const { figures, peers } = await bench({ rounds, only, quick, watchers, say });
+  if (bench === undefined || positionals.length !== 1) return refuse("name one bench");
+  const { only, quick, long } = values;
+  if (quick && long) return refuse("--quick and --long exclude each other");
+  const preset = long ? undefined : ROUNDS[name]?.[quick ? "quick" : "usual"];
+  const rounds = Number(values.rounds ?? preset ?? LONG_ROUNDS);
+  const watchers = Number(values.watchers);
+  if (!Number.isInteger(rounds) || rounds < 1) return refuse("--rounds needs a number from 1");
+  if (!Number.isInteger(watchers) || watchers < 0) return refuse("--watchers needs a number");
+  const say = progress();
+  say(`bench ${name}`);
+  const { figures, peers } = await bench({ rounds, only, quick, long, watchers, say });
   if (values.json) {
     process.stdout.write(
       `${JSON.stringify({ name, cores: availableParallelism(), figures, peers })}\n`,

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../test/support/free-port.ts";
 import { waitUntil } from "../test/support/wait-until.ts";
-import { builtPackage } from "./checkout.ts";
+import { builtPackage } from "./built-package.ts";
 import { median, round } from "./median.ts";
 import { cpuMs, pathOf, residentBytes, startProgram, startWeirServer } from "./processes.ts";
 import { openIdle } from "./proxy-loads.ts";

@@ -11,7 +11,8 @@ const INSTANCES = 100_000;
 const SESSIONS_PER_REPLICA = 20;
 
 /** Longer than all periodic work of replicas, except the comparison of all buckets every 60 s. */
-const WINDOW_MS = 20_000;
+const WINDOW_MS = 10_000;
+const LONG_WINDOW_MS = 20_000;
 const QUICK_WINDOW_MS = 5_000;
 
 /** Wait after the last change, for late messages and garbage collection. */
@@ -27,11 +28,18 @@ interface Idle {
   readonly cpuPercent: number;
 }
 
-export async function measureIdle(
-  quick: boolean,
-  say: (line: string) => void,
-): Promise<Record<string, number>> {
-  const windowMs = quick ? QUICK_WINDOW_MS : WINDOW_MS;
+export async function measureIdle({
+  quick,
+  long,
+  say,
+}: {
+  readonly quick: boolean;
+  readonly long: boolean;
+  readonly say: (line: string) => void;
+}): Promise<Record<string, number>> {
+  const shortMs = quick ? QUICK_WINDOW_MS : WINDOW_MS;
+  const windowMs = long ? LONG_WINDOW_MS : shortMs;
+  say(`idle: two windows of ${windowMs / 1_000} s`);
   const cluster = await startCluster();
   const fleet = new Remote<FleetCommand>("propagate-fleet.ts");
   try {

@@ -39,6 +39,8 @@ export interface PropagateOptions {
   readonly only: string;
   /** Shorter runs, for a first impression. */
   readonly quick: boolean;
+  /** Watches the idle cluster for longer. */
+  readonly long: boolean;
   readonly say: (line: string) => void;
 }
 
@@ -76,8 +78,7 @@ export async function propagate(options: PropagateOptions): Promise<BenchResult>
   const figures: Figures = {};
   const peers: Figures = {};
   if ("latency".includes(options.only)) await addLatencies(options, figures, peers);
-  if ("idle".includes(options.only))
-    Object.assign(figures, await measureIdle(options.quick, options.say));
+  if ("idle".includes(options.only)) Object.assign(figures, await measureIdle(options));
   return { figures, peers };
 }
 
@@ -116,6 +117,7 @@ async function addLatencies(
     if (!hasEtcd())
       say("etcd is not installed (apt-get install etcd-server): its figures stay null");
     for (let i = 0; i < rounds; i++) {
+      say(`round ${i + 1} of ${rounds}`);
       await take("bare", bare);
       await take("weir", weir);
       if (hasEtcd()) {

@@ -6,12 +6,16 @@ import { type Load, wrkArguments } from "./proxy-loads.ts";
 import type { Round } from "./proxy-rounds.ts";
 import type { RunningProxy } from "./proxy-subject.ts";
 
-const ROUND_SECONDS = 2;
+export const ROUND_SECONDS = 2;
 
 /** @throws Error when a request failed, or wrk is missing. */
-export async function loadRound(proxy: RunningProxy, load: Load): Promise<Round> {
+export async function loadRound(
+  proxy: RunningProxy,
+  load: Load,
+  seconds = ROUND_SECONDS,
+): Promise<Round> {
   const before = cpuMs(proxy.pid);
-  const output = await wrk(wrkArguments(load, proxy.address));
+  const output = await wrk(wrkArguments(load, proxy.address), seconds);
   const spent = cpuMs(proxy.pid) - before;
   if (/Non-2xx|Socket errors/.test(output)) throw new Error(`requests failed:\n${output}`);
   const requests = Number(/(\d+) requests in/.exec(output)?.[1]);
@@ -23,8 +27,8 @@ export async function loadRound(proxy: RunningProxy, load: Load): Promise<Round>
   };
 }
 
-async function wrk(load: readonly string[]): Promise<string> {
-  const args = [`-d${ROUND_SECONDS}s`, "--latency"];
+async function wrk(load: readonly string[], seconds: number): Promise<string> {
+  const args = [`-d${seconds}s`, "--latency"];
   try {
     return (await promisify(execFile)("wrk", [...args, ...load])).stdout;
   } catch (cause) {

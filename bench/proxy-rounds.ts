@@ -48,11 +48,13 @@ export async function inTurn(
 ): Promise<ReadonlyMap<string, Round>> {
   const seen = new Map(contestants.map((contestant) => [contestant.name, [] as Round[]]));
   for (let number = -WARM_UP_ROUNDS; number < rounds; number++) {
+    if (number < 0)
+      say(`${name} warm-up ${number + WARM_UP_ROUNDS + 1} of ${WARM_UP_ROUNDS}`.trim());
     for (const contestant of contestants) {
       const figures = await load(contestant.proxy);
       if (number < 0) continue;
       seen.get(contestant.name)?.push(figures);
-      say(`${name} ${number + 1} ${contestant.name}: ${describe(figures)}`);
+      say(`${name} ${number + 1} of ${rounds} ${contestant.name}: ${describe(figures)}`.trim());
     }
   }
   return new Map([...seen].map(([contestant, all]) => [contestant, mediansOf(all)]));

@@ -20,7 +20,7 @@ export const weirGrpc = sidecarFor("grpc");
 function sidecarFor(protocol: Protocol): ProxySubject {
   return {
     name: "weir",
-    start: (backends) => startSidecar(backends, pathOf(".."), protocol),
+    start: (backends) => startSidecar(backends, protocol),
   };
 }
 
@@ -28,14 +28,13 @@ function sidecarFor(protocol: Protocol): ProxySubject {
 export const weirInbound: ProxySubject = {
   name: "inbound",
   async start(backends) {
-    const root = pathOf("..");
     const server = await startWeirServer();
     const instances = backends.map((backend, index) => ({
       ...instance(backend, index, "http1"),
       inbound: "127.0.0.1:0",
     }));
-    const beside = await startAgent(server.address, instances, root, "http1");
-    const own = await startAgent(server.address, [], root, "http1");
+    const beside = await startAgent(server.address, instances, "http1");
+    const own = await startAgent(server.address, [], "http1");
     return {
       ...own,
       async stop() {
@@ -47,27 +46,25 @@ export const weirInbound: ProxySubject = {
   },
 };
 
-/** @param root of the measured agent's checkout. */
 /** An agent whose control plane is gone: it serves what it knows, and has nothing to tell its figures to. */
 export const weirUnheard: ProxySubject = {
   name: "unheard",
   async start(backends) {
     const server = await startWeirServer();
     const instances = backends.map((backend, index) => instance(backend, index, "http1"));
-    const agent = await startAgent(server.address, instances, pathOf(".."), "http1");
+    const agent = await startAgent(server.address, instances, "http1");
     await server.stop();
     return agent;
   },
 };
 
-export async function startSidecar(
+async function startSidecar(
   backends: readonly Backend[],
-  root: string,
-  protocol: Protocol = "http1",
+  protocol: Protocol,
 ): Promise<RunningProxy> {
   const server = await startWeirServer();
   const instances = backends.map((backend, index) => instance(backend, index, protocol));
-  const agent = await startAgent(server.address, instances, root, protocol);
+  const agent = await startAgent(server.address, instances, protocol);
   return {
     ...agent,
     async stop() {
@@ -80,7 +77,6 @@ export async function startSidecar(
 async function startAgent(
   controlPlane: string,
   instances: readonly object[],
-  root: string,
   protocol: Protocol,
 ): Promise<RunningProxy> {
   const address = `127.0.0.1:${await freePort()}`;
@@ -91,7 +87,7 @@ async function startAgent(
   writeFileSync(config, settings);
   const command = [
     process.execPath,
-    join(root, "src/apps/cli/main.ts"),
+    pathOf("../src/apps/cli/main.ts"),
     "agent",
     "--config",
     config,

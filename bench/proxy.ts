@@ -1,10 +1,9 @@
 /** Compares the sidecar with other proxies, with the same backends; see README.md. */
 import { round } from "./median.ts";
 import { startBackends } from "./proxy-backends.ts";
-import { sidecarBefore } from "./proxy-before.ts";
 import { envoy } from "./proxy-envoy.ts";
 import { haproxy } from "./proxy-haproxy.ts";
-import { loadRound } from "./proxy-load.ts";
+import { loadRound, ROUND_SECONDS } from "./proxy-load.ts";
 import { LOADS, type Load, openIdle } from "./proxy-loads.ts";
 import { nginx } from "./proxy-nginx.ts";
 import { fastifyHttpProxy, httpProxy3 } from "./proxy-node.ts";
@@ -26,7 +25,6 @@ const PEERS: readonly ProxySubject[] = [
   nginx,
   httpProxy3,
   fastifyHttpProxy,
-  sidecarBefore,
   weirInbound,
 ];
 
@@ -35,6 +33,8 @@ export interface ProxyOptions {
   readonly rounds: number;
   /** Only the peers whose name contains this. */
   readonly only: string;
+  /** Rounds of two seconds instead of one. */
+  readonly long: boolean;
   readonly say: (line: string) => void;
 }
 
@@ -65,13 +65,14 @@ function isCompared({ name }: Contestant): boolean {
 async function measure(
   contestants: readonly Contestant[],
   load: Load,
-  { rounds, say }: ProxyOptions,
+  { rounds, long, say }: ProxyOptions,
 ): Promise<ReadonlyMap<string, Round>> {
   const closers = await Promise.all(
     contestants.map(({ proxy }) => openIdle(proxy.address, load.idleConnections)),
   );
   const about = { name: load.name, rounds, say };
-  const medians = await inTurn(contestants, (proxy) => loadRound(proxy, load), about);
+  const seconds = long ? ROUND_SECONDS : 1;
+  const medians = await inTurn(contestants, (proxy) => loadRound(proxy, load, seconds), about);
   for (const close of closers) close();
   return medians;
 }

@@ -63,6 +63,7 @@ export async function measureRates(rounds: number, say: (line: string) => void):
     }
     const done: Round[] = [];
     for (let i = 0; i < rounds; i++) {
+      say(`round ${i + 1} of ${rounds}`);
       const calls = { kind: "unary", count: CALLS, index: i, base: 0, ...fleetOf } as const;
       const before = await rate({ ...calls, server: echo, name: "echo" });
       const registered = await rate({ ...calls, server: unary, name: "unary" });

@@ -35,14 +35,17 @@ export async function register(options: RegisterOptions): Promise<BenchResult> {
     peers["echo_us_of_cpu"] = round(1e6 / rates.echo.perCpuSecond);
   }
   if ("beat".includes(options.only)) {
+    options.say("beat: heartbeats of sessions");
     const { cpuUsPerBeat, beatsPerSecond } = await measureBeats();
     figures["cpu_us_per_session_beat"] = round(cpuUsPerBeat);
     figures["beats_per_s"] = Math.round(beatsPerSecond);
   }
   if ("watched".includes(options.only)) {
+    options.say("watched: registrations beside 100 watchers");
     figures["attach_share_with_100_watchers"] = round(await measureWatched());
   }
   if ("heap".includes(options.only)) {
+    options.say("heap: memory of resident instances");
     const { bytesPerInstance, encodedBytes } = await measureHeap();
     figures["heap_bytes_per_instance"] = Math.round(bytesPerInstance);
     figures["encoded_bytes_per_instance"] = Math.round(encodedBytes);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { javaProgram } from "../test/e2e/java-program.ts";
 import { freePort } from "../test/support/free-port.ts";
-import { builtPackage } from "./checkout.ts";
+import { builtPackage } from "./built-package.ts";
 import { consulBlocking } from "./consul-blocking.ts";
 import { median, round } from "./median.ts";
 import { cpuMs, pathOf, residentBytes, type Server, startProgram } from "./processes.ts";
@@ -24,12 +24,17 @@ const WARM_UP_REQUESTS = 150_000;
 
 const WARM_UP_SECONDS = 5;
 
+/** For each server and call, without `--long`. On two cores Eureka needs about twice as long. */
+const MAX_WARM_UP_SECONDS = 20;
+
 const MIB = 1_024 ** 2;
 
 export interface RegistriesOptions {
   readonly rounds: number;
   /** Only the parts whose name contains this: eureka, consul_blocking. */
   readonly only: string;
+  /** Warms the servers up for as long as they need. */
+  readonly long: boolean;
   readonly say: (line: string) => void;
 }
 
@@ -39,20 +44,23 @@ interface Cost {
   readonly cpuUs: number;
 }
 
-export async function registries({ rounds, only, say }: RegistriesOptions): Promise<BenchResult> {
-  const eureka = "eureka".includes(only) ? await compareEureka(rounds, say) : undefined;
+export async function registries(options: RegistriesOptions): Promise<BenchResult> {
+  const { rounds, only, say } = options;
+  const eureka = "eureka".includes(only) ? await compareEureka(options) : undefined;
   const consul = "consul_blocking".includes(only) ? await consulBlocking(rounds, say) : {};
   return { figures: { ...eureka?.figures, ...consul }, peers: { ...eureka?.peers } };
 }
 
-async function compareEureka(rounds: number, say: RegistriesOptions["say"]): Promise<BenchResult> {
+async function compareEureka(options: RegistriesOptions): Promise<BenchResult> {
+  const { rounds, say } = options;
+  say("starting Weir and Eureka; the first run builds Eureka with Maven");
   const weir = await startWeir();
   const eureka = await startEureka();
   const figures: Record<string, number> = {};
   const peers: Record<string, number> = {};
   for (const call of CALLS) {
-    await warmUp(weir, call);
-    await warmUp(eureka, call);
+    await warmUp("weir", weir, call, options);
+    await warmUp("eureka", eureka, call, options);
     const costs: { readonly weir: Cost; readonly eureka: Cost }[] = [];
     for (let number = 1; number <= rounds; number++) {
       const cost = {
@@ -108,9 +116,21 @@ async function isUp(address: string): Promise<boolean> {
 }
 
 /** Also registers every instance. */
-async function warmUp(server: Server, call: Call): Promise<void> {
-  let missing = WARM_UP_REQUESTS;
-  while (missing > 0) missing -= (await load(server, call, WARM_UP_SECONDS)).requests;
+async function warmUp(
+  name: string,
+  server: Server,
+  call: Call,
+  { long, say }: RegistriesOptions,
+): Promise<void> {
+  let done = 0;
+  for (let seconds = 0; done < WARM_UP_REQUESTS; seconds += WARM_UP_SECONDS) {
+    if (!long && seconds >= MAX_WARM_UP_SECONDS) {
+      say(`${call}: ${name} is not fully warm and may read too slow; --long waits for it`);
+      return;
+    }
+    done += (await load(server, call, WARM_UP_SECONDS)).requests;
+    say(`${call} warm-up of ${name}: ${done} of ${WARM_UP_REQUESTS} requests`);
+  }
 }
 
 /** One round of requests. @throws Error when one failed */

@@ -68,6 +68,7 @@ export async function storm({ rounds, say, ...options }: StormOptions): Promise<
   const watchers = options.watchers || (options.quick ? QUICK_WATCHERS : WATCHERS);
   const storms: Storm[] = [];
   for (let i = 0; i < Math.min(rounds, MAX_ROUNDS); i++) {
+    say(`storm ${i + 1} of ${Math.min(rounds, MAX_ROUNDS)}: opening ${watchers} watchers`);
     const one = await raise(watchers, say);
     say(describe(one));
     storms.push(one);

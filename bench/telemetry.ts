@@ -30,7 +30,7 @@ export async function telemetry(options: TelemetryOptions): Promise<BenchResult>
   const figures = {
     memory_mb_200_services: round(memoryMb()),
     page_kb: round((await pageBytes()) / 1_000),
-    control_plane_cpu_percent_1000_agents: round(await controlPlanePercent()),
+    control_plane_cpu_percent_1000_agents: round(await controlPlanePercent(options)),
     ...(await proxyRatios(options)),
   };
   return { figures, peers: {} };
@@ -61,7 +61,8 @@ async function proxyRatios({ rounds, say }: TelemetryOptions): Promise<Record<st
 }
 
 /** Of one core, for the reports alone: the same agents are connected before they begin to tell. */
-async function controlPlanePercent(): Promise<number> {
+async function controlPlanePercent({ say }: TelemetryOptions): Promise<number> {
+  say(`${AGENTS} agents: ${MEASURED_MS / 1_000} s without reports, then as long with them`);
   const server = await startBareWeirServer();
   const agents = startChild("telemetry-agents.ts");
   try {

@@ -23,6 +23,8 @@ export interface WatchOptions {
   readonly rounds: number;
   /** Only the parts whose name contains this. */
   readonly only: string;
+  /** Measures memory in several processes instead of one. */
+  readonly long: boolean;
   readonly say: (line: string) => void;
 }
 
@@ -31,6 +33,7 @@ export async function watch(options: WatchOptions): Promise<BenchResult> {
   const peers: Record<string, number> = {};
   for (const { name, shape } of DELIVERIES) {
     if (!`deliver_${name}`.includes(options.only)) continue;
+    options.say(`deliver_${name}: ${options.rounds} rounds`);
     const delivery = await measureDelivery(shape, options.rounds);
     options.say(`deliver_${name}: ${describe(delivery)}`);
     figures[`deliver_ratio_${name}`] = round(delivery.weir.lastMs / delivery.raw.lastMs);
@@ -38,8 +41,9 @@ export async function watch(options: WatchOptions): Promise<BenchResult> {
     figures[`deliver_ms_${name}`] = round(delivery.weir.lastMs);
     peers[`raw_deliver_ms_${name}`] = round(delivery.raw.lastMs);
   }
-  if ("rss".includes(options.only)) await addMemory(figures, peers, options.say);
+  if ("rss".includes(options.only)) await addMemory(figures, peers, options);
   if ("bytes_per_change".includes(options.only)) {
+    options.say(`bytes_per_change: services of ${SIZES.join(", ")} endpoints`);
     for (const [size, bytes] of await measureBytes(SIZES))
       figures[`bytes_per_change_${size}`] = bytes;
   }
@@ -49,11 +53,12 @@ export async function watch(options: WatchOptions): Promise<BenchResult> {
 async function addMemory(
   figures: Record<string, number>,
   peers: Record<string, number>,
-  say: (line: string) => void,
+  { long, say }: WatchOptions,
 ): Promise<void> {
   const weir: number[] = [];
   const raw: number[] = [];
-  for (let i = 0; i < MEMORY_ROUNDS; i++) {
+  for (let i = 0; i < (long ? MEMORY_ROUNDS : 1); i++) {
+    say("rss: a fresh process of each server");
     raw.push(await measureMemory("raw", MEMORY_SHAPE));
     weir.push(await measureMemory("weir", MEMORY_SHAPE));
     say(`rss per watcher: weir ${weir.at(-1)?.toFixed(0)} bytes, raw ${raw.at(-1)?.toFixed(0)}`);

@@ -10,6 +10,8 @@ export interface XdsOptions {
   readonly rounds: number;
   /** Only the parts whose name contains this: `deliver_delta`, `deliver_sotw`, `bytes_per_change`, `rss`. */
   readonly only: string;
+  /** Measures memory in several processes instead of one. */
+  readonly long: boolean;
   readonly say: (line: string) => void;
 }
 
@@ -30,7 +32,7 @@ const SIZES: readonly { readonly variant: Variant; readonly endpoints: number }[
 /** Resident memory varies by some percent between processes. */
 const MEMORY_ROUNDS = 3;
 
-export async function xds({ rounds, only, say }: XdsOptions): Promise<BenchResult> {
+export async function xds({ rounds, only, long, say }: XdsOptions): Promise<BenchResult> {
   const figures: Record<string, number> = {};
   const peers: Record<string, number> = {};
   const add = (name: string, weir: number, peer: number): void => {
@@ -40,6 +42,7 @@ export async function xds({ rounds, only, say }: XdsOptions): Promise<BenchResul
   };
   for (const { variant, ratio } of DELIVERIES) {
     if (!`deliver_${variant}`.includes(only)) continue;
+    say(`deliver_${variant}: ${rounds} rounds`);
     const [weir, peer] = await measureDelivery(SERVERS, variant, rounds);
     if (weir === undefined || peer === undefined) throw new Error("a server was not measured");
     say(`deliver_${variant}: weir ${spread(weir)}, go-control-plane ${spread(peer)}`);
@@ -56,7 +59,8 @@ export async function xds({ rounds, only, say }: XdsOptions): Promise<BenchResul
   }
   if ("rss".includes(only)) {
     const kilobytes: number[][] = [[], []];
-    for (let i = 0; i < MEMORY_ROUNDS; i++) {
+    for (let i = 0; i < (long ? MEMORY_ROUNDS : 1); i++) {
+      say("rss: a fresh process of each server");
       for (const [index, start] of SERVERS.entries())
         kilobytes[index]?.push((await measureMemory(start, "delta")) / 1_024);
     }
