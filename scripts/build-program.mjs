@@ -55,6 +55,8 @@ async function build(target) {
       tsconfig: false,
       // grpc-js loads it only for channelz, which Weir does not use, and it is as large as grpc-js.
       external: ["@grpc/proto-loader"],
+      // A missing package would otherwise be a warning here, and a crash where the command is installed.
+      onLog: (level, log, pass) => pass(log.code === "UNRESOLVED_IMPORT" ? "error" : level, log),
     });
     const { output } = await bundle.write({ dir: fresh, format: "esm" });
     writeFileSync(join(fresh, "LICENSES.txt"), `${licencesOf(output).join("\n\n")}\n`);

@@ -3,8 +3,9 @@
  * FOLDER (`dist`). The result is moved there at the end, so that a failed build leaves the previous one intact,
  * and a successful one leaves no old files.
  */
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { hasBuildTools } from "./program.mjs";
 import { root, runCommand } from "./run-step.mjs";
 
 /**
@@ -23,12 +24,29 @@ function rewriteDeclarations(folder) {
   }
 }
 
-/** Runs the project's compiler, or the same version from npm when development packages are not installed. */
-function compile(args) {
-  if (existsSync(join(root, "node_modules", ".bin", "tsc"))) return runCommand("tsc", args);
-  const { devDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  const compiler = ["--yes", "--no-global", `--package=typescript@${devDependencies.typescript}`];
-  return runCommand("npm", ["exec", ...compiler, "--", "tsc", ...args]);
+/** @returns whether it succeeded. Prints its output only after a failure. */
+async function run(command, args) {
+  const { code, everything } = await runCommand(command, args);
+  if (code !== 0) process.stderr.write(everything);
+  return code === 0;
+}
+
+/** An outer npm passes its flags on, but those about where and what to install must not apply here. */
+const HERE = [
+  ...["--no-global", "--location=project", `--prefix=${root}`, "--no-dry-run", "--package-lock"],
+  ...["--include=optional", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"],
+];
+
+/**
+ * The compiler, the bundler and the packages that only the bundle contains are development packages. A checkout
+ * without them gets them for the build alone, because `npm install FOLDER` makes it the installed package.
+ */
+async function buildWithTools(target) {
+  if (hasBuildTools()) return await build(target);
+  process.stderr.write("build: installing the build's packages (npm ci), about half a minute\n");
+  if (!(await run("npm", ["ci", "--include=dev", ...HERE]))) return false;
+  const isBuilt = await build(target);
+  return (await run("npm", ["prune", "--omit=dev", "--no-save", ...HERE])) && isBuilt;
 }
 
 async function build(target) {
@@ -37,20 +55,12 @@ async function build(target) {
   try {
     // Types are checked by `npm run check`. Without them, installing a checkout takes half the time.
     const library = ["-p", "tsconfig.build.json", "--noCheck", "--outDir", fresh];
-    const steps = [() => compile(library)];
-    // Without development packages, the command of a checkout runs from its sources.
-    if (existsSync(join(root, "node_modules", "rolldown")))
-      steps.push(() => runCommand("node", [join(root, "scripts/build-program.mjs"), fresh]));
-    for (const step of steps) {
-      const { code, everything } = await step();
-      if (code === 0) continue;
-      process.stderr.write(everything);
-      return code;
-    }
+    if (!(await run("tsc", library))) return false;
+    if (!(await run("node", [join(root, "scripts/build-program.mjs"), fresh]))) return false;
     rewriteDeclarations(fresh);
     moveAway(target, former);
     renameSync(fresh, target);
-    return 0;
+    return true;
   } finally {
     rmSync(fresh, { recursive: true, force: true });
     rmSync(former, { recursive: true, force: true });
@@ -65,4 +75,4 @@ function moveAway(target, former) {
   }
 }
 
-process.exitCode = await build(resolve(root, process.argv[2] ?? "dist"));
+process.exitCode = (await buildWithTools(resolve(root, process.argv[2] ?? "dist"))) ? 0 : 1;

@@ -1,5 +1,5 @@
 /** Path of a checkout's built command `weir`, and whether it is up to date. Needs no packages. */
-import { readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -7,6 +7,11 @@ export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** Relative to the build's folder. */
 export const PROGRAM = "apps/cli/main.js";
+
+/** False in a fresh clone, and in one that is only installed from. Its sources cannot run then. */
+export function hasBuildTools() {
+  return existsSync(join(root, "node_modules", "rolldown"));
+}
 
 /** False for an outdated or missing build. */
 export function isProgramFresh() {

@@ -44,9 +44,13 @@ function setUp() {
 }
 
 async function runCheckout() {
-  const { isProgramFresh } = await import("./program.mjs");
-  const hasPackages = existsSync(join(root, "node_modules", ".package-lock.json"));
-  const program = isProgramFresh() ? built : source;
+  const { hasBuildTools, isProgramFresh } = await import("./program.mjs");
+  // The sources need development packages, which a folder that was only installed from does not have.
+  const isInstalled = !hasBuildTools() && existsSync(built);
+  const program = isInstalled || isProgramFresh() ? built : source;
+  const hasPackages =
+    existsSync(join(root, "node_modules", ".package-lock.json")) &&
+    (isInstalled || hasBuildTools());
   // Early versions of Node 23 cannot run TypeScript, which `process.features` shows.
   const canRun = program === built || Boolean(process.features.typescript);
   if (isNodeRecentEnough(process.version) && hasPackages && canRun) {

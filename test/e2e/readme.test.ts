@@ -1,28 +1,14 @@
-import { execFileSync } from "node:child_process";
-import { cpSync } from "node:fs";
-import { join } from "node:path";
 import { expect, test } from "vitest";
+import { freshClone } from "../support/fresh-clone.ts";
 import { terminalEnvironment } from "../support/npm.ts";
 import { RunningProcess } from "../support/running-process.ts";
-import { scratchFolder } from "../support/scratch-folder.ts";
-import { repositoryFile, shellCommandsIn } from "../support/text-fences.ts";
+import { shellCommandsIn } from "../support/text-fences.ts";
 
 /** The README as a newcomer follows it: in a fresh clone, by copy and paste, on the ports that it names. */
 
 /** Installs all packages, on a busy machine. */
 const START_TIMEOUT_MS = 600_000;
 const TIMEOUT_MS = 2 * START_TIMEOUT_MS;
-
-/** @returns a folder with what a clone of this state would have. */
-function freshClone(): string {
-  const clone = join(scratchFolder(), "weir");
-  const root = repositoryFile(".");
-  const list = ["ls-files", "--cached", "--others", "--exclude-standard", "--deduplicate", "-z"];
-  const files = execFileSync("git", list, { cwd: root, encoding: "utf8" }).split("\0");
-  for (const file of files.filter((name) => name !== ""))
-    cpSync(join(root, file), join(clone, file), { recursive: true });
-  return clone;
-}
 
 test(
   "every command of the README works, one after another",

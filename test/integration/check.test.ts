@@ -117,7 +117,7 @@ test("an admin port that nobody answers on", async () => {
 test("a server of another version, without a state directory, that has not settled", async () => {
   const { grpcAddress } = await aServer({ settleAfter: "1h" }, "9.8.7");
   const run = await weirCheck("--server", grpcAddress);
-  expect(run.of("version-skew")).toContain("weir-mesh@9.8.7");
+  expect(run.of("version-skew")).toContain("./weir-mesh-9.8.7.tgz");
   expect(run.of("no-state-directory")).toContain("weir server --state-dir");
   expect(run.of("server-unsettled")).toContain(`weir check --wait 60s --server ${grpcAddress}`);
 });

@@ -17,6 +17,7 @@ beforeEach(() => {
     cpSync(repositoryFile(`scripts/${name}`), join(checkout, "scripts", name));
   }
   write("node_modules/.package-lock.json", "{}");
+  write("node_modules/rolldown/package.json", "{}");
   write("package.json", '{ "type": "module" }');
   write("package-lock.json", "{}");
   write(SOURCE, 'const from: string = "sources";\nconsole.log(from);');
@@ -61,4 +62,11 @@ test.each([
   build();
   changed(path, 120);
   expect(await run()).toBe("sources");
+});
+
+test("what was built, in a folder that was only installed from: its sources lack their packages", async () => {
+  build();
+  changed(SOURCE, 120);
+  rmSync(join(checkout, "node_modules/rolldown"), { recursive: true });
+  expect(await run()).toBe("built");
 });

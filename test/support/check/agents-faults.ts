@@ -65,7 +65,7 @@ export const AGENTS_FAULTS: readonly Fault[] = [
     id: "version-skew",
     change: agents({ id: "old", softwareVersion: "0.9.0" }),
     says: /0\.9\.0.*1\.0\.0/,
-    mends: /weir-mesh@1\.0\.0/,
+    mends: /weir-mesh-1\.0\.0\.tgz/,
   },
   {
     id: "version-skew",

@@ -78,7 +78,7 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
     id: "member-version-skew",
     change: member({ softwareVersion: "1.10.0" }),
     says: /runs 1\.10\.0; .* runs 1\.0\.0/,
-    mends: /weir-mesh@1\.10\.0/,
+    mends: /weir-mesh-1\.10\.0\.tgz/,
   },
   {
     id: "advertise-missing",

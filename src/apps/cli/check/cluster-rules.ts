@@ -163,7 +163,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
         ? undefined
         : {
             what: `It runs ${member.softwareVersion}; the control plane that was asked runs ${server.softwareVersion}.`,
-            fix: `npm install -g weir-mesh@${newerOf(member.softwareVersion, server.softwareVersion)}    # on the machine with the older version; then restart it`,
+            fix: `npm install -g ./weir-mesh-${newerOf(member.softwareVersion, server.softwareVersion)}.tgz    # made by npm pack in a clone; on the machine with the older version; then restart it`,
           },
     ),
   },

@@ -123,7 +123,7 @@ export const FLEET_RULES: readonly Rule[] = [
       return [...others].map(([version, programs]) => ({
         subject: someOf(programs),
         what: `Version ${version}; the control plane has ${mine}.`,
-        fix: `npm install -g weir-mesh@${mine}    # on their machines; then restart them, control planes before agents`,
+        fix: `npm install -g ./weir-mesh-${mine}.tgz    # made by npm pack in a clone; on their machines; then restart them, control planes before agents`,
       }));
     },
   },
