@@ -121,4 +121,6 @@ if (!process.argv.includes("--test")) {
   buildProgram();
   if (isFirst) prepareNpx();
 }
-if (process.argv.includes("--test")) installTools(missingTools(), { say, run });
+if (process.argv.includes("--test")) {
+  installTools(missingTools({ isFull: process.argv.includes("--full") }), { say, run });
+}

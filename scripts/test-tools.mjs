@@ -8,10 +8,10 @@ import { delimiter, join } from "node:path";
  * bus between replicas. initdb: PostgreSQL, whose protocol is not HTTP. prometheus: its alerts and dashboards. dig: a client of
  * DNS. haproxy: what `weir haproxy` controls. etcd: a registry that `weir mirror` follows. faketime: a wrong clock.
  */
-const TOOLS = [
-  ...["nginx", "wrk", "openssl", "python3", "pip3", "nats-server", "initdb", "prometheus"],
-  ...["dig", "haproxy", "etcd", "faketime"],
-];
+const TOOLS = ["nginx", "wrk", "openssl", "python3", "nats-server", "dig", "haproxy", "etcd"];
+
+/** Only `npm run test:full` needs these. */
+const FULL_TOOLS = ["pip3", "initdb", "prometheus", "faketime"];
 
 /** Packages whose names differ from their programs'. */
 const PACKAGES = {
@@ -60,8 +60,8 @@ function isInstalled(tool) {
   });
 }
 
-export function missingTools() {
-  return TOOLS.filter((tool) => !isInstalled(tool));
+export function missingTools({ isFull }) {
+  return [...TOOLS, ...(isFull ? FULL_TOOLS : [])].filter((tool) => !isInstalled(tool));
 }
 
 function packagesOf(tools) {

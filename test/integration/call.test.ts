@@ -1,41 +1,14 @@
-import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { runIn, terminalEnvironment } from "../support/npm.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import type { RunningProcess } from "../support/running-process.ts";
 import { repositoryFile } from "../support/text-fences.ts";
 import { WeirProcess } from "../support/weir-process.ts";
 
-/** `weir call` against real gRPC servers: our own control plane, registered as a service, and Python's. */
+/** `weir call` against a real gRPC server: our own control plane, registered as a service. */
 
 const ANY_PORT = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--settle-after", "0s"];
-
-/** pip may have to fetch it all first. */
-const PYTHON_TIMEOUT_MS = 300_000;
-
-const PYTHON_PACKAGES = [
-  "grpcio==1.86.1",
-  "grpcio-reflection==1.86.0",
-  "grpcio-health-checking==1.86.0",
-];
-
-/** Knows reflection of the older kind only. */
-const PYTHON_SERVER = `
-import grpc
-from concurrent import futures
-from grpc_health.v1 import health, health_pb2_grpc
-from grpc_reflection.v1alpha import reflection
-server = grpc.server(futures.ThreadPoolExecutor())
-health_pb2_grpc.add_HealthServicer_to_server(health.HealthServicer(), server)
-reflection.enable_server_reflection(["grpc.health.v1.Health"], server)
-print("port", server.add_insecure_port("127.0.0.1:0"), flush=True)
-server.start()
-server.wait_for_termination()
-`;
-
-const hasPip = spawnSync("python3", ["-m", "pip", "--version"]).status === 0;
 
 const processes: RunningProcess[] = [];
 let folder: string;
@@ -159,22 +132,3 @@ test.each([
   expect(found.weir.stderr).toContain(says);
   expect(found.exit).toBe(exit);
 });
-
-test.skipIf(!hasPip)(
-  "a service that speaks Python's gRPC, and the older reflection, is called too",
-  async () => {
-    const packages = join(folder, "packages");
-    const environment = terminalEnvironment({ PIP_TARGET: packages, PYTHONPATH: packages });
-    await runIn(folder, "python3", ["-m", "pip", "install", "-q", ...PYTHON_PACKAGES], environment);
-    const options = { env: environment, cwd: folder };
-    const server = new RunningProcess("python3", ["-c", PYTHON_SERVER], options);
-    processes.push(server);
-    const [, port = ""] = await server.line(/port (\d+)/);
-    await register("python", `127.0.0.1:${port}`);
-    const healthy = await weir("call", "python", "Check");
-    expect(JSON.parse(healthy.weir.stdout)).toEqual({ status: "SERVING" });
-    const unknown = await weir("call", "python", "Check", '{"service": "nobody"}');
-    expect([unknown.exit, unknown.weir.stderr]).toEqual([3, expect.stringMatching(/NOT_FOUND/)]);
-  },
-  PYTHON_TIMEOUT_MS,
-);
