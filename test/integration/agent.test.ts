@@ -11,7 +11,7 @@ import { ask } from "../support/http-client.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
 import { waitUntil } from "../support/wait-until.ts";
 
-const WITHIN_MS = 10_000;
+const WITHIN_MS = 20_000;
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");

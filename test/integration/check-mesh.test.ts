@@ -139,10 +139,12 @@ test("services that disagree, are alone, are backups, weigh nothing, or serve no
 test("a fleet that goes silent freezes expiry, and the instances that are silent are named", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
-  for (const [i, id] of ["a", "b", "c", "d"].entries()) {
+  // At once: one that came a second before the others would expire before they count as silent.
+  const fleet = ["a", "b", "c", "d"].map((id, i) => {
     const ports = [{ name: "http", port: 8_080 + i, protocol: "http1" as const }];
-    await api.put({ id, ports, leaseMs: 3_000 });
-  }
+    return api.put({ id, ports, leaseMs: 3_000 });
+  });
+  await Promise.all(fleet);
   await waitUntil("expiry to freeze", WITHIN_MS, async () => {
     const instances = await api.listInstances("default", "orders", new Map());
     return instances.every(({ state }) => state === "suspect");

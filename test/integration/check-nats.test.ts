@@ -116,8 +116,7 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
       /\[\+\]synced ok\n.*\n\[\+\]bus ok\n/.test(await page(one, "/readyz?verbose")),
     );
     const well = await weirCheck("--server", here);
-    // A busy machine makes any round trip slow.
-    expect(well.ids.filter((id) => id !== "nats-slow")).toEqual(["nothing-registered"]);
+    expect(well.ids).toEqual(["nothing-registered"]);
     const members = new WeirProcess(["members", "--server", here, "-o", "json"]);
     expect(await members.exited).toBe(0);
     expect(JSON.parse(members.stdout)).toMatchObject({

@@ -22,7 +22,7 @@ import { waitUntil } from "../support/wait-until.ts";
 import { WATCHES_NOTHING } from "../support/watches-nothing.ts";
 import { WeirProcess } from "../support/weir-process.ts";
 
-const WITHIN_MS = 15_000;
+const WITHIN_MS = 20_000;
 
 /** A control plane in a process of its own, that can be killed and come back to its address. */
 async function aServerProcess(replicaId: string) {

@@ -38,7 +38,7 @@ async function silentServer() {
 test("a deadline that passes ends the call at the client and at the service", async () => {
   const server = await silentServer();
   const proxy = await proxyToGrpc([server]);
-  const answer = clientOf(proxy).say("hello", { deadlineMs: 500 });
+  const answer = clientOf(proxy).say("hello", { deadlineMs: 2_000 });
   expect(await answer).toMatch(/^4: /);
   await nothingInFlight(proxy);
   await waitUntil("the service gives up", PATIENCE_MS, () => server.calls[0]?.cancelled);

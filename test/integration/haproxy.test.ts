@@ -12,7 +12,7 @@ import { scratchFolder } from "../support/scratch-folder.ts";
 import { fencesIn } from "../support/text-fences.ts";
 import { waitUntil } from "../support/wait-until.ts";
 
-const WITHIN_MS = 15_000;
+const WITHIN_MS = 20_000;
 
 const isMissing = findHaproxy() === undefined;
 

@@ -30,7 +30,7 @@ function data(text: string, isEnd = false): Part {
 }
 
 /** Soon over: some of these answers never end. */
-const settings = { requestTimeoutMs: 500, idleTimeoutMs: 500 };
+const settings = { requestTimeoutMs: 1_500, idleTimeoutMs: 1_500 };
 
 async function proxyTo(answer: readonly Part[]) {
   const endpoint = await rawHttp2Endpoint(answer);

@@ -53,17 +53,17 @@ test("a request reaches its service, with what tells where it came from", async 
 test("an upload may take longer than an answer, as long as it moves", async () => {
   const { port } = await startHttp2Server(echoHttp2);
   const endpoint = endpointAt("orders-0", port, undefined, "http2");
-  const proxy = await startProxy([endpoint], { settings: { requestTimeoutMs: 300 } });
+  const proxy = await startProxy([endpoint], { settings: { requestTimeoutMs: 1_000 } });
   onTestFinished(() => proxy.stop());
   const client = new Http2Client(proxy);
   const upload = client.start({ method: "POST" });
-  for (let count = 0; count < 20; count++) {
+  for (let count = 0; count < 40; count++) {
     upload.write("x".repeat(1_000));
     await delay(50);
   }
   upload.end();
   const { body } = JSON.parse(Buffer.concat(await upload.toArray()).toString());
-  expect(body.length).toBe(20_000);
+  expect(body.length).toBe(40_000);
 
   const stalled = client.start({ method: "POST" });
   stalled.write("x");

@@ -13,7 +13,7 @@ import { waitUntil } from "../support/wait-until.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
-const WITHIN_MS = 10_000;
+const WITHIN_MS = 20_000;
 const REPORT = "endpoint-load-metrics";
 const WISH = "endpoint-load-metrics-format";
 

@@ -5,7 +5,7 @@ import type { Mesh } from "../../src/apps/library/main.ts";
 import { aMeshOf, echo, type SeenRequest } from "../support/mesh-service.ts";
 import { waitUntil } from "../support/wait-until.ts";
 
-const WITHIN_MS = 10_000;
+const WITHIN_MS = 20_000;
 
 async function ask(mesh: Mesh, init: RequestInit): Promise<SeenRequest> {
   return (await (await mesh.fetch("http://echo.weir/a%20b?c=%2F#d", init)).json()) as SeenRequest;

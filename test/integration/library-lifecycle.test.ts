@@ -1,7 +1,5 @@
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { Mesh } from "../../src/apps/library/main.ts";
 import { connectApi } from "../../src/io/grpc/api-client.ts";
@@ -12,7 +10,7 @@ import { RunningProcess } from "../support/running-process.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
 import { waitUntil } from "../support/wait-until.ts";
 
-const WITHIN_MS = 10_000;
+const WITHIN_MS = 20_000;
 
 async function states(address: string, service = "orders") {
   const api = connectApi(address);
@@ -272,11 +270,14 @@ test("a request that outlasts the close is cut with a sentence, and not sent aga
 test("after close nothing keeps the process alive", async () => {
   const { address } = await aControlPlaneServer();
   const program = fileURLToPath(new URL("../support/closing-program.ts", import.meta.url));
-  const { stdout } = await promisify(execFile)(process.execPath, [program, address], {
-    // A handle that is left would hold the process until this ends it; waits of the library end sooner.
-    timeout: 8_000,
-  });
-  expect(stdout).toBe("served\nclosed\n");
+  const running = new RunningProcess(process.execPath, [program, address], {});
+  onTestFinished(() => void running.end("SIGKILL"));
+  await running.line(/^closed$/m);
+  // From here on, because the start takes as long as the machine likes. A handle that is left would hold the process.
+  const patience = setTimeout(() => running.child.kill("SIGKILL"), 8_000);
+  expect(await running.exited).toBe(0);
+  clearTimeout(patience);
+  expect(running.stdout).toBe("served\nclosed\n");
 });
 
 test("a program that closes on signals leaves the mesh first, and ends its own server then", async () => {

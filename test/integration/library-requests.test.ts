@@ -6,7 +6,7 @@ import { WebSocketServer } from "ws";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../support/mesh.ts";
 import { waitUntil } from "../support/wait-until.ts";
 
-const WITHIN_MS = 10_000;
+const WITHIN_MS = 20_000;
 
 /** Two servers of `orders` that answer with their name, and echo what they are sent. */
 async function twoServers(policy = "round_robin") {
@@ -237,7 +237,7 @@ test("a timeout of the service's settings is a typed error", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer(() => undefined);
   await registered(address, "a", port);
-  const mesh = await aMesh(address, { services: [{ name: "orders", timeout: "50ms" }] });
+  const mesh = await aMesh(address, { services: [{ name: "orders", timeout: "1s" }] });
   await expect(mesh.fetch("http://orders.weir/")).rejects.toMatchObject({
     code: "TIMEOUT",
     detail: { info: { reason: "UT" } },

@@ -60,19 +60,21 @@ test("another CA, a name that is not the server's, and plaintext: why, in words"
     { tls, says: /elsewhere|name/ },
     { tls: {}, says: /TLS/ },
   ];
-  for (const { tls: with_, says } of cases) {
+  // At once, because each takes its whole timeout, which must hold a handshake on a busy machine.
+  const attempts = cases.map(async ({ tls: with_, says }) => {
     const options = {
       controlPlane: [address],
       tls: with_,
       token,
-      timeoutMs: 1_500,
+      timeoutMs: 4_500,
       log: quietLog,
     };
     const error = await Mesh.connect({ ...options, insecure: true }).catch(
       (cause: unknown) => cause,
     );
     expect(error).toMatchObject({ code: "UNREACHABLE", message: expect.stringMatching(says) });
-  }
+  });
+  await Promise.all(attempts);
   const mesh = await aMesh(address, { tls: { ...tls, serverName: "elsewhere" }, token });
   expect(mesh.isConnected).toBe(true);
 });

@@ -26,7 +26,7 @@ import { waitUntil } from "../support/wait-until.ts";
 
 /** The figures of a real server after real calls. */
 
-const WITHIN_MS = 10_000;
+const WITHIN_MS = 20_000;
 
 const HELLO = { clientId: "c", softwareVersion: "1" };
 

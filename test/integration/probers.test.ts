@@ -22,7 +22,7 @@ import { scratchFolder } from "../support/scratch-folder.ts";
 import { waitUntil } from "../support/wait-until.ts";
 
 /** Long enough for a busy machine: a test that reaches it fails by its own assertion. */
-const PATIENT_MS = 10_000;
+const PATIENT_MS = 20_000;
 /** For targets that never answer. */
 const BRIEF_MS = 50;
 

@@ -136,7 +136,7 @@ test("a tunnel goes on when its client reads again, and breaks when its endpoint
   await new Promise((resolve) => socket.once("data", resolve));
   socket.pause();
   setTimeout(() => socket.resume(), 300);
-  await expect.poll(() => received().length, { timeout: 10_000 }).toBeGreaterThan(bytes);
+  await expect.poll(() => received().length).toBeGreaterThan(bytes);
   socket.write("break");
   expect((await broke).message).toContain("ECONNRESET");
   await expect.poll(() => proxy.path.inFlight).toBe(0);

@@ -47,8 +47,8 @@ test("an upload that moves on may take longer than a request, however short it i
     });
     request.on("end", () => response.end(`got ${bytes}`));
   };
-  const proxy = await proxyTo(listener, { requestTimeoutMs: 100 });
-  expect(await drip(proxy, 5_000, "x".repeat(500), 30)).toMatch(/got 5000$/);
+  const proxy = await proxyTo(listener, { requestTimeoutMs: 1_000 });
+  expect(await drip(proxy, 30_000, "x".repeat(500), 30)).toMatch(/got 30000$/);
 });
 
 test("an upload that drips ends, and is not the endpoint's failure", async () => {
@@ -61,7 +61,7 @@ test("a request that finds all connections in use is told so, and others wait fo
   const waiting: (() => void)[] = [];
   const proxy = await proxyTo((_request, response) => waiting.push(() => response.end("late")), {
     maxConnectionsPerEndpoint: 1,
-    connectTimeoutMs: 100,
+    connectTimeoutMs: 1_000,
     retryAttempts: 0,
   });
   const first = ask(proxy);
@@ -96,9 +96,9 @@ test("a short answer that comes slowly comes whole", async () => {
     (_request, response) => {
       response.writeHead(200, { "content-length": "10" });
       response.write("first");
-      setTimeout(() => response.end("later"), 200);
+      setTimeout(() => response.end("later"), 1_500);
     },
-    { requestTimeoutMs: 100 },
+    { requestTimeoutMs: 1_000 },
   );
   expect((await ask(proxy)).body).toBe("firstlater");
 });

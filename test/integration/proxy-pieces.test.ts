@@ -76,7 +76,7 @@ test("whatever clients and endpoints do, nothing stays in flight and no connecti
     while (left-- > 0) await misbehave(proxy.port, random);
   };
   await Promise.all(Array.from({ length: AT_ONCE }, one));
-  await expect.poll(() => proxy.path.inFlight, { timeout: 5_000 }).toBe(0);
+  await expect.poll(() => proxy.path.inFlight).toBe(0);
   expect(proxy.service.stats.inFlight).toBe(0);
   for (const load of proxy.service.loads) expect(load.inFlight).toBe(0);
   // Requests got through, or this would show nothing.

@@ -163,7 +163,7 @@ test("a wait ends when more requests stand behind it than are read", async () =>
 });
 
 test("slow and idle clients are sent away, and one that waits for its answer is not", async () => {
-  const { send, first } = await aPort({ timeouts: { idleMs: 300, requestMs: 100 } });
+  const { send, first } = await aPort({ timeouts: { idleMs: 1_500, requestMs: 1_000 } });
   const waiting = send(get("/wait"));
   await first();
   expect(await text(send("GET / HT"))).toMatch(/^HTTP\/1.1 408/);

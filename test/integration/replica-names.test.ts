@@ -20,7 +20,7 @@ import { aSecureServer } from "../support/secure-server.ts";
 import { waitUntil } from "../support/wait-until.ts";
 import { WATCHES_NOTHING } from "../support/watches-nothing.ts";
 
-const WITHIN_MS = 10_000;
+const WITHIN_MS = 20_000;
 
 const TOKEN = "0123456789abcdef0123";
 

@@ -21,7 +21,7 @@ import { at, FakeLog } from "../support/fake-streams.ts";
 import { waitUntil } from "../support/wait-until.ts";
 import { WATCHES_NOTHING } from "../support/watches-nothing.ts";
 
-const WITHIN_MS = 10_000;
+const WITHIN_MS = 20_000;
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");

@@ -21,7 +21,7 @@ test("tap prints requests on both sides of the mesh, and stat shows their figure
   });
   const agent = await anAgent(address, "subscribe: [orders]");
   const proxy = { port: Number(agent.listenAddress.split(":")[1]) };
-  await expect.poll(async () => (await ask(proxy)).status, { timeout: 10_000 }).toBe(200);
+  await expect.poll(async () => (await ask(proxy)).status).toBe(200);
 
   const sent = weir("tap", "orders", "--agent", agent.adminAddress);
   const received = weir("tap", "orders", "--agent", beside.adminAddress, "--failed", "-o", "json");
@@ -34,7 +34,7 @@ test("tap prints requests on both sides of the mesh, and stat shows their figure
   expect(sent.stdout).not.toContain("secret");
 
   const told = async () => (await fetch(`http://${adminAddress}/traffic?service=orders`)).text();
-  await expect.poll(told, { timeout: 10_000 }).toMatch(/"failedShare": 0\.\d/);
+  await expect.poll(told).toMatch(/"failedShare": 0\.\d/);
   const table = weir("stat", "--server", address);
   const detail = weir("stat", "orders", "--server", address, "-o", "json");
   expect(await Promise.all([table.exited, detail.exited]), detail.stderr).toEqual([0, 0]);

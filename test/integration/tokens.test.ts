@@ -187,7 +187,7 @@ describe("the gRPC port", () => {
       const ended = new Promise((resolve) => {
         client.drain({ lease, deadline }, metadata, resolve);
       });
-      await waitUntil("the drain", 5_000, () => server.principals.length === 2);
+      await waitUntil("the drain", 20_000, () => server.principals.length === 2);
       remove();
       expect(await ended).toMatchObject(revoked);
     });

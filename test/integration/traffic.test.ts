@@ -30,7 +30,7 @@ test("the control plane knows what clients see of a service, and which service a
     return (await page.json()) as { endpoints: object[]; services: Service[] };
   };
   await expect
-    .poll(async () => (await read("?service=orders")).endpoints, { timeout: 10_000 })
+    .poll(async () => (await read("?service=orders")).endpoints)
     .toMatchObject([{ id: "a", failedShare: 0.25 }]);
   const { services } = await read();
   expect(services.map(({ name }) => name)).toEqual(["orders", "web"]);

@@ -12,7 +12,7 @@ import { waitUntil } from "./wait-until.ts";
 /** Starting takes a second; this only ends the wait on a machine where it fails. */
 const START_MS = 20_000;
 
-const ANSWER_MS = 1_000;
+const ANSWER_MS = 3_000;
 
 /** A registry of another project, with a client that knows nothing of Weir. */
 export interface OtherRegistry {

@@ -1,7 +1,7 @@
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 
 /** Generous for a busy machine; it only ends the wait for a line that never comes. */
-const LINE_TIMEOUT_MS = 20_000;
+const LINE_TIMEOUT_MS = 50_000;
 
 /** A process of a test, with its output so far. */
 export class RunningProcess {
