@@ -5,8 +5,8 @@
  * versions of runs whose feature a quicker test covers.
  */
 const FULL = [
-  "test/e2e/{alarms,clients,dashboard,gateway,grpc,readme,tcp,xds}.test.ts",
-  "test/e2e/{envoy,small-fleet}*.test.ts",
+  "test/e2e/{alarms,clients,dashboard,gateway,readme,tcp,xds}.test.ts",
+  "test/e2e/{envoy,grpc,small-fleet}*.test.ts",
   "test/integration/{call-python,clients,examples,import-directions,operating-docs}.test.ts",
   "test/integration/{package,package-from-checkout,prometheus,prometheus-alerts}.test.ts",
   "test/simulation/balancing/balancing.test.ts",
