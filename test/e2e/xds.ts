@@ -102,6 +102,8 @@ async function ejectsAnOutlier(setting: Setting): Promise<void> {
   await keeper.register(broken);
   await expectAll(setting, when, async (client) => {
     await until(client, when, ({ failures }) => failures.length > 0);
+    // Java is sent no outlier detection.
+    if (client.name === "java-client") return undefined;
     await until(client, when, ({ failures }) => failures.length === 0);
     return undefined;
   });

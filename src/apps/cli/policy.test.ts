@@ -38,7 +38,10 @@ describe("apply", () => {
       /gRPC's libraries, session is ignored.*Envoy, the session holds the instance's address/s,
     ],
     ["peak_ewma", /Envoy, peak_ewma becomes least_request/],
-    ["weighted_round_robin", /^$/],
+    [
+      "weighted_round_robin",
+      /^note: [^\n]*gRPC for Java, an instance that fails its calls is not ejected\s*$/,
+    ],
   ])("names what clients of xDS cannot do of %s", async (balancing, notes) => {
     cli.files.set("p.json", JSON.stringify({ service: "orders", balancing }));
     expect(await cli.run("policy apply -f p.json")).toBe(0);

@@ -40,6 +40,11 @@ export function balancingFor(client: XdsClientKind, text: string): Balancing {
   return followed;
 }
 
+/** With outlier detection on, grpc-java 1.85 can leave calls hanging past their deadline when the cluster changes. */
+export function detectsOutliers(client: XdsClientKind): boolean {
+  return client !== "java";
+}
+
 /** Where a client departs from a policy. */
 export interface Departure {
   /** `maxLoad is ignored: a key stays at its instance under any load` */
@@ -73,6 +78,9 @@ export function departuresOf(
   if (session !== undefined && !ignored.some(({ parameter }) => parameter === "session")) {
     const holds = "the session holds the instance's address, unsigned, and agents do not honour it";
     departures.push({ text: holds, isIgnored: false });
+  }
+  if (!detectsOutliers(client)) {
+    departures.push({ text: "an instance that fails its calls is not ejected", isIgnored: false });
   }
   return departures;
 }

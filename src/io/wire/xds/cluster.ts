@@ -1,5 +1,6 @@
 import type { Balancing } from "../../../core/balancing/balancing.ts";
 import type { Protocol } from "../../../core/model/instance.ts";
+import { detectsOutliers } from "../../../core/xds/client-balancing.ts";
 import { isEnvoy } from "../../../core/xds/client-kind.ts";
 import type { XdsContent } from "../../../core/xds/resource.ts";
 import {
@@ -48,7 +49,9 @@ export function encodeCluster(content: ClusterContent): Uint8Array {
 
 function outliersOf({ client, hasSpare }: ClusterContent): Cluster["outlierDetection"] {
   if (isEnvoy(client)) return ENVOY_OUTLIERS;
-  return hasSpare ? GRPC_OUTLIERS : undefined;
+  if (!detectsOutliers(client)) return undefined;
+  // Turned off rather than left out: Node's library does not notice an update that only adds fields.
+  return hasSpare ? GRPC_OUTLIERS : { ...GRPC_OUTLIERS, enforcingFailurePercentage: 0 };
 }
 
 /** Unhealthy endpoints are never listed, so `UNHEALTHY` means ejected: one user's errors move no other user's session. */
