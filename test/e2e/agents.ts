@@ -4,7 +4,7 @@ import { freePort } from "../support/free-port.ts";
 import { waitUntil } from "../support/wait-until.ts";
 import type { Program, Stage } from "./stage.ts";
 
-const READY_TIMEOUT_MS = 20_000;
+const READY_TIMEOUT_MS = 60_000;
 
 export interface Agent {
   readonly id: string;

@@ -6,7 +6,7 @@ import type { Stage } from "./stage.ts";
 
 const SHOP = fileURLToPath(new URL("./shop-worker.ts", import.meta.url));
 
-const START_MS = 30_000;
+const START_MS = 60_000;
 
 /** Something that goes wrong in a mesh, and the one alert that tells of it. */
 export interface Fault {

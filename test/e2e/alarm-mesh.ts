@@ -13,7 +13,7 @@ import { type Replica, startReplica } from "./cluster.ts";
 import { FakedTime } from "./faked-time.ts";
 import type { Program, Stage } from "./stage.ts";
 
-const START_MS = 30_000;
+const START_MS = 60_000;
 
 const CALL_EVERY_MS = 50;
 

@@ -9,7 +9,7 @@ import { waitUntil } from "../support/wait-until.ts";
 import { answer, reconnected } from "./control-plane.ts";
 import type { Program, Stage } from "./stage.ts";
 
-const START_TIMEOUT_MS = 20_000;
+const START_TIMEOUT_MS = 60_000;
 
 /** A restarted replica settles after its longest restored lease; the rest is patience with a busy machine. */
 const SETTLE_TIMEOUT_MS = 90_000;

@@ -7,7 +7,7 @@ import { freePort } from "../support/free-port.ts";
 import { waitUntil } from "../support/wait-until.ts";
 import type { Program, Stage } from "./stage.ts";
 
-const START_TIMEOUT_MS = 20_000;
+const START_TIMEOUT_MS = 60_000;
 
 /** The server settles after 30 s at most; the rest is patience with a busy machine. */
 const SETTLE_TIMEOUT_MS = 60_000;

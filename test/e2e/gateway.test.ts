@@ -13,7 +13,7 @@ import { runOf } from "./scale.ts";
 import { Stage } from "./stage.ts";
 import { startEnvoy } from "./xds-clients.ts";
 
-const START_TIMEOUT_MS = 20_000;
+const START_TIMEOUT_MS = 60_000;
 
 test("Envoy routes what comes from outside as docs/grpc.md writes it down", async (context) => {
   // With CI=true a missing tool is a failure.

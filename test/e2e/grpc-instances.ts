@@ -6,7 +6,7 @@ import type { GrpcPrograms } from "./grpc-programs.ts";
 import type { Keeper, KeptProcess } from "./keeper.ts";
 import type { Stage } from "./stage.ts";
 
-const START_TIMEOUT_MS = 20_000;
+const START_TIMEOUT_MS = 60_000;
 
 /** A new instance is called within milliseconds, unless it never will be. */
 const SERVED_TIMEOUT_MS = 20_000;

@@ -6,7 +6,7 @@ import type { Stage } from "./stage.ts";
 
 const CLIENT_FILE = fileURLToPath(new URL("library-client.ts", import.meta.url));
 
-const START_TIMEOUT_MS = 20_000;
+const START_TIMEOUT_MS = 60_000;
 
 /** The client process of the library's run, as the run talks to it. */
 export class LibraryClient {

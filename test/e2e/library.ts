@@ -14,7 +14,7 @@ import { type Program, Stage } from "./stage.ts";
 
 const SERVICE_FILE = fileURLToPath(new URL("library-service.ts", import.meta.url));
 
-const START_TIMEOUT_MS = 20_000;
+const START_TIMEOUT_MS = 60_000;
 
 /** A new instance is called within milliseconds, unless it never will be. */
 const SERVED_TIMEOUT_MS = 20_000;

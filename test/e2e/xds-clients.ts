@@ -14,7 +14,7 @@ import {
 } from "./grpc-programs.ts";
 import type { Stage } from "./stage.ts";
 
-const START_TIMEOUT_MS = 20_000;
+const START_TIMEOUT_MS = 60_000;
 
 const LIBRARIES: Readonly<Record<string, () => Promise<GrpcPrograms>>> = {
   python: pythonPrograms,

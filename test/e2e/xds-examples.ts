@@ -6,7 +6,7 @@ import { waitUntil } from "../support/wait-until.ts";
 import type { ControlPlane } from "./control-plane.ts";
 import type { Stage } from "./stage.ts";
 
-const START_TIMEOUT_MS = 20_000;
+const START_TIMEOUT_MS = 60_000;
 
 /** Runs the programs of docs/grpc.md as the page says. @returns what was wrong */
 export async function runExamples(

@@ -89,7 +89,8 @@ test.each([
   { line: "weir server --listen ", offers: [] },
   { line: "weir agent -- ls ", offers: [] },
 ])("bash completes `$line` to $offers", async ({ line, offers }) => {
-  expect((await offered(line)).sort()).toEqual([...offers].sort());
+  // Completion offers no names that take longer than a second, so a busy machine may need another Tab.
+  await expect.poll(async () => (await offered(line)).sort()).toEqual([...offers].sort());
 });
 
 test("without a control plane bash offers no names, and prints nothing into the line", async () => {

@@ -16,7 +16,7 @@ const BINARIES = [
 ];
 
 /** A start takes some 20 ms; this only ends the wait for one that failed. */
-const START_TIMEOUT_MS = 10_000;
+const START_TIMEOUT_MS = 60_000;
 
 /** Two tests on one machine may pick the same port; the next attempt picks another one. */
 const START_ATTEMPTS = 3;

@@ -10,7 +10,7 @@ import { scratchFolder } from "./scratch-folder.ts";
 import { waitUntil } from "./wait-until.ts";
 
 /** Starting takes a second; this only ends the wait on a machine where it fails. */
-const START_MS = 20_000;
+const START_MS = 60_000;
 
 const ANSWER_MS = 3_000;
 

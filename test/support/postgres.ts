@@ -13,7 +13,7 @@ const run = promisify(execFile);
 const DEBIAN_FOLDER = "/usr/lib/postgresql";
 const FOLDERS = ["/usr/local/bin", "/opt/homebrew/bin", "/usr/bin"];
 
-const START_TIMEOUT_MS = 20_000;
+const START_TIMEOUT_MS = 60_000;
 
 /** The user for the server, which refuses to run as root. Empty when this process is not root. */
 interface Owner {

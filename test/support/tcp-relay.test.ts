@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { TcpRelay } from "./tcp-relay.ts";
 import { waitUntil } from "./wait-until.ts";
 
-const PATIENCE_MS = 5_000;
+const PATIENCE_MS = 20_000;
 
 /** A server that sends all text back in capitals. */
 async function startEcho(): Promise<number> {
