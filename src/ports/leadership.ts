@@ -14,7 +14,7 @@ export interface Leadership {
 
 /** One value in a quorum store, with a revision that grows with each write. */
 export interface LeaseCell {
-  /** `undefined` when it was never written. @throws Error without an answer */
+  /** `undefined` when it was never written. @throws LaterFormatError, or Error without an answer */
   read(): Promise<{ readonly revision: number; readonly value: string } | undefined>;
   /**
    * Compare-and-set.

@@ -5,6 +5,7 @@ import type { DoorAddresses } from "../../core/model/door.ts";
 import { Tally } from "../../core/model/tally.ts";
 import { alarmChannels } from "../../io/alarm-channels.ts";
 import { type ClusterBus, openClusterBus } from "../../io/cluster-bus.ts";
+import { ALARMS_FILE } from "../../io/file/formats.ts";
 import { openRegistryStore } from "../../io/file/registry-store.ts";
 import { savedBodyFile } from "../../io/file/saved-body-file.ts";
 import { FinishedCalls } from "../../io/grpc/finished-calls.ts";
@@ -176,7 +177,7 @@ function alarmsOf({ alarms: path, cluster, stateDir }: ServerConfig, log: Log) {
   const memory =
     stateDir === undefined
       ? undefined
-      : savedBodyFile(join(stateDir, "alarms"), "weir-alarms", log);
+      : savedBodyFile(join(stateDir, "alarms"), ALARMS_FILE, log);
   const around = { memory, log, clock: systemClock, name: cluster };
   return (plane: ControlPlane, peers: AlarmsOptions["peers"]) =>
     new Alarms({ ...watch, ...around, plane, peers });

@@ -17,7 +17,11 @@ const text = (value: string) => new TextEncoder().encode(value);
 test("a body written in slices is read whole, and the first line identifies the file", async () => {
   const path = join(scratchFolder(), "file");
   await writeChecksummed(path, FORMAT, [text("one, "), text("two")]);
-  expect(readChecksummed(path, FORMAT)).toEqual({ kind: "ok", body: Buffer.from("one, two") });
+  expect(readChecksummed(path, FORMAT)).toEqual({
+    kind: "ok",
+    version: 1,
+    body: Buffer.from("one, two"),
+  });
   expect(readFileSync(path, "utf8")).toMatch(/^weir-test 1 [0-9a-f]{64} 0{15}8\none, two$/);
 });
 
@@ -42,9 +46,9 @@ test.each<{ what: string; damage: (bytes: Buffer) => Buffer; reason: RegExp }>([
   },
   { what: "flipped in one bit", damage: flipLastBit, reason: /checksum/ },
   {
-    what: "of a newer version",
-    damage: (bytes) => replace(bytes, "test 1", "test 2"),
-    reason: /2/,
+    what: "without a version",
+    damage: (bytes) => replace(bytes, "test 1", "test x"),
+    reason: /not a weir-test/,
   },
 ])("a file that is $what is corrupt", async ({ damage, reason }) => {
   const path = join(scratchFolder(), "file");

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, renameSync } from "node:fs";
 import { replaceFile } from "./atomic-file.ts";
+import { type FileFormat, versionOf } from "./formats.ts";
 import { errorCode, storageFailed } from "./storage-error.ts";
 
 /**
@@ -8,15 +9,8 @@ import { errorCode, storageFailed } from "./storage-error.ts";
  *
  *     weir-snapshot 1 <SHA-256 of the body, 64 hex digits> <bytes of the body, 16 digits>\n
  */
-export interface FileFormat {
-  /** For example `weir-snapshot`. */
-  readonly magic: string;
-  /** Increases when older programs cannot read the body any more. */
-  readonly version: number;
-}
-
 export type ChecksummedContent =
-  | { readonly kind: "ok"; readonly body: Buffer }
+  | { readonly kind: "ok"; readonly version: number; readonly body: Buffer }
   | { readonly kind: "missing" }
   | { readonly kind: "corrupt"; readonly reason: string };
 
@@ -52,7 +46,7 @@ function headLine({ magic, version }: FileFormat, sha256: string, bodyBytes: num
   return `${magic} ${version} ${sha256} ${String(bodyBytes).padStart(16, "0")}\n`;
 }
 
-/** @throws MeshError STORAGE_FAILED when the file exists and cannot be read. */
+/** Reads any version up to that of `format`. @throws LaterFormatError, or MeshError STORAGE_FAILED when it cannot be read. */
 export function readChecksummed(path: string, format: FileFormat): ChecksummedContent {
   let bytes: Buffer;
   try {
@@ -62,17 +56,15 @@ export function readChecksummed(path: string, format: FileFormat): ChecksummedCo
     throw storageFailed("read", path, error);
   }
   const lineEnd = bytes.indexOf(0x0a);
-  const [magic, version, sha256, length] = bytes.toString("latin1", 0, lineEnd).split(" ");
-  if (magic !== format.magic) return corrupt(`it is not a ${format.magic} file`);
-  if (version !== String(format.version)) {
-    return corrupt(`its version is ${version}, this program reads ${format.version}`);
-  }
+  const version = versionOf(path, format, bytes);
+  if (version === undefined) return corrupt(`it is not a ${format.magic} file`);
+  const [, , sha256, length] = bytes.toString("latin1", 0, lineEnd).split(" ");
   const body = bytes.subarray(lineEnd + 1);
   if (body.length !== Number(length)) {
     return corrupt(`it has ${body.length} bytes instead of ${Number(length)}`);
   }
   const actual = createHash("sha256").update(body).digest("hex");
-  return actual === sha256 ? { kind: "ok", body } : corrupt("its checksum is wrong");
+  return actual === sha256 ? { kind: "ok", version, body } : corrupt("its checksum is wrong");
 }
 
 function corrupt(reason: string): ChecksummedContent {

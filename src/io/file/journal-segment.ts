@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import type { JournalEntry } from "../../ports/registry-store.ts";
+import { JOURNAL_FILE } from "./formats.ts";
 import { storageFailed } from "./storage-error.ts";
 
 /**
@@ -11,7 +12,7 @@ import { storageFailed } from "./storage-error.ts";
  *
  * Lines are independent, so an incomplete or damaged one loses no other entry.
  */
-export const SEGMENT_HEAD = "weir-journal 1\n";
+export const SEGMENT_HEAD = `${JOURNAL_FILE.magic} ${JOURNAL_FILE.version}\n`;
 
 const CHECKSUM_DIGITS = 8;
 
@@ -35,7 +36,7 @@ export function readSegment(path: string): ReadSegment {
   const text = readText(path);
   if (!text.startsWith(SEGMENT_HEAD)) {
     const isTorn = SEGMENT_HEAD.startsWith(text);
-    return { entries: [], problem: isTorn ? undefined : "it is not a journal of this version" };
+    return { entries: [], problem: isTorn ? undefined : "it is not a journal" };
   }
   // An incomplete last line was never acknowledged, because the process died while it wrote it.
   const lines = text.slice(SEGMENT_HEAD.length).split("\n").slice(0, -1);

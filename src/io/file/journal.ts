@@ -46,7 +46,7 @@ export class Journal {
       const segment = readSegment(path);
       for (const entry of segment.entries) entries.push(entry);
       if (segment.problem === undefined) continue;
-      // The next snapshot deletes segments, but one of another version must be kept.
+      // The next snapshot deletes segments, but an unreadable one is kept for inspection.
       const aside = segment.entries.length === 0 ? `; it was set aside as ${setAside(path)}` : "";
       problems.push(`${path}: ${segment.problem}${aside}`);
     }

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import type { LastGoodPolicies, SavedPolicies } from "../../ports/last-good-policies.ts";
 import { bookFromJson, bookToJson } from "../wire/policy-json.ts";
 import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
-import { POLICY_FILE } from "./policy-store.ts";
+import { POLICY_FILE } from "./formats.ts";
 
 /**
  * The last good copy of a cluster's policies. The file has the format of a single server's, so

@@ -2,6 +2,7 @@ import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { Endpoint } from "../../core/model/endpoint.ts";
+import { LaterFormatError } from "../../core/model/later-format.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -13,7 +14,13 @@ import type {
 } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
 import { decodeService, encodeService } from "../wire/saved-service.ts";
-import { type FileFormat, readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
+import {
+  type ChecksummedContent,
+  readChecksummed,
+  setAside,
+  writeChecksummed,
+} from "./checksummed.ts";
+import { ENDPOINTS_FILE, refuseLaterFile } from "./formats.ts";
 import { storageFailed } from "./storage-error.ts";
 
 /** Older addresses may belong to other processes by now, and requests must not reach those. */
@@ -21,8 +28,6 @@ export const MAX_AGE_MS = 24 * 3_600_000;
 
 /** A few milliseconds of work, after which the event loop serves requests while the slice is written. */
 const ENDPOINTS_PER_SLICE = 500;
-
-const FORMAT: FileFormat = { magic: "weir-last-known-good", version: 2 };
 
 const FILE_NAME = "last-known-good";
 
@@ -79,7 +84,9 @@ async function save(path: string, known: Knowledge, wallMs: number): Promise<voi
   } catch (error) {
     throw storageFailed("create", dirname(path), error);
   }
-  await writeChecksummed(path, FORMAT, encode(known, wallMs));
+  // The directory has no lock: the agent that takes over may be of a later release.
+  refuseLaterFile(path, ENDPOINTS_FILE);
+  await writeChecksummed(path, ENDPOINTS_FILE, encode(known, wallMs));
 }
 
 function* encode({ services, positions }: Knowledge, wallMs: number): Generator<Uint8Array> {
@@ -109,9 +116,17 @@ function load(
   wallMs: number,
   problem: (reason: string) => void,
 ): SavedKnowledge | undefined {
-  const file = readChecksummed(path, FORMAT);
+  let file: ChecksummedContent;
+  try {
+    file = readChecksummed(path, ENDPOINTS_FILE);
+  } catch (error) {
+    if (!(error instanceof LaterFormatError)) throw error;
+    // The file is only a cache, and an agent that does not start takes its programs' requests down.
+    problem(error.message);
+    return undefined;
+  }
   if (file.kind === "missing") return undefined;
-  const saved = file.kind === "ok" ? decode(file.body) : file.reason;
+  const saved = file.kind === "ok" ? decode(file.body, file.version) : file.reason;
   if (typeof saved === "string") {
     problem(`${path} cannot be used: ${saved}; it was set aside as ${setAside(path)}`);
     return undefined;
@@ -124,11 +139,12 @@ function load(
 }
 
 /** @returns the problem as text when the body cannot be read. */
-function decode(body: Uint8Array): SavedKnowledge | string {
+function decode(body: Uint8Array, version: number): SavedKnowledge | string {
   try {
     const reader = new BinaryReader(body);
     const savedAtWallMs = Number(reader.uint64());
-    const positions = Array.from({ length: Number(reader.uint64()) }, () => ({
+    const positionCount = version === 1 ? 0 : Number(reader.uint64());
+    const positions = Array.from({ length: positionCount }, () => ({
       replicaId: reader.string(),
       epoch: Number(reader.uint64()),
       sequence: Number(reader.uint64()),

@@ -7,11 +7,9 @@ import type { Clock } from "../../ports/clock.ts";
 import type { PolicyStore } from "../../ports/policy-store.ts";
 import { LocalPolicyStore } from "../local-policy-store.ts";
 import { bookFromJson, bookToJson } from "../wire/policy-json.ts";
-import { type FileFormat, readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
+import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
+import { POLICY_FILE } from "./formats.ts";
 import { storageFailed } from "./storage-error.ts";
-
-/** Policies with their latest revisions, as JSON. */
-export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 1 };
 
 /**
  * Policies of a single server in one file, which each change replaces. Only the process that holds the

@@ -169,11 +169,11 @@ test.each([
   await store.close();
 });
 
-test("a journal of another version is set aside, not deleted by the next snapshot", async () => {
+test("a journal with a damaged head is set aside, not deleted by the next snapshot", async () => {
   const folder = scratchFolder();
-  writeFileSync(join(folder, "journal-00000004.log"), "weir-journal 9\nwhatever\n");
+  writeFileSync(join(folder, "journal-00000004.log"), "weir-jxurnal 1\nwhatever\n");
   const store = openRegistryStore(folder);
-  expect(store.load().problems[0]).toMatch(/not a journal of this version; it was set aside/);
+  expect(store.load().problems[0]).toMatch(/not a journal; it was set aside/);
   await store.writeSnapshot([], HEADER);
   expect(readdirSync(folder)).toContain("journal-00000004.log.corrupt-1");
   await store.close();

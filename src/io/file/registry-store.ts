@@ -7,19 +7,19 @@ import type {
   SnapshotHeader,
   SnapshotRecord,
 } from "../../ports/registry-store.ts";
-import { type FileFormat, readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
+import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
 import { lockFolder } from "./folder-lock.ts";
+import { refuseLaterState, SNAPSHOT_FILE } from "./formats.ts";
 import { Journal } from "./journal.ts";
 import { type DecodedSnapshot, decodeSnapshot, encodeSnapshot } from "./registry-records.ts";
 import { storageFailed } from "./storage-error.ts";
-
-const SNAPSHOT: FileFormat = { magic: "weir-snapshot", version: 1 };
 
 /**
  * Keeps a replica's state in its own directory: `snapshot`, `journal-N.log` and `lock`. Creates the
  * directory when it is missing, with access for this user only.
  *
- * @throws MeshError STORAGE_FAILED when it cannot be created, or another process uses it.
+ * @throws MeshError STORAGE_FAILED when it cannot be created, another process uses it, or a later release wrote
+ * one of its files.
  */
 export function openRegistryStore(stateDir: string): RegistryStore {
   try {
@@ -29,6 +29,7 @@ export function openRegistryStore(stateDir: string): RegistryStore {
   }
   const unlock = lockFolder(stateDir);
   try {
+    refuseLaterState(stateDir);
     return new FileRegistryStore(stateDir, unlock);
   } catch (error) {
     unlock();
@@ -61,7 +62,7 @@ class FileRegistryStore implements RegistryStore {
   }
 
   #loadSnapshot(): { content?: DecodedSnapshot; problems: string[] } {
-    const file = readChecksummed(this.#path, SNAPSHOT);
+    const file = readChecksummed(this.#path, SNAPSHOT_FILE);
     if (file.kind === "missing") return { problems: [] };
     if (file.kind === "corrupt") return { problems: [this.#setAside(file.reason)] };
     try {
@@ -88,7 +89,7 @@ class FileRegistryStore implements RegistryStore {
   /** The old segments can go afterwards: `records` is read after they ended and includes their changes. */
   async #write(records: Iterable<SnapshotRecord>, header: SnapshotHeader): Promise<void> {
     const last = await this.#journal.startSegment();
-    await writeChecksummed(this.#path, SNAPSHOT, encodeSnapshot(records, header));
+    await writeChecksummed(this.#path, SNAPSHOT_FILE, encodeSnapshot(records, header));
     this.#journal.dropThrough(last);
   }
 

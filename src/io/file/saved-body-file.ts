@@ -1,10 +1,11 @@
+import { LaterFormatError } from "../../core/model/later-format.ts";
 import type { Log } from "../../ports/log.ts";
 import type { SavedBody } from "../../ports/saved-body.ts";
 import { readChecksummed, writeChecksummed } from "./checksummed.ts";
+import type { FileFormat } from "./formats.ts";
 
-/** Keeps a document in a file that begins with `magic`. An unusable one counts as missing, and the log says so. */
-export function savedBodyFile(path: string, magic: string, log: Log): SavedBody {
-  const format = { magic, version: 1 };
+/** Keeps a document in a file. An unusable one counts as missing, and the log says so. */
+export function savedBodyFile(path: string, format: FileFormat, log: Log): SavedBody {
   let last = Promise.resolve();
   return {
     load() {
@@ -13,6 +14,7 @@ export function savedBodyFile(path: string, magic: string, log: Log): SavedBody 
         if (file.kind === "ok") return file.body;
         if (file.kind === "corrupt") log.warn({ path }, `a file is ignored: ${file.reason}`);
       } catch (err) {
+        if (err instanceof LaterFormatError) throw err;
         log.warn({ err, path }, "a file cannot be read and is ignored");
       }
       return undefined;

@@ -1,4 +1,14 @@
-import { type KV, type NatsConnection, NatsError, StorageType } from "nats";
+import {
+  ErrorCode,
+  headers,
+  type JetStreamClient,
+  type JetStreamManager,
+  type NatsConnection,
+  NatsError,
+  StorageType,
+  type StoredMsg,
+} from "nats";
+import { LaterFormatError } from "../../core/model/later-format.ts";
 import type { LeaseCell } from "../../ports/leadership.ts";
 import { dialNats, type NatsDialOptions } from "./nats-dial.ts";
 import { NatsLink } from "./nats-link.ts";
@@ -12,6 +22,16 @@ const ANSWER_WITHIN_MS = 1_500;
 
 /** "wrong last sequence". Source: nats-server, server/errors.json. */
 const WRONG_LAST_SEQUENCE = 10071;
+
+/** The version is a header, because 0.1 takes the whole value for the leader's id. Without the header it is 1. */
+const VERSION_HEADER = "Weir-Format";
+const VERSION = 1;
+
+/** The key-value API of `nats` neither sends nor returns headers, so the bucket's stream is used directly. */
+interface Streams {
+  readonly client: JetStreamClient;
+  readonly manager: JetStreamManager;
+}
 
 export interface LeaseCellOptions extends NatsDialOptions {
   /** Not the bucket of policies, whose history the renewals would fill. */
@@ -32,8 +52,8 @@ export interface NatsLeaseCell extends LeaseCell {
  * cut off cannot answer them. @throws MeshError INVALID_ARGUMENT for a bad URL
  */
 export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
-  const { clock, random, job } = options;
-  let kv: KV | undefined;
+  const { clock, random } = options;
+  let streams: Streams | undefined;
   let problem = "there is no connection to NATS yet";
   let refused: { readonly trouble: PolicyTrouble; readonly revision: number } | undefined;
   const link = new NatsLink({
@@ -43,7 +63,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
     random,
     events: {
       async ready(connection) {
-        kv = await withinTime(
+        streams = await withinTime(
           openBucket(connection, options),
           2 * ANSWER_WITHIN_MS,
           clock,
@@ -51,7 +71,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
         );
       },
       lost(_connection, { message }) {
-        kv = undefined;
+        streams = undefined;
         problem = message;
       },
       replaced: () => undefined,
@@ -65,22 +85,20 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
     },
   });
   link.start();
-  const ask = <T>(question: (bucket: KV) => Promise<T>): Promise<T> => {
-    if (kv === undefined) return Promise.reject(new Error(problem));
-    return withinTime(question(kv), 2 * ANSWER_WITHIN_MS, clock, "access to the lease");
+  const ask = <T>(question: (streams: Streams) => Promise<T>): Promise<T> => {
+    if (streams === undefined) return Promise.reject(new Error(problem));
+    return withinTime(question(streams), 2 * ANSWER_WITHIN_MS, clock, "access to the lease");
   };
   return {
     async read() {
-      const entry = await ask((bucket) => bucket.get(job));
+      const entry = await ask(({ manager }) => readCell(manager, options));
       // Another replica could write.
       if (refused !== undefined && (entry?.revision ?? 0) > refused.revision) refused = undefined;
-      return entry === null ? undefined : { revision: entry.revision, value: entry.string() };
+      return entry;
     },
     async write(value, previousSeq) {
       try {
-        const revision = await ask((bucket) =>
-          bucket.put(job, Buffer.from(value), { previousSeq }),
-        );
+        const revision = await ask(({ client }) => writeCell(client, options, value, previousSeq));
         refused = undefined;
         return revision;
       } catch (error) {
@@ -98,15 +116,56 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
   };
 }
 
-function openBucket(
+async function openBucket(
   connection: NatsConnection,
   { bucket, replicas }: LeaseCellOptions,
-): Promise<KV> {
-  return connection.jetstream({ timeout: ANSWER_WITHIN_MS }).views.kv(bucket, {
+): Promise<Streams> {
+  const client = connection.jetstream({ timeout: ANSWER_WITHIN_MS });
+  await client.views.kv(bucket, {
     history: 1,
     replicas,
     storage: StorageType.File,
     allow_direct: false,
     timeout: ANSWER_WITHIN_MS,
   });
+  const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS, checkAPI: false });
+  return { client, manager };
+}
+
+/** @throws LaterFormatError */
+async function readCell(
+  manager: JetStreamManager,
+  { bucket, job }: LeaseCellOptions,
+): ReturnType<LeaseCell["read"]> {
+  let message: StoredMsg;
+  try {
+    message = await manager.streams.getMessage(`KV_${bucket}`, {
+      last_by_subj: `$KV.${bucket}.${job}`,
+    });
+  } catch (error) {
+    if (error instanceof NatsError && error.code === ErrorCode.JetStream404NoMessages)
+      return undefined;
+    throw error;
+  }
+  const version = Number(message.header.get(VERSION_HEADER));
+  if (version > VERSION) {
+    const where = `the key ${job} in the NATS bucket ${bucket}`;
+    throw new LaterFormatError(where, version, VERSION, "remove it with `nats kv purge`");
+  }
+  return { revision: message.seq, value: message.string() };
+}
+
+async function writeCell(
+  client: JetStreamClient,
+  { bucket, job }: LeaseCellOptions,
+  value: string,
+  previous: number,
+): Promise<number> {
+  const versioned = headers();
+  versioned.set(VERSION_HEADER, String(VERSION));
+  const { seq } = await client.publish(`$KV.${bucket}.${job}`, Buffer.from(value), {
+    headers: versioned,
+    expect: { lastSubjectSequence: previous },
+  });
+  return seq;
 }

@@ -11,6 +11,7 @@ import {
   StorageType,
   type StreamInfo,
 } from "nats";
+import { LaterFormatError } from "../../core/model/later-format.ts";
 import { type ServiceKey, splitServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
 import { MAX_REVISIONS, type PolicyRevision } from "../../core/policies/service-policy.ts";
@@ -62,6 +63,7 @@ export class PolicyBucket {
   readonly #kv: KV;
   readonly #manager: JetStreamManager;
   readonly #bucket: string;
+  readonly #laterFormats = new Map<string, string>();
   readonly createdMs: number;
 
   private constructor(
@@ -102,10 +104,25 @@ export class PolicyBucket {
     };
   }
 
-  /** The latest revision of a service's policy. */
+  /** The latest revision of a service's policy. @throws LaterFormatError */
   async newest(key: ServiceKey): Promise<PolicyRevision | undefined> {
+    return (await this.head(key)).newest;
+  }
+
+  /** The same, and the `previous` of the next write, which may be the marker of `nats kv purge`. */
+  async head(key: ServiceKey): Promise<{ newest: PolicyRevision | undefined; previous: number }> {
     const entry = await this.#kv.get(entryKey(key));
-    return entry === null ? undefined : this.#decode(entry);
+    if (entry === null) return { newest: undefined, previous: 0 };
+    if (entry.operation !== "PUT") return { newest: undefined, previous: entry.revision };
+    const newest = this.#decode(entry);
+    if (newest instanceof LaterFormatError) throw newest;
+    return { newest, previous: newest?.revision ?? 0 };
+  }
+
+  /** Why the latest value of a key, as `follow` saw it, is not in force; `""` when all can be read. */
+  get laterFormat(): string {
+    const [first = ""] = this.#laterFormats.values();
+    return first;
   }
 
   /** @returns the new revision's number; `undefined` when `previous` is not the latest any more. */
@@ -145,7 +162,7 @@ export class PolicyBucket {
   /**
    * Reports all stored revisions, then each new one, in order.
    *
-   * @param listener receives each revision's number and content; `undefined` for an entry that is not Weir's.
+   * @param listener receives each revision's number and content; `undefined` for an entry that cannot be read.
    * @returns a function that ends the watch.
    */
   async follow(
@@ -153,19 +170,26 @@ export class PolicyBucket {
   ): Promise<() => void> {
     const entries = await this.#kv.watch({ include: KvWatchInclude.AllHistory });
     const read = async (): Promise<void> => {
-      for await (const entry of entries) listener(entry.revision, this.#decode(entry));
+      for await (const entry of entries) {
+        const content = this.#decode(entry);
+        const isLater = content instanceof LaterFormatError;
+        if (isLater) this.#laterFormats.set(entry.key, content.message);
+        else this.#laterFormats.delete(entry.key);
+        listener(entry.revision, isLater ? undefined : content);
+      }
     };
     // PolicyKv notices a broken watch by comparing the last revision with `state`.
     read().catch(() => undefined);
     return () => entries.stop();
   }
 
-  #decode(entry: KvEntry): PolicyRevision | undefined {
+  #decode(entry: KvEntry): PolicyRevision | LaterFormatError | undefined {
+    const where = `the key ${entry.key} in the NATS bucket ${this.#bucket}`;
     try {
-      const revision = revisionFromJson(entry.string(), entry.revision, this.createdMs);
+      const revision = revisionFromJson(entry.string(), where, entry.revision, this.createdMs);
       return entryKey(revision.key) === entry.key ? revision : undefined;
-    } catch {
-      return undefined;
+    } catch (error) {
+      return error instanceof LaterFormatError ? error : undefined;
     }
   }
 }

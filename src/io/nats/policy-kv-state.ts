@@ -8,14 +8,19 @@ export function policyKvState(of: {
   readonly alarm: string;
   /** Any other reason why policies cannot be changed. */
   readonly trouble: PolicyTrouble | undefined;
+  /** Names a value of a later release; the policies of other services can still be changed. */
+  readonly laterFormat: string;
   readonly copies: PolicyCopies | undefined;
 }): PolicyStoreState {
-  const { bucket, alarm, trouble, copies } = of;
+  const { bucket, alarm, trouble, laterFormat, copies } = of;
   const base = { kind: "nats", where: bucket, note: "", ...(copies && { copies }) } as const;
   if (alarm !== "") {
     return { ...base, isWritable: false, problem: alarm, problemKind: "replaced" };
   }
-  if (trouble === undefined) return { ...base, isWritable: true, problem: "" };
+  if (trouble === undefined) {
+    const kind = laterFormat === "" ? {} : ({ problemKind: "other" } as const);
+    return { ...base, ...kind, isWritable: true, problem: laterFormat };
+  }
   const problem = `policies cannot be changed now: ${trouble.message}`;
   return { ...base, isWritable: false, problem, problemKind: trouble.kind };
 }

@@ -113,7 +113,9 @@ export class PolicyKv implements PolicyStore {
   get state(): PolicyStoreState {
     const { bucket, leaseTrouble } = this.#options;
     const trouble = this.#trouble ?? this.#refused?.trouble ?? leaseTrouble?.();
-    return policyKvState({ bucket, alarm: this.#alarm, trouble, copies: this.#copies });
+    const laterFormat = this.#bucket?.laterFormat ?? "";
+    const copies = this.#copies;
+    return policyKvState({ bucket, alarm: this.#alarm, trouble, laterFormat, copies });
   }
 
   list(): readonly PolicyRevision[] {
@@ -162,14 +164,14 @@ export class PolicyKv implements PolicyStore {
   async #attempt(change: PolicyChange): Promise<PolicyRevision | undefined> {
     const { key, policy, expected, changedBy, changeId } = change;
     const bucket = await this.#verified();
-    const newest = await bucket.newest(key);
+    const { newest, previous } = await bucket.head(key);
     if (newest !== undefined) this.#learn(newest);
     // Written by an attempt whose answer was lost, or by the caller's own retry.
     if (newest?.changeId === changeId) return newest;
     this.#book.admit(key, expected);
     const changedAtMs = this.#options.clock.wallMs();
     const decided = { key, policy, changedAtMs, changedBy, changeId };
-    const revision = await this.#put(bucket, decided, newest?.revision ?? 0);
+    const revision = await this.#put(bucket, decided, previous);
     if (revision === undefined) {
       if (expected === "") return undefined;
       const present = await bucket.newest(key);

@@ -51,6 +51,6 @@ export function decodeLeaseToken(token: Uint8Array): LeaseToken {
     }
   }
   const description =
-    "was not issued by a Weir server; send the one that Register returned, or none";
+    "was not issued by a Weir server of this or an earlier release; send the one that Register returned, or none";
   throw invalidArgument([{ field: "lease_token", description }]);
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { MAX_BALANCING_CHARACTERS } from "../../core/balancing/balancing.ts";
+import { LaterFormatError } from "../../core/model/later-format.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import { etagOf, type PolicyRevision } from "../../core/policies/service-policy.ts";
 
@@ -15,6 +16,11 @@ const stored = z.object({
   /** Term of the leader that removed the earlier revisions. */
   clearedInTerm: z.number().int().positive().optional(),
 });
+
+/** Of a revision in JetStream. Values of 0.1 have no `version`, and 0.1 ignores it. */
+const VALUE_VERSION = 1;
+
+const versioned = z.object({ version: z.number().int().positive().default(1) });
 
 const book = z.object({
   createdMs: z.number().int().nonnegative(),
@@ -43,16 +49,26 @@ export function bookFromJson(text: string): {
 
 /** One revision for a shared store, which numbers it itself. */
 export function revisionToJson(revision: Omit<PolicyRevision, "revision" | "etag">): string {
-  return JSON.stringify(toStored(revision));
+  return JSON.stringify({ version: VALUE_VERSION, ...toStored(revision) });
 }
 
-/** @throws Error for any other text. */
+/**
+ * @param where names the value in messages
+ * @throws LaterFormatError, or Error for any other text.
+ */
 export function revisionFromJson(
   text: string,
+  where: string,
   revision: number,
   storeCreatedMs: number,
 ): PolicyRevision {
-  return fromStored(stored.parse(JSON.parse(text)), revision, storeCreatedMs);
+  const value: unknown = JSON.parse(text);
+  const { version } = versioned.parse(value);
+  if (version > VALUE_VERSION) {
+    const remedy = "remove it with `nats kv purge` and apply the policy again";
+    throw new LaterFormatError(where, version, VALUE_VERSION, remedy);
+  }
+  return fromStored(stored.parse(value), revision, storeCreatedMs);
 }
 
 function toStored(revision: Omit<PolicyRevision, "revision" | "etag">): StoredRevision {

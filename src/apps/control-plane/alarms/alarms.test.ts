@@ -11,6 +11,7 @@ import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
 import { scratchFolder } from "../../../../test/support/scratch-folder.ts";
 import type { AlarmNotice } from "../../../core/alarms/alarm.ts";
 import type { Health } from "../../../core/model/instance.ts";
+import { ALARMS_FILE } from "../../../io/file/formats.ts";
 import { savedBodyFile } from "../../../io/file/saved-body-file.ts";
 import type { AlarmChannel, SendResult } from "../../../ports/alarm-channel.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -94,7 +95,7 @@ test("a channel that fails is tried again, logged once, and misses nothing", asy
 test("a restart repeats nothing, and resolves what ended meanwhile", async () => {
   const clock = new FakeClock();
   const channel = new TestChannel();
-  const memory = savedBodyFile(join(scratchFolder(), "alarms"), "weir-alarms", quietLog);
+  const memory = savedBodyFile(join(scratchFolder(), "alarms"), ALARMS_FILE, quietLog);
   const former = aControlPlane(clock);
   const { end } = watchOver(former, channel, { clock, memory });
   report(former, "unhealthy", 1);

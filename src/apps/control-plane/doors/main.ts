@@ -4,6 +4,7 @@ import { DOOR_NAMES, type DoorAddresses, type DoorName } from "../../../core/mod
 import type { Tally } from "../../../core/model/tally.ts";
 import { proberByKind } from "../../../data-plane/prober-by-kind.ts";
 import { startDns } from "../../../io/dns/dns-server.ts";
+import { CONSUL_FILE } from "../../../io/file/formats.ts";
 import { savedBodyFile } from "../../../io/file/saved-body-file.ts";
 import { grpcProber } from "../../../io/grpc/grpc-prober.ts";
 import { nacosServices } from "../../../io/grpc/nacos-server.ts";
@@ -47,7 +48,7 @@ const DOORS: Readonly<Record<DoorName, OpenOne>> = {
     const memory =
       stateDir === undefined
         ? undefined
-        : savedBodyFile(join(stateDir, "consul"), "weir-consul", log);
+        : savedBodyFile(join(stateDir, "consul"), CONSUL_FILE, log);
     const door = openConsulDoor({ ...around, registry, memory, softwareVersion, advertise });
     const port = { name: "the Consul API", flag: "--consul", security };
     const http = await startRegistryHttp(listen, door.api, port).catch(async (error: unknown) => {

@@ -1,3 +1,4 @@
+import { LaterFormatError } from "../../../core/model/later-format.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership, LeaseCell } from "../../../ports/leadership.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -107,7 +108,13 @@ export class LeaderLease implements Leadership {
     const { clock, log } = this.#options;
     const nowMs = clock.nowMs();
     this.#silentSinceMs ??= nowMs;
-    if (this.#isSilenceSaid || nowMs - this.#silentSinceMs < SILENT_TERMS * this.#ttlMs) return;
+    if (this.#isSilenceSaid) return;
+    if (error instanceof LaterFormatError) {
+      this.#isSilenceSaid = true;
+      log.error({}, `this replica cannot lead: ${error.message}`);
+      return;
+    }
+    if (nowMs - this.#silentSinceMs < SILENT_TERMS * this.#ttlMs) return;
     this.#isSilenceSaid = true;
     log.warn(
       { err: error },

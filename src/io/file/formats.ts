@@ -1,0 +1,85 @@
+import { closeSync, openSync, readdirSync, readSync } from "node:fs";
+import { join } from "node:path";
+import { LaterFormatError } from "../../core/model/later-format.ts";
+import { storageFailed } from "./storage-error.ts";
+
+/** Every file begins with `MAGIC VERSION`, in all releases, so that `head -1` and older releases identify it. */
+export interface FileFormat {
+  /** For example `weir-snapshot`. */
+  readonly magic: string;
+  /**
+   * The latest version. It increases when older releases cannot read the body, and is then written only once a
+   * feature in use needs it (test/compat/README.md).
+   */
+  readonly version: number;
+}
+
+export const SNAPSHOT_FILE: FileFormat = { magic: "weir-snapshot", version: 1 };
+export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
+/** Policies with their latest revisions, as JSON. */
+export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 1 };
+export const ALARMS_FILE: FileFormat = { magic: "weir-alarms", version: 1 };
+export const CONSUL_FILE: FileFormat = { magic: "weir-consul", version: 1 };
+/** An agent's endpoints. Version 1 has no positions. */
+export const ENDPOINTS_FILE: FileFormat = { magic: "weir-last-known-good", version: 2 };
+
+/** The files in a server's state directory. */
+const SERVER_FILES: readonly (readonly [RegExp, FileFormat])[] = [
+  [/^snapshot$/, SNAPSHOT_FILE],
+  [/^journal-\d{8}\.log$/, JOURNAL_FILE],
+  [/^policies(-last-good)?$/, POLICY_FILE],
+  [/^alarms$/, ALARMS_FILE],
+  [/^consul$/, CONSUL_FILE],
+];
+
+/** Enough for any magic and version. */
+const HEAD_BYTES = 64;
+
+/**
+ * @param start the first bytes of the file
+ * @returns the version, or `undefined` for another kind of file.
+ * @throws LaterFormatError
+ */
+export function versionOf(path: string, format: FileFormat, start: Buffer): number | undefined {
+  const head = start.toString("latin1", 0, HEAD_BYTES);
+  const [, magic, digits] = /^(\S+) ([1-9]\d{0,8})\s/.exec(head) ?? [];
+  if (magic !== format.magic) return undefined;
+  const version = Number(digits);
+  if (version <= format.version) return version;
+  const remedy = "move the file away to continue without its content";
+  throw new LaterFormatError(path, version, format.version, remedy);
+}
+
+/** A missing or unreadable file passes: its reader reports that. @throws LaterFormatError */
+export function refuseLaterFile(path: string, format: FileFormat): void {
+  const start = Buffer.alloc(HEAD_BYTES);
+  try {
+    const file = openSync(path, "r");
+    try {
+      readSync(file, start);
+    } finally {
+      closeSync(file);
+    }
+  } catch {
+    return;
+  }
+  versionOf(path, format, start);
+}
+
+/**
+ * Checks a server's whole state directory before anything in it is changed.
+ *
+ * @throws LaterFormatError, or MeshError STORAGE_FAILED when it cannot be listed.
+ */
+export function refuseLaterState(stateDir: string): void {
+  let names: string[];
+  try {
+    names = readdirSync(stateDir);
+  } catch (error) {
+    throw storageFailed("list", stateDir, error);
+  }
+  for (const name of names) {
+    const [, format] = SERVER_FILES.find(([pattern]) => pattern.test(name)) ?? [];
+    if (format !== undefined) refuseLaterFile(join(stateDir, name), format);
+  }
+}
