@@ -1,10 +1,28 @@
-import type { Dispatcher } from "undici";
+import type {
+  Dispatcher,
+  RequestInit as UndiciInit,
+  RequestInfo as UndiciInput,
+  Response as UndiciResponse,
+} from "undici";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { meshHost } from "./mesh-host.ts";
 import { withOwnForm } from "./own-form.ts";
+import { alsoUndici } from "./undici-response.ts";
 
-/** The platform's `fetch`, which also reaches services of the mesh. */
-export type MeshFetch = typeof globalThis.fetch;
+type Input = Parameters<typeof globalThis.fetch>[0];
+type Init = Parameters<typeof globalThis.fetch>[1];
+
+/** A method, because its parameters are compared loosely: the platform's `fetch` can then stand in for it. */
+interface Fetcher {
+  fetch<Result extends Response | UndiciResponse = Response>(
+    input: Input | UndiciInput,
+    init?: Init | UndiciInit,
+  ): Promise<Result>;
+  fetch(input: Input, init?: Init): Promise<Response>;
+}
+
+/** The platform's `fetch`, which also reaches services of the mesh. It takes and gives the types of undici, too. */
+export type MeshFetch = Fetcher["fetch"];
 
 /** Kept from the start, because a program may replace the globals with `mesh.fetch` or undici's classes. */
 const { fetch, FormData, Request } = globalThis;
@@ -15,18 +33,15 @@ const { fetch, FormData, Request } = globalThis;
  * @returns a `fetch` that rejects with the MeshError itself when the mesh refused the request.
  */
 export function meshFetch(dispatcher: Dispatcher): MeshFetch {
-  return async (input, init) => {
+  return async (input: Input, init?: Init) => {
     const request = await ownRequest(input);
     try {
-      return await fetch(...withDispatcher(request, init, dispatcher));
+      return alsoUndici(await fetch(...withDispatcher(request, init, dispatcher)));
     } catch (error) {
       throw named(error, request);
     }
   };
 }
-
-type Input = Parameters<MeshFetch>[0];
-type Init = Parameters<MeshFetch>[1];
 
 function withDispatcher(input: Input, init: Init, dispatcher: Dispatcher): [Input, RequestInit] {
   // `dispatcher` is an extension of Node, and its types refer to another copy of the class.
