@@ -23,7 +23,7 @@ const THRESHOLDS = {
   days: z.number().min(0),
 };
 
-const schema = z.object({
+export const schema = z.object({
   /** Alarms of one fault go into one message: the first one waits this long. */
   groupWait: time.default(10_000),
   /** An alarm ends when its problem was not found for this long. */

@@ -11,7 +11,7 @@ function asText(balancing: unknown): unknown {
 }
 
 /** A policy as users write it, or as `weir policy get -o json` prints it; fields set by the server are ignored. */
-const schema = z.strictObject({
+export const schema = z.strictObject({
   namespace: z.string().optional(),
   service: z.string().default(""),
   balancing: z.preprocess(asText, z.string().default("")),

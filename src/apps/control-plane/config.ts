@@ -20,7 +20,7 @@ import { idField } from "../../config/word-fields.ts";
 import { DEFAULT_SETTLE_AFTER_MS } from "../../core/discovery/settling.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 
-const schema = z.object({
+export const schema = z.object({
   /** gRPC. Loopback by default, because the port is unprotected by default. */
   listen: address.default("127.0.0.1:7400"),
   /** HTTP: dashboard, health, metrics, JSON pages. */
