@@ -1,9 +1,9 @@
 import type { ReplicaState } from "../core/model/replica-state.ts";
 import type { BusProblemKind, DeniedSubject } from "./bus.ts";
-import type { Agreement, ReplicaIdentity } from "./cluster-view.ts";
+import type { Agreement, ClusterView, ReplicaIdentity } from "./cluster-view.ts";
 
 /** A cluster as reported by the API. Values that only newer servers know are `unknown`. */
-export interface ClusterSummary {
+export interface ClusterSummary extends Pick<ClusterView, "waiting" | "strays"> {
   /** Empty when the server runs alone; `members` is empty then. */
   readonly name: string;
   /** First the replica that answered, then the others by id. */
@@ -35,6 +35,7 @@ export interface MemberSummary {
   /** `host:port`; `""` when unknown. */
   readonly address: string;
   readonly softwareVersion: string;
+  readonly capabilities: readonly string[];
   readonly isSettled: boolean;
   readonly isIsolated: boolean;
   readonly isLeaving: boolean;

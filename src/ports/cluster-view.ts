@@ -1,5 +1,7 @@
 import type { ReplicaState } from "../core/model/replica-state.ts";
+import type { WaitingFeature } from "../core/replication/feature-gate.ts";
 import type { MemberFlags, PullWant } from "../core/replication/messages.ts";
+import type { Stray } from "../core/replication/strays.ts";
 import type { BusState } from "./bus.ts";
 
 /** The cluster as seen by one replica; for people and metrics only. */
@@ -17,6 +19,8 @@ export interface ClusterView {
   /** The leading replica; `""` when none is known. */
   readonly leader: string;
   readonly orphans: OrphanCounts;
+  readonly waiting: readonly WaitingFeature[];
+  readonly strays: readonly Stray[];
 }
 
 export interface OrphanCounts {
@@ -43,6 +47,10 @@ export interface ReplicationProgress {
   /** How often changes were missing. */
   readonly gapCount: number;
   readonly pullCounts: Readonly<Record<PullWant["kind"], number>>;
+  /** Comparisons that brought the first copy of one of its runs. */
+  readonly loadCount: number;
+  /** Later comparisons that returned instances. */
+  readonly repairCount: number;
 }
 
 /** One replica of the cluster. */
@@ -63,6 +71,7 @@ export interface ClusterMember {
   /** Where agents and clients reach it, `host:port`; `""` when unknown. */
   readonly address: string;
   readonly softwareVersion: string;
+  readonly capabilities: readonly string[];
   readonly flags: MemberFlags;
   /** Instances served here that it owns. */
   readonly ownedCount: number;

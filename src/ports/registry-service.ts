@@ -9,7 +9,7 @@ import type { LeaseKey, LeaseResult } from "../core/registry/registry.ts";
 import type { FrozenScope } from "../core/registry/self-preservation.ts";
 import type { Principal } from "./authorizer.ts";
 import type { BusState } from "./bus.ts";
-import type { ClusterMember, OrphanCounts, ReplicaIdentity } from "./cluster-view.ts";
+import type { ClusterMember, ClusterView, OrphanCounts, ReplicaIdentity } from "./cluster-view.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { PolicyStoreState } from "./policy-store.ts";
 import type { ListenerState, ProcessState, StateDirectoryState } from "./server-host.ts";
@@ -174,6 +174,8 @@ export interface AgentView {
   readonly version: number;
   readonly lagMs: number;
   readonly softwareVersion: string;
+  /** What it announced; left out for clients that speak xDS. */
+  readonly capabilities?: readonly string[];
   readonly locality: { readonly region: string; readonly zone: string; readonly subZone: string };
   readonly lastRejection: string;
   readonly connectedMs: number;
@@ -224,7 +226,7 @@ export interface ServerResources {
 }
 
 /** The cluster as this replica sees it now. */
-export interface ClusterStatus {
+export interface ClusterStatus extends Pick<ClusterView, "waiting" | "strays"> {
   readonly name: string;
   /** This replica first, then the others by id. */
   readonly members: readonly ClusterMember[];

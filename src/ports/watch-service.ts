@@ -26,6 +26,8 @@ export interface WatchHello {
   readonly isDataPlane: boolean;
   readonly locality: Locality;
   readonly softwareVersion: string;
+  /** See `core/model/capabilities`; left out or empty for an agent of 0.1. */
+  readonly capabilities?: readonly string[];
   /** Where its metrics are, `host:port` as bound; left out or empty when it has none. */
   readonly metricsAddress?: string;
   /** `host:port` that it connects from. */

@@ -30,6 +30,8 @@ export const ALONE: ClusterSummary = {
   orphanCount: 0,
   unownedCount: 0,
   leader: "",
+  waiting: [],
+  strays: [],
 };
 
 /** Returns answers that a test sets, and records all calls. */

@@ -10,6 +10,7 @@ export function aHeartbeat(replicaId: string, epoch = 1, of: Partial<Heartbeat> 
     received: [],
     address: "127.0.0.1:7400",
     softwareVersion: "0.1.0",
+    capabilities: [],
     flags: { isLeaving: false, isIsolated: false, isSettled: true },
     ...of,
   };

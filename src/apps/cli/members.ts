@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { strayText } from "../../core/replication/strays.ts";
 import type { BusSummary, ClusterSummary, MemberSummary } from "../../ports/cluster-api.ts";
 import { type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
@@ -75,6 +76,8 @@ function linesOf(cluster: ClusterSummary): string[] {
   return [
     `cluster ${name}: ${isSynced ? "in sync" : "not in sync"}${unreadable}`,
     ...orphanLines(cluster),
+    ...cluster.waiting.map(({ message }) => message),
+    ...cluster.strays.map(strayText),
     ...(bus === undefined ? [] : [busLine(bus)]),
     ...(bus?.denied ?? []).map(
       ({ operation, subject, fix }) => `NATS does not allow to ${operation} ${subject}: ${fix}`,

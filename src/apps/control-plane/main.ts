@@ -91,22 +91,15 @@ function clusterOf(config: ServerConfig, log: Log): ClusterBus | undefined {
   return openClusterBus({ ...config, nats }, replicaId, around);
 }
 
-/**
- * Logs each kind of refused message once: any client of the bus can publish any number of them.
- * @param otherVersion a replica of another release is heard
- */
-function codecOf({ cluster }: ServerConfig, log: Log, otherVersion: () => void): ReplicationWire {
+/** Logs each kind of refused message once: any client of the bus can publish any number of them. */
+function codecOf({ cluster }: ServerConfig, log: Log): ReplicationWire {
   const said = new Set<string>();
   return new ReplicationWire(cluster, ({ kind, message }) => {
-    if (kind === "other-version") otherVersion();
     if (said.has(kind)) return;
     said.add(kind);
     log.warn({ kind }, `a message on the bus was refused: ${message}`);
   });
 }
-
-const OTHER_VERSION =
-  "replicas of another release run in this cluster, and the two cannot share instances: this one stops. Stop all of the others first; agents keep their endpoints meanwhile";
 
 /** The replica with its storage and the connection to its peers. @throws MeshError */
 function startPlane(
@@ -130,10 +123,6 @@ function startPlane(
   const lead = cluster && {
     leadership: new LeaderLease({ ...around, cell: cluster.leaseCell }),
   };
-  const refuse = () => {
-    log.error({}, OTHER_VERSION);
-    fenced(OTHER_VERSION);
-  };
   const plane = startControlPlane({
     ...{ ...around, softwareVersion, store, host },
     policies: openPolicies(cluster ? { ...policies, cluster: cluster.policies } : policies),
@@ -145,9 +134,7 @@ function startPlane(
     ...(cluster && {
       cluster: {
         ...cluster,
-        codec: codecOf(config, log, () => {
-          if (!plane.discovery.isSettled) refuse();
-        }),
+        codec: codecOf(config, log),
         trafficCodec,
         address,
         random: Math.random,
@@ -175,9 +162,7 @@ function alarmsOf({ alarms: path, cluster, stateDir }: ServerConfig, log: Log) {
   const { rules, groupWait: groupWaitMs, resolveAfter: resolveAfterMs } = settings;
   const watch = { rules, groupWaitMs, resolveAfterMs, channels: alarmChannels(settings) };
   const memory =
-    stateDir === undefined
-      ? undefined
-      : savedBodyFile(join(stateDir, "alarms"), ALARMS_FILE, log);
+    stateDir === undefined ? undefined : savedBodyFile(join(stateDir, "alarms"), ALARMS_FILE, log);
   const around = { memory, log, clock: systemClock, name: cluster };
   return (plane: ControlPlane, peers: AlarmsOptions["peers"]) =>
     new Alarms({ ...watch, ...around, plane, peers });

@@ -134,7 +134,7 @@ function settleWhen(
   delayMs: number,
 ): () => void {
   let cancel = clock.after(delayMs, function look() {
-    if (cluster?.isSynced === false) {
+    if (cluster?.maySettle === false) {
       cancel = clock.after(SYNC_CHECK_MS, look);
       return;
     }

@@ -11,6 +11,7 @@ export interface MemberView {
   readonly received: readonly ReceivedPosition[];
   readonly address: string;
   readonly softwareVersion: string;
+  readonly capabilities: readonly string[];
   readonly flags: MemberFlags;
   /** Time since its last heartbeat, or since its failure timer was reset. */
   readonly silentMs: number;
@@ -87,10 +88,11 @@ export class Member {
   }
 
   view(nowMs: number): MemberView {
-    const { origin, seq, received, address, softwareVersion, flags } = this.#heartbeat;
+    const { origin, seq, received, address, softwareVersion, capabilities, flags } =
+      this.#heartbeat;
     const { state } = this;
     return {
-      ...{ origin, state, seq, received, address, softwareVersion, flags },
+      ...{ origin, state, seq, received, address, softwareVersion, capabilities, flags },
       silentMs: this.silentMs(nowMs),
       clockOffsetMs: this.#clockOffsetMs,
     };

@@ -51,6 +51,8 @@ export interface Heartbeat {
   /** Where agents and clients reach the replica, `host:port`. */
   readonly address: string;
   readonly softwareVersion: string;
+  /** See `core/model/capabilities`. */
+  readonly capabilities: readonly string[];
   readonly flags: MemberFlags;
 }
 

@@ -23,6 +23,8 @@ export function clusterSummary(response: ListMembersResponse): ClusterSummary {
     orphanCount: response.orphanCount,
     unownedCount: response.unownedCount,
     leader: response.leader,
+    waiting: response.waiting,
+    strays: response.strays,
   };
 }
 
@@ -39,6 +41,7 @@ function memberSummary(member: Member): MemberSummary {
     clockOffsetMs: durationToMs(member.clockOffset) ?? 0,
     address: member.address,
     softwareVersion: member.softwareVersion,
+    capabilities: member.capabilities,
     isSettled: member.settled,
     isIsolated: member.isolated,
     isLeaving: member.leaving,

@@ -22,7 +22,16 @@ export function clusterToWire(cluster: ClusterStatus | undefined): ListMembersRe
   if (cluster === undefined) {
     const identity = ReplicaIdentity.REPLICA_IDENTITY_SOLE;
     const none = { garbageCount: 0n, orphanCount: 0, unownedCount: 0, leader: "" };
-    return { cluster: "", members: [], bus: undefined, synced: true, ...none, identity };
+    return {
+      cluster: "",
+      members: [],
+      bus: undefined,
+      synced: true,
+      ...none,
+      identity,
+      waiting: [],
+      strays: [],
+    };
   }
   return {
     cluster: cluster.name,
@@ -34,6 +43,8 @@ export function clusterToWire(cluster: ClusterStatus | undefined): ListMembersRe
     orphanCount: cluster.orphans.orphans,
     unownedCount: cluster.orphans.unowned,
     leader: cluster.leader,
+    waiting: cluster.waiting.map((one) => ({ ...one, replicaIds: [...one.replicaIds] })),
+    strays: [...cluster.strays],
   };
 }
 
@@ -51,6 +62,7 @@ function memberToWire(member: ClusterMember): Member {
     clockOffset: msToDuration(member.clockOffsetMs),
     address,
     softwareVersion,
+    capabilities: [...member.capabilities],
     settled: flags.isSettled,
     isolated: flags.isIsolated,
     leaving: flags.isLeaving,

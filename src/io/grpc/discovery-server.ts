@@ -1,6 +1,7 @@
 import { MAX_SUBSCRIPTIONS } from "../../core/discovery/subscription.ts";
 import type { InFlightReport } from "../../core/discovery/update.ts";
 import { limitBatch } from "../../core/model/batch-limit.ts";
+import { announced, REPLICA_CAPABILITIES } from "../../core/model/capabilities.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { DEFAULT_NAMESPACE, serviceKey } from "../../core/model/names.ts";
 import {
@@ -155,6 +156,7 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
         isDataPlane: hello.role === WatcherRole.WATCHER_ROLE_DATA_PLANE,
         locality: localityFromWire(hello.locality),
         softwareVersion: hello.softwareVersion.slice(0, 64),
+        capabilities: announced(hello.capabilities),
         seen: positionsFromWire(hello.seen),
         metricsAddress: hello.metricsAddress.slice(0, 300),
       },
@@ -168,6 +170,7 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
         epoch: BigInt(epoch),
         heartbeatInterval: msToDuration(heartbeatIntervalMs),
         replicas: [...peers()],
+        capabilities: [...REPLICA_CAPABILITIES],
       },
     });
   }

@@ -1,4 +1,5 @@
 import { status } from "@grpc/grpc-js";
+import { AGENT_CAPABILITIES } from "../../core/model/capabilities.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import {
   DiscoveryServiceClient,
@@ -75,7 +76,7 @@ function helloToWire(hello: AgentHello) {
     role,
     locality: localityToWire(locality),
     softwareVersion,
-    capabilities: [],
+    capabilities: [...AGENT_CAPABILITIES],
     seen: seen.map(positionToWire),
     runId,
     metricsAddress,

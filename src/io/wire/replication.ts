@@ -1,3 +1,4 @@
+import { announced } from "../../core/model/capabilities.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type {
   ChangeBatch,
@@ -6,7 +7,9 @@ import type {
   ReceivedPosition,
   ReplicationMessage,
 } from "../../core/replication/messages.ts";
+import type { Stray } from "../../core/replication/strays.ts";
 import {
+  AnyVersionEnvelope,
   type ChangeBatch as ChangesMessage,
   ControlKind,
   type Control as ControlMessage,
@@ -61,6 +64,17 @@ export class ReplicationWire {
     if (decoded.isGood) return decoded.message;
     this.#problem(decoded.problem);
     return undefined;
+  }
+
+  strayOf(bytes: Uint8Array): Stray | undefined {
+    try {
+      const { cluster, protocolVersion, heartbeat } = AnyVersionEnvelope.decode(bytes);
+      const isOther = protocolVersion > 0 && protocolVersion !== PROTOCOL_VERSION;
+      if (cluster !== this.#cluster || !isOther || heartbeat === undefined) return undefined;
+      return { replicaId: originFromWire(heartbeat.origin).replicaId, protocolVersion };
+    } catch {
+      return undefined;
+    }
   }
 }
 
@@ -156,6 +170,7 @@ function heartbeatToWire(heartbeat: Heartbeat): HeartbeatMessage {
     received: heartbeat.received.map(receivedToWire),
     address: heartbeat.address,
     softwareVersion: heartbeat.softwareVersion,
+    capabilities: [...heartbeat.capabilities],
     leaving: isLeaving,
     isolated: isIsolated,
     settled: isSettled,
@@ -170,7 +185,7 @@ function heartbeatFromWire(message: HeartbeatMessage): Heartbeat {
     seq: wholeNumber(message.seq, "seq"),
     wallMs: wholeNumber(message.wallMs, "wall_ms"),
     received: message.received.map(receivedFromWire),
-    ...{ address, softwareVersion },
+    ...{ address, softwareVersion, capabilities: announced(message.capabilities) },
     flags: { isLeaving: leaving, isIsolated: isolated, isSettled: settled },
   };
 }

@@ -74,6 +74,7 @@ class Replica {
       publish: () => this.replicator.publish(),
       flags: () => ({ isLeaving: false, isIsolated: false, isSettled: true }),
       heard: () => undefined,
+      heardStray: () => undefined,
     });
     this.replicator.start();
   }

@@ -14,6 +14,7 @@ export function aMember(of: Partial<MemberSummary> = {}): MemberSummary {
     clockOffsetMs: 3,
     address: "10.0.0.2:7400",
     softwareVersion: "1.0.0",
+    capabilities: [],
     isSettled: true,
     isIsolated: false,
     isLeaving: false,
@@ -58,6 +59,8 @@ export function aCluster(of: Partial<ClusterSummary> = {}): ClusterSummary {
     orphanCount: 0,
     unownedCount: 0,
     leader: "one",
+    waiting: [],
+    strays: [],
     ...of,
   };
 }

@@ -12,6 +12,7 @@ import type { Traffic } from "../traffic/traffic.ts";
 import type { AdminViews } from "./admin-views.ts";
 import { endpointsPage } from "./endpoints-page.ts";
 import { findingsPage } from "./findings-page.ts";
+import { membersPage } from "./members-page.ts";
 import { type MeasuredReplica, serverMetrics } from "./metrics.ts";
 import { policyPage } from "./policy-page.ts";
 import { prometheusTargets } from "./prometheus-targets.ts";
@@ -125,7 +126,7 @@ export function adminPages(
     "/findings": findingsPage(admin, clock, check),
     "/members": ({ caller }) => ({
       status: 200,
-      body: admin.cluster(caller) ?? { members: [] },
+      body: membersPage(admin.cluster(caller)),
     }),
     "/alarms": ({ caller }) => {
       // Refuses callers without the right to see the server.

@@ -152,7 +152,7 @@ export class AdminViews {
     const busForMs = clock.nowMs() - bus.sinceMs;
     const members = cluster.members();
     const seen = { name, members, bus, isSynced, garbageCount, identity, orphans, leader };
-    return { ...seen, busForMs };
+    return { ...seen, busForMs, waiting: cluster.waiting, strays: cluster.strays };
   }
 
   #usage(): Usage[] {

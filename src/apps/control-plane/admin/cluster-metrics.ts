@@ -32,6 +32,16 @@ export function clusterMetrics(text: MetricsText, cluster: ClusterStatus): void 
     "1 while this replica leads the cluster.",
     one(isLeader ? 1 : 0),
   );
+  text.gauge(
+    "weir_cluster_strays",
+    "Running replicas that speak another version of the replication protocol.",
+    one(cluster.strays.length),
+  );
+  text.gauge(
+    "weir_cluster_waiting_features",
+    "Features that wait until every replica has their capability.",
+    one(cluster.waiting.length),
+  );
   peers(text, live);
   copies(text, others);
   bus(text, cluster);

@@ -3,6 +3,7 @@ import {
   type ReadinessCheck,
   readinessCheck,
 } from "../../../core/model/readiness-check.ts";
+import { strayText } from "../../../core/replication/strays.ts";
 import type {
   ClusterStatus,
   ServerResources,
@@ -59,7 +60,7 @@ export class Readiness {
     const frozen = status.frozen.map(({ scope, reason }) => `${scope}: ${reason}`).join("; ");
     return [
       ...this.gates(facts),
-      degradedBy("settled", status.isSettled ? "" : UNSETTLED),
+      degradedBy("settled", status.isSettled ? "" : whyUnsettled(cluster)),
       busCheck(cluster),
       degradedBy("disk", stateDirectory.problem || diskProblems(status, resources).join("; ")),
       degradedBy("policies", policyStore.problem),
@@ -70,6 +71,11 @@ export class Readiness {
   #unsynced(): "degraded" | "failing" {
     return this.#wasSynced ? "degraded" : "failing";
   }
+}
+
+function whyUnsettled(cluster: ClusterStatus | undefined): string {
+  const [stray] = cluster?.strays ?? [];
+  return stray === undefined ? UNSETTLED : strayText(stray);
 }
 
 const UNSETTLED =

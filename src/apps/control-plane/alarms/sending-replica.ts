@@ -24,11 +24,14 @@ export class SendingReplica {
   }
 
   /** @param cluster `undefined` for a replica that runs alone */
-  isThis(cluster: Pick<ClusterStatus, "members"> | undefined): boolean {
+  isThis(cluster: Pick<ClusterStatus, "members" | "strays"> | undefined): boolean {
     if (cluster === undefined) return true;
     const nowMs = this.#clock.nowMs();
     const isLeader = this.#leadership?.term() !== undefined;
-    if (isLeader || (this.#leadership?.leader ?? "") !== "") {
+    const leader = this.#leadership?.leader ?? "";
+    // An incompatible replica can hold the lease, but does not know this cluster's alarms.
+    const isStray = cluster.strays.some(({ replicaId }) => replicaId === leader);
+    if (isLeader || (leader !== "" && !isStray)) {
       this.#ledAtMs = nowMs;
       this.#isLast = isLeader;
       return isLeader;

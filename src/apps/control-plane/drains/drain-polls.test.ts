@@ -24,6 +24,7 @@ const OTHER: MemberView = {
     received: [],
     address: "",
     softwareVersion: "",
+    capabilities: [],
   },
   flags: { isLeaving: false, isIsolated: false, isSettled: true },
   ...{ silentMs: 0, clockOffsetMs: 0 },

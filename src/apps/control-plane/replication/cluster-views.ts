@@ -1,3 +1,4 @@
+import { REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
 import type { MemberFlags } from "../../../core/replication/messages.ts";
 import type { Bus, BusState } from "../../../ports/bus.ts";
@@ -9,6 +10,7 @@ import type {
   ReplicaIdentity,
 } from "../../../ports/cluster-view.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
+import type { MixedReleases } from "./mixed-releases.ts";
 import type { Peer } from "./peer.ts";
 import type { Replicator } from "./replicator.ts";
 
@@ -29,6 +31,7 @@ interface ClusterParts {
   readonly identity: () => ReplicaIdentity;
   /** `undefined` when orphans are not cared for. */
   readonly orphans: () => OrphanCounts | undefined;
+  readonly releases: Pick<MixedReleases, "waiting" | "strays">;
   /** Without it there is no leader. */
   readonly leadership?: Pick<Leadership, "leader">;
 }
@@ -67,6 +70,14 @@ export class ClusterViews implements ClusterView {
     return this.#parts.leadership?.leader ?? "";
   }
 
+  get waiting(): ClusterView["waiting"] {
+    return this.#parts.releases.waiting;
+  }
+
+  get strays(): ClusterView["strays"] {
+    return this.#parts.releases.strays;
+  }
+
   members(): readonly ClusterMember[] {
     const { members, replicator } = this.#parts;
     const others = members().map((view) => {
@@ -93,6 +104,7 @@ export class ClusterViews implements ClusterView {
       clockOffsetMs: 0,
       address,
       softwareVersion,
+      capabilities: REPLICA_CAPABILITIES,
       flags: flags(),
       ownedCount: this.#parts.ownedCount(origin.replicaId),
       quarantinedCount: 0,
@@ -112,6 +124,7 @@ function memberOf(
     agreement: agreementWith(peer),
     progress: peer?.progress,
     ...{ clockOffsetMs, address, softwareVersion, flags, silentMs },
+    capabilities: view.capabilities,
   };
 }
 

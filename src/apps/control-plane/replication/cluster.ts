@@ -3,6 +3,7 @@ import { isPlausibleEpoch } from "../../../core/model/origin.ts";
 import type { Random } from "../../../core/model/random.ts";
 import type { OriginPosition } from "../../../core/model/version-vector.ts";
 import { rearmAll } from "../../../core/registry/expiry.ts";
+import type { GateFacts } from "../../../core/replication/feature-gate.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
 import { MEMBERSHIP_TICK_MS } from "../../../core/replication/membership.ts";
 import type { Heartbeat } from "../../../core/replication/messages.ts";
@@ -21,6 +22,7 @@ import { repeat } from "../repeat.ts";
 import type { ClusterMembers, MemberEvents } from "./cluster-members.ts";
 import { ClusterViews } from "./cluster-views.ts";
 import { LaterLife } from "./later-life.ts";
+import { MixedReleases } from "./mixed-releases.ts";
 import { MonotonicReads } from "./monotonic-reads.ts";
 import { OrphanKeeper } from "./orphan-keeper.ts";
 import { type CallHandlers, OwnerCalls } from "./owner-calls.ts";
@@ -82,6 +84,7 @@ export class Cluster {
   readonly members: ClusterMembers;
   /** For what only other replicas may change or know. */
   readonly calls: OwnerCalls;
+  readonly releases: MixedReleases;
   /** For operators. */
   readonly view: ClusterViews;
   readonly #options: ClusterOptions;
@@ -100,6 +103,7 @@ export class Cluster {
     const { members, registry, discovery, clock, clusterClock, log, softwareVersion } = context;
     const self = { replicaId: registry.replicaId, epoch: context.epoch };
     this.members = members;
+    this.releases = new MixedReleases(() => this.#gateFacts(), clock, log);
     const flags = () => ({
       isLeaving: this.#isLeaving,
       isIsolated: members.membership.isIsolated,
@@ -115,11 +119,12 @@ export class Cluster {
         if (message.type === "heartbeat") this.#heard(message);
         else members.left(message);
       },
+      heardStray: (stray) => this.releases.heardStray(stray),
     });
     this.#orphans = options.prober && this.#orphanKeeper(options.prober);
     this.view = new ClusterViews({
       ...options,
-      ...{ softwareVersion, flags, replicator: this.replicator },
+      ...{ softwareVersion, flags, replicator: this.replicator, releases: this.releases },
       name: options.subjects.cluster,
       members: () => this.list(),
       isSynced: () => this.isSynced,
@@ -162,6 +167,7 @@ export class Cluster {
         this.members.tick();
         this.#tellCompleteness();
         this.#raiseEpoch();
+        this.releases.review();
       }),
     );
   }
@@ -191,6 +197,21 @@ export class Cluster {
   /** True when all other replicas are heard as well: nothing that is missing is on its way. */
   get isComplete(): boolean {
     return this.isSynced && this.members.hearsAll;
+  }
+
+  /**
+   * True when a missing instance may be taken for gone. Beside incompatible replicas that needs a settled peer:
+   * without one they are the running cluster, and this replica does not know their instances.
+   */
+  get maySettle(): boolean {
+    return this.isSynced && (this.releases.strays.length === 0 || this.#hasAllOfSettledPeer());
+  }
+
+  #gateFacts(): GateFacts {
+    const { isConnected, sinceMs } = this.#options.bus.state;
+    const hasListened = isConnected && this.#context.clock.nowMs() - sinceMs >= HEARD_WITHIN_MS;
+    const isListComplete = hasListened && !this.members.membership.isIsolated;
+    return { members: this.list(), isListComplete };
   }
 
   /** While cut off, a replica cannot know what is missing; afterwards that has to arrive first. */

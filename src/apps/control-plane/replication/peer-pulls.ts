@@ -96,6 +96,8 @@ export class PeerPulls {
     absence.answered(replicaId, session.entries());
     for (const position of session.known) this.#cover(position);
     peer.compared(clock.nowMs());
+    if (!isLoaded) peer.loadCount++;
+    else if (session.entries().length > 0) peer.repairCount++;
     if (!isSpreading) return;
     // A change of a third replica reached some only, and that one may be gone: others may lack it, too.
     if (isLoaded) peer.mismatchCount++;

@@ -27,6 +27,8 @@ export class Peer {
   #hasSpoken = false;
   /** Instances that only a comparison brought. */
   mismatchCount = 0;
+  loadCount = 0;
+  repairCount = 0;
   #wasBehind = false;
   #comparedAtMs = Number.NEGATIVE_INFINITY;
   #compareAtMs = Number.POSITIVE_INFINITY;
@@ -48,8 +50,9 @@ export class Peer {
 
   get progress(): ReplicationProgress {
     const { counts, isUnderWay } = this.catchUp;
-    const { mismatchCount } = this;
-    return { isPulling: isUnderWay, mismatchCount, gapCount: counts.changes, pullCounts: counts };
+    const { mismatchCount, loadCount, repairCount } = this;
+    const pulls = { isPulling: isUnderWay, pullCounts: counts, loadCount, repairCount };
+    return { ...pulls, mismatchCount, gapCount: counts.changes };
   }
 
   /** Whether it can be asked. */

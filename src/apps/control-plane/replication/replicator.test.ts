@@ -20,6 +20,7 @@ function numberCodec(): ReplicationCodec {
   return {
     encode: (message) => new Uint8Array(Uint32Array.of(messages.push(message) - 1).buffer),
     decode: (bytes) => messages[new Uint32Array(bytes.slice().buffer)[0] ?? -1],
+    strayOf: () => undefined,
   };
 }
 
@@ -53,6 +54,7 @@ class Replica {
       publish: () => this.replicator.publish(),
       flags: () => ({ isLeaving: false, isIsolated: false, isSettled: true }),
       heard: () => undefined,
+      heardStray: () => undefined,
     });
     this.replicator.start();
   }

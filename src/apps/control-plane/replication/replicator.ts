@@ -1,3 +1,4 @@
+import { REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import type { InstanceId, ServiceKey } from "../../../core/model/names.ts";
 import { isPlausibleEpoch, type Origin } from "../../../core/model/origin.ts";
 import type { Random } from "../../../core/model/random.ts";
@@ -18,6 +19,7 @@ import type {
 } from "../../../core/replication/messages.ts";
 import { DEFAULT_CHUNK_BYTES, PullServer } from "../../../core/replication/pull-server.ts";
 import { PullSlots } from "../../../core/replication/pull-slots.ts";
+import type { Stray } from "../../../core/replication/strays.ts";
 import type { ClusterSubjects, SubjectKind } from "../../../core/replication/subjects.ts";
 import type { Bus, BusMessage } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -55,6 +57,8 @@ export interface ReplicatorOptions {
   readonly flags: () => MemberFlags;
   /** Called for each heartbeat and goodbye, also of this replica's id, before it is used. */
   readonly heard: (message: Heartbeat | Control) => void;
+  /** Called for each heartbeat of an incompatible replica. */
+  readonly heardStray: (stray: Stray) => void;
 }
 
 /**
@@ -178,6 +182,8 @@ export class Replicator {
     const message = this.#options.codec.decode(payload);
     if (message === undefined || message.type.startsWith("pull")) {
       this.garbageCount++;
+      const stray = this.#options.codec.strayOf(payload);
+      if (stray !== undefined) this.#options.heardStray(stray);
       return;
     }
     if (!isPlausibleEpoch(message.origin.epoch, this.#options.clusterClock.wallMs())) return;
@@ -297,6 +303,7 @@ export class Replicator {
     const received = this.#received();
     this.#send("hb", {
       ...{ type: "heartbeat", origin, seq, wallMs, received, address, softwareVersion },
+      capabilities: REPLICA_CAPABILITIES,
       flags: flags(),
     });
   }

@@ -452,6 +452,8 @@ export interface Member {
   mismatchCount: number;
   /** How often, since the start, something of it was missing here. */
   gapCount: number;
+  /** What it can do beyond release 0.1. */
+  capabilities: string[];
 }
 
 /** A subject that NATS forbids. */
@@ -516,6 +518,28 @@ export interface ListMembersResponse {
   unownedCount: number;
   /** The replica that does what only one may do; empty when none is known. */
   leader: string;
+  /** Features that need all replicas and are not in force yet. */
+  waiting: WaitingFeature[];
+  /** Running replicas that the one that answers cannot work with. */
+  strays: StrayReplica[];
+}
+
+/** A feature that needs a capability of every replica. */
+export interface WaitingFeature {
+  /** The capability. */
+  capability: string;
+  /** The replicas that lack it; empty while the one that answers has not heard all others. */
+  replicaIds: string[];
+  /** For people: what waits, and for what. */
+  message: string;
+}
+
+/** A replica that uses the cluster's name and another version of the replication protocol. */
+export interface StrayReplica {
+  /** Its name. */
+  replicaId: string;
+  /** The version that it speaks. */
+  protocolVersion: number;
 }
 
 /** See AdminService.ListTraffic. */
@@ -1976,6 +2000,7 @@ function createBaseMember(): Member {
     silent: undefined,
     mismatchCount: 0,
     gapCount: 0,
+    capabilities: [],
   };
 }
 
@@ -2046,6 +2071,9 @@ export const Member: MessageFns<Member> = {
     }
     if (message.gapCount !== 0) {
       writer.uint32(152).uint32(message.gapCount);
+    }
+    for (const v of message.capabilities) {
+      writer.uint32(162).string(v!);
     }
     return writer;
   },
@@ -2213,6 +2241,14 @@ export const Member: MessageFns<Member> = {
             }
 
             message.gapCount = reader.uint32();
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.capabilities.push(reader.string());
             continue;
           }
         }
@@ -2478,6 +2514,8 @@ function createBaseListMembersResponse(): ListMembersResponse {
     orphanCount: 0,
     unownedCount: 0,
     leader: "",
+    waiting: [],
+    strays: [],
   };
 }
 
@@ -2512,6 +2550,12 @@ export const ListMembersResponse: MessageFns<ListMembersResponse> = {
     }
     if (message.leader !== "") {
       writer.uint32(74).string(message.leader);
+    }
+    for (const v of message.waiting) {
+      WaitingFeature.encode(v!, writer.uint32(82).fork()).join();
+    }
+    for (const v of message.strays) {
+      StrayReplica.encode(v!, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -2599,6 +2643,147 @@ export const ListMembersResponse: MessageFns<ListMembersResponse> = {
             }
 
             message.leader = reader.string();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.waiting.push(WaitingFeature.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.strays.push(StrayReplica.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWaitingFeature(): WaitingFeature {
+  return { capability: "", replicaIds: [], message: "" };
+}
+
+export const WaitingFeature: MessageFns<WaitingFeature> = {
+  encode(message: WaitingFeature, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.capability !== "") {
+      writer.uint32(10).string(message.capability);
+    }
+    for (const v of message.replicaIds) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.message !== "") {
+      writer.uint32(26).string(message.message);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WaitingFeature {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWaitingFeature();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.capability = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.replicaIds.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.message = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseStrayReplica(): StrayReplica {
+  return { replicaId: "", protocolVersion: 0 };
+}
+
+export const StrayReplica: MessageFns<StrayReplica> = {
+  encode(message: StrayReplica, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.replicaId !== "") {
+      writer.uint32(10).string(message.replicaId);
+    }
+    if (message.protocolVersion !== 0) {
+      writer.uint32(16).uint32(message.protocolVersion);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StrayReplica {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStrayReplica();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.replicaId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.protocolVersion = reader.uint32();
             continue;
           }
         }

@@ -319,6 +319,8 @@ export interface WatchWelcome {
     | undefined;
   /** The replicas that it knows of, itself included; empty when it does not say. */
   replicas: ReplicaAddress[];
+  /** What this replica can do beyond release 0.1; the counterpart of WatchHello.capabilities. */
+  capabilities: string[];
 }
 
 /** An endpoint that left, with its cause. */
@@ -1699,7 +1701,7 @@ export const SubscriptionsRefused: MessageFns<SubscriptionsRefused> = {
 };
 
 function createBaseWatchWelcome(): WatchWelcome {
-  return { replicaId: "", epoch: 0n, heartbeatInterval: undefined, replicas: [] };
+  return { replicaId: "", epoch: 0n, heartbeatInterval: undefined, replicas: [], capabilities: [] };
 }
 
 export const WatchWelcome: MessageFns<WatchWelcome> = {
@@ -1718,6 +1720,9 @@ export const WatchWelcome: MessageFns<WatchWelcome> = {
     }
     for (const v of message.replicas) {
       ReplicaAddress.encode(v!, writer.uint32(34).fork()).join();
+    }
+    for (const v of message.capabilities) {
+      writer.uint32(42).string(v!);
     }
     return writer;
   },
@@ -1765,6 +1770,14 @@ export const WatchWelcome: MessageFns<WatchWelcome> = {
             }
 
             message.replicas.push(ReplicaAddress.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.capabilities.push(reader.string());
             continue;
           }
         }

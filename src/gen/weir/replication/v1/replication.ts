@@ -87,8 +87,8 @@ export interface Envelope {
   /** The cluster that it belongs to; others ignore it. */
   cluster: string;
   /**
-   * Version of this protocol, 2. Replicas of different versions do not work together: a new one that hears another
-   * version does not start.
+   * Version of this protocol, 2. Replicas ignore messages of other versions, and report their senders. Additions are
+   * announced as capabilities and keep the version.
    */
   protocolVersion: number;
   /** Exactly one; receivers ignore kinds that they do not know. */
@@ -115,6 +115,22 @@ export interface Envelope {
     /** Answers a call. */
     { $case: "callReply"; value: CallReply }
     | undefined;
+}
+
+/** The part of an Envelope that is the same in every version of this protocol. */
+export interface AnyVersionEnvelope {
+  /** As in Envelope. */
+  cluster: string;
+  /** As in Envelope. */
+  protocolVersion: number;
+  /** Set for a heartbeat. */
+  heartbeat: AnyVersionHeartbeat | undefined;
+}
+
+/** The part of a Heartbeat that is the same in every version of this protocol. */
+export interface AnyVersionHeartbeat {
+  /** The replica that sends it. */
+  origin: Origin | undefined;
 }
 
 /** One run of a replica. */
@@ -227,6 +243,8 @@ export interface Heartbeat {
   isolated: boolean;
   /** Its answers are complete. */
   settled: boolean;
+  /** What it can do beyond release 0.1. A feature that needs all replicas waits until each one lists its capability. */
+  capabilities: string[];
 }
 
 /** How far a replica has received the changes of another one. */
@@ -528,6 +546,120 @@ export const Envelope: MessageFns<Envelope> = {
             }
 
             message.message = { $case: "callReply", value: CallReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAnyVersionEnvelope(): AnyVersionEnvelope {
+  return { cluster: "", protocolVersion: 0, heartbeat: undefined };
+}
+
+export const AnyVersionEnvelope: MessageFns<AnyVersionEnvelope> = {
+  encode(message: AnyVersionEnvelope, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.cluster !== "") {
+      writer.uint32(10).string(message.cluster);
+    }
+    if (message.protocolVersion !== 0) {
+      writer.uint32(16).uint32(message.protocolVersion);
+    }
+    if (message.heartbeat !== undefined) {
+      AnyVersionHeartbeat.encode(message.heartbeat, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AnyVersionEnvelope {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAnyVersionEnvelope();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.cluster = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.protocolVersion = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.heartbeat = AnyVersionHeartbeat.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAnyVersionHeartbeat(): AnyVersionHeartbeat {
+  return { origin: undefined };
+}
+
+export const AnyVersionHeartbeat: MessageFns<AnyVersionHeartbeat> = {
+  encode(message: AnyVersionHeartbeat, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.origin !== undefined) {
+      Origin.encode(message.origin, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AnyVersionHeartbeat {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAnyVersionHeartbeat();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.origin = Origin.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -1087,6 +1219,7 @@ function createBaseHeartbeat(): Heartbeat {
     leaving: false,
     isolated: false,
     settled: false,
+    capabilities: [],
   };
 }
 
@@ -1124,6 +1257,9 @@ export const Heartbeat: MessageFns<Heartbeat> = {
     }
     if (message.settled !== false) {
       writer.uint32(72).bool(message.settled);
+    }
+    for (const v of message.capabilities) {
+      writer.uint32(82).string(v!);
     }
     return writer;
   },
@@ -1211,6 +1347,14 @@ export const Heartbeat: MessageFns<Heartbeat> = {
             }
 
             message.settled = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.capabilities.push(reader.string());
             continue;
           }
         }

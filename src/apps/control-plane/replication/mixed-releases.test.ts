@@ -1,0 +1,139 @@
+import { expect, test } from "vitest";
+import { aControlPlane, anInput, quietLog } from "../../../../test/support/control-plane.ts";
+import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
+import { aHeartbeat } from "../../../../test/support/replication.ts";
+import { REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
+import { RETIRED_AFTER_MS } from "../../../core/replication/feature-gate.ts";
+import { Envelope } from "../../../gen/weir/replication/v1/replication.ts";
+import { serverMetrics } from "../admin/metrics.ts";
+import { SendingReplica } from "../alarms/sending-replica.ts";
+import { repeat } from "../repeat.ts";
+
+/** Sends the heartbeats of a replica of another release. @returns stops it */
+function otherRelease(
+  pair: ReplicaPair,
+  id: string,
+  { protocolVersion = 2, capabilities = [] as string[] } = {},
+) {
+  const { bus, codec, subjects } = pair.join(id);
+  return repeat(pair.clock, 1_000, () => {
+    const heartbeat = aHeartbeat(id, 1, { capabilities, wallMs: pair.clock.wallMs() });
+    const envelope = { ...Envelope.decode(codec.encode(heartbeat)), protocolVersion };
+    bus.publish(subjects.of("hb", id), Envelope.encode(envelope).finish());
+  });
+}
+
+function start(pair: ReplicaPair, replicaId: string) {
+  const lines: string[] = [];
+  const note = (_: object, line: string) => void lines.push(line);
+  const log = { ...quietLog, info: note, warn: note };
+  const cluster = pair.join(replicaId);
+  const plane = aControlPlane(pair.clock, { replicaId, log, cluster, settleAfterMs: 3_000 });
+  const waitsFor = () => plane.admin.cluster()?.waiting.map(({ replicaIds }) => replicaIds.join());
+  return { plane, lines, waitsFor };
+}
+
+const each = (ids: string) => REPLICA_CAPABILITIES.map(() => ids);
+
+test("no feature is in force before the replica could hear all others", async () => {
+  const pair = new ReplicaPair();
+  const one = start(pair, "one");
+  start(pair, "two");
+  expect(one.waitsFor()).toEqual(each(""));
+  await pair.pass(3_000);
+  expect(one.waitsFor()).toEqual([]);
+  expect(one.plane.admin.cluster()?.members[1]?.capabilities).toEqual(REPLICA_CAPABILITIES);
+  pair.network.partition(["one"], ["two"]);
+  await pair.pass(8_000);
+  expect(one.waitsFor()).toEqual(each(""));
+});
+
+test("a feature waits for an older replica and says so once, until that one is upgraded", async () => {
+  const pair = new ReplicaPair();
+  const one = start(pair, "one");
+  const stop = otherRelease(pair, "old");
+  await pair.pass(5_000);
+  expect(one.waitsFor()).toEqual(each("old"));
+  expect(one.lines.filter((line) => /format-guard.* waits .*: old$/.test(line))).toHaveLength(1);
+  stop();
+  start(pair, "old");
+  await pair.pass(3_000);
+  expect(one.waitsFor()).toEqual([]);
+  expect(one.lines).toContain("all replicas have format-guard");
+});
+
+test("each feature waits for its own capability, and unknown ones do no harm", async () => {
+  const pair = new ReplicaPair();
+  const { plane } = start(pair, "one");
+  const capabilities = [...REPLICA_CAPABILITIES.slice(1), "of-a-later-release", "not\na name"];
+  otherRelease(pair, "other", { capabilities });
+  await pair.pass(3_000);
+  const cluster = plane.admin.cluster();
+  expect(cluster?.waiting.map(({ capability }) => capability)).toEqual([REPLICA_CAPABILITIES[0]]);
+  expect(cluster?.members[1]?.capabilities).toEqual(capabilities.slice(0, -1));
+});
+
+test("an older replica that has stopped is awaited until it counts as retired", async () => {
+  const pair = new ReplicaPair();
+  const one = start(pair, "one");
+  start(pair, "two");
+  const stop = otherRelease(pair, "old");
+  await pair.pass(3_000);
+  stop();
+  await pair.pass(RETIRED_AFTER_MS - 5_000);
+  expect(one.waitsFor()).toEqual(each("old"));
+  await pair.pass(10_000);
+  expect(one.waitsFor()).toEqual([]);
+});
+
+test.each([1, 3])(
+  "a stray of protocol %i stops neither a cluster nor its rolling restart",
+  async (protocolVersion) => {
+    const pair = new ReplicaPair();
+    const one = start(pair, "one");
+    const two = start(pair, "two");
+    await pair.pass(5_000);
+    otherRelease(pair, "stray", { protocolVersion });
+    two.plane.replica.register(anInput({ id: "a", leaseMs: 300_000 }));
+    two.plane.replica.publish();
+    const stopped = one.plane.stop();
+    await pair.pass(2_000);
+    await stopped;
+    const again = start(pair, "one");
+    await pair.pass(6_000);
+    for (const { plane, lines, waitsFor } of [again, two]) {
+      expect(plane.admin.status()).toMatchObject({
+        isSettled: true,
+        instanceCount: 1,
+        degraded: [],
+      });
+      expect(plane.admin.cluster()?.strays).toEqual([{ replicaId: "stray", protocolVersion }]);
+      expect(waitsFor()).toEqual([]);
+      expect(lines.filter((line) => line.includes('"stray" speaks version'))).toHaveLength(1);
+      expect(serverMetrics(plane, plane.admin.status())).toContain("weir_cluster_strays 1\n");
+    }
+  },
+);
+
+test("replicas that start beside an incompatible cluster settle only when it is gone", async () => {
+  const pair = new ReplicaPair();
+  const stop = otherRelease(pair, "old", { protocolVersion: 1 });
+  const planes = [start(pair, "one").plane, start(pair, "two").plane];
+  const settled = () => planes.map(({ discovery }) => discovery.isSettled);
+  await pair.pass(40_000);
+  expect(settled()).toEqual([false, false]);
+  stop();
+  await pair.pass(10_000);
+  expect(settled()).toEqual([false, false]);
+  await pair.pass(7_000);
+  expect(settled()).toEqual([true, true]);
+});
+
+test("a stray that holds the leader's lease does not silence the alarms", async () => {
+  const pair = new ReplicaPair();
+  const { plane } = start(pair, "one");
+  otherRelease(pair, "stray", { protocolVersion: 1 });
+  const sender = new SendingReplica(pair.clock, { leader: "stray", term: () => undefined });
+  await pair.pass(61_000);
+  expect(sender.isThis(plane.admin.cluster())).toBe(true);
+});

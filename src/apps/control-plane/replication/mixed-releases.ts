@@ -1,0 +1,63 @@
+import { REPLICA_CAPABILITIES, type ReplicaCapability } from "../../../core/model/capabilities.ts";
+import {
+  type GateFacts,
+  type WaitingFeature,
+  waitingFor,
+} from "../../../core/replication/feature-gate.ts";
+import { type Stray, Strays, strayText } from "../../../core/replication/strays.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+
+/** What this replica knows of peers that run other releases: older ones that features wait for, and incompatible ones. */
+export class MixedReleases {
+  readonly #facts: () => GateFacts;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #strays = new Strays();
+  /** The last message of each feature that was logged as waiting. */
+  readonly #logged = new Map<string, string>();
+
+  constructor(facts: () => GateFacts, clock: Clock, log: Log) {
+    this.#facts = facts;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /**
+   * A feature that needs all replicas asks this before each use, and refuses with the message.
+   * The answer can change back, because a replica may return with an older release.
+   */
+  waitingFor(capability: ReplicaCapability): WaitingFeature | undefined {
+    return waitingFor(capability, this.#facts());
+  }
+
+  get waiting(): WaitingFeature[] {
+    return REPLICA_CAPABILITIES.flatMap((capability) => this.waitingFor(capability) ?? []);
+  }
+
+  get strays(): Stray[] {
+    return this.#strays.list(this.#clock.nowMs());
+  }
+
+  heardStray(stray: Stray): void {
+    if (this.#strays.heard(stray, this.#clock.nowMs()))
+      this.#log.warn({ ...stray }, strayText(stray));
+  }
+
+  /** Logs when a feature starts or stops waiting for particular replicas. */
+  review(): void {
+    for (const capability of REPLICA_CAPABILITIES) {
+      const waiting = this.waitingFor(capability);
+      if (waiting === undefined) {
+        if (this.#logged.delete(capability))
+          this.#log.info({ capability }, `all replicas have ${capability}`);
+      } else if (
+        waiting.replicaIds.length > 0 &&
+        this.#logged.get(capability) !== waiting.message
+      ) {
+        this.#logged.set(capability, waiting.message);
+        this.#log.info({ capability }, waiting.message);
+      }
+    }
+  }
+}

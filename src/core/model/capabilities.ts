@@ -1,0 +1,27 @@
+/**
+ * What a process can do beyond release 0.1, which announces nothing. Replicas announce these in heartbeats and in
+ * `WatchWelcome`, agents in `WatchHello`. Peers decide by capabilities, never by release numbers. A name is never reused.
+ */
+
+/** By name: the feature that is in force once every replica has the capability. */
+export const REPLICA_FEATURES = {
+  "format-guard": "the protection of stored data that a later release wrote",
+  "stray-guard": "the tolerance of incompatible replicas",
+} as const;
+
+export type ReplicaCapability = keyof typeof REPLICA_FEATURES;
+
+export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly ReplicaCapability[];
+
+/** `format-guard`: it leaves a last-known-good file of a later release untouched. */
+export const AGENT_CAPABILITIES: readonly string[] = ["format-guard"];
+
+/** Far more than any release has: a peer chooses the list, and it is kept. */
+const MAX_CAPABILITIES = 128;
+
+const NAME = /^[a-z0-9][a-z0-9.-]{0,63}$/;
+
+/** A peer's list without malformed names. Unknown names stay, so that operators see them. */
+export function announced(names: readonly string[]): string[] {
+  return names.slice(0, MAX_CAPABILITIES).filter((name) => NAME.test(name));
+}

@@ -1,0 +1,40 @@
+import { echo } from "../model/text.ts";
+import { DEAD_AFTER_MS } from "./membership.ts";
+
+/** A replica on this cluster's subjects that speaks another version of the protocol. */
+export interface Stray {
+  readonly replicaId: string;
+  readonly protocolVersion: number;
+}
+
+/** More than any cluster has replicas: further names are noise on the bus. */
+const MAX_STRAYS = 100;
+
+/** The incompatible replicas that are running. A silent one stays listed until its clients have moved. */
+export class Strays {
+  readonly #heard = new Map<string, { readonly stray: Stray; readonly atMs: number }>();
+
+  /** @returns whether it is new */
+  heard(stray: Stray, nowMs: number): boolean {
+    this.#forget(nowMs);
+    const isNew = !this.#heard.has(stray.replicaId);
+    if (isNew && this.#heard.size >= MAX_STRAYS) return false;
+    this.#heard.set(stray.replicaId, { stray, atMs: nowMs });
+    return isNew;
+  }
+
+  list(nowMs: number): Stray[] {
+    this.#forget(nowMs);
+    return Array.from(this.#heard.values(), ({ stray }) => stray);
+  }
+
+  #forget(nowMs: number): void {
+    for (const [id, { atMs }] of this.#heard)
+      if (nowMs - atMs >= DEAD_AFTER_MS) this.#heard.delete(id);
+  }
+}
+
+/** For operators. */
+export function strayText({ replicaId, protocolVersion }: Stray): string {
+  return `the replica ${echo(replicaId)} speaks version ${protocolVersion} of the replication protocol and is ignored: its instances and agents are unknown here. Upgrade it, stop it, or give it another --cluster`;
+}
