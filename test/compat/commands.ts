@@ -1,0 +1,10 @@
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { ROOT } from "./snapshot.ts";
+
+/** Commands, arguments and flags. `weir completion` defines all of them, and the hook prints them instead of running it. */
+export function commandLines(): string[] {
+  const hook = new URL("print-commands.ts", import.meta.url).href;
+  const args = ["--import", hook, join(ROOT, "src/apps/cli/main.ts"), "completion", "bash"];
+  return execFileSync(process.execPath, args, { encoding: "utf8", env: {} }).trimEnd().split("\n");
+}

@@ -1,0 +1,168 @@
+/** Asks a running mesh for everything that programs parse. A new command or page gets a row here. */
+import type { PortName, SampleMesh } from "./sample-mesh.ts";
+import { sourceLiterals } from "./source-literals.ts";
+
+export interface Probe {
+  /** Begins each of its lines, followed by ` | `. */
+  readonly name: string;
+  readonly snapshot: "json" | "metrics";
+  /** Can be repeated. @throws Error with the output, when there is none of the expected kind */
+  read(mesh: SampleMesh): Promise<Iterable<string>>;
+}
+
+/** Without `/findings`, which contacts default ports of the machine; `weir check` prints the same findings. */
+const SERVER_PAGES = [
+  ...["/version", "/status", "/services", "/members", "/agents", "/events", "/alarms"],
+  ...["/traffic", "/trends", "/prometheus/targets"],
+  ...["/instances", "/endpoints", "/traffic", "/policy"].map((path) => `${path}?service=orders`),
+];
+
+const AGENT_PAGES = [
+  ...["/version", "/config", "/instances", "/endpoints", "/traffic"],
+  "/explain?service=default/orders",
+  "/tap?service=default/orders&after=0",
+];
+
+const SPARE = "register spare SERVICE --id spare-1 --lease 5m --once";
+const CARTS = "policy apply -f carts.yaml";
+
+/** The last command of a row is the probe; those before it prepare it. Words in capitals are addresses of the mesh. */
+const COMMANDS: readonly (readonly string[])[] = [
+  ["version"],
+  ["config server"],
+  ["services"],
+  ["endpoints orders"],
+  ["explain orders"],
+  ["explain orders --agent AGENT"],
+  ["stat"],
+  ["stat orders"],
+  ["top --once --agent AGENT"],
+  ["agents"],
+  ["agents --all-replicas"],
+  ["members"],
+  ["health"],
+  ["health --agent AGENT"],
+  ["check --agent AGENT --admin ADMIN --nats-monitor MONITOR"],
+  ["migrate consul --from http://CONSUL"],
+  ["drain orders orders-2"],
+  ["undrain orders orders-2"],
+  [SPARE],
+  [SPARE, "evict spare spare-1"],
+  [CARTS],
+  ["policy get orders"],
+  ["policy list"],
+  ["policy history orders"],
+  ["policy rollback orders 1 --dry-run"],
+  ["policy import one/policies-last-good --dry-run"],
+  [CARTS, "policy delete carts"],
+];
+
+/** Commands that print a document per line until they are stopped. */
+const STREAMS = ["watch orders", "tap orders --agent AGENT"];
+
+const CHANGES: readonly (readonly [string, object])[] = [
+  ["/drain", { service: "orders", instance: "orders-2" }],
+  ["/undrain", { service: "orders", instance: "orders-2" }],
+  ["/policy", { service: "tills", balancing: "random" }],
+];
+
+/** Programs compare these fields' values, which are therefore recorded, too. */
+const ENUMERATED = /\.(apiVersion|outcome|protocol|role|type)$/;
+
+/** Each path in a document, with its type. */
+function* shapeOf(value: unknown, path = ""): Generator<string> {
+  if (path !== "") yield path;
+  if (Array.isArray(value)) for (const item of value) yield* shapeOf(item, `${path}[]`);
+  else if (typeof value !== "object")
+    yield `${path}: ${ENUMERATED.test(path) ? JSON.stringify(value) : typeof value}`;
+  else
+    for (const [key, field] of Object.entries(value ?? {})) yield* shapeOf(field, `${path}.${key}`);
+}
+
+function start(mesh: SampleMesh, command: string) {
+  const line = command.replace(/[A-Z]{5,}/g, (word) => mesh.at[word.toLowerCase() as PortName]);
+  return mesh.weir([...line.split(" "), "-o", "json"]);
+}
+
+function commandProbe(commands: readonly string[]): Probe {
+  return {
+    name: `weir ${commands.at(-1)}`,
+    snapshot: "json",
+    async read(mesh) {
+      let output = { stdout: "", stderr: "" };
+      for (const command of commands) {
+        const process = start(mesh, command);
+        await process.exited;
+        output = process;
+      }
+      if (output.stdout === "") throw new Error(output.stderr);
+      return shapeOf(JSON.parse(output.stdout));
+    },
+  };
+}
+
+function streamProbe(command: string): Probe {
+  return {
+    name: `weir ${command}`,
+    snapshot: "json",
+    async read(mesh) {
+      const process = start(mesh, command);
+      const [line] = await process
+        .line(/^\{"apiVersion".*\n/m)
+        .finally(() => process.end("SIGKILL"));
+      return shapeOf(JSON.parse(line));
+    },
+  };
+}
+
+async function page(address: string, path: string, change?: object): Promise<string> {
+  const post = {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(change),
+  };
+  const response = await fetch(`http://${address}${path}`, change && post);
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${response.status} ${text}`);
+  return text;
+}
+
+function pageProbe(port: "admin" | "agent", path: string, change?: object): Probe {
+  return {
+    name: `${port === "admin" ? "server" : "agent"} ${change ? "POST" : "GET"} ${path}`,
+    snapshot: "json",
+    read: async (mesh) => shapeOf(JSON.parse(await page(mesh.at[port], path, change))),
+  };
+}
+
+/** Each family with its type, label names and bucket bounds. */
+function* familiesOf(text: string): Generator<string> {
+  for (const [, name, type] of text.matchAll(/^# TYPE (\S+) (\S+)$/gm)) yield `${name}: ${type}`;
+  for (const [, name, labels = ""] of text.matchAll(/^(\w+)\{(.*)\} /gm)) {
+    for (const [pair, label] of labels.matchAll(/(\w+)="(?:[^"\\]|\\.)*"/g))
+      yield `${name}{${label === "le" ? pair : label}}`;
+  }
+}
+
+export const PROBES: readonly Probe[] = [
+  ...COMMANDS.map(commandProbe),
+  ...STREAMS.map(streamProbe),
+  ...CHANGES.map(([path, change]) => pageProbe("admin", path, change)),
+  ...SERVER_PAGES.map((path) => pageProbe("admin", path)),
+  ...AGENT_PAGES.map((path) => pageProbe("agent", path)),
+  {
+    name: "server",
+    snapshot: "metrics",
+    read: async ({ at }) => familiesOf(await page(at.admin, "/metrics")),
+  },
+  {
+    name: "agent",
+    snapshot: "metrics",
+    read: async ({ at }) => familiesOf(await page(at.agent, "/metrics")),
+  },
+  { name: "source", snapshot: "metrics", read: async () => sourceLiterals(/weir_[a-z0-9_]+/) },
+];
+
+export async function linesOf(probe: Probe, mesh: SampleMesh): Promise<string[]> {
+  return Array.from(await probe.read(mesh), (line) => `${probe.name} | ${line}`);
+}

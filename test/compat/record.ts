@@ -1,0 +1,57 @@
+/** `npm run compat:record` adds what is new in the public surface to the snapshots. It never drops an entry. */
+import { setTimeout as delay } from "node:timers/promises";
+import { commandLines } from "./commands.ts";
+import { libraryLines } from "./library.ts";
+import { linesOf, PROBES } from "./probes.ts";
+import { recordProtos } from "./protos.ts";
+import { sampleMesh } from "./sample-mesh.ts";
+import { settingLines } from "./settings.ts";
+import { broken, record, type SnapshotName } from "./snapshot.ts";
+
+/** Until a leader is elected, traffic is reported and the alarm is raised. */
+const WARM_UP_MS = 15_000;
+
+const say = (line: string): void => void process.stdout.write(`${line}\n`);
+
+async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
+  const mesh = await sampleMesh();
+  const seen = { json: new Set<string>(), metrics: new Set<string>() };
+  try {
+    await delay(WARM_UP_MS);
+    for (const probe of PROBES) {
+      const lines = await linesOf(probe, mesh).catch((error: unknown) => {
+        say(`no answer from ${probe.name}: ${error}`);
+        process.exitCode = 1;
+        return [];
+      });
+      for (const line of lines) seen[probe.snapshot].add(line);
+    }
+    return seen;
+  } finally {
+    await mesh.stop();
+  }
+}
+
+/** @param stable those of the present lines that may be recorded */
+function update(name: SnapshotName, present: Iterable<string>, stable = present): void {
+  for (const line of record(name, stable)) say(`${name}: + ${line}`);
+  for (const line of broken(name, present)) {
+    say(`${name}: BROKEN ${line}`);
+    process.exitCode = 1;
+  }
+}
+
+const problem = recordProtos();
+if (problem !== "") {
+  say(problem);
+  process.exitCode = 1;
+}
+update("commands", commandLines());
+update("settings", settingLines());
+update("library", libraryLines());
+// Only what two meshes both show is recorded: a field of a passing state would make the test unsteady.
+const [first, second] = await Promise.all([observe(), observe()]);
+for (const name of ["json", "metrics"] as const) {
+  const both = [...first[name]].filter((line) => second[name].has(line));
+  update(name, [...first[name], ...second[name]], both);
+}

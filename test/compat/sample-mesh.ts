@@ -1,0 +1,158 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePort } from "../support/free-port.ts";
+import { NatsServerProcess } from "../support/nats-server.ts";
+import { waitUntil } from "../support/wait-until.ts";
+import { WeirProcess } from "../support/weir-process.ts";
+
+/** Only ends a wait for what never comes. */
+const LIMIT_MS = 60_000;
+
+const REQUEST_EVERY_MS = 100;
+
+/**
+ * `grpc`, `admin`, `consul` and `dns` are the first replica's, `agent` and `listen` the agent's, `monitor` is NATS'.
+ * Nothing listens at `closed`.
+ */
+const PORTS = [
+  "grpc",
+  "admin",
+  "consul",
+  "dns",
+  "agent",
+  "listen",
+  "monitor",
+  "service",
+  "closed",
+] as const;
+
+export type PortName = (typeof PORTS)[number];
+
+/** Two replicas, an agent with traffic, a policy and an alarm: something to show for every command and page. */
+export interface SampleMesh {
+  /** Each as `host:port`. */
+  readonly at: Readonly<Record<PortName, string>>;
+  /** Starts `weir ARGS` in the mesh's folder, with the first replica as its server. */
+  weir(args: readonly string[]): WeirProcess;
+  stop(): Promise<void>;
+}
+
+const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
+
+const portOf = (at: string): number => Number(at.split(":")[1]);
+
+export async function sampleMesh(): Promise<SampleMesh> {
+  const folder = mkdtempSync(join(tmpdir(), "weir-compat-"));
+  const at = {} as Record<PortName, string>;
+  for (const name of PORTS) at[name] = await address();
+  const nats = await NatsServerProcess.start({
+    hasJetStream: true,
+    config: `http: "${at.monitor}"`,
+  });
+  const service = createServer((_, response) => response.end("ok")).listen(
+    portOf(at.service),
+    "127.0.0.1",
+  );
+  const running: WeirProcess[] = [];
+  const weir = (args: readonly string[]): WeirProcess => {
+    const process = new WeirProcess(args, { cwd: folder, env: { WEIR_SERVER: at.grpc } });
+    running.push(process);
+    return process;
+  };
+  const traffic = setInterval(() => {
+    fetch(`http://${at.listen}/orders`)
+      .then((response) => response.text())
+      .catch(() => undefined);
+  }, REQUEST_EVERY_MS);
+  const stop = async (): Promise<void> => {
+    clearInterval(traffic);
+    await Promise.all(running.map((process) => process.end("SIGKILL")));
+    service.close();
+    await nats.stop();
+    rmSync(folder, { recursive: true, force: true });
+  };
+  try {
+    writeFiles(folder, at);
+    const replica = (id: string, grpc: string, admin: string, ...more: string[]) =>
+      weir([
+        ...["server", "--replica-id", id, "--listen", grpc, "--admin", admin],
+        ...[
+          "--nats",
+          nats.url,
+          "--state-dir",
+          id,
+          "--settle-after",
+          "0s",
+          "--alarms",
+          "alarms.yaml",
+          ...more,
+        ],
+      ]);
+    replica(
+      "one",
+      at.grpc,
+      at.admin,
+      "--advertise",
+      at.grpc,
+      "--consul",
+      at.consul,
+      "--dns",
+      at.dns,
+    );
+    // It advertises no address, so that the agent stays at the first.
+    replica("two", await address(), await address());
+    weir(["agent", "--config", "agent.yaml"]);
+    await waitUntil("both replicas are settled and requests pass", LIMIT_MS, async () => {
+      const { members } = (await (await fetch(`http://${at.admin}/members`)).json()) as {
+        members: { flags: { isSettled: boolean } }[];
+      };
+      const isSettled = members.filter(({ flags }) => flags.isSettled).length === 2;
+      return isSettled && (await fetch(`http://${at.listen}/orders`)).ok;
+    });
+    await waitUntil(
+      "the policy is applied",
+      LIMIT_MS,
+      async () => (await weir(["policy", "apply", "-f", "orders.yaml"]).exited) === 0,
+    );
+    return { at, weir, stop };
+  } catch (error) {
+    await stop();
+    throw new Error(`${error}\n${running.map(({ stderr }) => stderr.slice(-1_000)).join("\n")}`);
+  }
+}
+
+function writeFiles(folder: string, at: SampleMesh["at"]): void {
+  const probe = { tcp: true, interval: "200ms", rise: 1 };
+  const orders = {
+    service: "orders",
+    port: portOf(at.service),
+    probe,
+    metadata: { version: "v1" },
+    lease: "5m",
+  };
+  const files = {
+    "agent.yaml": {
+      ...{ id: "web", controlPlane: [at.grpc], listen: at.listen, admin: at.agent },
+      locality: { region: "eu", zone: "a" },
+      subscribe: ["orders", "broken"],
+      routes: [{ pathPrefix: "/orders", service: "orders" }],
+      instances: [
+        { ...orders, id: "orders-1", defaults: { policy: "random" } },
+        { ...orders, id: "orders-2", priority: 1, defaults: { policy: "random" } },
+        { service: "broken", id: "broken-1", port: portOf(at.closed), probe, lease: "5m" },
+      ],
+    },
+    "alarms.yaml": {
+      // The replica refuses it, which the pages of channels then show.
+      webhook: { url: `http://${at.admin}/no-such-page` },
+      groupWait: "0s",
+      rules: { "service-without-endpoints": { for: "0s" } },
+    },
+    "orders.yaml": { service: "orders", balancing: "peak_ewma" },
+    "carts.yaml": { service: "carts", balancing: "random" },
+  };
+  for (const [name, content] of Object.entries(files))
+    writeFileSync(join(folder, name), JSON.stringify(content));
+}

@@ -1,0 +1,82 @@
+import { z } from "zod";
+import { agentSchema } from "../../src/apps/agent/config-schema.ts";
+import { schema as serverSchema } from "../../src/apps/control-plane/config.ts";
+import { devConfigFrom } from "../../src/apps/dev/config.ts";
+import { schema as alarmsSchema } from "../../src/config/alarm-settings.ts";
+import { schema as policySchema } from "../../src/config/policy-document.ts";
+import { sourceLiterals } from "./source-literals.ts";
+
+/** Its default is the machine's name. */
+const REPLICA_ID = /replicaId: default/;
+
+/** An instance, a route, a TCP port and a service's settings. */
+const SMALLEST_ENTRIES = [
+  { service: "a", id: "a" },
+  { service: "a", pathPrefix: "/" },
+  { service: "a", listen: "127.0.0.1:1" },
+  { name: "a" },
+];
+
+/** Settings with their defaults and choices, and environment variables. */
+export function settingLines(): string[] {
+  const { server, agent } = devConfigFrom({ flags: {}, env: {} });
+  const dev = {
+    serverStateDir: server.stateDir,
+    agentStateDir: agent.stateDir,
+    settleAfter: server.settleAfter,
+  };
+  return [
+    ...linesOf(serverSchema, "server "),
+    ...linesOf(agentSchema, "agent "),
+    ...linesOf(alarmsSchema, "alarms "),
+    ...linesOf(policySchema, "policy "),
+    ...Object.entries(dev).map(([name, value]) => `dev .${name}: default ${JSON.stringify(value)}`),
+    ...sourceLiterals(/(WEIR|OTEL|CONSUL|EUREKA)_[A-Z_]+/).map((name) => `variable ${name}`),
+  ].filter((line) => !REPLICA_ID.test(line));
+}
+
+function* linesOf(schema: z.core.$ZodType, path: string): Generator<string> {
+  if (schema instanceof z.ZodDefault)
+    yield `${path}: default ${JSON.stringify(schema.def.defaultValue)}`;
+  if (schema instanceof z.ZodEnum)
+    for (const choice of schema.options) yield `${path}: accepts ${choice}`;
+  if (schema instanceof z.ZodArray) {
+    yield* linesOf(schema.element, `${path}[]`);
+    yield* entryDefaults(schema.element, `${path}[]`);
+  }
+  if (schema instanceof z.ZodObject) yield* fieldLines(schema.shape, path);
+  for (const inner of wrappedBy(schema)) yield* linesOf(inner, path);
+}
+
+/** What an entry of a list gets for the fields that it leaves out, also where a transformation decides that. */
+function* entryDefaults(schema: z.core.$ZodType, path: string): Generator<string> {
+  for (const given of SMALLEST_ENTRIES) {
+    for (const [name, value] of Object.entries(z.safeParse(schema, given).data ?? {})) {
+      if (!(name in given) && value !== undefined)
+        yield `${path}.${name}: default ${JSON.stringify(value)}`;
+    }
+  }
+}
+
+function* fieldLines(shape: z.ZodRawShape, path: string): Generator<string> {
+  const fields = Object.entries(shape);
+  // One line for all: a further mandatory setting breaks existing files, too.
+  const needed = fields.filter(([, field]) => !z.safeParse(field, undefined).success);
+  yield `${path}: needs ${
+    needed
+      .map(([name]) => name)
+      .sort()
+      .join(", ") || "nothing"
+  }`;
+  for (const [name, field] of fields) {
+    yield `${path}.${name}`;
+    yield* linesOf(field, `${path}.${name}`);
+  }
+}
+
+function wrappedBy(schema: z.core.$ZodType): readonly z.core.$ZodType[] {
+  if (schema instanceof z.ZodPipe) return [schema.in, schema.out];
+  if (schema instanceof z.ZodUnion) return schema.options;
+  const { def } = schema._zod;
+  return "innerType" in def ? [def.innerType as z.core.$ZodType] : [];
+}

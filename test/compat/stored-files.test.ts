@@ -1,0 +1,229 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { decodeAlarms } from "../../src/apps/control-plane/alarms/shared-alarms.ts";
+import { serviceKey } from "../../src/core/model/names.ts";
+import { ALARMS_FILE, CONSUL_FILE } from "../../src/io/file/formats.ts";
+import { lastGoodPolicyFile } from "../../src/io/file/last-good-policies.ts";
+import { lastKnownGoodFile } from "../../src/io/file/last-known-good.ts";
+import { openPolicyFile, readPolicyFile } from "../../src/io/file/policy-store.ts";
+import { openRegistryStore } from "../../src/io/file/registry-store.ts";
+import { savedBodyFile } from "../../src/io/file/saved-body-file.ts";
+import { systemClock } from "../../src/io/system-clock.ts";
+import { decodeLeaseToken } from "../../src/io/wire/lease-token.ts";
+import { quietLog } from "../support/control-plane.ts";
+import { freePort } from "../support/free-port.ts";
+import { waitUntil } from "../support/wait-until.ts";
+import { WeirProcess } from "../support/weir-process.ts";
+import * as contents from "./fixtures/contents.ts";
+import { contentOf, fixture, stateFolder } from "./state-folder.ts";
+
+const clock = { ...systemClock, wallMs: () => contents.SAVED_AT_MS + 1_000 };
+const JOURNAL = "journal-00000001.log";
+const REVISIONS = contents.POLICY_CHANGES.map((change, i) => ({
+  ...change,
+  revision: i + 1,
+  changedAtMs: contents.SAVED_AT_MS,
+}));
+const SERVER_FILES = [
+  "83cab3b/snapshot",
+  `83cab3b/${JOURNAL}`,
+  "a461264/policies",
+  "1b26b0f/alarms",
+  "4259898/consul",
+];
+
+function fail(problem: string): never {
+  throw new Error(problem);
+}
+
+function server(stateDir: string, ...flags: string[]) {
+  const process = new WeirProcess([
+    "server",
+    "--listen",
+    "127.0.0.1:0",
+    "--state-dir",
+    stateDir,
+    ...flags,
+  ]);
+  onTestFinished(async () => void (await process.end("SIGKILL")));
+  return process;
+}
+
+async function serving(...fixtures: string[]) {
+  const [admin, consul] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  await server(stateFolder(...fixtures), "--admin", admin, "--consul", consul).line(
+    /the control plane is up/,
+  );
+  return { admin, consul };
+}
+
+async function get(address: string, path: string): Promise<unknown> {
+  return (await fetch(`http://${address}${path}`)).json();
+}
+
+describe("what an earlier commit stored opens whole:", () => {
+  test.each(Object.entries(contents.REGISTRIES))(
+    "snapshot and journal of %s",
+    async (commit, { records, ends, journal }) => {
+      const store = openRegistryStore(stateFolder(`${commit}/snapshot`, `${commit}/${JOURNAL}`));
+      const header = { ...contents.HEADER, tombstones: ends };
+      expect(store.load()).toMatchObject({ header, records, journal, problems: [] });
+      await store.close();
+    },
+  );
+
+  test.each([
+    ["83cab3b", []],
+    ["a1fd651", contents.POSITIONS],
+  ])("an agent's endpoints of %s", (commit, positions) => {
+    const path = join(stateFolder(`${commit}/last-known-good`), "last-known-good");
+    expect(lastKnownGoodFile(path, clock, fail).load()).toMatchObject({
+      services: contents.SERVICES,
+      positions,
+      savedAtWallMs: contents.SAVED_AT_MS,
+    });
+  });
+
+  test("policies with their history", async () => {
+    const store = openPolicyFile(join(stateFolder("a461264/policies"), "policies"), clock);
+    expect(store.state.problem).toBe("");
+    expect(store.list()).toMatchObject([REVISIONS[2]]);
+    expect(await store.history(serviceKey("shop", "orders"))).toMatchObject([
+      REVISIONS[2],
+      REVISIONS[0],
+    ]);
+    expect(await store.history(serviceKey("shop", "carts"))).toMatchObject([
+      REVISIONS[3],
+      REVISIONS[1],
+    ]);
+  });
+
+  test("the last good copy of a cluster's policies", () => {
+    const path = join(stateFolder("70f3af6/policies-last-good"), "policies-last-good");
+    const revisions = lastGoodPolicyFile(path, fail).load()?.revisions ?? [];
+    expect(revisions.toSorted((a, b) => a.revision - b.revision)).toMatchObject(REVISIONS);
+  });
+
+  test("the alarms that were sent", () => {
+    const body = savedBodyFile(fixture("1b26b0f/alarms"), ALARMS_FILE, quietLog).load();
+    expect(body && decodeAlarms(body)).toMatchObject(contents.ALARMS);
+  });
+
+  test("a lease token", () => {
+    expect(decodeLeaseToken(readFileSync(fixture("a4c7eae/lease-token")))).toEqual(contents.LEASE);
+  });
+
+  test("a server's state directory", async () => {
+    const { admin } = await serving(...SERVER_FILES);
+    const orders = "?namespace=shop&service=orders";
+    expect(await get(admin, "/status")).toMatchObject({ degraded: [] });
+    // The journal drained b and evicted c.
+    expect(await get(admin, `/instances${orders}`)).toMatchObject([
+      { id: "a", draining: true, weight: 70, metadata: { city: "Zürich" } },
+      { id: "b", draining: true },
+    ]);
+    expect(JSON.stringify(await get(admin, `/policy${orders}`))).toContain("least_request");
+  });
+
+  test("the services of Consul's clients", async () => {
+    const { consul } = await serving("4259898/consul", "4259898/snapshot");
+    const checks = await waitUntil(
+      "its check and its maintenance are restored",
+      20_000,
+      async () => {
+        const found = Object.values((await get(consul, "/v1/agent/checks")) as object);
+        return found.length === 2 && found;
+      },
+    );
+    expect(await get(consul, "/v1/agent/services")).toMatchObject({
+      "billing-1": contents.CONSUL_SERVICE,
+    });
+    expect(checks).toContainEqual(
+      expect.objectContaining({ ...contents.CONSUL_CHECK, Status: "passing", Output: "fine" }),
+    );
+    expect(checks).toContainEqual(expect.objectContaining({ Status: "critical", Notes: "moving" }));
+  });
+});
+
+describe("a file of a later version is refused and left untouched:", () => {
+  const REFUSAL =
+    /was written by a later release of Weir \(format 99; this release reads up to \d\)/;
+
+  /** A state folder in which `later` has the version 99 and a body that means nothing today. */
+  function withLater(later: string, others: readonly string[] = []) {
+    const folder = stateFolder(later, ...others);
+    const path = join(folder, basename(later));
+    writeFileSync(path, `${readFileSync(path, "latin1").split(" ")[0]} 99\nanything`);
+    return { folder, path, before: contentOf(folder) };
+  }
+
+  test.each([...SERVER_FILES, "70f3af6/policies-last-good"])("%s", (later) => {
+    const { folder, path, before } = withLater(later, SERVER_FILES);
+    expect(() => openRegistryStore(folder)).toThrow(REFUSAL);
+    expect(() => openRegistryStore(folder)).toThrow(path);
+    expect(contentOf(folder)).toEqual(before);
+  });
+
+  test("weir server ends with the message", async () => {
+    const { folder, before } = withLater("4259898/consul", SERVER_FILES);
+    const process = server(folder, "--admin", "127.0.0.1:0");
+    expect(await process.exited).toBe(1);
+    expect(process.stderr).toMatch(REFUSAL);
+    expect(contentOf(folder)).toEqual(before);
+  });
+
+  test("policies to import", () => {
+    expect(() => readPolicyFile(withLater("a461264/policies").path)).toThrow(REFUSAL);
+  });
+
+  test("an agent runs without its endpoints, and does not save over them", async () => {
+    const { folder, path, before } = withLater("a1fd651/last-known-good");
+    const problems: string[] = [];
+    const file = lastKnownGoodFile(path, clock, (problem) => problems.push(problem));
+    expect(file.load()).toBeUndefined();
+    expect(problems).toEqual([expect.stringMatching(REFUSAL)]);
+    await expect(file.save({ services: [], positions: [] })).rejects.toThrow(REFUSAL);
+    expect(contentOf(folder)).toEqual(before);
+  });
+});
+
+// 0.1 takes any other version for damage. A new version needs a feature in use, and a test of its own.
+test("state that uses no newer feature is written in the versions that 0.1 reads", async () => {
+  const folder = stateFolder(...SERVER_FILES, "83cab3b/last-known-good");
+  const store = openRegistryStore(folder);
+  const { header, records, journal } = store.load();
+  await store.writeSnapshot(records, header ?? fail("no header"));
+  for (const entry of journal) await store.appendJournal(entry);
+  await store.close();
+  const policy = { namespace: "shop", service: "orders", balancing: "random" };
+  const change = {
+    key: serviceKey("shop", "orders"),
+    policy,
+    expected: "",
+    changedBy: "",
+    changeId: "new",
+  };
+  await openPolicyFile(join(folder, "policies"), clock).write(change);
+  const endpoints = lastKnownGoodFile(join(folder, "last-known-good"), clock, fail);
+  await endpoints.save(endpoints.load() ?? fail("no endpoints"));
+  for (const [name, format] of [
+    ["alarms", ALARMS_FILE],
+    ["consul", CONSUL_FILE],
+  ] as const) {
+    const file = savedBodyFile(join(folder, name), format, quietLog);
+    await file.save(file.load() ?? fail(`no ${name}`));
+  }
+  expect(
+    Object.values(contentOf(folder))
+      .map((text) => text.split(/\s/, 2).join(" "))
+      .sort(),
+  ).toEqual([
+    "weir-alarms 1",
+    "weir-consul 1",
+    "weir-journal 1",
+    "weir-last-known-good 2",
+    "weir-policies 1",
+    "weir-snapshot 1",
+  ]);
+});

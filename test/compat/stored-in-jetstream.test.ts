@@ -1,0 +1,119 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "nats";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { serviceKey } from "../../src/core/model/names.ts";
+import { natsLeaseCell } from "../../src/io/nats/lease-cell.ts";
+import { systemClock } from "../../src/io/system-clock.ts";
+import { INBOX_PREFIX, natsServer } from "../support/nats-bus.ts";
+import { findNatsServer } from "../support/nats-server.ts";
+import { policyKv } from "../support/policy-stores.ts";
+import { scratchFolder } from "../support/scratch-folder.ts";
+import { waitUntil } from "../support/wait-until.ts";
+import { LEADER, POLICY_CHANGES } from "./fixtures/contents.ts";
+import { dumpBucket, loadBucket, publish } from "./jetstream.ts";
+import { fixture } from "./state-folder.ts";
+
+/** Only ends a wait for what never comes. */
+const LIMIT_MS = 20_000;
+
+const POLICIES = "weir-weir-policies";
+const LEADERS = "weir-weir-leader";
+const REFUSAL =
+  /in the NATS bucket weir-weir-\w+ was written by a later release of Weir \(format 99/;
+const orders = serviceKey("shop", "orders");
+
+async function natsWith(commit: string, bucket: string) {
+  const server = await natsServer({ hasJetStream: true });
+  const connection = await connect({ servers: server.url });
+  onTestFinished(() => connection.close());
+  await loadBucket(
+    connection,
+    JSON.parse(readFileSync(fixture(`${commit}/${bucket}.json`), "utf8")),
+  );
+  return { server, connection, kv: await connection.jetstream().views.kv(bucket) };
+}
+
+async function policies() {
+  const nats = await natsWith("70f3af6", POLICIES);
+  const path = join(scratchFolder(), "policies-last-good");
+  const store = policyKv({ server: nats.server, path }, { bucket: POLICIES });
+  await waitUntil("the store has read the bucket", LIMIT_MS, () => store.state.isWritable);
+  const write = (service: string, changeId: string) => {
+    const policy = { namespace: "shop", service, balancing: "random" };
+    return store.write({
+      key: serviceKey("shop", service),
+      policy,
+      expected: "",
+      changedBy: "ann",
+      changeId,
+    });
+  };
+  return { ...nats, store, write };
+}
+
+async function leader() {
+  const nats = await natsWith("f609d6c", LEADERS);
+  const dial = { servers: [nats.server.url], name: "test", inboxPrefix: INBOX_PREFIX };
+  const around = { clock: systemClock, random: Math.random };
+  const cell = natsLeaseCell({ ...dial, ...around, bucket: LEADERS, job: "policies", replicas: 1 });
+  onTestFinished(() => cell.close());
+  await waitUntil("the cell answers", LIMIT_MS, () => cell.read());
+  return { ...nats, cell };
+}
+
+describe.skipIf(findNatsServer() === undefined)("in JetStream", () => {
+  test("policies of 70f3af6 open whole; new values add a version to the same fields", async () => {
+    const { store, write, kv } = await policies();
+    const [first, second, third, fourth] = POLICY_CHANGES;
+    expect(await store.history(orders)).toMatchObject([third, first]);
+    expect(await store.history(serviceKey("shop", "carts"))).toMatchObject([fourth, second]);
+    const old = (await kv.get("shop.orders"))?.json<object>();
+    await write("orders", "new");
+    expect((await kv.get("shop.orders"))?.json()).toEqual({
+      ...{ ...old, version: 1, policy: { balancing: "random" } },
+      ...{ changedAtMs: expect.any(Number), changedBy: "ann", changeId: "new" },
+    });
+  });
+
+  test("a policy of a later version is reported and never replaced, until it is purged", async () => {
+    const { store, write, kv, connection } = await policies();
+    const later = { ...(await kv.get("shop.orders"))?.json<object>(), version: 99, policy: null };
+    await kv.put("shop.orders", JSON.stringify(later));
+    const before = await dumpBucket(connection, POLICIES);
+    expect(await waitUntil("it is reported", LIMIT_MS, () => store.state.problem || false)).toMatch(
+      REFUSAL,
+    );
+    expect(store.get(orders)?.policy?.balancing).toBe("least_request");
+    await expect(write("orders", "refused")).rejects.toThrow(REFUSAL);
+    expect(await dumpBucket(connection, POLICIES)).toEqual(before);
+    await write("carts", "of another service");
+    await kv.purge("shop.orders");
+    await write("orders", "again");
+    expect(store.get(orders)?.policy?.balancing).toBe("random");
+    await waitUntil("the problem ends", LIMIT_MS, () => store.state.problem === "");
+  });
+
+  test("the leader's cell of f609d6c opens; its version is a header, so 0.1 reads the same value", async () => {
+    const { cell, kv, connection } = await leader();
+    expect(await cell.read()).toEqual({ revision: 1, value: LEADER });
+    expect(await cell.write("two", 1)).toBe(2);
+    expect((await kv.get("policies"))?.string()).toBe("two");
+    expect((await dumpBucket(connection, LEADERS)).messages).toMatchObject([
+      { headers: { "Weir-Format": "1" } },
+    ]);
+  });
+
+  test("a leader's cell of a later version is refused, until it is purged", async () => {
+    const { cell, kv, connection } = await leader();
+    await publish(connection, {
+      subject: `$KV.${LEADERS}.policies`,
+      headers: { "Weir-Format": "99" },
+      value: "?",
+    });
+    await expect(cell.read()).rejects.toThrow(REFUSAL);
+    expect(await cell.write("two", 1)).toBeUndefined();
+    await kv.purge("policies");
+    expect(await cell.read()).toEqual({ revision: 3, value: "" });
+  });
+});

@@ -1,0 +1,56 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { findNatsServer } from "../support/nats-server.ts";
+import { commandLines } from "./commands.ts";
+import { libraryLines } from "./library.ts";
+import { linesOf, PROBES } from "./probes.ts";
+import { brokenProtos } from "./protos.ts";
+import { sampleMesh } from "./sample-mesh.ts";
+import { settingLines } from "./settings.ts";
+import { broken, recorded } from "./snapshot.ts";
+
+const ADVICE =
+  "users rely on these entries: restore them, and add beside them (test/compat/README.md)";
+
+/** Some fields appear only once traffic was reported or an alarm raised. Only a real break waits this long. */
+const ROUNDS = 45;
+
+describe("nothing that was recorded is removed or changed:", () => {
+  test("protos", () => {
+    expect(brokenProtos()).toBe("");
+  });
+
+  test.each([
+    ["commands", commandLines],
+    ["settings", settingLines],
+    ["library", libraryLines],
+  ] as const)("%s", (name, present) => {
+    expect(recorded(name)).not.toEqual([]);
+    expect(broken(name, present()), ADVICE).toEqual([]);
+  });
+
+  test.skipIf(findNatsServer() === undefined)(
+    "JSON of commands and admin pages, and metrics",
+    { timeout: 300_000 },
+    async () => {
+      const mesh = await sampleMesh();
+      onTestFinished(() => mesh.stop());
+      const missing = new Set([...recorded("json"), ...recorded("metrics")]);
+      expect(missing.size).toBeGreaterThan(0);
+      const errors = new Map<string, string>();
+      for (let round = 0; round < ROUNDS && missing.size > 0; round++) {
+        if (round > 0) await delay(1_000);
+        const open = new Set(Array.from(missing, (line) => line.split(" | ")[0]));
+        errors.clear();
+        for (const probe of PROBES.filter(({ name }) => open.has(name))) {
+          try {
+            for (const line of await linesOf(probe, mesh)) missing.delete(line);
+          } catch (error) {
+            errors.set(probe.name, `${probe.name}: ${error}`);
+          }
+        }
+      }
+      expect([...errors.values(), ...missing], ADVICE).toEqual([]);
+    },
+  );
+});
