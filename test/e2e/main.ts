@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms [--json] [--small] [--rps N] [--instances N] [--pictures FOLDER]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|upgrade [--json] [--small] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 import { alarms } from "./alarms.ts";
 import { dashboard } from "./dashboard.ts";
@@ -16,6 +16,7 @@ import { replicas } from "./replicas.ts";
 import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./scale.ts";
 import { sessionCookies } from "./session-cookies.ts";
 import { tcp } from "./tcp.ts";
+import { upgrade } from "./upgrade.ts";
 import { xds } from "./xds.ts";
 import { xdsDeploy } from "./xds-deploy.ts";
 
@@ -38,10 +39,11 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     haproxy,
     dashboard,
     alarms,
+    upgrade,
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms [--json] [--small] [--rps N] [--instances N] [--pictures FOLDER]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|upgrade [--json] [--small] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
@@ -52,6 +54,8 @@ async function main(): Promise<number> {
       rps: { type: "string" },
       instances: { type: "string" },
       pictures: { type: "string" },
+      checkout: { type: "string" },
+      "agents-first": { type: "boolean", default: false },
     },
   });
   const run = Object.hasOwn(RUNS, positionals[0] ?? "") ? RUNS[positionals[0] ?? ""] : undefined;
@@ -65,6 +69,7 @@ async function main(): Promise<number> {
     requestsPerSecond: Number(values.rps ?? base.requestsPerSecond),
     instances: Number(values.instances ?? base.instances),
     dashboard: { ...base.dashboard, ...(values.pictures && { pictures: values.pictures }) },
+    upgrade: { checkout: values.checkout, agentsFirst: values["agents-first"] },
   };
   const { result, shortfalls } = await run(scale, (line) => process.stderr.write(`${line}\n`));
   for (const shortfall of shortfalls) process.stderr.write(`fell short: ${shortfall}\n`);

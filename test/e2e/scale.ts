@@ -37,6 +37,8 @@ export interface Scale {
   readonly dashboard: DashboardScale;
   /** Small: one fault instead of twelve. */
   readonly alarms: { readonly isSmall: boolean };
+  /** `checkout` replaces the release from the git history. */
+  readonly upgrade?: { readonly checkout: string | undefined; readonly agentsFirst: boolean };
 }
 
 interface DashboardScale {
