@@ -15,6 +15,7 @@ import { anInstance } from "../support/builders.ts";
 import { at } from "../support/fake-streams.ts";
 import { freePort } from "../support/free-port.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
+import { VERSION } from "../support/version.ts";
 import { waitUntil } from "../support/wait-until.ts";
 import { weirCheck } from "../support/weir-check.ts";
 
@@ -30,7 +31,7 @@ beforeEach(() => {
 
 async function aServer(listen = "127.0.0.1:0") {
   const flags = { listen, admin: "127.0.0.1:0", settleAfter: "0s" };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "0.1.0");
+  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, VERSION);
   let stopped: Promise<void> | undefined;
   const stop = () => {
     stopped ??= server.stop();
@@ -68,7 +69,7 @@ function aWatcher(
   address: string,
   agentId: string,
   answer: (update: Update) => Partial<ResourceAck> | undefined,
-  softwareVersion = "0.1.0",
+  softwareVersion = VERSION,
 ): WatchStream {
   const hello = { agentId, isDataPlane: true, locality: NO_LOCALITY, softwareVersion };
   const stream: WatchStream = grpcWatchSource().open(at(address), hello, {
@@ -92,7 +93,7 @@ function aWatcher(
 
 /** Of the same version as the server. */
 function agentOf(controlPlane: string, fileText: string, stateDir = scratchFolder()) {
-  return anAgent(controlPlane, fileText, { stateDir }, "0.1.0");
+  return anAgent(controlPlane, fileText, { stateDir }, VERSION);
 }
 
 test("a mesh with an agent that is well ends with 0", async () => {

@@ -5,6 +5,7 @@ import { freePort } from "../support/free-port.ts";
 import { natsServer } from "../support/nats-bus.ts";
 import { findNatsServer } from "../support/nats-server.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
+import { VERSION } from "../support/version.ts";
 import { waitUntil } from "../support/wait-until.ts";
 import { type CheckRun, weirCheck } from "../support/weir-check.ts";
 import { WeirProcess } from "../support/weir-process.ts";
@@ -31,7 +32,7 @@ async function aReplica(replicaId: string, nats: string, more: Record<string, st
     stateDir: scratchFolder(),
     ...more,
   };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "0.1.0");
+  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, VERSION);
   onTestFinished(() => server.stop());
   return server;
 }

@@ -7,6 +7,7 @@ import { serverConfigFrom } from "../../src/apps/control-plane/config.ts";
 import { runServer } from "../../src/apps/control-plane/main.ts";
 import { type PairFiles, TestCa } from "../support/certificates.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
+import { VERSION } from "../support/version.ts";
 import { weirCheck } from "../support/weir-check.ts";
 
 /** Faults of certificates and tokens, made for real. */
@@ -26,7 +27,7 @@ beforeEach(() => {
 async function aServer(flags: Record<string, string> = {}): Promise<string> {
   const common = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s" };
   const { settings } = serverConfigFrom({ flags: { ...common, ...flags }, env: {} });
-  const server = await runServer(settings, "0.1.0");
+  const server = await runServer(settings, VERSION);
   onTestFinished(() => server.stop());
   return server.grpcAddress;
 }

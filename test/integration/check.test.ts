@@ -16,6 +16,7 @@ import { quietLog, testXds } from "../support/control-plane.ts";
 import { freePort } from "../support/free-port.ts";
 import { serveForTest } from "../support/grpc-test-server.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
+import { VERSION } from "../support/version.ts";
 import { weirCheck } from "../support/weir-check.ts";
 import { WeirProcess } from "../support/weir-process.ts";
 
@@ -28,7 +29,7 @@ beforeEach(() => {
   });
 });
 
-async function aServer(more: Record<string, string | boolean> = {}, version = "0.1.0") {
+async function aServer(more: Record<string, string | boolean> = {}, version = VERSION) {
   const flags = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s", ...more };
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, version);
   let stopped: Promise<void> | undefined;
@@ -156,7 +157,7 @@ test("a machine that runs out of everything, with a wrong clock", async () => {
   };
   const plane = startControlPlane({
     replicaId: "poor",
-    softwareVersion: "0.1.0",
+    softwareVersion: VERSION,
     clock: { ...systemClock, wallMs: () => systemClock.wallMs() + 60_000 },
     log: quietLog,
     store: {
