@@ -32,7 +32,7 @@ const REFUSALS: ReadonlySet<number> = new Set([3, 5, 7, UNAUTHENTICATED]);
 
 const PASSED_OVER =
   "the control plane has more replicas, which do not get this agent's token because nothing proves their identity: " +
-  "add those that are missing to the configured addresses, or use TLS with a CA of your own";
+  "add those that are missing to the setting controlPlane, or use TLS with a CA of your own";
 
 /** Events that a connection reports to its loop. */
 export interface ConnectionEvents {

@@ -157,7 +157,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     id: "member-version-skew",
     severity: "warning",
     title: "Replicas run different versions",
-    why: "Versions one minor release apart work together during an upgrade: the older replica keeps and forwards fields that it does not know.",
+    why: "Versions one minor release apart work together during an upgrade: features that need all replicas wait until the last one is upgraded.",
     find: ofOthers((member, { server }) =>
       !isLive(member) || server === undefined || member.softwareVersion === server.softwareVersion
         ? undefined
