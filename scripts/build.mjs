@@ -3,7 +3,16 @@
  * FOLDER (`dist`). The result is moved there at the end, so that a failed build leaves the previous one intact,
  * and a successful one leaves no old files.
  */
-import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join, resolve } from "node:path";
 import { hasBuildTools } from "./program.mjs";
 import { root, runCommand } from "./run-step.mjs";
@@ -32,21 +41,45 @@ async function run(command, args) {
 }
 
 /** An outer npm passes its flags on, but those about where and what to install must not apply here. */
-const HERE = [
-  ...["--no-global", "--location=project", `--prefix=${root}`, "--no-dry-run", "--package-lock"],
-  ...["--include=optional", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"],
-];
+function npmIn(folder, ...args) {
+  const where = ["--no-global", "--location=project", `--prefix=${folder}`, "--no-dry-run"];
+  const what = ["--package-lock", "--include=optional", "--ignore-scripts"];
+  return run("npm", [...args, ...where, ...what, "--no-audit", "--no-fund", "--loglevel=error"]);
+}
 
-/**
- * The compiler, the bundler and the packages that only the bundle contains are development packages. A checkout
- * without them gets them for the build alone, because `npm install FOLDER` makes it the installed package.
- */
+/** The development packages that the build needs: compiler, bundler, and what only the bundle contains. */
+const BUILD_PACKAGES = /^(typescript|rolldown|@opentelemetry\/.+)$/;
+
+/** Installs them and the dependencies, in the lock file's versions. All development packages take twice as long. */
+async function installBuildTools() {
+  const folder = join(root, `dist.${process.pid}.tools`);
+  try {
+    const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+    const needed = Object.entries(manifest.devDependencies).filter(([name]) =>
+      BUILD_PACKAGES.test(name),
+    );
+    manifest.devDependencies = Object.fromEntries(needed);
+    mkdirSync(folder);
+    writeFileSync(join(folder, "package.json"), JSON.stringify(manifest));
+    for (const name of ["package-lock.json", ".npmrc"]) {
+      if (existsSync(join(root, name))) cpSync(join(root, name), join(folder, name));
+    }
+    if (!(await npmIn(folder, "ci", "--include=dev"))) return false;
+    rmSync(join(root, "node_modules"), { recursive: true, force: true });
+    renameSync(join(folder, "node_modules"), join(root, "node_modules"));
+    return true;
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** A checkout without the tools gets them for the build alone: `npm install FOLDER` makes it the installed package. */
 async function buildWithTools(target) {
   if (hasBuildTools()) return await build(target);
-  process.stderr.write("build: installing the build's packages (npm ci), about half a minute\n");
-  if (!(await run("npm", ["ci", "--include=dev", ...HERE]))) return false;
+  process.stderr.write("build: installing the build's packages (npm ci)\n");
+  if (!(await installBuildTools())) return false;
   const isBuilt = await build(target);
-  return (await run("npm", ["prune", "--omit=dev", "--no-save", ...HERE])) && isBuilt;
+  return (await npmIn(root, "prune", "--omit=dev", "--no-save")) && isBuilt;
 }
 
 async function build(target) {
