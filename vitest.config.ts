@@ -22,6 +22,9 @@ const waiting = {
   sequence: { groupOrder: 1 },
 };
 
+/** Node's own loader: vitest's turns each use of an import into a call of a getter, which slows hot loops. */
+const computing = { ...shared, experimental: { viteModuleRunner: false, nodeLoader: false } };
+
 const long = { testTimeout: 3 * testTimeout };
 
 /** One project for each layer of tests; test/support/test-projects.ts says which files each has. */
@@ -33,8 +36,9 @@ export default defineConfig({
     projects: [
       { test: { name: "unit", ...PROJECTS.unit, ...shared } },
       { test: { name: "contract", ...PROJECTS.contract, ...shared } },
-      { test: { name: "simulation", ...PROJECTS.simulation, ...patient, ...long } },
+      { test: { name: "simulation", ...PROJECTS.simulation, ...computing, ...long } },
       { test: { name: "integration", ...PROJECTS.integration, ...shared, ...waiting } },
+      { test: { name: "isolated", ...PROJECTS.isolated, ...patient, ...waiting } },
       { test: { name: "e2e", ...PROJECTS.e2e, ...shared, ...waiting, ...long } },
       { test: { name: "full", ...PROJECTS.full, ...patient, ...waiting, ...long } },
     ],

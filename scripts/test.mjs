@@ -6,8 +6,8 @@ import { runCheck } from "./check.mjs";
 import { readCounts, runCommand } from "./run-step.mjs";
 import { installCommand, missingTools } from "./test-tools.mjs";
 
-/** The check has run these. Every other project but `full` follows it, so that a new one cannot be forgotten. */
-const CHECKED = ["unit", "contract"];
+/** These only compute, and run during the check. Every other project but `full` follows, so none is forgotten. */
+const FIRST = ["unit", "contract", "simulation"];
 
 async function runProjects(filters) {
   const args = ["run", ...filters.map((filter) => `--project=${filter}`)];
@@ -30,10 +30,13 @@ function checkTools(isFull) {
 }
 
 async function runQuick() {
-  const { failures, counts } = await runCheck({ isCovered: true });
-  const others = await runProjects([...CHECKED, "full"].map((name) => `!${name}`));
+  const [{ failures, counts }, simulated] = await Promise.all([
+    runCheck({ isCovered: true }),
+    runProjects(["simulation"]),
+  ]);
+  const others = await runProjects([...FIRST, "full"].map((name) => `!${name}`));
   if (failures.length > 0) process.stdout.write(`check failed: ${failures.join(", ")}\n`);
-  return [counts, others];
+  return [counts, simulated, others];
 }
 
 const isFull = process.argv.includes("--full");

@@ -7,6 +7,8 @@ import { type Nginx, type NginxOptions, startNginx } from "../support/nginx.ts";
 import { MAIN as WEIR } from "../support/weir-process.ts";
 import type { Run } from "./scale.ts";
 
+const COMPILE_CACHE = new URL("compile-cache.ts", import.meta.url).href;
+
 /** A program asked to end gets as long as its own graceful end may take, then SIGKILL. */
 const STOP_TIMEOUT_MS = 15_000;
 
@@ -58,7 +60,12 @@ export class Stage {
   ): Promise<Run> {
     const stage = new Stage(await mkdtemp(join(tmpdir(), "weir-e2e-")), say);
     const onExit = (): void => stage.#killAll();
-    process.on("exit", onExit);
+    // Vitest ends the worker of a test that timed out by this signal, for which Node has no `exit` event.
+    const onSignal = (): void => {
+      onExit();
+      process.kill(process.pid, "SIGTERM");
+    };
+    process.on("exit", onExit).once("SIGTERM", onSignal);
     try {
       const result = await body(stage);
       await stage.#close();
@@ -74,7 +81,7 @@ export class Stage {
         cause: error,
       });
     } finally {
-      process.off("exit", onExit);
+      process.off("exit", onExit).off("SIGTERM", onSignal);
     }
   }
 
@@ -109,7 +116,8 @@ export class Stage {
     args: readonly string[],
     within: readonly string[] = [],
   ): Started {
-    const command = [...within, process.execPath, path, ...args];
+    const flags = path.endsWith(".ts") ? ["--import", COMPILE_CACHE] : [];
+    const command = [...within, process.execPath, ...flags, path, ...args];
     return this.#start(name, command, ["ignore", "pipe", "pipe", "ipc"]);
   }
 

@@ -1,7 +1,10 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { runDemo } from "../../src/apps/demo/main.ts";
 
 test("the demo loses no request by a crash and a deploy, and says so", async () => {
+  // The demo would set it for the whole process.
+  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+  onTestFinished(() => void vi.unstubAllEnvs());
   let told = "";
   const tell = (text: string): void => {
     told += text;

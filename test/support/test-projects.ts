@@ -12,15 +12,22 @@ const FULL = [
   "test/simulation/balancing/balancing.test.ts",
 ];
 
+/** A simulation beside its source. Under the coverage of unit tests it takes many times as long. */
+const UNCOVERED = ["src/data-plane/explained-picks.test.ts"];
+
+/** Integration tests that need a process in which no mesh has ever been open. */
+const PRISTINE = ["test/integration/grpc-mesh-open-close.test.ts"];
+
 function files(include: string[], exclude: string[] = []) {
   return { include, exclude: [...exclude, "**/node_modules/**"] };
 }
 
 export const PROJECTS = {
-  unit: files(["src/**/*.test.ts", "test/{support,fuzz}/**/*.test.ts"]),
+  unit: files(["src/**/*.test.ts", "test/{support,fuzz}/**/*.test.ts"], UNCOVERED),
   contract: files(["test/contract/**/*.test.ts"]),
-  simulation: files(["test/simulation/**/*.test.ts"], FULL),
-  integration: files(["test/{integration,compat}/**/*.test.ts"], FULL),
+  simulation: files(["test/simulation/**/*.test.ts", ...UNCOVERED], FULL),
+  integration: files(["test/{integration,compat}/**/*.test.ts"], [...FULL, ...PRISTINE]),
+  isolated: files(PRISTINE),
   e2e: files(["test/e2e/**/*.test.ts"], FULL),
   full: files(FULL),
 };
