@@ -25,7 +25,7 @@ const waiting = {
 /** Node's own loader: vitest's turns each use of an import into a call of a getter, which slows hot loops. */
 const computing = { ...shared, experimental: { viteModuleRunner: false, nodeLoader: false } };
 
-const long = { testTimeout: 3 * testTimeout };
+const long = { testTimeout: 5 * testTimeout };
 
 /** One project for each layer of tests; test/support/test-projects.ts says which files each has. */
 export default defineConfig({

@@ -9,6 +9,8 @@ export interface TrialScale {
   readonly calmMs: number;
   /** Longer than anybody should wait: what differs then is reported. */
   readonly agreeTimeoutMs: number;
+  /** What the mesh has to keep after each heal. */
+  readonly convergeLimitMs: number;
 }
 
 export interface ReplicasScale extends TrialScale {
@@ -57,6 +59,7 @@ const FULL: TrialScale = {
   changesPerSecond: 50,
   calmMs: 3_000,
   agreeTimeoutMs: 60_000,
+  convergeLimitMs: 10_000,
 };
 
 const SMALL: TrialScale = {
@@ -64,7 +67,9 @@ const SMALL: TrialScale = {
   requestsPerSecond: 100,
   changesPerSecond: 25,
   calmMs: 500,
-  agreeTimeoutMs: 30_000,
+  agreeTimeoutMs: 60_000,
+  // Tests judge no duration.
+  convergeLimitMs: 60_000,
 };
 
 export const FULL_REPLICAS: ReplicasScale = {

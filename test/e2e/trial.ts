@@ -13,9 +13,6 @@ import { startTraffic, type Traffic } from "./traffic.ts";
 /** What changed this recently may still be on its way: a hundred times what it takes. */
 const GRACE_MS = 1_000;
 
-/** What the mesh has to keep after each heal. */
-const CONVERGE_LIMIT_MS = 10_000;
-
 /** Who left without a word goes with its lease, or when its replica is known to be dead and it does not answer. */
 const UNCONFIRMED_TIMEOUT_MS = 120_000;
 
@@ -111,12 +108,12 @@ export class Trial {
 
   /** Without changes everything has to be exact; who left without a word has until its lease runs out. */
   async #waitForTheEnd(): Promise<Agreed & { readonly unconfirmed: number }> {
-    const { stage, mesh, replicas } = this.#options;
+    const { stage, scale, mesh, replicas } = this.#options;
     const unconfirmed = mesh.truth.unconfirmed();
     stage.note(`no more changes; ${unconfirmed.length} instances left without a word`);
     for (const { registrationId } of unconfirmed) mesh.truth.gone(registrationId);
     await delay(GRACE_MS);
-    const timeoutMs = unconfirmed.length > 0 ? UNCONFIRMED_TIMEOUT_MS : CONVERGE_LIMIT_MS;
+    const timeoutMs = unconfirmed.length > 0 ? UNCONFIRMED_TIMEOUT_MS : scale.convergeLimitMs;
     const agreed = await waitUntilAgreed({ ...mesh, replicas }, { timeoutMs, graceMs: 0 });
     stage.note(`everybody agrees ${agreed.watchersMs} ms later`);
     return { ...agreed, unconfirmed: unconfirmed.length };
@@ -150,7 +147,7 @@ export class Trial {
   #shortfalls(report: LoadReport, end: Agreed): string[] {
     const { mesh, scale } = this.#options;
     const { check, fleet } = mesh;
-    const late = this.#healed.filter(({ watchersMs }) => watchersMs > CONVERGE_LIMIT_MS);
+    const late = this.#healed.filter(({ watchersMs }) => watchersMs > scale.convergeLimitMs);
     return [
       ...failureLines(report),
       ...rateShortfall(report, scale.requestsPerSecond * MIN_RATE_SHARE),

@@ -147,9 +147,16 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     await witness.connected();
     const got = numbersAt(mover.bus, "weir.test.numbers");
     await settled(mover.bus);
+    const socketsBefore = openSockets();
     leaving.signal("SIGUSR2");
     await mover.problem(/is shutting down: moving to another one/);
     await waitUntil("it moved", LIMIT_MS, () => mover.bus.state.server === staying.url);
+    // Until then both connections are subscribed, so that nothing is lost.
+    await waitUntil(
+      "the former connection is drained",
+      LIMIT_MS,
+      () => openSockets() <= socketsBefore,
+    );
     let next = 0;
     await waitUntil("messages arrive at the new place", LIMIT_MS, () => {
       witness.bus.publish("weir.test.numbers", bytes(String(next++)));

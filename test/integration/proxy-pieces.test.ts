@@ -73,7 +73,9 @@ test("whatever clients and endpoints do, nothing stays in flight and no connecti
   );
   let left = CLIENTS;
   const one = async (): Promise<void> => {
-    while (left-- > 0) await misbehave(proxy.port, random);
+    // On a busy machine more requests run into the short timeouts, so it takes more clients.
+    while (left-- > 0 || proxy.service.stats.succeeded <= CLIENTS / 10)
+      await misbehave(proxy.port, random);
   };
   await Promise.all(Array.from({ length: AT_ONCE }, one));
   await expect.poll(() => proxy.path.inFlight).toBe(0);
