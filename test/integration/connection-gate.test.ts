@@ -41,19 +41,29 @@ async function openAll(
   return new Set(await Promise.all(opened));
 }
 
-/** Takes connections, and ends each as told. @returns how a stream to it ended, and how many connections it took */
-async function tryOnce(end: (socket: Socket) => void): Promise<{ message: string; taken: number }> {
-  let taken = 0;
+/** The first byte of a TLS connection. */
+const HANDSHAKE = 0x16;
+
+/**
+ * Takes connections, and ends each as told. @returns how a stream to it ended, and how often its client came to find
+ * out why, by a TLS handshake. Other connections do not count: grpc-js repeats its own on a slow machine.
+ */
+async function tryOnce(
+  end: (socket: Socket) => void,
+): Promise<{ message: string; diagnoses: number }> {
+  let diagnoses = 0;
   const server = createServer((socket) => {
-    taken++;
     socket.on("error", () => undefined);
-    end(socket);
+    socket.once("data", (bytes: Buffer) => {
+      if (bytes[0] === HANDSHAKE) diagnoses++;
+      end(socket);
+    });
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   onTestFinished(() => void server.close());
   const { port } = server.address() as AddressInfo;
   const message = await open(grpcWatchSource(), `127.0.0.1:${port}`, "agent");
-  return { message, taken };
+  return { message, diagnoses };
 }
 
 test("many connections at once are all answered", async () => {
@@ -77,12 +87,12 @@ test("who breaks off while waiting hinders nobody", async () => {
 });
 
 test("who was cut off does not come a second time to find out why", async () => {
-  const { message, taken } = await tryOnce((socket) => socket.resetAndDestroy());
+  const { message, diagnoses } = await tryOnce((socket) => socket.resetAndDestroy());
   expect(message).toContain("ECONNRESET");
-  expect(taken).toBe(1);
+  expect(diagnoses).toBe(0);
 });
 
 test("who was not understood does", async () => {
-  const { taken } = await tryOnce((socket) => socket.end());
-  expect(taken).toBe(2);
+  const { diagnoses } = await tryOnce((socket) => socket.end());
+  expect(diagnoses).toBe(1);
 });
