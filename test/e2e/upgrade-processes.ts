@@ -118,7 +118,11 @@ export async function newAgent(stage: Stage, id: string, settings: object): Prom
         ...(program ? ["--take-over"] : []),
       ];
       const [former, successor] = [program, stage.script(id, main, args)];
-      await until(successor, "ready", () => ask(next, "/ready").then(() => true));
+      await until(successor, "ready, with its instances registered", async () => {
+        await ask(next, "/ready");
+        const { instances } = await ask<{ instances: { status: string }[] }>(next, "/instances");
+        return instances.every(({ status }) => status === "registered");
+      });
       [program, admin] = [successor, next];
       await stop(former);
     },
