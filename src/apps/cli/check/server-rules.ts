@@ -98,7 +98,7 @@ export const SERVER_RULES: readonly Rule[] = [
     id: "server-degraded",
     severity: "error",
     title: "A part of the control plane does not work, for example its journal or snapshot",
-    why: "It keeps serving, but data that it cannot write is lost at the next restart, and drains and deregistrations are refused.",
+    why: "It keeps serving, but data that it cannot write is lost at the next restart, and drains and deregistrations take effect but return an error.",
     find: ofServer(({ degraded, replicaId, stateDirectory, policyStore }) =>
       degraded
         .filter((what) => !isOfNats(what, policyStore))
@@ -145,7 +145,7 @@ export const SERVER_RULES: readonly Rule[] = [
     id: "state-directory-unusable",
     severity: "error",
     title: "The state directory is missing or not writable",
-    why: "Drains and deregistrations are refused, because they cannot be saved; a restart would load an outdated state.",
+    why: "Drains and deregistrations take effect but return an error, because they cannot be saved; a restart would load an outdated state.",
     find: ofServer(({ stateDirectory }) => {
       if (stateDirectory === undefined || stateDirectory.path === "") return undefined;
       const { path, problem } = stateDirectory;
@@ -160,7 +160,7 @@ export const SERVER_RULES: readonly Rule[] = [
     id: "disk-nearly-full",
     severity: "warning",
     title: "The state directory's disk is nearly full",
-    why: "A new snapshot needs space beside the old one; without it, drains and deregistrations are refused.",
+    why: "A new snapshot needs space beside the old one; on a full disk, drains and deregistrations take effect but return an error, and a restart can undo them.",
     find: ofServer(({ stateDirectory }) => {
       if (stateDirectory === undefined || stateDirectory.totalBytes === 0) return undefined;
       const { path, freeBytes, totalBytes } = stateDirectory;

@@ -57,7 +57,7 @@ export const XDS_RULES: readonly Rule[] = [
     id: "xds-bad-name",
     severity: "error",
     title: "A gRPC client asks by xDS for a service that it cannot have",
-    why: "Its calls fail with UNAVAILABLE: the name is none, or the client has no right to watch the service.",
+    why: "Its calls fail with UNAVAILABLE: the name is invalid, or the client may not watch the service.",
     find: ({ agents }) =>
       agents &&
       [...clientsOf(agents)]
@@ -123,7 +123,7 @@ export const XDS_RULES: readonly Rule[] = [
     id: "xds-same-address",
     severity: "warning",
     title: "Instances of a service that clients call by xDS have the same address and port",
-    why: "Clients refuse a list with a doubled address, so only the first of these instances is in it.",
+    why: "Clients refuse a list with a duplicate address, so only the first of these instances is in it.",
     find: ofCalled((instances, name, facts) => {
       const places = instances.flatMap(placesOf);
       const doubled = [...new Set(places.filter((place, i) => places.indexOf(place) !== i))];
