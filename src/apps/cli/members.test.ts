@@ -117,3 +117,11 @@ test("agents of all replicas, with a message for each replica that cannot be ask
   expect(cli.said).not.toContain("gone");
   expect(two.isClosed).toBe(true);
 });
+
+test("features that wait and incompatible replicas are named", async () => {
+  const waiting = [{ capability: "x", replicaIds: ["two"], message: "x waits for two" }];
+  cli.api.cluster = aCluster({ waiting, strays: [{ replicaId: "o\u001bld", protocolVersion: 1 }] });
+  expect(await cli.run("members")).toBe(0);
+  expect(cli.out).toContain("\nx waits for two\n");
+  expect(cli.out).toMatch(/\nthe replica "o\\\w+ld" speaks version 1 .* another --cluster\n/);
+});

@@ -265,3 +265,16 @@ test("a chunk's size without its entries is bounded", () => {
   const chunk = { ...aChunk(), entries: [], known };
   expect(wire.encode(chunk).length).toBeLessThanOrEqual(MESSAGE_OVERHEAD_BYTES);
 });
+
+test("the sender of a heartbeat in version 1 of the protocol is a stray of its own cluster only", () => {
+  // Encoded by b3d6cdd.
+  const bytes = Buffer.from(
+    "CgRwcm9kEAEiRwoHCgNvbGQQBRADGgsIAREHAAAAAAAAACCA0JX/vDEqDgoFCgFiEAQQARisAiAEMg0xMC4wLjAuMTo3NDAwOgUwLjEuMFAB",
+    "base64",
+  );
+  expect(wire.decode(bytes)).toBeUndefined();
+  expect(wire.strayOf(bytes)).toEqual({ replicaId: "old", protocolVersion: 1 });
+  expect(new ReplicationWire("test").strayOf(bytes)).toBeUndefined();
+  expect(wire.strayOf(wire.encode(aHeartbeat("new")))).toBeUndefined();
+  expect(wire.strayOf(bytes.subarray(0, 20))).toBeUndefined();
+});

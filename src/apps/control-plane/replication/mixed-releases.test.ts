@@ -1,27 +1,11 @@
 import { expect, test } from "vitest";
 import { aControlPlane, anInput, quietLog } from "../../../../test/support/control-plane.ts";
+import { otherRelease } from "../../../../test/support/other-release.ts";
 import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
-import { aHeartbeat } from "../../../../test/support/replication.ts";
 import { REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import { RETIRED_AFTER_MS } from "../../../core/replication/feature-gate.ts";
-import { Envelope } from "../../../gen/weir/replication/v1/replication.ts";
 import { serverMetrics } from "../admin/metrics.ts";
 import { SendingReplica } from "../alarms/sending-replica.ts";
-import { repeat } from "../repeat.ts";
-
-/** Sends the heartbeats of a replica of another release. @returns stops it */
-function otherRelease(
-  pair: ReplicaPair,
-  id: string,
-  { protocolVersion = 2, capabilities = [] as string[] } = {},
-) {
-  const { bus, codec, subjects } = pair.join(id);
-  return repeat(pair.clock, 1_000, () => {
-    const heartbeat = aHeartbeat(id, 1, { capabilities, wallMs: pair.clock.wallMs() });
-    const envelope = { ...Envelope.decode(codec.encode(heartbeat)), protocolVersion };
-    bus.publish(subjects.of("hb", id), Envelope.encode(envelope).finish());
-  });
-}
 
 function start(pair: ReplicaPair, replicaId: string) {
   const lines: string[] = [];
