@@ -89,6 +89,7 @@ async function addLatencies(
 ): Promise<void> {
   const seconds = quick ? QUICK_SECONDS : SECONDS;
   const times = new Map<string, Latencies[]>();
+  say("starting and warming up three replicas and the bare path");
   const cluster = await startCluster();
   const closing: (() => Promise<void>)[] = [() => cluster.stop()];
   try {

@@ -39,6 +39,7 @@ export interface ProxyOptions {
 }
 
 export async function proxy(options: ProxyOptions): Promise<BenchResult> {
+  options.say("starting backends and proxies; the first run fetches Envoy");
   const backends = await startBackends();
   const figures: Figures = {};
   const peers: Figures = {};
