@@ -4,7 +4,7 @@ import { PlainLineReporter } from "./test/support/plain-line-reporter.ts";
 import { PROJECTS } from "./test/support/test-projects.ts";
 
 /** Ends what hangs. It says nothing about speed: a machine may be ten times slower than usual. */
-const testTimeout = 60_000;
+const testTimeout = 180_000;
 
 const patient = {
   testTimeout,
@@ -25,7 +25,7 @@ const waiting = {
 /** Node's own loader: vitest's turns each use of an import into a call of a getter, which slows hot loops. */
 const computing = { ...shared, experimental: { viteModuleRunner: false, nodeLoader: false } };
 
-const long = { testTimeout: 5 * testTimeout };
+const long = { testTimeout: 3 * testTimeout, hookTimeout: 3 * testTimeout };
 
 /** One project for each layer of tests; test/support/test-projects.ts says which files each has. */
 export default defineConfig({

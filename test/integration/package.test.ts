@@ -12,7 +12,7 @@ import { fencesIn, repositoryFile } from "../support/text-fences.ts";
 /** The package as a person gets it: packed, installed in an empty folder, and used from there. */
 
 /** Compiling, packing and installing fifty packages on a busy machine. */
-const INSTALL_TIMEOUT_MS = 120_000;
+const INSTALL_TIMEOUT_MS = 600_000;
 
 /** `import()` of the package; says its error's code and message. */
 const IMPORT = 'import("weir-mesh").catch(({ code, message }) => console.log(code, message))';
