@@ -80,5 +80,4 @@ test.skipIf(!canMount())(
     const again = await aServer(stateDir);
     expect(await idsAt(again.at)).toEqual(["c"]);
   },
-  60_000,
 );

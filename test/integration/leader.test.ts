@@ -100,7 +100,7 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
     const second = first === "one" ? "two" : "one";
     await waitUntil("the other one leads", LIMIT_MS, async () => (await other.leader()) === second);
     expect(await isLeaderByFigures(other)).toBe(true);
-  }, 90_000);
+  });
 
   test("go on without one while JetStream is off", async () => {
     const { url }: NatsServerProcess = await natsServer();
@@ -112,5 +112,5 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
     });
     expect([await one.leader(), await two.leader()]).toEqual(["", ""]);
     await two.server.stop();
-  }, 60_000);
+  });
 });

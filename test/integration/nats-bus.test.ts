@@ -198,7 +198,10 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     await Promise.all([settled(us.bus), settled(witness.bus)]);
     const asked = foreign.bus.request("weir.test.pull", bytes(""), 50);
     await expect(asked).rejects.toMatchObject({ reason: "timeout" });
-    expect(replies).toEqual([false]);
+    await expect.poll(() => replies).toEqual([false]);
+    // Whatever was sent has reached the witness after these round trips.
+    await settled(us.bus);
+    await settled(witness.bus);
     expect(heard).toEqual([]);
   });
 

@@ -93,7 +93,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
         await waitUntil("policies can be written", LIMIT_MS, () => store.state.isWritable);
       }
     }
-  }, 120_000);
+  });
 
   test("a stream that is behind, as an old backup brings it, rolls nothing back and takes nothing", async () => {
     const folder = scratchFolder();

@@ -164,5 +164,5 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
       return stored !== undefined;
     });
     expect(balancing(store)).toBe("round_robin");
-  }, 120_000);
+  });
 });

@@ -56,5 +56,4 @@ test.skipIf(findNatsServer() === undefined)(
     });
     expect(answer).toBe("served");
   },
-  60_000,
 );

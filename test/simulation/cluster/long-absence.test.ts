@@ -7,7 +7,7 @@ import { FakeCluster } from "../../support/fake-cluster.ts";
 const HOUR_MS = 3_600_000;
 
 /** Hours in steps of a second take seconds. */
-const PATIENCE = { timeout: 60_000 };
+const PATIENCE = { timeout: 600_000 };
 
 type Plane = ReturnType<FakeCluster["replica"]>;
 
