@@ -133,7 +133,7 @@ test.each([
     respondsMs: undefined,
     endsMs: LONGEST_RESPONSE_MS + 1,
     outcome: "failure",
-    observedMs: LONGEST_RESPONSE_MS + 1,
+    observedMs: 0,
   },
 ] as const)("$what counts as $observedMs ms", ({ respondsMs, endsMs, outcome, observedMs }) => {
   const { clock, mesh, service } = opened("peak_ewma");
@@ -146,7 +146,7 @@ test.each([
   a.end(outcome, beganAtMs, respondsMs === undefined ? undefined : beganAtMs + respondsMs);
   expect(mesh.inFlight()).toEqual({ a: 0 });
   const [load] = mesh.upstream().loads;
-  expect(load?.decayedEwmaMs(clock.nowMs())).toBe(observedMs);
+  expect(load?.ewmaMs).toBe(observedMs);
 });
 
 test("a closed channel gets no updates, and its calls still end", () => {

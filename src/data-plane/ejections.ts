@@ -71,7 +71,7 @@ export class Ejections {
   /** An ejected endpoint answered a request. @param beganAtMs one that began before the ejection proves nothing. */
   answered(suspect: Suspect, beganAtMs: number): void {
     const { ejection } = suspect.load;
-    if (ejection !== undefined && isUnreachable(suspect.load) && beganAtMs > ejection.sinceMs)
+    if (ejection !== undefined && suspect.load.isUnreachable && beganAtMs > ejection.sinceMs)
       this.#return(suspect);
   }
 
@@ -130,7 +130,7 @@ export class Ejections {
     this.#pending.delete(load);
     if (ok) {
       if (tookMs > service.quickConnectMs) load.isFar = true;
-      if (!isUnreachable(load)) return;
+      if (!load.isUnreachable) return;
       const { id, registrationId } = load.endpoint;
       // The machine may have started anew, and would answer nothing on connections from before.
       this.#world.retirePool(poolKey(service.key, id, registrationId));
@@ -152,7 +152,7 @@ export class Ejections {
     if (!wereAllEjected) return;
     // The fault was probably this agent's network: the first endpoint to return should not get all requests.
     for (const other of service.loads) {
-      if (isUnreachable(other)) this.#probe({ service, load: other, traffic });
+      if (other.isUnreachable) this.#probe({ service, load: other, traffic });
     }
   }
 
@@ -164,9 +164,4 @@ export class Ejections {
     this.#histories.set(load, history);
     return history;
   }
-}
-
-/** Other ejections end by themselves. */
-function isUnreachable({ ejection }: EndpointLoad): boolean {
-  return ejection !== undefined && ejection.untilMs === undefined;
 }

@@ -86,6 +86,7 @@ export class ProxiedRequest implements AttemptListener {
   #attemptAtMs = 0;
   /** When the response began, for attempts that report it. */
   #respondedAtMs: number | undefined;
+  #firstByteAtMs: number | undefined;
   #attempts = 0;
   #tried: EndpointLoad[] | undefined;
   /** Describes the failed attempts, for the error message. */
@@ -138,9 +139,15 @@ export class ProxiedRequest implements AttemptListener {
   }
 
   responseBegan(): void {
-    const nowMs = this.#context.clock.nowMs();
-    this.#respondedAtMs = nowMs;
-    if (this.#load !== undefined) this.#load.heardAtMs = nowMs;
+    this.headReceived();
+    this.#respondedAtMs = this.#firstByteAtMs;
+  }
+
+  headReceived(): void {
+    if (this.#firstByteAtMs !== undefined || this.#load === undefined) return;
+    this.#firstByteAtMs = this.#context.clock.nowMs();
+    this.#load.heardAtMs = this.#firstByteAtMs;
+    this.#load.unanswered = 0;
   }
 
   attemptEnded(end: AttemptEnd, status: number, detail: string): void {
@@ -152,7 +159,7 @@ export class ProxiedRequest implements AttemptListener {
     // Recorded before a retry, so that its pick takes it into account.
     const { traffic, timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
     const outcome = outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
-    service.end(load, outcome, this.#attemptAtMs, nowMs, this.#respondedAtMs);
+    service.end(load, outcome, this.#attemptAtMs, nowMs, this.#respondedAtMs, this.#firstByteAtMs);
     if (end === "responded") {
       if (load.ejection !== undefined) {
         this.#context.ejections.answered({ service, load, traffic }, this.#attemptAtMs);
@@ -185,6 +192,7 @@ export class ProxiedRequest implements AttemptListener {
     this.#attempts += 1;
     this.#attemptAtMs = nowMs;
     this.#respondedAtMs = undefined;
+    this.#firstByteAtMs = undefined;
     service.begin(load, nowMs);
     this.#trace?.attemptBegan(load.endpoint.id, target, nowMs);
     const { traffic } = this.#exchange;

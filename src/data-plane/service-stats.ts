@@ -25,8 +25,8 @@ export class AttemptStats {
       this.cancelled += 1;
       return;
     }
-    if (outcome === "success") this.succeeded += 1;
-    else this.failed += 1;
+    if (outcome === "failure") this.failed += 1;
+    else this.succeeded += 1;
     this.latency.record(latencyMs);
   }
 }

@@ -13,7 +13,8 @@ import type { ServiceSubscription } from "../ports/watch-source.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
 import type { WatchedServices } from "./endpoint-watch.ts";
 import type { SessionDrains } from "./session-drains.ts";
-import { type ServiceSettings, UpstreamService, whyForbidden } from "./upstream-service.ts";
+import { type ServiceSettings, UpstreamService } from "./upstream-service.ts";
+import { whyForbidden } from "./why-empty.ts";
 
 /** The server's limit for a stream. */
 export const MAX_SERVICES = MAX_SUBSCRIPTIONS;

@@ -238,13 +238,13 @@ describe("latency", () => {
     return load.ewmaMs;
   }
 
-  test("a slow success and a slow cancellation raise the average to their duration", () => {
-    expect(averageAfter("success", 300)).toBe(300);
-    expect(averageAfter("cancelled", 300)).toBe(300);
+  test("a slow success and a slow cancellation raise the average", () => {
+    expect(averageAfter("success", 300)).toBeCloseTo(200, -1);
+    expect(averageAfter("cancelled", 300)).toBeCloseTo(200, -1);
   });
 
-  test("a quick failure counts as a slow response, a quick cancellation not at all", () => {
-    expect(averageAfter("failure", 1)).toBe(5_000);
+  test("quick failures and cancellations say nothing about speed", () => {
+    expect(averageAfter("failure", 1)).toBe(100);
     expect(averageAfter("cancelled", 1)).toBe(100);
   });
 });

@@ -7,9 +7,10 @@ import {
 } from "../core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../core/balancing/load-report.ts";
 import { type Picker, PolicyByLevel } from "../core/balancing/policy-by-level.ts";
+import { Scorekeeper } from "../core/balancing/scorekeeper.ts";
 import { type Subset, withSubsets } from "../core/balancing/subset.ts";
 import { pickUntried, usableOf } from "../core/balancing/untried.ts";
-import type { Endpoint, EndpointState } from "../core/model/endpoint.ts";
+import type { Endpoint } from "../core/model/endpoint.ts";
 import { mix32 } from "../core/model/hash.ts";
 import type { Locality, Protocol } from "../core/model/instance.ts";
 import { invariant } from "../core/model/invariant.ts";
@@ -21,9 +22,9 @@ import type { Traffic } from "../core/routing/port-choice.ts";
 import type { AttemptLimits, AttemptTarget } from "../ports/exchange.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
 import { targetOf } from "./attempt-target.ts";
-import { observeOutcome } from "./observe-outcome.ts";
 import { Outliers } from "./outliers.ts";
 import { ServiceStats } from "./service-stats.ts";
+import { whyEmpty } from "./why-empty.ts";
 
 /** How requests to one service are handled. */
 export interface ServiceSettings extends Balancing {
@@ -70,7 +71,8 @@ export class UpstreamService {
   /** Endpoints that left with requests in flight, by id and registrationId. */
   readonly #retired = new Map<string, EndpointLoad>();
   readonly #sockets: AllowedSockets;
-  readonly #outliers = new Outliers();
+  readonly #outliers = new Outliers(this);
+  readonly #scores = new Scorekeeper();
   #forbidden: Endpoint | undefined;
   #candidates: readonly EndpointLoad[] = [];
   readonly #idleListeners: ((endpoint: Endpoint) => void)[] = [];
@@ -148,7 +150,7 @@ export class UpstreamService {
         this.#retired.set(loadKey(id, load.endpoint.registrationId), load);
       }
     }
-    this.#outliers.keepOnly(this.#byId);
+    this.#outliers.forgetLeft();
     this.selectAgain();
   }
 
@@ -162,6 +164,7 @@ export class UpstreamService {
     const all = selectLevels(this.#allowed());
     const levels = subset === undefined ? all : withSubsets(all, subset);
     this.#candidates = levels.flatMap(({ loads }) => loads);
+    this.#scores.update(this.#candidates);
     this.#picker = this.#policies.update(levels);
   }
 
@@ -223,10 +226,12 @@ export class UpstreamService {
     key: number,
     tried: readonly EndpointLoad[],
   ): EndpointLoad | undefined {
-    if (nowMs >= this.#outliers.nextReturnMs) {
-      for (const load of this.#outliers.takeDue(nowMs)) this.restore(load);
+    if (nowMs >= this.#outliers.nextReturnMs) this.#outliers.restoreDue(nowMs);
+    if (tried.length === 0) {
+      const load = this.#picker.pick(nowMs, random, key);
+      if (load !== undefined && this.isHashing) this.#outliers.pickedFor(load, key);
+      return load;
     }
-    if (tried.length === 0) return this.#picker.pick(nowMs, random, key);
     for (let draw = 1; draw <= MAX_REDRAWS; draw++) {
       // A hashing policy picks another endpoint only for another key.
       const load = this.#picker.pick(nowMs, random, mix32(key + tried.length * MAX_REDRAWS + draw));
@@ -252,6 +257,7 @@ export class UpstreamService {
   begin(load: EndpointLoad, nowMs: number): void {
     if (load.inFlight === 0) load.heardAtMs = nowMs;
     load.inFlight += 1;
+    this.#scores.began(load);
     this.stats.begin();
     this.stats.of(load).begin();
   }
@@ -260,7 +266,7 @@ export class UpstreamService {
    * Records the end of an attempt.
    *
    * @param startedAtMs the time that `begin` was given.
-   * @param respondedAtMs when the response began, for streams that go on long after it.
+   * @param respondedAtMs where the latency in the statistics ends: for a stream, when its response began.
    */
   end(
     load: EndpointLoad,
@@ -268,20 +274,19 @@ export class UpstreamService {
     startedAtMs: number,
     nowMs: number,
     respondedAtMs = nowMs,
+    firstByteAtMs = respondedAtMs,
   ): void {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;
-    if (outcome === "success") load.heardAtMs = nowMs;
+    if (outcome === "success" || outcome === "refused") load.heardAtMs = nowMs;
+    const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
+    this.#scores.ended(load, outcome, firstByteMs, nowMs);
+    this.#policies.ended(load, outcome, startedAtMs, firstByteMs);
+    if (outcome === "failure") this.#outliers.failed(load, nowMs);
     const responseMs = Math.max(0, respondedAtMs - startedAtMs);
-    // The latency of a silent stream says nothing about its endpoint, so the average stays.
+    // The latency of a silent stream says nothing about its endpoint.
     const isSilentStream = outcome !== "failure" && responseMs > LONGEST_RESPONSE_MS;
-    const latencyMs = isSilentStream ? load.decayedEwmaMs(nowMs) : responseMs;
-    const costMs = observeOutcome(load, outcome, latencyMs, nowMs);
-    if (outcome !== "cancelled") this.#policies.ended(load, startedAtMs, costMs);
-    if (outcome === "failure" && this.#outliers.isOutlier(load, this.#byId.size)) {
-      const why = `${load.failuresInARow} requests in a row failed`;
-      this.eject(load, { why, sinceMs: nowMs, untilMs: this.#outliers.add(load, nowMs) });
-    }
+    const latencyMs = isSilentStream ? load.ewmaMs : responseMs;
     this.stats.end(outcome, latencyMs);
     this.stats.of(load).end(outcome, latencyMs);
     if (load.inFlight === 0) this.#becameIdle(load);
@@ -302,11 +307,11 @@ export class UpstreamService {
     return this.#byId.get(id);
   }
 
-  /** Whether clients stay at this endpoint, whatever the policy would pick. */
+  /** Whether clients stay at this endpoint, whatever the policy would pick. Failed requests move none: they may be one client's. */
   takesSessions(load: EndpointLoad): boolean {
-    const { endpoint, ejection, keepsSessions } = load;
+    const { endpoint, isUnreachable, keepsSessions } = load;
     const { state } = endpoint;
-    if (ejection !== undefined || state === "unhealthy" || !this.allows(endpoint)) return false;
+    if (isUnreachable || state === "unhealthy" || !this.allows(endpoint)) return false;
     return state !== "draining" || keepsSessions;
   }
 
@@ -331,23 +336,7 @@ export class UpstreamService {
 
   /** Explains why `pick` or `targetOf` found nothing, and what to do; for error messages. */
   whyEmpty(): string {
-    if (this.#byId.size === 0) {
-      return `${this.key} has no endpoints: no instance is registered; start one, or check the name`;
-    }
-    const portless = this.#candidates.find(({ endpoint }) => !this.targetOf(endpoint, "http"));
-    if (portless !== undefined) return this.#noSuchPort(portless.endpoint);
-    if (this.#forbidden !== undefined) return `${this.key}: ${whyForbidden(this.#forbidden)}`;
-    const counts = new Map<EndpointState, number>();
-    for (const { endpoint } of this.#byId.values()) {
-      counts.set(endpoint.state, (counts.get(endpoint.state) ?? 0) + 1);
-    }
-    const states = [...counts].map(([state, count]) => `${count} ${state}`).join(", ");
-    return `no endpoint of ${this.key} can take requests (${states}): check why its instances fail their probes`;
-  }
-
-  #noSuchPort({ id, ports }: Endpoint): string {
-    const names = ports.map(({ name }) => name).join(", ");
-    return `endpoint ${id} of ${this.key} has no port "${this.#settings.port}", only: ${names}; correct the service's port in the settings`;
+    return whyEmpty(this);
   }
 
   #newPolicies(): PolicyByLevel {
@@ -387,11 +376,6 @@ export class UpstreamService {
     if (!hasLeft && (endpoint.state !== "draining" || load.keepsSessions)) return;
     for (const listener of this.#idleListeners) listener(endpoint);
   }
-}
-
-/** Why an endpoint at a unix socket gets no requests, and what to do. */
-export function whyForbidden({ id, address }: Endpoint): string {
-  return `endpoint ${id} is at the unix socket ${address.value}, which this agent may not use; if it should, add the path to unixSockets in its settings`;
 }
 
 /** Unambiguous, because ids contain no slash. */

@@ -53,6 +53,12 @@ export interface AttemptListener {
   responseBegan(): void;
 
   /**
+   * The same for a response whose time counts until its end in the statistics. Balancing goes by the first byte, because a
+   * download or a WebSocket says nothing about the endpoint's speed. May be called again.
+   */
+  headReceived?(): void;
+
+  /**
    * Called exactly once for each attempt.
    *
    * @param status of the response; 0 without one.

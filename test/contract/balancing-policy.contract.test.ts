@@ -14,6 +14,8 @@ const WEIGHTED: readonly PolicyName[] = [
   "weighted_round_robin",
   "least_request",
   "least_request_full_scan",
+  "peak_ewma",
+  "adaptive",
   "source_hash",
 ];
 
@@ -162,7 +164,6 @@ describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const
         fc.property(fc.nat(100), fc.nat(100), fc.integer(), (inFlightA, inFlightB, seed) => {
           fc.pre(inFlightA !== inFlightB);
           const loads = equalLoads(2);
-          for (const load of loads) load.observe(10, 0);
           for (const [i, load] of loads.entries()) load.inFlight = i === 0 ? inFlightA : inFlightB;
           const ids = pickIds(policyOver(name, loads), 20, seededRandom(seed));
           expect(new Set(ids)).toEqual(new Set([inFlightA < inFlightB ? "e0" : "e1"]));
@@ -173,7 +174,6 @@ describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const
     // A draw with replacement would meet the busiest endpoint twice, and pick it, once in n^2.
     test("never picks the busiest endpoint: the two draws differ", () => {
       const loads = loadsWeighing(100, 200, 300, 300);
-      for (const load of loads) load.observe(10, 0);
       for (const load of loads) load.inFlight = load.endpoint.id === "e0" ? 1_000 : 1;
       const ids = pickIds(policyOver(name, loads), 5_000, seededRandom(9));
       expect(ids).not.toContain("e0");
@@ -181,7 +181,6 @@ describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const
 
     test("keeps what is in flight proportional to weights under constant concurrency", () => {
       const loads = loadsWeighing(100, 300);
-      for (const load of loads) load.observe(10, 0);
       const policy = policyOver(name, loads);
       const random = seededRandom(13);
       for (let i = 0; i < 40; i++) {

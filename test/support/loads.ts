@@ -1,4 +1,5 @@
 import { EndpointLoad } from "../../src/core/balancing/endpoint-load.ts";
+import { Scorekeeper } from "../../src/core/balancing/scorekeeper.ts";
 import type { Endpoint } from "../../src/core/model/endpoint.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../src/core/model/instance.ts";
 import type { InstanceId, RegistrationId } from "../../src/core/model/names.ts";
@@ -33,4 +34,10 @@ export function loadsWeighing(...weights: readonly number[]): EndpointLoad[] {
 /** `count` loads of the same weight. */
 export function equalLoads(count: number): EndpointLoad[] {
   return loadsWeighing(...new Array<number>(count).fill(100));
+}
+
+export function scorekeeperOf(loads: readonly EndpointLoad[]): Scorekeeper {
+  const scores = new Scorekeeper();
+  scores.update(loads);
+  return scores;
 }

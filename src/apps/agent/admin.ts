@@ -6,7 +6,8 @@ import type { ConnectionState } from "../../data-plane/connection-loop.ts";
 import type { RegistrationView } from "../../data-plane/local-registration.ts";
 import type { RequestTap } from "../../data-plane/request-tap.ts";
 import type { ServiceEntry } from "../../data-plane/service-table.ts";
-import { type UpstreamService, whyForbidden } from "../../data-plane/upstream-service.ts";
+import type { UpstreamService } from "../../data-plane/upstream-service.ts";
+import { whyForbidden } from "../../data-plane/why-empty.ts";
 import type { AdminRequest, PlainRoutes } from "../../ports/admin-http.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
 import { ejectionView, explainPage } from "./explain-page.ts";
@@ -119,7 +120,7 @@ function endpointView(
     ...(isPicked ? {} : { whyNot: whyNot(load, upstream, nowMs) }),
     ...(ejection === undefined ? {} : { ejected: ejectionView(ejection, nowMs) }),
     inFlight: load.inFlight,
-    ewmaMs: Math.round(load.decayedEwmaMs(nowMs) * 1_000) / 1_000,
+    ewmaMs: Math.round(load.ewmaMs * 1_000) / 1_000,
     requests: { succeeded: stats.succeeded, failed: stats.failed, cancelled: stats.cancelled },
   };
 }

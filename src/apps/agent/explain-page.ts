@@ -6,7 +6,8 @@ import { formatAddress } from "../../core/model/instance.ts";
 import { invalidArgument } from "../../core/model/violations.ts";
 import type { ConnectionState } from "../../data-plane/connection-loop.ts";
 import type { ServiceEntry } from "../../data-plane/service-table.ts";
-import { type UpstreamService, whyForbidden } from "../../data-plane/upstream-service.ts";
+import type { UpstreamService } from "../../data-plane/upstream-service.ts";
+import { whyForbidden } from "../../data-plane/why-empty.ts";
 import type {
   EndpointExplanation,
   ListSource,
@@ -88,7 +89,7 @@ function endpointView(
     ejection: ejection === undefined ? null : ejectionView(ejection, nowMs),
     measured: {
       inFlight: load.inFlight,
-      responseMs: ewmaMs === 0 ? null : rounded(load.decayedEwmaMs(nowMs)),
+      responseMs: ewmaMs === 0 ? null : rounded(ewmaMs),
       responseAgeMs: ewmaMs === 0 ? null : Math.round(nowMs - load.ewmaAtMs),
       successRate: rounded(load.successRate),
     },

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { equalLoads, loadsWeighing } from "../../../test/support/loads.ts";
+import { equalLoads, loadsWeighing, scorekeeperOf } from "../../../test/support/loads.ts";
 import { seededRandom } from "../../../test/support/seeded-random.ts";
 import { Adaptive } from "./adaptive.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
@@ -19,6 +19,7 @@ interface Fleet {
 function sharesOf({ loads, reports, responseMs = [] }: Fleet, count = 4_000): number[] {
   const policy = new Adaptive();
   policy.update(loads);
+  const scores = scorekeeperOf(loads);
   const random = seededRandom(5);
   const counts = loads.map(() => 0);
   for (let nowMs = 0; nowMs < count; nowMs++) {
@@ -26,7 +27,8 @@ function sharesOf({ loads, reports, responseMs = [] }: Fleet, count = 4_000): nu
     if (load === undefined) throw new Error("an endpoint was expected");
     const index = loads.indexOf(load);
     counts[index] = (counts[index] ?? 0) + 1;
-    load.observe(responseMs[index] ?? 20, nowMs);
+    scores.began(load);
+    scores.ended(load, "success", responseMs[index] ?? 20, nowMs);
     const report = reports[index];
     if (report !== undefined) policy.reported(load, report, nowMs);
   }
@@ -49,7 +51,7 @@ test("avoids an endpoint that reports errors, although it is always idle", () =>
 });
 
 test("differences in speed that may be noise do not steer", () => {
-  const slower = { ...NORMAL, idleMs: 26 };
+  const slower = { ...NORMAL, idleMs: 23 };
   const [share = 0] = sharesOf({ loads: equalLoads(2), reports: [slower, NORMAL] });
   expect(Math.abs(share - 0.5)).toBeLessThan(0.05);
 });
@@ -95,21 +97,26 @@ test("a new endpoint is found although the others report", () => {
     const load = policy.pick(nowMs, random);
     if (load === undefined) throw new Error("an endpoint was expected");
     picked.add(load);
-    load.observe(20, nowMs);
     policy.reported(load, NORMAL, nowMs);
   }
   expect(picked.size).toBe(4);
 });
 
-test("a report is forgotten after a second", () => {
-  const loads = equalLoads(2);
-  const policy = new Adaptive();
-  policy.update(loads);
-  for (const [i, load] of loads.entries()) {
-    load.observe(20, 0);
-    policy.reported(load, { ...NORMAL, inFlight: i * 50 }, 0);
-  }
-  const random = seededRandom(1);
-  const picked = Array.from({ length: 50 }, () => policy.pick(2_000, random));
-  expect(new Set(picked).size).toBe(2);
-});
+test.each([
+  { endpoints: 2, ageMs: 2_000, isUsed: true },
+  { endpoints: 2, ageMs: 10_001, isUsed: false },
+  { endpoints: 20, ageMs: 900, isUsed: true },
+  { endpoints: 20, ageMs: 1_001, isUsed: false },
+])(
+  "of $endpoints endpoints, a report of $ageMs ms is used: $isUsed",
+  ({ endpoints, ageMs, isUsed }) => {
+    const loads = equalLoads(endpoints);
+    const policy = new Adaptive();
+    policy.update(loads);
+    for (const [i, load] of loads.entries()) {
+      policy.reported(load, { ...NORMAL, inFlight: i === endpoints - 1 ? 0 : 50 }, 0);
+    }
+    policy.pick(ageMs, seededRandom(1));
+    expect(loads.at(-1)?.isReportUsed).toBe(isUsed);
+  },
+);

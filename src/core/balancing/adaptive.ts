@@ -1,41 +1,38 @@
 import type { Random } from "../model/random.ts";
+import type { Outcome } from "../resilience/outcome.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import { type LoadMetric, wholeLoad } from "./load-metric.ts";
 import type { LoadReport } from "./load-report.ts";
+import { Mean } from "./mean.ts";
 import type { Policy } from "./policy.ts";
 import { ReportGuard } from "./report-guard.ts";
 import { ReportPool } from "./report-pool.ts";
-import { lessLoaded } from "./two-choices.ts";
-import { slownessOf, Typical } from "./typical.ts";
-import { WeightedLottery } from "./weighted-lottery.ts";
-import { weightsOf, withoutZeroWeights } from "./weights.ts";
+import { TwoChoices } from "./two-choices.ts";
+import { isOfSimilarWeight } from "./weights.ts";
 
-/** With fewer there is no choice between reports. */
-const MIN_REPORTS = 2;
+/** How often a new endpoint keeps its turn: all clients at once would be too much for one that just started. */
+const MIN_TRIED = 0.03;
 
-/** How often a new endpoint that was drawn is tried: all clients at once would be too much for one that just started. */
-const MIN_TRIED = 0.1;
+/** How many turns `#silentShare` goes back. */
+const TURNS = 50;
 
-/** A drawn endpoint's share in `#silentShare`. */
-const NEW_SHARE = 0.02;
+/** How often an endpoint that reports is challenged by one that does not. Below 1, because load does less harm where it is known. */
+const SILENT_CHALLENGES = 0.4;
 
-/** Draws that may search another endpoint without reports, before one alone is good enough. */
-const MAX_DRAWS = 4;
+/** The guard takes a failure for a response of this duration, so that reports which lead to failures do harm. */
+const FAILURE_MS = 5_000;
 
 /**
- * The least loaded endpoint by its own report, which counts the requests of all clients. Endpoints that do not report get
- * their share by weight: of two the one with fewer requests of this client, unless it certainly answers more slowly.
+ * Two choices by what this client measured, and then the least loaded endpoint by its own report, which counts the requests of
+ * all clients.
  * Source: Wydrowski et al., "Load is not what you should balance: Introducing Prequal", 2024. Here reports come with
  * responses instead of probes.
  */
 export class Adaptive implements Policy {
-  #candidates: readonly EndpointLoad[] = [];
-  readonly #lottery = new WeightedLottery();
+  readonly #twoChoices = new TwoChoices("time");
   readonly #pool = new ReportPool();
   readonly #guard: ReportGuard;
-  readonly #responseMs = new Typical();
-  /** Of the endpoints that answered, how many do not report. A new one is probably like the others. */
-  #silentShare = 1;
+  /** Of the endpoints that responded, how many do not report. A new one is probably like the others. */
+  readonly #silentShare = new Mean();
 
   /** @param guard of the same service's endpoints; default: its own */
   constructor(guard = new ReportGuard()) {
@@ -43,57 +40,47 @@ export class Adaptive implements Policy {
   }
 
   update(candidates: readonly EndpointLoad[]): void {
-    this.#candidates = withoutZeroWeights(candidates);
-    this.#lottery.update(weightsOf(this.#candidates));
-    this.#pool.keepOnly(new Set(this.#candidates));
+    this.#twoChoices.update(candidates);
+    this.#pool.update(candidates);
   }
 
   reported(load: EndpointLoad, report: LoadReport, nowMs: number): void {
     load.report = report;
     load.reportedAtMs = nowMs;
     load.isReportUsed = false;
-    this.#pool.add(load);
+    this.#pool.add(load, report);
   }
 
-  ended(startedAtMs: number, responseMs: number): void {
-    this.#guard.ended(startedAtMs, responseMs);
+  ended(outcome: Outcome, startedAtMs: number, responseMs: number): void {
+    if (outcome === "success") this.#guard.ended(startedAtMs, responseMs);
+    if (outcome === "failure") this.#guard.ended(startedAtMs, Math.max(FAILURE_MS, responseMs));
   }
 
   pick(nowMs: number, random: Random): EndpointLoad | undefined {
-    if (this.#candidates.length < 2) return this.#candidates[0];
-    const index = this.#lottery.draw(random);
-    const drawn = this.#candidates[index];
-    if (drawn === undefined) return undefined;
-    this.#pool.expire(nowMs);
-    const usesReports = this.#guard.trusts(nowMs);
-    if (usesReports && !this.#isSilent(drawn, random) && this.#pool.size >= MIN_REPORTS) {
-      return this.#pool.take(drawn, nowMs, random);
-    }
-    if (drawn.ewmaMs > 0) this.#responseMs.add(drawn.decayedEwmaMs(nowMs));
-    const other = this.#another(index, random, usesReports);
-    return other === undefined ? drawn : lessLoaded(drawn, other, this.#metric, nowMs);
+    const holder = this.#twoChoices.nextHolder(random);
+    const challenger = this.#twoChoices.challenger(random);
+    if (holder === undefined || challenger === undefined) return holder;
+    const usesReports = this.#pool.canAdvise(holder, nowMs) && this.#guard.trusts(nowMs);
+    const isLeftToReports = usesReports && reportsCompare(holder, challenger, random);
+    const winner = isLeftToReports ? holder : this.#twoChoices.winner(holder, challenger, random);
+    return usesReports && !this.#isSilent(winner, random)
+      ? this.#pool.take(winner, random)
+      : winner;
   }
 
   /** Whether to decide without a report of this endpoint. */
-  #isSilent({ report, ewmaMs, inFlight }: EndpointLoad, random: Random): boolean {
-    if (report === undefined && ewmaMs === 0) {
-      return inFlight === 0 && random() < Math.max(MIN_TRIED, this.#silentShare);
+  #isSilent({ report, errors, inFlight }: EndpointLoad, random: Random): boolean {
+    if (report === undefined && errors.count === 0) {
+      return inFlight === 0 && random() < Math.max(MIN_TRIED, this.#silentShare.value);
     }
-    const isSilent = report === undefined;
-    this.#silentShare += ((isSilent ? 1 : 0) - this.#silentShare) * NEW_SHARE;
-    return isSilent;
+    this.#silentShare.add(report === undefined ? 1 : 0, TURNS);
+    return report === undefined;
   }
+}
 
-  /** While reports are used, those that report get their share without it. */
-  #another(index: number, random: Random, usesReports: boolean): EndpointLoad | undefined {
-    for (let draw = 0; draw < MAX_DRAWS; draw++) {
-      const other = this.#candidates[this.#lottery.drawOther(random, index)];
-      if (!usesReports || other?.report === undefined || this.#pool.size < MIN_REPORTS)
-        return other;
-    }
-    return undefined;
-  }
-
-  readonly #metric: LoadMetric = (load, nowMs) =>
-    wholeLoad((load.inFlight + 1) * slownessOf(load.decayedEwmaMs(nowMs), this.#responseMs.value));
+/** Whether reports decide between two endpoints better than this client's own requests do. */
+function reportsCompare(holder: EndpointLoad, challenger: EndpointLoad, random: Random): boolean {
+  if (holder.report === undefined || holder.isFailing) return false;
+  if (!isOfSimilarWeight(holder, challenger)) return false;
+  return challenger.report !== undefined || random() >= SILENT_CHALLENGES;
 }

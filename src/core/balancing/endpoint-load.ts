@@ -1,11 +1,6 @@
 import type { Endpoint } from "../model/endpoint.ts";
 import type { LoadReport } from "./load-report.ts";
-
-/**
- * Time constant of the response-time average: an idle endpoint's estimate halves every
- * 6.9 s, so one slow response is forgotten within a minute. Source: Finagle, PeakEwma.scala.
- */
-export const EWMA_TAU_MS = 10_000;
+import { LogTimeMean, Mean } from "./mean.ts";
 
 /** Later responses are not measured: they are streams that waited for their first event. */
 export const LONGEST_RESPONSE_MS = 60_000;
@@ -26,19 +21,38 @@ export const NO_LEVEL = -1;
 /**
  * An endpoint and the load that this agent measured on it. Kept per (id, registrationId) across
  * updates, so that a new process starts clean. Mutable on purpose: the request path counts here
- * without allocating.
+ * without allocating. `Scorekeeper` writes what is measured, and policies read it.
  */
 export class EndpointLoad {
   /** The newest content; replaced when weight, state or metadata change. */
   endpoint: Endpoint;
   /** Requests in flight: counted from the pick (before connect) until they end, exactly once. */
   inFlight = 0;
+  /** Requests that it got since its last response. */
+  unanswered = 0;
   /** When it last answered anything, or got a request while it had none. */
   heardAtMs = 0;
-  /** Peak EWMA of the response time in milliseconds, as of `ewmaAtMs`. 0 is unknown. */
+  /** Moving average of the time to the first byte, for operators. 0 is unknown. */
   ewmaMs = 0;
   /** When `ewmaMs` was last updated. */
   ewmaAtMs = 0;
+  /** Logarithms of the times to the first byte. */
+  readonly logTimes = new LogTimeMean();
+  /** 1 for each failure or refusal, 0 for each success. */
+  readonly errors = new Mean();
+  /** Failures and refusals since its last success. */
+  errorsInARow = 0;
+  /** Factors of its weight. Both are exactly 1 unless it certainly differs from the other endpoints. */
+  speed = 1;
+  reliability = 1;
+  /** As `speed`, from less evidence. */
+  likelySpeed = 1;
+  /** It fails or refuses more than the others. Such responses are quick, so having few requests earns it no more of them. */
+  isFailing = false;
+  /** Recent turns that it lost to less loaded endpoints, less those that it took from others. */
+  owedTurns = 0;
+  /** Set by a pick that gave it another endpoint's turn, and settled when the request begins. */
+  takenFrom: EndpointLoad | undefined;
   /** The share of its last responses that were no failures, 0 to 1. */
   successRate = 1;
   /** Requests that failed since the last success. */
@@ -46,6 +60,8 @@ export class EndpointLoad {
   /** What it said about itself last; `undefined` while it never did. */
   report: LoadReport | undefined;
   reportedAtMs = 0;
+  /** What one request costs there by that report, where 1 is usual. */
+  reportedCost = 1;
   /** Whether a pick went by that report: each informs one. */
   isReportUsed = false;
   /** Index of the level in which it gets requests, or `NO_LEVEL`. */
@@ -66,26 +82,8 @@ export class EndpointLoad {
     return this.sessionDrain?.isOver === false;
   }
 
-  /**
-   * Adds a response time to the average. A higher one replaces it at once (peak), a lower one
-   * lowers it with the time constant `EWMA_TAU_MS`. Source: Finagle, PeakEwma.scala.
-   */
-  observe(responseMs: number, nowMs: number): void {
-    if (responseMs > this.ewmaMs) {
-      this.ewmaMs = responseMs;
-    } else {
-      const kept = decay(nowMs - this.ewmaAtMs);
-      this.ewmaMs = responseMs * (1 - kept) + this.ewmaMs * kept;
-    }
-    this.ewmaAtMs = nowMs;
+  /** Whether it is ejected because this agent cannot connect to it. Other ejections end by themselves. */
+  get isUnreachable(): boolean {
+    return this.ejection !== undefined && this.ejection.untilMs === undefined;
   }
-
-  /** The average now: it decays towards 0 without new observations. */
-  decayedEwmaMs(nowMs: number): number {
-    return this.ewmaMs === 0 ? 0 : this.ewmaMs * decay(nowMs - this.ewmaAtMs);
-  }
-}
-
-function decay(elapsedMs: number): number {
-  return elapsedMs <= 0 ? 1 : Math.exp(-elapsedMs / EWMA_TAU_MS);
 }

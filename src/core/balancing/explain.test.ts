@@ -110,7 +110,7 @@ describe.each(POLICY_NAMES)("%s", (policy) => {
     const loads = equalLoads(3);
     for (const [i, load] of loads.entries()) {
       load.inFlight = i;
-      load.observe(10 * i, NOW - 50);
+      load.owedTurns = i;
       load.report = { inFlight: i, idleMs: 10, errorRate: 0 };
       load.reportedAtMs = NOW - 10 * i;
     }
@@ -124,7 +124,6 @@ describe.each(POLICY_NAMES)("%s", (policy) => {
 /** The share of the first of two endpoints. */
 function firstShare(policy: PolicyName, change: (first: EndpointLoad) => void): number {
   const loads = equalLoads(2);
-  for (const load of loads) load.observe(10, NOW - 100);
   for (const load of loads.slice(0, 1)) change(load);
   return explained(loads, { policy }).endpoints[0]?.probability ?? -1;
 }
@@ -138,13 +137,14 @@ test.each(["least_request", "least_request_full_scan", "peak_ewma"] as const)(
 );
 
 test("peak_ewma keeps away from the endpoint that answers slowly", () => {
-  expect(firstShare("peak_ewma", (load) => load.observe(500, NOW - 100))).toBe(0);
+  expect(
+    firstShare("peak_ewma", (load) => Object.assign(load, { likelySpeed: 0.01 })),
+  ).toBeLessThan(0.02);
 });
 
 test("adaptive uses the reports for each pick while they are fresh", () => {
   const share = (ageMs: number, loads = equalLoads(20)) => {
     for (const [i, load] of loads.entries()) {
-      load.observe(10, NOW - ageMs);
       load.report = { inFlight: i === 7 ? 0 : 30, idleMs: 10, errorRate: 0 };
       load.reportedAtMs = NOW - ageMs;
     }

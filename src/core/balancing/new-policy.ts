@@ -2,7 +2,6 @@ import { type Locality, NO_LOCALITY } from "../model/instance.ts";
 import { Adaptive } from "./adaptive.ts";
 import type { BoundedLoadOptions } from "./bounded-load.ts";
 import { FullScan } from "./full-scan.ts";
-import { requestsInFlight, responseTime } from "./load-metric.ts";
 import type { Policy, PolicyName } from "./policy.ts";
 import { RandomChoice } from "./random.ts";
 import { Rendezvous } from "./rendezvous.ts";
@@ -26,9 +25,9 @@ const FACTORIES: Readonly<Record<PolicyName, (context: PolicyContext) => Policy>
   random: () => new RandomChoice(),
   round_robin: () => new RoundRobin(),
   weighted_round_robin: () => new WeightedRoundRobin(),
-  least_request: () => new TwoChoices(requestsInFlight),
-  least_request_full_scan: () => new FullScan(requestsInFlight),
-  peak_ewma: () => new TwoChoices(responseTime),
+  least_request: () => new TwoChoices("requests"),
+  least_request_full_scan: () => new FullScan(),
+  peak_ewma: () => new TwoChoices("time"),
   source_hash: ({ bound }) => new Rendezvous(bound),
 };
 

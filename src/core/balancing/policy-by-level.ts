@@ -1,5 +1,6 @@
 import { mix32 } from "../model/hash.ts";
 import type { Random } from "../model/random.ts";
+import type { Outcome } from "../resilience/outcome.ts";
 import type { Level } from "./candidates.ts";
 import { type EndpointLoad, NO_LEVEL } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
@@ -55,9 +56,10 @@ export class PolicyByLevel implements Picker {
     return this.#policies[index]?.pick(nowMs, random, key);
   }
 
-  /** An attempt succeeded or failed: see `Policy.ended`. */
-  ended(load: EndpointLoad, startedAtMs: number, responseMs: number): void {
-    if (load.level !== NO_LEVEL) this.#policies[load.level]?.ended?.(startedAtMs, responseMs);
+  /** See `Policy.ended`. */
+  ended(load: EndpointLoad, outcome: Outcome, startedAtMs: number, responseMs: number): void {
+    if (load.level === NO_LEVEL) return;
+    this.#policies[load.level]?.ended?.(outcome, startedAtMs, responseMs);
   }
 
   /** Late reports of endpoints that get no more requests are ignored: a policy would pick them again. */

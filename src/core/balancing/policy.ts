@@ -1,4 +1,5 @@
 import type { Random } from "../model/random.ts";
+import type { Outcome } from "../resilience/outcome.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
 
@@ -20,10 +21,10 @@ export interface Policy {
   pick(nowMs: number, random: Random, key: number): EndpointLoad | undefined;
 
   /**
-   * An attempt succeeded or failed.
-   * @param startedAtMs the time that `pick` was given. @param responseMs at least `FAILURE_RESPONSE_MS` for a failure
+   * An attempt ended.
+   * @param startedAtMs the time that `pick` was given. @param responseMs until the first byte
    */
-  ended?(startedAtMs: number, responseMs: number): void;
+  ended?(outcome: Outcome, startedAtMs: number, responseMs: number): void;
 
   /** An endpoint told its load with a response. */
   reported?(load: EndpointLoad, report: LoadReport, nowMs: number): void;

@@ -1,20 +1,50 @@
 import type { Random } from "../model/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import { Scan } from "./full-scan.ts";
-import { type LoadMetric, wholeLoad } from "./load-metric.ts";
-import { slownessOf, Typical } from "./typical.ts";
+import type { LoadReport } from "./load-report.ts";
+import { beyond, Mean } from "./mean.ts";
+import { claimsOwedTurns, passTurn } from "./owed-turns.ts";
+import { isOfSimilarWeight, weightOf, withoutZeroWeights } from "./weights.ts";
 
 /** How many endpoints may have a report in the pool. */
 export const MAX_REPORTS = 16;
 
-/** An older report says little: most requests take milliseconds. */
+/** With fewer there is no choice between reports. */
+const MIN_REPORTS = 2;
+
+/** An older report says little, and keeps a client at the few endpoints that it knows. */
 const MAX_AGE_MS = 1_000;
 
-/** An endpoint without a fresh report may have this many times the load that is typical of the others. */
-const UNKNOWN_LOAD = 3;
+/** The same when the pool has room for all endpoints: a client that sends two requests a second has no newer ones. */
+const MAX_AGE_OF_ALL_MS = 10_000;
+
+/** After this time a report would say no more than that the load is as usual. */
+const FADE_MS = 12_000;
+
+/** How many reports the usual values go back. */
+const REPORTS = 50;
+
+/** With fewer requests in flight most endpoints are idle, and their reports differ by chance. */
+const MIN_USUAL_LOAD = 1 / 3;
+
+/** Even then, an endpoint stands out that reports this cost. An idle one has 1. */
+const STRIKING_COST = 3;
+
+/** Logarithms of times, and error rates, that differ by less are equal. */
+const TIME_TOLERANCE = 0.2;
+const ERROR_TOLERANCE = 0.1;
+
+/** Below 1, because a program that only waits seems the slower, the fewer requests it has: it would never get more. */
+const SLOWNESS_POWER = 0.8;
 
 /** A claim to be faster than others gains little: when it is wrong, the endpoint gets more than it can do. */
 const MIN_CLAIMED_SLOWNESS = 0.85;
+
+/** So many owed turns outweigh one request in flight. More than for a client's own requests, since a report counts all. */
+const TURNS_PER_REQUEST = 20;
+
+/** Costs are whole numbers of this part of a request: V8 allocates 16 bytes for any other number that a function returns. */
+const PARTS = 1_024;
+const MAX_COST = 2 ** 30 - 1;
 
 /**
  * The newest reports of a service's endpoints. Each informs one decision, because the response to that request brings the
@@ -23,65 +53,94 @@ const MIN_CLAIMED_SLOWNESS = 0.85;
 export class ReportPool {
   /** Oldest first, each endpoint once. */
   readonly #loads: EndpointLoad[] = [];
-  readonly #scan = new Scan(MAX_REPORTS);
-  readonly #idleMs = new Typical();
-  readonly #inFlight = new Typical();
+  readonly #usualLogIdleMs = new Mean();
+  readonly #usualLoadPerWeight = new Mean();
+  /** Rises slowly, so that requests have left a failing endpoint before its errors seem usual. */
+  readonly #usualErrorRate = new Mean(0, REPORTS);
+  #maxAgeMs = MAX_AGE_MS;
+  /** Of the pick that is under way. */
+  #nowMs = 0;
 
-  get size(): number {
-    return this.#loads.length;
-  }
-
-  /** Call it when `load.report` is new. */
-  add(load: EndpointLoad): void {
-    const { report } = load;
-    if (report === undefined) return;
-    if (report.idleMs > 0) this.#idleMs.add(report.idleMs);
-    this.#inFlight.add(report.inFlight);
+  /** Call it when `load.report` is new. One absurd report hardly moves what is usual. */
+  add(load: EndpointLoad, report: LoadReport): void {
+    const weight = weightOf(load);
+    const mostLoad = 2 * this.#usualLoadPerWeight.value + 4 / weight;
+    this.#usualLoadPerWeight.add(Math.min(mostLoad, Math.round(report.inFlight) / weight), REPORTS);
+    let slowness = 1;
+    if (report.idleMs > 0) {
+      const usual = this.#usualLogIdleMs;
+      const slower = Math.log(report.idleMs) - usual.value;
+      if (usual.count > 0) slowness = Math.exp(SLOWNESS_POWER * beyond(slower, TIME_TOLERANCE));
+      usual.add(usual.value + slower - (usual.count > 0 ? beyond(slower, 1) : 0), REPORTS);
+    }
+    const moreErrors = report.errorRate - this.#usualErrorRate.value - ERROR_TOLERANCE;
+    this.#usualErrorRate.add(report.errorRate - Math.max(0, moreErrors), REPORTS);
+    // Errors weigh more than load: an endpoint that fails at once is always idle.
+    load.reportedCost =
+      Math.max(MIN_CLAIMED_SLOWNESS, slowness) / (1 - Math.max(0, moreErrors)) ** 3;
     const known = this.#loads.indexOf(load);
     if (known >= 0) this.#remove(known);
     else if (this.#loads.length === MAX_REPORTS) this.#remove(0);
     this.#loads.push(load);
   }
 
-  keepOnly(candidates: ReadonlySet<EndpointLoad>): void {
+  update(candidates: readonly EndpointLoad[]): void {
+    const kept = new Set(withoutZeroWeights(candidates));
+    this.#maxAgeMs = kept.size <= MAX_REPORTS ? MAX_AGE_OF_ALL_MS : MAX_AGE_MS;
     for (let i = this.#loads.length - 1; i >= 0; i--) {
-      const load = this.#loads[i];
-      if (load !== undefined && !candidates.has(load)) this.#remove(i);
+      if (!kept.has(this.#loads[i] as EndpointLoad)) this.#remove(i);
     }
   }
 
-  expire(nowMs: number): void {
+  /** Whether reports can tell a better endpoint than the one whose turn it is. */
+  canAdvise(holder: EndpointLoad, nowMs: number): boolean {
+    this.#nowMs = nowMs;
     for (let oldest = this.#loads[0]; oldest !== undefined; oldest = this.#loads[0]) {
-      if (nowMs - oldest.reportedAtMs <= MAX_AGE_MS) return;
+      if (nowMs - oldest.reportedAtMs <= this.#maxAgeMs) break;
       this.#remove(0);
     }
+    if (this.#loads.length < MIN_REPORTS) return false;
+    if (this.#usualLoadPerWeight.value * weightOf(holder) >= MIN_USUAL_LOAD) return true;
+    return ((holder.report?.inFlight ?? 0) + 1) * holder.reportedCost >= STRIKING_COST;
   }
 
-  /** @returns the endpoint with the least load; or `drawn`, an arbitrary one, while that is probably as good */
-  take(drawn: EndpointLoad, nowMs: number, random: Random): EndpointLoad {
-    const index = this.#scan.least(this.#loads, this.#metric, nowMs, random);
-    const least = this.#loads[index];
-    if (least === undefined) return drawn;
-    const isAsGood = this.#isAtMost(this.#metric(least, nowMs), drawn);
-    if (isAsGood && this.#loads.indexOf(drawn) < 0) return drawn;
-    this.#remove(index);
-    least.isReportUsed = true;
-    return least;
+  /** @returns the endpoint of a similar weight with the least load; the holder of the turn while it is probably as good */
+  take(holder: EndpointLoad, random: Random): EndpointLoad {
+    const countsOwed = claimsOwedTurns(holder);
+    const own = this.#loads.indexOf(holder);
+    let best = own;
+    let least = this.#costOf(holder, own >= 0, countsOwed);
+    let ties = 0;
+    for (let i = 0; i < this.#loads.length; i++) {
+      const load = this.#loads[i] as EndpointLoad;
+      if (i === own || load.isFailing || !isOfSimilarWeight(load, holder)) continue;
+      const cost = this.#costOf(load, true, countsOwed);
+      if (cost > least || (cost === least && best === own)) continue;
+      ties = cost < least ? 1 : ties + 1;
+      least = cost;
+      if (random() * ties < 1) best = i;
+    }
+    const picked = best < 0 ? undefined : this.#loads[best];
+    if (picked === undefined) return holder;
+    this.#remove(best);
+    picked.isReportUsed = true;
+    return picked === holder ? holder : passTurn(holder, picked);
   }
 
-  readonly #metric: LoadMetric = ({ report, inFlight, successRate }) => {
-    if (report === undefined) return wholeLoad(Number.POSITIVE_INFINITY);
+  #costOf(load: EndpointLoad, hasReport: boolean, countsOwed: boolean): number {
+    const usual = this.#usualLoadPerWeight.value * weightOf(load);
+    const fresh = load.report?.inFlight ?? 0;
+    const faded = (this.#nowMs - load.reportedAtMs) / FADE_MS;
+    // Without a report it is taken to have somewhat more than usual.
+    const reported = hasReport
+      ? fresh + (usual - fresh) * faded
+      : Math.floor(usual + 1 + Math.sqrt(usual) / 2);
     // All that are idle are equally good.
-    const reported = report.inFlight < 1 ? 0 : report.inFlight;
-    const successes = successRate * (1 - report.errorRate);
-    const slowness = slownessOf(report.idleMs, this.#idleMs.value, MIN_CLAIMED_SLOWNESS);
-    return wholeLoad((slowness * (Math.max(reported, inFlight) + 1)) / cubed(successes));
-  };
-
-  /** Whether an endpoint without a fresh report has at most this load. */
-  #isAtMost(load: number, { inFlight, successRate }: EndpointLoad): boolean {
-    const expected = Math.floor(this.#inFlight.value * UNKNOWN_LOAD);
-    return wholeLoad((Math.max(expected, inFlight) + 1) / cubed(successRate)) <= load;
+    const requests = Math.max(reported < 1 ? 0 : reported, load.inFlight) + 1;
+    const cost = (requests * (hasReport ? load.reportedCost : 1)) / load.reliability;
+    // In halves, so that a few owed turns break no ties.
+    const owed = countsOwed ? Math.trunc((2 * load.owedTurns) / TURNS_PER_REQUEST) / 2 : 0;
+    return Math.min(MAX_COST, (cost - owed) * PARTS) | 0;
   }
 
   #remove(index: number): void {
@@ -91,9 +150,4 @@ export class ReportPool {
     }
     this.#loads.pop();
   }
-}
-
-/** Errors weigh more than load: an endpoint that fails at once is always idle. */
-function cubed(successes: number): number {
-  return successes * successes * successes;
 }

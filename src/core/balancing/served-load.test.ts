@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { FEW_SAMPLES } from "./mean.ts";
 import { ServedLoad } from "./served-load.ts";
 
 test("tells what a request takes while nothing else runs, however busy the instance is", () => {
@@ -22,12 +23,12 @@ test("counts requests in flight, a part of them as it was in the last moments", 
 
 test("failures count as errors and not as fast responses; cancelled requests as neither", () => {
   const served = new ServedLoad(0);
-  served.end(served.begin(0), "success", 20);
+  for (let i = 0; i < FEW_SAMPLES; i++) served.end(served.begin(20 * i), "success", 20 * i + 20);
   for (let i = 0; i < 300; i++) served.end(served.begin(i), "failure", i + 1);
   for (let i = 0; i < 300; i++) served.end(served.begin(i), "cancelled", i + 1);
   const { errorRate, idleMs, inFlight } = served.report(100_000);
   expect(errorRate).toBeGreaterThan(0.99);
-  expect(idleMs).toBe(20);
+  expect(idleMs).toBeCloseTo(20, 6);
   expect(inFlight).toBeCloseTo(0, 5);
 });
 
@@ -50,9 +51,9 @@ test("rates are those of the last seconds", () => {
 
 test("a stream that lasts for minutes says nothing about how long requests take", () => {
   const served = new ServedLoad(0);
-  served.end(served.begin(0), "success", 20);
-  served.end(served.begin(20), "success", 600_020);
-  expect(served.report(600_020).idleMs).toBe(20);
+  for (let i = 0; i < FEW_SAMPLES; i++) served.end(served.begin(20 * i), "success", 20 * i + 20);
+  served.end(served.begin(200), "success", 600_020);
+  expect(served.report(600_020).idleMs).toBeCloseTo(20, 6);
 });
 
 test.each([
@@ -69,3 +70,24 @@ test.each([
     expect(served.report(20)).toMatchObject(rates);
   },
 );
+
+test.each([0, 30])(
+  "one download, as response %i, hardly changes the time that requests take",
+  (at) => {
+    const served = new ServedLoad(0);
+    let nowMs = 0;
+    for (let i = 0; i < at + FEW_SAMPLES; i++) {
+      const request = served.begin(nowMs);
+      nowMs += i === at ? 30_000 : 20;
+      served.end(request, "success", nowMs);
+    }
+    expect(served.report(nowMs).idleMs).toBeGreaterThan(20);
+    expect(served.report(nowMs).idleMs).toBeLessThan(26);
+  },
+);
+
+test("refusals count as errors, and not as fast responses", () => {
+  const served = new ServedLoad(0);
+  for (let i = 0; i < 200; i++) served.end(served.begin(i), "refused", i + 0.5);
+  expect(served.report(200)).toMatchObject({ idleMs: 0, errorRate: expect.closeTo(1, 2) });
+});

@@ -1,5 +1,7 @@
+import type { Outcome } from "../resilience/outcome.ts";
 import { LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
 import type { ServedReport } from "./load-report.ts";
+import { LogTimeMean } from "./mean.ts";
 
 /** How many responses the averages go back. */
 const RESPONSES = 30;
@@ -17,8 +19,8 @@ const RATE_WINDOW_MS = 5_000;
 /** One request in the first millisecond is not a thousand a second. */
 const MIN_RATE_MS = 1_000;
 
-/** `cancelled`: it says nothing about the instance. */
-type Outcome = "success" | "failure" | "cancelled";
+/** Fewer say too little about the time that a request takes. */
+const MIN_RESPONSES = 4;
 
 /** A request that the instance serves, as it was when it came. */
 export interface ServedRequest {
@@ -41,8 +43,7 @@ export class ServedLoad {
   /** Requests in flight x milliseconds: differences give the average during a request. */
   #load = 0;
   #changedAtMs: number;
-  #idleMs = 0;
-  #successes = 0;
+  readonly #logIdleMs = new LogTimeMean();
   #errorRate = 0;
   #requests = 0;
   #failures = 0;
@@ -69,15 +70,13 @@ export class ServedLoad {
     const tookMs = nowMs - startedAtMs;
     // A stream that waits for events says nothing about how long requests take.
     if (outcome === "cancelled" || tookMs > LONGEST_RESPONSE_MS) return;
-    const failed = outcome === "failure" ? 1 : 0;
+    const failed = outcome === "success" ? 0 : 1;
     this.#requests += 1;
     this.#failures += failed;
     this.#errorRate += (failed - this.#errorRate) / RESPONSES;
-    if (outcome === "failure" || tookMs <= 0) return;
+    if (failed === 1 || tookMs <= 0) return;
     const meanInFlight = (this.#load - load) / tookMs;
-    this.#successes += 1;
-    this.#idleMs +=
-      (tookMs / Math.max(1, meanInFlight) - this.#idleMs) / Math.min(RESPONSES, this.#successes);
+    this.#logIdleMs.add(Math.log(tookMs / Math.max(1, meanInFlight)), RESPONSES);
   }
 
   /**
@@ -87,13 +86,13 @@ export class ServedLoad {
   report(nowMs: number, answering?: Outcome): ServedReport {
     this.#advance(nowMs);
     const now = this.#inFlight - (answering === undefined ? 0 : 1);
-    const failing = answering === "failure" ? 1 : 0;
+    const failing = answering === "failure" || answering === "refused" ? 1 : 0;
     const ending = answering === "success" ? 1 : failing;
     const { atMs, load, requests, failures } = this.#since;
     const ms = Math.max(MIN_RATE_MS, nowMs - atMs);
     return {
       inFlight: now + (this.#recentInFlight - now) * RECENT_SHARE,
-      idleMs: this.#idleMs,
+      idleMs: this.#logIdleMs.count < MIN_RESPONSES ? 0 : Math.exp(this.#logIdleMs.value),
       errorRate: this.#errorRate,
       meanInFlight: (this.#load - load) / ms,
       requestsPerSecond: ((this.#requests + ending - requests) * 1_000) / ms,

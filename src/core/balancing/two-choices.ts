@@ -1,52 +1,87 @@
 import type { Random } from "../model/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import type { LoadMetric } from "./load-metric.ts";
+import { claimsOwedTurns, passTurn, TURNS_PER_REQUEST } from "./owed-turns.ts";
 import type { Policy } from "./policy.ts";
 import { WeightedLottery } from "./weighted-lottery.ts";
-import { weightOf, weightsOf, withoutZeroWeights } from "./weights.ts";
+import { WeightedRoundRobin } from "./weighted-round-robin.ts";
+import { isOfSimilarWeight, weightOf, weightsOf, withoutZeroWeights } from "./weights.ts";
 
 /**
- * Draws two distinct endpoints by weight and picks the less loaded one. O(1), and unlike a global minimum it does not
- * stampede one idle endpoint.
+ * Weighted round robin, in which one other endpoint may take the turn if it is less loaded, or better. Equal endpoints take as
+ * many turns from each other as they lose, so their shares follow their weights. Unlike a global minimum, it does not stampede
+ * one idle endpoint.
  * Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing", 2001.
  */
 export class TwoChoices implements Policy {
-  readonly #metric: LoadMetric;
+  readonly #usesSpeed: boolean;
   #candidates: readonly EndpointLoad[] = [];
+  #totalWeight = 0;
+  readonly #turns = new WeightedRoundRobin();
   readonly #lottery = new WeightedLottery();
+  #turn = 0;
 
-  constructor(metric: LoadMetric) {
-    this.#metric = metric;
+  /** @param by `time` also avoids endpoints that respond more slowly */
+  constructor(by: "requests" | "time") {
+    this.#usesSpeed = by === "time";
   }
 
   update(candidates: readonly EndpointLoad[]): void {
     this.#candidates = withoutZeroWeights(candidates);
-    this.#lottery.update(weightsOf(this.#candidates));
+    const weights = weightsOf(this.#candidates);
+    this.#totalWeight = weights.reduce((sum, weight) => sum + weight, 0);
+    this.#turns.update(this.#candidates);
+    this.#lottery.update(weights);
   }
 
-  pick(nowMs: number, random: Random): EndpointLoad | undefined {
-    if (this.#candidates.length < 2) return this.#candidates[0];
-    const first = this.#lottery.draw(random);
-    const a = this.#candidates[first];
-    const b = this.#candidates[this.#lottery.drawOther(random, first)];
-    if (a === undefined || b === undefined) return a ?? b;
-    return lessLoaded(a, b, this.#metric, nowMs);
+  pick(_nowMs: number, random: Random): EndpointLoad | undefined {
+    const holder = this.nextHolder(random);
+    const challenger = this.challenger(random);
+    if (holder === undefined || challenger === undefined) return holder;
+    return this.winner(holder, challenger, random);
   }
-}
 
-/**
- * The endpoint with less load per weight. With equal loads the first one, so that in an idle service each endpoint that was
- * drawn by weight gets its share, instead of the heavier one everything.
- */
-export function lessLoaded(
-  a: EndpointLoad,
-  b: EndpointLoad,
-  metric: LoadMetric,
-  nowMs: number,
-): EndpointLoad {
-  const loadA = metric(a, nowMs);
-  const loadB = metric(b, nowMs);
-  if (loadA === loadB) return a;
-  // Cross-multiplied: no division.
-  return loadA * weightOf(b) <= loadB * weightOf(a) ? a : b;
+  /** The first step of a pick: the endpoint whose turn it is. */
+  nextHolder(random: Random): EndpointLoad | undefined {
+    this.#turn = this.#turns.next(random);
+    return this.#candidates[this.#turn];
+  }
+
+  /** The second step: any other endpoint, drawn by weight. */
+  challenger(random: Random): EndpointLoad | undefined {
+    if (this.#candidates.length < 2) return undefined;
+    return this.#candidates[this.#lottery.drawOther(random, this.#turn)];
+  }
+
+  /** The last step. */
+  winner(holder: EndpointLoad, challenger: EndpointLoad, random: Random): EndpointLoad {
+    if (challenger.isFailing && !holder.isFailing) return holder;
+    // An endpoint of three times the weight is compared as one of three, among which its requests are spread.
+    const unit = Math.min(weightOf(holder), weightOf(challenger));
+    const holderPart = unit / weightOf(holder);
+    const challengerPart = unit / weightOf(challenger);
+    const rounding = random();
+    const held = Math.floor(holder.inFlight * holderPart + rounding);
+    const offered = Math.floor(challenger.inFlight * challengerPart + rounding);
+    let quality = holder.reliability / challenger.reliability;
+    if (this.#usesSpeed) {
+      // Wrong guesses cancel out between equals. A light endpoint would lose more by them than it gains.
+      const isEqual = isOfSimilarWeight(holder, challenger);
+      quality *= isEqual
+        ? holder.likelySpeed / challenger.likelySpeed
+        : holder.speed / challenger.speed;
+    }
+    if ((offered + 1) * quality > held + 1) return holder;
+
+    // A light endpoint challenges a heavy one more often than the other way round. Source: Metropolis and Hastings.
+    const total = this.#totalWeight;
+    const chance = Math.min(1, (total - weightOf(holder)) / (total - weightOf(challenger)));
+    const weightLost = (1 - quality) * chance;
+    if (quality < 1 && random() * (quality + weightLost) < weightLost) return challenger;
+
+    const owed = holder.owedTurns * holderPart - challenger.owedTurns * challengerPart;
+    const lead = held - offered - (claimsOwedTurns(holder) ? owed / TURNS_PER_REQUEST : 0);
+    const isFarBehind = held > 2 * (offered + 1);
+    if (lead < 0.5 || (!isFarBehind && random() >= chance)) return holder;
+    return passTurn(holder, challenger);
+  }
 }

@@ -1,8 +1,5 @@
 import type { Random } from "../model/random.ts";
 
-/** Only a dominating weight is redrawn this often; after that any other index will do. */
-const MAX_REDRAWS = 8;
-
 /**
  * Draws an index with a probability proportional to its weight, in O(1), by the alias method: each
  * column holds its own share and part of one other's. Equal weights need no table.
@@ -13,8 +10,20 @@ export class WeightedLottery {
   /** Probability that a column keeps the draw. Empty when all weights are equal. */
   #keep = new Float64Array(0);
   #alias = new Uint32Array(0);
+  /** The index with more than half of all weight, or -1; and a lottery without it, since drawing again could take long. */
+  #dominant = -1;
+  #rest: WeightedLottery | undefined;
 
   update(weights: Float64Array): void {
+    this.#fill(weights);
+    const total = weights.reduce((sum, weight) => sum + weight, 0);
+    this.#dominant = weights.findIndex((weight) => 2 * weight > total);
+    if (this.#dominant < 0) return;
+    this.#rest = new WeightedLottery();
+    this.#rest.#fill(weights.filter((_, index) => index !== this.#dominant));
+  }
+
+  #fill(weights: Float64Array): void {
     this.#size = weights.length;
     const first = weights[0] ?? 0;
     if (weights.every((weight) => weight === first)) {
@@ -36,11 +45,14 @@ export class WeightedLottery {
 
   /** An index other than `first`, drawn without replacement; there must be at least two. */
   drawOther(random: Random, first: number): number {
+    if (first === this.#dominant && this.#rest !== undefined) {
+      const slot = this.#rest.draw(random);
+      return slot < first ? slot : slot + 1;
+    }
     if (this.#keep.length > 0) {
-      for (let tries = 0; tries < MAX_REDRAWS; tries++) {
-        const index = this.draw(random);
-        if (index !== first) return index;
-      }
+      const index = this.draw(random);
+      // At most every second draw is repeated.
+      return index === first ? this.drawOther(random, first) : index;
     }
     // Draws from one slot fewer and skips `first`: distinct and unbiased without a loop.
     const slot = Math.floor(random() * (this.#size - 1));

@@ -37,13 +37,18 @@ export class WeightedRoundRobin implements Policy {
   }
 
   pick(_nowMs: number, random: Random): EndpointLoad | undefined {
-    if (this.#candidates.length < 2) return this.#candidates[0];
+    return this.#candidates[this.next(random)];
+  }
+
+  /** Whose turn it is, as an index among the candidates that `withoutZeroWeights` keeps. */
+  next(random: Random): number {
+    if (this.#candidates.length < 2) return 0;
     if (this.#phase === undefined) this.#start(random());
     const next = this.#heap[0] ?? 0;
     this.#now = this.#turns[next] ?? 0;
     this.#turns[next] = this.#now + 1 / (this.#weights[next] ?? 1);
     this.#sink(0);
-    return this.#candidates[next];
+    return next;
   }
 
   #start(phase: number): void {

@@ -15,3 +15,10 @@ export function weightOf(load: EndpointLoad): number {
 export function weightsOf(candidates: readonly EndpointLoad[]): Float64Array<ArrayBuffer> {
   return Float64Array.from(candidates, weightOf);
 }
+
+/** Endpoints whose weights differ by less may be treated alike: their shares stay well within a fifth of what is due. */
+const SIMILAR = 1.15;
+
+export function isOfSimilarWeight(a: EndpointLoad, b: EndpointLoad): boolean {
+  return weightOf(a) <= SIMILAR * weightOf(b) && weightOf(b) <= SIMILAR * weightOf(a);
+}

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { endpointNamed } from "../../../test/support/loads.ts";
+import { endpointNamed, scorekeeperOf } from "../../../test/support/loads.ts";
 import { seededRandom } from "../../../test/support/seeded-random.ts";
 import { Adaptive } from "./adaptive.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
@@ -30,6 +30,7 @@ function percentInZone({ own, other, localities = [HERE, HERE, ELSEWHERE, ELSEWH
   );
   const policy = new ZoneAware(HERE, () => new Adaptive());
   policy.update(loads);
+  const scores = scorekeeperOf(loads);
   const random = seededRandom(5);
   let inZone = 0;
   for (let i = 0; i < REQUESTS; i++) {
@@ -39,7 +40,7 @@ function percentInZone({ own, other, localities = [HERE, HERE, ELSEWHERE, ELSEWH
     if (isOwn) inZone += 1;
     const report = isOwn ? own : other;
     if (report !== undefined) policy.reported(load, report, i);
-    load.observe(10, i);
+    scores.ended(load, "success", 10, i);
   }
   return (100 * inZone) / REQUESTS;
 }

@@ -1,5 +1,6 @@
 import type { Locality } from "../model/instance.ts";
 import type { Random } from "../model/random.ts";
+import type { Outcome } from "../resilience/outcome.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
 import type { Policy } from "./policy.ts";
@@ -65,8 +66,8 @@ export class ZoneAware implements Policy {
   }
 
   /** Both policies have one guard. */
-  ended(startedAtMs: number, responseMs: number): void {
-    this.#all.ended?.(startedAtMs, responseMs);
+  ended(outcome: Outcome, startedAtMs: number, responseMs: number): void {
+    this.#all.ended?.(outcome, startedAtMs, responseMs);
   }
 
   reported(load: EndpointLoad, report: LoadReport, nowMs: number): void {

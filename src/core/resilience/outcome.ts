@@ -29,14 +29,16 @@ export type AttemptEnd =
 
 /**
  * The result of an attempt for balancing and statistics. `failure` is the endpoint's fault; of a `cancelled`
- * attempt only the duration counts.
+ * attempt only the duration counts. `refused` is a 4xx, which may be the client's fault or the endpoint's: statistics count it
+ * as a success, and balancing holds it against an endpoint that refuses more than the others.
  */
-export type Outcome = "success" | "failure" | "cancelled";
+export type Outcome = "success" | "refused" | "failure" | "cancelled";
 
 /** @param status of a complete HTTP response; 0 for a TCP connection. */
 export function outcomeOfStatus(status: number): Outcome {
   if (status === CLIENT_CLOSED_REQUEST) return "cancelled";
-  return status >= 500 ? "failure" : "success";
+  if (status >= 500) return "failure";
+  return status >= 400 ? "refused" : "success";
 }
 
 /** @param code the status of a gRPC call, set by its server or its client. */

@@ -221,6 +221,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     if (status >= 200) {
       this.#status = status;
       this.#stopTimer();
+      this.#listener.headReceived?.();
       this.#readReport(this.#listener, headers);
       addTo(headers, this.#added);
     }
@@ -267,6 +268,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#stopTimer();
     addTo(headers, this.#added);
     this.#isOver = true;
+    this.#listener.headReceived?.();
     socket.once("close", () => this.#end("responded", status, ""));
     this.#handler.onRequestUpgrade?.(this, status, headers, socket);
   }

@@ -227,6 +227,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
         if (this.#phase === "asked") this.#enter("held", HOLD_MS);
         return;
       case "relaying":
+        this.#listener.headReceived?.();
         upload.forget();
         this.#enter("relaying", this.#limits.idleTimeoutMs);
         return;
@@ -237,6 +238,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
         } else this.#enter("uploading", this.#timeoutMs);
         return;
       case "switched":
+        this.#listener.headReceived?.();
         this.#switch();
         return;
       case "not-sent":

@@ -72,6 +72,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
       ownReport: listener.ownReport,
       traceparent: listener.traceparent,
       responseBegan: () => listener.responseBegan(),
+      headReceived: () => listener.headReceived?.(),
       attemptEnded: (end, status, detail) => {
         // A running timer would keep the request in memory.
         this.timer.end();
