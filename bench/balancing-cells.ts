@@ -6,7 +6,6 @@ import type { SimPolicy } from "../test/simulation/balancing/fleet.ts";
 import type { CellAnswer, CellOrder } from "./balancing-worker.ts";
 import { end, pathOf } from "./processes.ts";
 
-/** Others than those that the constants of `adaptive` were chosen with. */
 const SEEDS = [11, 12, 13];
 
 /** Means over the seeds. */
@@ -23,9 +22,15 @@ export interface CellName {
   readonly loadPercent: number;
 }
 
-/** @returns the results in the order of `names` */
-export async function simulateAll(names: readonly CellName[], seeds = SEEDS): Promise<CellMean[]> {
-  const orders = names.flatMap((name) => seeds.map((seed): CellOrder => ({ ...name, seed })));
+/** @param isPrecise whether a cell gets all seeds, or the first. @returns the results in the order of `names` */
+export async function simulateAll(
+  names: readonly CellName[],
+  isPrecise: (name: CellName) => boolean,
+  say: (line: string) => void,
+): Promise<CellMean[]> {
+  const orders = names.flatMap((name, cell) =>
+    SEEDS.slice(0, isPrecise(name) ? undefined : 1).map((seed) => ({ ...name, seed, cell })),
+  );
   const answers: CellAnswer[] = [];
   let next = 0;
   const work = async (): Promise<void> => {
@@ -40,11 +45,12 @@ export async function simulateAll(names: readonly CellName[], seeds = SEEDS): Pr
       worker.send(orders[index] as CellOrder);
       const [answer] = await Promise.race([answered, ended]);
       answers[index] = answer as CellAnswer;
+      if (index % 25 === 24) say(`${index + 1} of ${orders.length} runs`);
     }
     await end(worker);
   };
   await Promise.all(Array.from({ length: availableParallelism() }, work));
-  return names.map((_, i) => meanOf(answers.slice(i * seeds.length, (i + 1) * seeds.length)));
+  return names.map((_, i) => meanOf(answers.filter((_, index) => orders[index]?.cell === i)));
 }
 
 function meanOf(answers: readonly CellAnswer[]): CellMean {

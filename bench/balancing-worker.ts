@@ -17,6 +17,7 @@ const MEASURED_MS = 12_000;
 process.on("message", ({ scenario, policy, loadPercent, seed }: CellOrder) => {
   const described = SCENARIOS[scenario];
   if (described === undefined) throw new Error(`no scenario ${scenario}`);
-  const common = { scenario: described, policy, seed, measuredMs: MEASURED_MS };
+  const { measuredMs = MEASURED_MS } = described;
+  const common = { scenario: described, policy, seed, measuredMs };
   process.send?.(simulate({ ...common, utilisation: loadPercent / 100 }));
 });

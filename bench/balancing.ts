@@ -15,7 +15,10 @@ import type { BenchResult } from "./result.ts";
 export interface BalancingOptions {
   /** Only the scenarios whose name contains this. */
   readonly only: string;
+  /** One seed, and the main scenarios only. */
   readonly quick: boolean;
+  /** Three seeds for every policy and scenario, and a new picture for the docs. */
+  readonly long: boolean;
   readonly say: (line: string) => void;
 }
 
@@ -26,9 +29,16 @@ const SIMPLE: readonly SimPolicy[] = ["round_robin", "least_request"];
 
 const COMPARED: readonly SimPolicy[] = [...SIMPLE, "adaptive"];
 
-const POLICIES: readonly SimPolicy[] = ["random", ...SIMPLE, "peak_ewma", "adaptive"];
+/** By default these get one seed, so that the bench ends within four minutes. */
+const BACKGROUND: readonly SimPolicy[] = ["random", ...SIMPLE, "peak_ewma"];
 
-export async function balancing({ only, quick, say }: BalancingOptions): Promise<BenchResult> {
+const POLICIES: readonly SimPolicy[] = [...BACKGROUND, "adaptive"];
+
+/** The fleets in which it is the peer to beat, at 80 % load. */
+const PREQUAL_SCENARIOS = ["many_clients", "fifo_slow_fifth"];
+
+export async function balancing(options: BalancingOptions): Promise<BenchResult> {
+  const { only, quick, long, say } = options;
   const figures: Record<string, number> = {};
   const peers: Record<string, number> = {};
   const isWanted = (scenario: string): boolean => scenario.includes(only);
@@ -36,8 +46,17 @@ export async function balancing({ only, quick, say }: BalancingOptions): Promise
   const others = quick && only === "" ? [] : Object.keys(OTHER_SCENARIOS).filter(isWanted);
   // They run for twice as long, and the simple policies do not read reports.
   if (only !== "") others.push(...Object.keys(HARMFUL_REPORTS).filter(isWanted));
-  const names = [...cells(main, [...ORACLES, ...POLICIES]), ...cells(others, COMPARED)];
-  const means = await simulateAll(names, quick ? [11] : undefined);
+  const peerCells = PREQUAL_SCENARIOS.filter(isWanted).map(
+    (scenario): CellName => ({ scenario, policy: "prequal", loadPercent: 80 }),
+  );
+  const names = [
+    ...cells(main, [...ORACLES, ...POLICIES]),
+    ...cells(others, COMPARED),
+    ...peerCells,
+  ];
+  const isPrecise = ({ policy }: CellName): boolean =>
+    long || (!quick && !BACKGROUND.includes(policy));
+  const means = await simulateAll(names, isPrecise, say);
   const results = new Map(names.map((name, i) => [keyOf(name), means[i] as CellMean]));
   const resultOf = (name: CellName): CellMean => results.get(keyOf(name)) as CellMean;
 
@@ -61,7 +80,12 @@ export async function balancing({ only, quick, say }: BalancingOptions): Promise
       worst = Math.max(worst, p99Of("adaptive") / Math.min(...SIMPLE.map(p99Of)));
     }
   }
-  if (!quick && only === "") await writePlot(figures);
+  for (const name of peerCells) {
+    const oracleMs = peers[`oracle_p99_ms_${name.scenario}_80`] ?? Number.NaN;
+    peers[`p99_ratio_prequal_${name.scenario}_80`] = round(resultOf(name).p99Ms / oracleMs);
+    say(`${name.scenario}, 80 %, prequal: ${describe(resultOf(name), oracleMs)}`);
+  }
+  if (long && only === "") await writePlot(figures);
   return { figures: { adaptive_worst_ratio_to_simple: round(worst), ...figures }, peers };
 }
 

@@ -18,6 +18,7 @@ interface BenchOptions {
 /** Loaded on demand, so that a bench does not load the others' imports. */
 const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchResult>>> = {
   balancing: async (options) => (await import("./balancing.ts")).balancing(options),
+  "balancing-laws": async (options) => (await import("./balancing-laws.ts")).balancingLaws(options),
   "balancing-real": async (options) => (await import("./balancing-real.ts")).balancingReal(options),
   cli: async (options) => (await import("./cli.ts")).cli(options),
   library: async (options) => (await import("./library.ts")).library(options),

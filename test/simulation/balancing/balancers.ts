@@ -9,7 +9,12 @@ import { type ServiceSettings, UpstreamService } from "../../../src/data-plane/u
 import type { SimHost } from "./sim-host.ts";
 
 /** Ends a request at its client. */
-export type End = (outcome: Outcome, report: LoadReport | undefined, nowMs: number) => void;
+export type End = (
+  outcome: Outcome,
+  report: LoadReport | undefined,
+  nowMs: number,
+  firstByteAtMs?: number,
+) => void;
 
 /** Chooses hosts for the requests of one client. */
 export interface Balancer {
@@ -48,14 +53,19 @@ export class AgentBalancer implements Balancer {
   }
 
   begin(startedAtMs: number): { host: number; end: End } {
-    const load = this.#service.pick(startedAtMs, this.#random, 0, NOTHING_TRIED);
+    const load = this.#service.pick(startedAtMs, this.#random, this.#newKey(), NOTHING_TRIED);
     if (load === undefined) throw new Error("a service with endpoints has one for each request");
     this.#service.begin(load, startedAtMs);
-    const end: End = (outcome, report, nowMs) => {
+    const end: End = (outcome, report, nowMs, firstByteAtMs) => {
       if (report !== undefined) this.#service.reported(load, report, nowMs);
-      this.#service.end(load, outcome, startedAtMs, nowMs);
+      this.#service.end(load, outcome, startedAtMs, nowMs, firstByteAtMs);
     };
     return { host: Number(load.endpoint.id), end };
+  }
+
+  /** No two requests belong together. */
+  #newKey(): number {
+    return this.#service.isHashing ? Math.floor(this.#random() * 2 ** 32) : 0;
   }
 }
 

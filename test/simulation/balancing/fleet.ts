@@ -9,6 +9,8 @@ import { exponential, lognormal } from "../../support/random-times.ts";
 import { Timeline } from "../timeline.ts";
 import { AgentBalancer, type Balancer, Oracle } from "./balancers.ts";
 import { type Figures, Latencies } from "./latencies.ts";
+import { OneAtATime } from "./one-at-a-time.ts";
+import { Prequal } from "./prequal.ts";
 import type { Scenario } from "./scenarios.ts";
 import { SharedCores } from "./shared-cores.ts";
 import { SimHost } from "./sim-host.ts";
@@ -27,7 +29,7 @@ const WARMING_STEP_MS = 50;
 /** With perfect knowledge: the shortest time for this request, or the least load for its speed. */
 export const ORACLES = ["oracle_shortest", "oracle_least"] as const;
 
-export type SimPolicy = PolicyName | (typeof ORACLES)[number];
+export type SimPolicy = PolicyName | (typeof ORACLES)[number] | "prequal";
 
 export interface Cell {
   readonly scenario: Scenario;
@@ -86,11 +88,15 @@ class Fleet {
   #newHost(index: number, speed: number): SimHost {
     const { scenario } = this.#cell;
     const timeline = this.#timeline;
-    return new SimHost(timeline, new SharedCores(timeline, scenario.cores, speed), scenario, index);
+    const cores = scenario.isOneAtATime
+      ? new OneAtATime(timeline, speed)
+      : new SharedCores(timeline, scenario.cores, speed);
+    return new SimHost(timeline, cores, scenario, index);
   }
 
   #newClient(policy: SimPolicy, random: Random, zone: string): Balancer {
     const { cores } = this.#cell.scenario;
+    if (policy === "prequal") return new Prequal(this.#hosts, this.#timeline, random);
     if (policy === "oracle_least") {
       return new Oracle(this.#hosts, (host) => (host.assigned + 1) / host.cores.speed, random);
     }

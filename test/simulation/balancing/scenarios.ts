@@ -10,6 +10,8 @@ export interface Scenario {
   readonly servers: number;
   /** Of each server; its requests share them equally. */
   readonly cores: number;
+  /** Its one core takes requests in order of arrival instead. */
+  readonly isOneAtATime?: boolean;
   /** What requests take on an idle core, on average. Lognormal with sigma 1. */
   readonly demandMs: number;
   /** Speed of a server, where 1 is normal. */
@@ -38,6 +40,8 @@ export interface Scenario {
   readonly says?: (measured: LoadReport, server: number) => LoadReport | undefined;
   /** Before the measurement. Default: 4 s. */
   readonly warmUpMs?: number;
+  /** What the bench measures. Default: 12 s. */
+  readonly measuredMs?: number;
   /** Reports are as old as that. */
   readonly reportAgeMs?: number;
 }
@@ -108,6 +112,16 @@ export const MAIN_SCENARIOS = {
   antagonists,
   black_hole: { ...equal, fault: "fails" },
   cold_restart: { ...equal, restarted: 5 },
+  /** Each client sends two requests a second, so its reports are old. */
+  many_clients: {
+    ...equal,
+    clients: 200,
+    servers: 5,
+    speedOf: (server) => (server === 0 ? 1 / 2 : 1),
+    meanSpeed: 0.9,
+    measuredMs: 200_000,
+  },
+  fifo_slow_fifth: { ...slowFifth, cores: 1, isOneAtATime: true, measuredMs: 30_000 },
 } as const satisfies Record<string, Scenario>;
 
 function halfSilent(measured: LoadReport, server: number): LoadReport | undefined {

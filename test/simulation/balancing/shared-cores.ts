@@ -8,8 +8,16 @@ interface Work {
   isCancelled: boolean;
 }
 
+/** What does the work of a server. */
+export interface Cores {
+  /** 1 is normal. */
+  speed: number;
+  /** @param demandMs on an idle core of speed 1. @returns cancels the work */
+  run(demandMs: number, done: () => void): () => void;
+}
+
 /** The cores of a server, shared equally by all that runs there. */
-export class SharedCores {
+export class SharedCores implements Cores {
   readonly #timeline: Timeline;
   readonly #count: number;
   #speed: number;
@@ -37,7 +45,6 @@ export class SharedCores {
     this.#waitForNext();
   }
 
-  /** @param demandMs on an idle core of speed 1. @returns cancels the work */
   run(demandMs: number, done: () => void): () => void {
     this.#give();
     const work = { endsAt: this.#givenMs + demandMs, done, isCancelled: false };

@@ -2,8 +2,9 @@ import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
 import { ServedLoad } from "../../../src/core/balancing/served-load.ts";
 import type { Outcome } from "../../../src/core/resilience/outcome.ts";
 import type { Timeline } from "../timeline.ts";
+import { LatenciesByLoad, type Probe } from "./prequal-server.ts";
 import { ALWAYS_IDLE, type Scenario } from "./scenarios.ts";
-import type { SharedCores } from "./shared-cores.ts";
+import type { Cores } from "./shared-cores.ts";
 
 const FAILS_AFTER_MS = 1;
 
@@ -12,7 +13,7 @@ export type Answer = (outcome: Outcome, report: LoadReport | undefined) => void;
 
 /** An instance, and the agent beside it that measures and reports. */
 export class SimHost {
-  readonly cores: SharedCores;
+  readonly cores: Cores;
   fault: Scenario["fault"];
   /** Requests on their way to it or there: more than anybody can know. */
   assigned = 0;
@@ -22,11 +23,13 @@ export class SimHost {
   readonly #index: number;
   /** Reports that are not old enough yet, and the newest one that is. */
   readonly #reports: { readonly atMs: number; readonly report: LoadReport }[] = [];
+  /** Kept from the first probe on. */
+  #latencies: LatenciesByLoad | undefined;
   #inFlight = 0;
   /** Of ten. */
   #turn = 0;
 
-  constructor(timeline: Timeline, cores: SharedCores, scenario: Scenario, index: number) {
+  constructor(timeline: Timeline, cores: Cores, scenario: Scenario, index: number) {
     this.#timeline = timeline;
     this.cores = cores;
     this.#served = new ServedLoad(timeline.nowMs);
@@ -37,6 +40,7 @@ export class SimHost {
   /** @returns cancels the request */
   serve(demandMs: number, answer: Answer): () => void {
     const request = this.#served.begin(this.#timeline.nowMs);
+    const found = this.#inFlight;
     this.#inFlight += 1;
     const end = (outcome: Outcome): void => {
       this.assigned -= 1;
@@ -45,6 +49,7 @@ export class SimHost {
     };
     const answered = (outcome: Outcome): void => {
       end(outcome);
+      this.#latencies?.add(found, this.#timeline.nowMs - request.startedAtMs);
       answer(outcome, this.#report());
     };
     const stop = this.#run(demandMs, answered);
@@ -52,6 +57,12 @@ export class SimHost {
       stop();
       end("cancelled");
     };
+  }
+
+  /** What it tells a probe of Prequal. */
+  probe(): Probe {
+    this.#latencies ??= new LatenciesByLoad();
+    return { inFlight: this.#inFlight, latencyMs: this.#latencies.medianAt(this.#inFlight) };
   }
 
   #report(): LoadReport | undefined {

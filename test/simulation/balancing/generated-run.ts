@@ -1,0 +1,141 @@
+import type { PolicyName } from "../../../src/core/balancing/policy.ts";
+import { ServedLoad } from "../../../src/core/balancing/served-load.ts";
+import { newFastRandom } from "../../../src/core/model/fast-random.ts";
+import type { Random } from "../../../src/core/model/random.ts";
+import type { Outcome } from "../../../src/core/resilience/outcome.ts";
+import { endpointNamed } from "../../support/loads.ts";
+import { exponential, lognormal } from "../../support/random-times.ts";
+import { Timeline } from "../timeline.ts";
+import { AgentBalancer } from "./balancers.ts";
+import type { GeneratedFleet } from "./generated-fleet.ts";
+import type { Cores } from "./shared-cores.ts";
+
+const ROUND_TRIP_MS = 0.3;
+
+/** What an instance does with a request instead of working on it. */
+export interface Incident {
+  readonly outcome: Outcome;
+  readonly afterMs: number;
+}
+
+export interface RunOptions {
+  readonly requests: number;
+  /** @param request counts from 0 in the whole fleet. @param inFlight at that instance, without this request */
+  readonly incident?: (instance: number, request: number, inFlight: number) => Incident | undefined;
+  /** Default: no limit, so that a request takes the same time whatever else runs. */
+  readonly coresOf?: (instance: number, timeline: Timeline) => Cores;
+}
+
+/** By request. */
+export interface RunRecord {
+  readonly instances: Uint8Array;
+  readonly latenciesMs: Float64Array;
+  readonly isError: Uint8Array;
+}
+
+/** Sends requests through the shipped policy. Their sizes and arrivals are the same for every policy. */
+export function runFleet(
+  fleet: GeneratedFleet,
+  policy: PolicyName,
+  options: RunOptions,
+): RunRecord {
+  return new Run(fleet, policy, options).run();
+}
+
+class Run {
+  readonly #fleet: GeneratedFleet;
+  readonly #options: RunOptions;
+  readonly #timeline = new Timeline();
+  readonly #random: Random;
+  readonly #clients: readonly AgentBalancer[];
+  readonly #hosts: readonly { served: ServedLoad; cores: Cores | undefined; inFlight: number }[];
+  readonly #record: RunRecord;
+  #sent = 0;
+
+  constructor(fleet: GeneratedFleet, policy: PolicyName, options: RunOptions) {
+    const { seed, weights, clients } = fleet;
+    const { requests, coresOf } = options;
+    this.#fleet = fleet;
+    this.#options = options;
+    this.#random = newFastRandom(seed + 1_000_000);
+    const choices = newFastRandom(seed + 2_000_000);
+    const endpoints = weights.map((weight, i) => endpointNamed(String(i), { weight }));
+    this.#clients = Array.from(
+      { length: clients },
+      () => new AgentBalancer(policy, choices, 0, {}),
+    );
+    for (const client of this.#clients) client.update(endpoints);
+    this.#hosts = weights.map((_, i) => ({
+      served: new ServedLoad(0),
+      cores: coresOf?.(i, this.#timeline),
+      inFlight: 0,
+    }));
+    this.#record = {
+      instances: new Uint8Array(requests),
+      latenciesMs: new Float64Array(requests),
+      isError: new Uint8Array(requests),
+    };
+  }
+
+  run(): RunRecord {
+    const { loop, perSecond, responseMs, clients } = this.#fleet;
+    if (loop === "open") this.#arrive();
+    else {
+      const atOnce = Math.min(1_000, Math.ceil((perSecond * responseMs) / 1_000));
+      for (let i = 0; i < atOnce; i++) this.#repeat(i % clients);
+    }
+    this.#timeline.runAtOnce(Number.MAX_VALUE);
+    return this.#record;
+  }
+
+  #arrive(): void {
+    if (this.#sent === this.#options.requests) return;
+    this.#request(Math.floor(this.#random() * this.#clients.length), () => {});
+    const gapMs = exponential(this.#random, 1_000 / this.#fleet.perSecond);
+    this.#timeline.after(gapMs, () => this.#arrive());
+  }
+
+  #repeat(client: number): void {
+    if (this.#sent < this.#options.requests) this.#request(client, () => this.#repeat(client));
+  }
+
+  #request(client: number, done: () => void): void {
+    const timeline = this.#timeline;
+    const { traffic, reports } = this.#fleet;
+    const request = this.#sent++;
+    const startedAtMs = timeline.nowMs;
+    const { host: instance, end } = (this.#clients[client] as AgentBalancer).begin(startedAtMs);
+    const host = this.#hosts[instance];
+    if (host === undefined) throw new Error(`no instance ${instance}`);
+    const demandMs = this.#demandMs();
+    const incident = this.#options.incident?.(instance, request, host.inFlight);
+    const served = host.served.begin(startedAtMs);
+    host.inFlight += 1;
+    const respond = (): void => {
+      const outcome = incident?.outcome ?? "success";
+      const hasReport = reports === "all" || (reports === "some" && instance % 2 === 0);
+      const report = hasReport ? host.served.report(timeline.nowMs, outcome) : undefined;
+      host.served.end(served, outcome, timeline.nowMs);
+      host.inFlight -= 1;
+      timeline.after(ROUND_TRIP_MS, () => {
+        const tookMs = timeline.nowMs - startedAtMs;
+        const firstByteMs = { http: tookMs, grpc: tookMs / 2, tcp: ROUND_TRIP_MS }[traffic];
+        end(outcome, report, timeline.nowMs, startedAtMs + firstByteMs);
+        this.#record.instances[request] = instance;
+        this.#record.latenciesMs[request] = tookMs;
+        this.#record.isError[request] = outcome === "success" ? 0 : 1;
+        done();
+      });
+    };
+    if (incident === undefined && host.cores !== undefined) host.cores.run(demandMs, respond);
+    else timeline.after(incident?.afterMs ?? demandMs, respond);
+  }
+
+  #demandMs(): number {
+    const { sizes, responseMs } = this.#fleet;
+    if (sizes === "lognormal") return lognormal(this.#random, responseMs);
+    const similarMs = responseMs * (0.8 + 0.4 * this.#random());
+    if (sizes === "similar") return similarMs;
+    return (similarMs * (this.#random() < 0.05 ? 100 : 1)) / (0.95 + 0.05 * 100);
+  }
+}

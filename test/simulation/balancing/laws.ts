@@ -1,0 +1,180 @@
+/** The laws of docs/balancing.md. Each returns how a generated fleet breaks it. */
+import type { PolicyName } from "../../../src/core/balancing/policy.ts";
+import { newFastRandom } from "../../../src/core/model/fast-random.ts";
+import type { Timeline } from "../timeline.ts";
+import { between, type GeneratedFleet, generateFleet, oneOf } from "./generated-fleet.ts";
+import { type Incident, type RunOptions, type RunRecord, runFleet } from "./generated-run.ts";
+import { OneAtATime } from "./one-at-a-time.ts";
+import { type Cores, SharedCores } from "./shared-cores.ts";
+
+export type Law = (seed: number, policy: PolicyName) => string[];
+
+/** Fewer requests than this are expected: chance alone may move a share by a fifth. */
+const MIN_EXPECTED = 250;
+
+const MAX_REQUESTS = 40_000;
+
+function dueShare({ weights }: GeneratedFleet, instance: number): number {
+  return (weights[instance] ?? 0) / weights.reduce((sum, weight) => sum + weight, 0);
+}
+
+/** Enough to expect so many at an instance. */
+function requestsFor(fleet: GeneratedFleet, instance: number, expected: number): number {
+  return Math.min(MAX_REQUESTS, Math.ceil(expected / dueShare(fleet, instance)));
+}
+
+/** What an instance got of the requests from `from` on, where 1 is its weight's share; NaN when too few are expected. */
+function gotten(
+  fleet: GeneratedFleet,
+  { instances }: RunRecord,
+  instance: number,
+  from = 0,
+): number {
+  const expected = (instances.length - from) * dueShare(fleet, instance);
+  const count = instances.subarray(from).filter((one) => one === instance).length;
+  return expected < MIN_EXPECTED ? Number.NaN : count / expected;
+}
+
+function breach(fleet: GeneratedFleet, what: string): string[] {
+  const text = JSON.stringify(fleet, (_, value) =>
+    typeof value === "number" ? Math.round(value * 10) / 10 : value,
+  );
+  return [`${what} in ${text}`];
+}
+
+export const sharesFollowWeights: Law = (seed, policy) => {
+  const fleet = generateFleet(seed);
+  const lightest = fleet.weights.indexOf(Math.min(...fleet.weights));
+  const record = runFleet(fleet, policy, { requests: requestsFor(fleet, lightest, 400) });
+  // Twenty requests make the load of 400 there, and a policy that follows load follows their luck.
+  const tolerance = fleet.sizes === "routes" ? 1 / 3 : 0.2;
+  const wrong = fleet.weights
+    .map((_, instance) => gotten(fleet, record, instance))
+    .filter((share) => Math.abs(share - 1) > tolerance);
+  if (wrong.length === 0) return [];
+  return breach(fleet, `shares of ${wrong.map((share) => share.toFixed(2))} times the weight`);
+};
+
+/** One instance returns errors at once: always, or for a part of its requests. */
+export const errorsAreNotRewarded: Law = (seed, policy) => {
+  const fleet = generateFleet(seed);
+  const random = newFastRandom(-seed);
+  const bad = Math.floor(random() * fleet.weights.length);
+  const outcome =
+    fleet.traffic === "tcp" ? "failure" : oneOf(random, ["failure", "refused"] as const);
+  const part = oneOf(random, [1, 1, 0.7, 0.3]);
+  const record = runFleet(fleet, policy, {
+    requests: requestsFor(fleet, bad, 1_000),
+    incident: (instance) =>
+      instance === bad && random() < part ? { outcome, afterMs: 0.2 } : undefined,
+  });
+  const share = gotten(fleet, record, bad);
+  // The rest is chance.
+  return share > 1.1 ? breach(fleet, `${bad} (${part} ${outcome}) gets ${share.toFixed(2)}`) : [];
+};
+
+/** One error, or one response that takes a hundred times as long as usual. */
+export const oneSampleStarvesNothing: Law = (seed, policy) => {
+  const fleet = generateFleet(seed);
+  const random = newFastRandom(-seed);
+  const unlucky = Math.floor(random() * fleet.weights.length);
+  const requests = requestsFor(fleet, unlucky, 450);
+  const from = oneOf(random, [0, Math.floor(requests / 10)]);
+  const incident = oneOf<Incident>(random, [
+    { outcome: "failure", afterMs: 0.2 },
+    { outcome: "refused", afterMs: 0.2 },
+    { outcome: "success", afterMs: 100 * fleet.responseMs },
+  ]);
+  let isOver = false;
+  const record = runFleet(fleet, policy, {
+    requests,
+    incident: (instance, request) => {
+      if (isOver || instance !== unlucky || request < from) return undefined;
+      isOver = true;
+      return incident;
+    },
+  });
+  const share = gotten(fleet, record, unlucky, from);
+  return share < 0.75
+    ? breach(fleet, `${unlucky} gets ${share.toFixed(2)} after one ${incident.outcome}`)
+    : [];
+};
+
+/** An instance fails, refuses or is slow for a while. Ejections end by time, and all else by the requests of each client. */
+export const recoveredInstanceReturns: Law = (seed, policy) => {
+  const generated = generateFleet(seed);
+  const perSecond = Math.min(100, generated.perSecond);
+  const clients = Math.min(5, generated.clients);
+  const fleet: GeneratedFleet = { ...generated, loop: "open", perSecond, clients };
+  const random = newFastRandom(-seed);
+  const bad = fleet.weights.indexOf(Math.max(...fleet.weights));
+  const incident = oneOf<Incident>(random, [
+    { outcome: "failure", afterMs: 0.2 },
+    { outcome: "refused", afterMs: 0.2 },
+    { outcome: "success", afterMs: 10 * fleet.responseMs },
+  ]);
+  const turns = (count: number): number => Math.ceil(count / dueShare(fleet, bad));
+  const healedAt = turns(50 * clients);
+  const lastEndMs = 30_000 + incident.afterMs;
+  const backAt = healedAt + Math.ceil((perSecond * lastEndMs) / 1_000) + turns(150 * clients);
+  const record = runFleet(fleet, policy, {
+    requests: backAt + turns(400),
+    incident: (instance, request) =>
+      instance === bad && request < healedAt ? incident : undefined,
+  });
+  const share = gotten(fleet, record, bad, backAt);
+  return share < (fleet.sizes === "routes" ? 2 / 3 : 0.8)
+    ? breach(fleet, `${bad} gets ${share.toFixed(2)} after ${incident.outcome}`)
+    : [];
+};
+
+/** Instances have the capacity that their weights say, but one may be slow, or fail, or all refuse what is too much. */
+export const noWorseThanRoundRobin: Law = (seed, policy) => {
+  const random = newFastRandom(-seed);
+  const generated = generateFleet(seed);
+  const { weights } = generated;
+  const unit = Math.max(Math.min(...weights), Math.max(...weights) / 16);
+  const cores = weights.map((weight) => (weight / unit) * oneOf(newFastRandom(seed), [1, 4]));
+  const trouble = oneOf(random, ["none", "none", "slow", "fails", "limit"] as const);
+  const kind = oneOf(random, ["waits", "shares", "queues"] as const);
+  const capacity = cores.reduce((sum, count) => sum + count, 0);
+  const usable = capacity - (cores[1] ?? 0) * { none: 0, limit: 0, slow: 0.3, fails: 1 }[trouble];
+  const responseMs = (between(random, 0.3, 0.9) * usable * 1_000) / generated.perSecond;
+  const fleet = { ...generated, responseMs };
+  const coresOf = (instance: number, timeline: Timeline): Cores => {
+    const count = cores[instance] ?? 1;
+    const speed = trouble === "slow" && instance === 1 ? 0.7 : 1;
+    if (kind === "queues") return new OneAtATime(timeline, speed * count);
+    if (kind === "waits") return new SharedCores(timeline, Number.POSITIVE_INFINITY, speed);
+    return new SharedCores(timeline, Math.ceil(count), (speed * count) / Math.ceil(count));
+  };
+  const incident: RunOptions["incident"] = (instance, _request, inFlight) => {
+    const isFull = trouble === "limit" && inFlight >= 3 * Math.ceil(cores[instance] ?? 1);
+    const fails = isFull || (trouble === "fails" && instance === 1);
+    return fails ? { outcome: "failure", afterMs: 0.2 } : undefined;
+  };
+  // The p99 of a short run depends on a few queues, so a longer one decides.
+  const worse =
+    worseThanRoundRobin(fleet, policy, { requests: 8_000, coresOf, incident }) &&
+    worseThanRoundRobin(fleet, policy, { requests: 100_000, coresOf, incident });
+  return worse === undefined ? [] : breach(fleet, `${worse} (${kind}, ${trouble})`);
+};
+
+function worseThanRoundRobin(
+  fleet: GeneratedFleet,
+  policy: PolicyName,
+  options: RunOptions,
+): string | undefined {
+  const figuresOf = (name: PolicyName): { p99Ms: number; errorsPercent: number } => {
+    const { latenciesMs, isError } = runFleet(fleet, name, options);
+    const sorted = latenciesMs.filter((_, request) => isError[request] === 0).sort();
+    const errorsPercent = 100 * (1 - sorted.length / latenciesMs.length);
+    return { p99Ms: sorted[Math.floor(0.99 * sorted.length)] ?? 0, errorsPercent };
+  };
+  const [own, simple] = [figuresOf(policy), figuresOf("weighted_round_robin")];
+  const ratio = own.p99Ms / simple.p99Ms;
+  const moreErrors = own.errorsPercent - simple.errorsPercent;
+  // A policy that fails another hundredth of the requests has no p99.
+  if (moreErrors < -1 || (ratio <= 1.1 && moreErrors <= 1)) return undefined;
+  return `p99 ${ratio.toFixed(2)} times, errors ${moreErrors.toFixed(1)} points more`;
+}

@@ -1,0 +1,45 @@
+import type { Timeline } from "../timeline.ts";
+import type { Cores } from "./shared-cores.ts";
+
+interface Work {
+  readonly demandMs: number;
+  readonly done: () => void;
+}
+
+/** A server that works on one request at a time, in order of arrival, as Node and Python do. */
+export class OneAtATime implements Cores {
+  /** A change applies from the next request on. */
+  speed: number;
+  readonly #timeline: Timeline;
+  /** The first one runs. */
+  readonly #queue: Work[] = [];
+  #cancelRunning: () => void = () => {};
+
+  constructor(timeline: Timeline, speed: number) {
+    this.#timeline = timeline;
+    this.speed = speed;
+  }
+
+  run(demandMs: number, done: () => void): () => void {
+    const work = { demandMs, done };
+    if (this.#queue.push(work) === 1) this.#startNext();
+    return () => this.#remove(work);
+  }
+
+  #remove(work: Work): void {
+    const index = this.#queue.indexOf(work);
+    if (index < 0) return;
+    this.#queue.splice(index, 1);
+    if (index === 0) this.#startNext();
+  }
+
+  #startNext(): void {
+    this.#cancelRunning();
+    const [work] = this.#queue;
+    if (work === undefined) return;
+    this.#cancelRunning = this.#timeline.after(work.demandMs / this.speed, () => {
+      this.#remove(work);
+      work.done();
+    });
+  }
+}

@@ -1,0 +1,31 @@
+export interface Probe {
+  readonly inFlight: number;
+  readonly latencyMs: number;
+}
+
+const KEPT = 64;
+
+/** The last latencies of a server, by the number of requests that each found there. */
+export class LatenciesByLoad {
+  readonly #latencies: (number[] | undefined)[] = [];
+  readonly #medians: (number | undefined)[] = [];
+
+  add(inFlight: number, latencyMs: number): void {
+    this.#latencies[inFlight] ??= [];
+    const latencies = this.#latencies[inFlight];
+    if (latencies.push(latencyMs) > KEPT) latencies.shift();
+    this.#medians[inFlight] = undefined;
+  }
+
+  /** At the nearest load that has any; 0 before the first. */
+  medianAt(inFlight: number): number {
+    for (let away = 0; away <= Math.max(inFlight, this.#latencies.length); away++) {
+      const at = this.#latencies[inFlight - away] === undefined ? inFlight + away : inFlight - away;
+      const latencies = this.#latencies[at];
+      if (latencies === undefined) continue;
+      this.#medians[at] ??= Float64Array.from(latencies).sort()[latencies.length >> 1];
+      return this.#medians[at] ?? 0;
+    }
+    return 0;
+  }
+}
