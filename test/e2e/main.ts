@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|upgrade [--json] [--small] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade [--json] [--small] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 import { alarms } from "./alarms.ts";
 import { dashboard } from "./dashboard.ts";
@@ -15,6 +15,7 @@ import { partition } from "./partition.ts";
 import { replicas } from "./replicas.ts";
 import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./scale.ts";
 import { sessionCookies } from "./session-cookies.ts";
+import { smallFleet } from "./small-fleet.ts";
 import { tcp } from "./tcp.ts";
 import { upgrade } from "./upgrade.ts";
 import { xds } from "./xds.ts";
@@ -39,11 +40,12 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     haproxy,
     dashboard,
     alarms,
+    "small-fleet": smallFleet,
     upgrade,
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|upgrade [--json] [--small] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade [--json] [--small] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
