@@ -17,7 +17,7 @@ export interface BalancingOptions {
   readonly only: string;
   /** One seed, and the main scenarios only. */
   readonly quick: boolean;
-  /** Three seeds for every policy and scenario, and a new picture for the docs. */
+  /** Three seeds for every policy, not only for `adaptive` and its peers. */
   readonly long: boolean;
   readonly say: (line: string) => void;
 }
@@ -85,7 +85,7 @@ export async function balancing(options: BalancingOptions): Promise<BenchResult>
     peers[`p99_ratio_prequal_${name.scenario}_80`] = round(resultOf(name).p99Ms / oracleMs);
     say(`${name.scenario}, 80 %, prequal: ${describe(resultOf(name), oracleMs)}`);
   }
-  if (long && only === "") await writePlot(figures);
+  if (!quick && only === "") await writePlot(figures);
   return { figures: { adaptive_worst_ratio_to_simple: round(worst), ...figures }, peers };
 }
 
