@@ -68,6 +68,8 @@ export class FakeCarrier implements StreamCarrier {
     return this.said.filter((frame) => frame.endsWith("END")).length;
   }
 
+  carried(): void {}
+
   forget(stream: Http2Stream): void {
     this.forgotten.push(stream);
   }

@@ -6,7 +6,16 @@ import type { Exchange } from "../../../ports/exchange.ts";
 import { EndpointPools } from "../endpoint-pools.ts";
 import { literalField } from "./block-builder.ts";
 import { Http2ClientConnection } from "./client-connection.ts";
-import { END_HEADERS, END_STREAM, HEADERS, PREFACE, PUSH_PROMISE } from "./frames.ts";
+import {
+  DATA,
+  END_HEADERS,
+  END_STREAM,
+  HEADERS,
+  PING,
+  PREFACE,
+  PUSH_PROMISE,
+  WINDOW_UPDATE,
+} from "./frames.ts";
 
 /** A client that sends requests and never reads. */
 class DeafClient extends Socket {
@@ -90,4 +99,28 @@ test("a finished connection is closed when its client does not read the end", ()
 
 test("a client whose machine is gone is noticed, even while a call is silent", () => {
   expect(connect().client.keepAliveDelayMs).toBe(30_000);
+});
+
+/** What grpc-go sends for each message that it receives, to size its windows. */
+const SIZING: readonly Frame[] = [
+  { type: WINDOW_UPDATE, flags: 0, id: 0, payload: Buffer.from([0, 0, 0, 1]) },
+  { type: PING, flags: 0, id: 0, payload: Buffer.alloc(8) },
+];
+
+test.each([
+  { what: "sends messages", sent: 1, received: 0, isOpen: true },
+  { what: "receives messages", sent: 0, received: 1, isOpen: true },
+  { what: "carries nothing", sent: 0, received: 0, isOpen: false },
+])("pings beside a stream that $what leave it open: $isOpen", ({ sent, received, isOpen }) => {
+  const { client, connection } = connect();
+  client.say([{ ...request(1, "POST"), flags: END_HEADERS }]);
+  const stream = connection.streams.get(1);
+  const message = Buffer.alloc(1);
+  for (let count = 0; count < 12_000 && client.writable; count++) {
+    stream?.data(message, 0, received, false);
+    client.say(
+      sent === 0 ? SIZING : [{ type: DATA, flags: 0, id: 1, payload: message }, ...SIZING],
+    );
+  }
+  expect(client.writable).toBe(isOpen);
 });

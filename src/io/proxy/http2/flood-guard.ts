@@ -7,6 +7,9 @@ const EACH_SECOND = 1_000;
 /** Each finished request covers the cost of the pings and window updates around it. */
 const EARNED_BY_REQUEST = 20;
 
+/** The same for each piece of a body, in either direction: grpc-go answers one with a ping and two small window updates. */
+const EARNED_BY_DATA = 4;
+
 /**
  * Cost of a stream that is reset before its response, which is cheap for the sender only. Clients with short
  * deadlines reset many streams, but not nearly all.
@@ -33,6 +36,11 @@ export class FloodGuard {
   /** Counts a finished request or response. */
   earn(): void {
     this.#left = Math.min(BURST, this.#left + EARNED_BY_REQUEST);
+  }
+
+  /** Counts a piece of a body. A stream may last for days, and finish nothing meanwhile. */
+  earnByData(): void {
+    this.#left = Math.min(BURST, this.#left + EARNED_BY_DATA);
   }
 
   secondPassed(): void {

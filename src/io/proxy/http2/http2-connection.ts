@@ -75,6 +75,10 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
     if (stream.isAnswered) this.guard.earn();
   }
 
+  carried(): void {
+    this.guard.earnByData();
+  }
+
   /** Sends this side's settings. @param settings pairs of identifier and value. */
   protected greet(settings: readonly (readonly [setting: number, value: number])[]): void {
     // Without a dynamic table, blocks are self-contained and can be forwarded unchanged.
@@ -129,6 +133,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
     if (!stream.takes(length)) {
       throw new ConnectionFault(FLOW_CONTROL_ERROR, "more data arrived than the window allows");
     }
+    if (to > from) this.carried();
     if (padding > 0) stream.credit(padding);
     if (isEnd) stream.hasPeerEnded = true;
     stream.user?.data(bytes, from, to, isEnd);

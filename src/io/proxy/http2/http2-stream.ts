@@ -39,6 +39,8 @@ export interface StreamCarrier {
   readonly answers: boolean;
   /** Removes a stream that both sides have ended, or that was reset. */
   forget(stream: Http2Stream): void;
+  /** A stream was given data. Not called for each frame, since a peer could multiply these with tiny windows. */
+  carried(): void;
 }
 
 /** Window updates are sent for half a window at a time. */
@@ -106,6 +108,7 @@ export class Http2Stream {
     if (this.isClosed) return;
     const length = to - from;
     const carrier = this.#carrier;
+    if (length > 0) carrier.carried();
     const isFree =
       this.#held.length === 0 &&
       length <= this.sendWindow &&
