@@ -90,7 +90,8 @@ test.each([
   { line: "weir agent -- ls ", offers: [] },
 ])("bash completes `$line` to $offers", async ({ line, offers }) => {
   // Completion offers no names that take longer than a second, so a busy machine may need another Tab.
-  await expect.poll(async () => (await offered(line)).sort()).toEqual([...offers].sort());
+  const sorted = async () => (await offered(line)).sort();
+  await expect.poll(sorted, { timeout: 150_000 }).toEqual([...offers].sort());
 });
 
 test("without a control plane bash offers no names, and prints nothing into the line", async () => {

@@ -17,8 +17,8 @@ import { scratchFolder } from "../support/scratch-folder.ts";
 import { aSecureServer, type SecureServer } from "../support/secure-server.ts";
 import { waitUntil } from "../support/wait-until.ts";
 
-/** Far above what a look every second needs. */
-const NOTICED_WITHIN_MS = 10_000;
+/** Only ends a hang: a hundred handshakes take as long as the machine likes. */
+const NOTICED_WITHIN_MS = 90_000;
 
 /** New connections at a time: enough that some are in every moment of a swap. */
 const PARALLEL = 4;

@@ -22,7 +22,8 @@ export class CheckRun {
     const errors = findings.filter(({ severity }) => severity === "error");
     const isOnlyBusy =
       errors.length > 0 && errors.every(({ id }) => OF_A_BUSY_MACHINE.includes(id));
-    this.exit = exit === 1 && isOnlyBusy ? 0 : exit;
+    // With `--wait`, errors end the command with 7.
+    this.exit = (exit === 1 || exit === 7) && isOnlyBusy ? 0 : exit;
     this.findings = findings;
   }
 
