@@ -1,8 +1,9 @@
 /** A moving average that knows how many samples it stands on. */
 export class Mean {
-  value: number;
+  // Numbers from the start: V8 allocates for each write to a field that was once `undefined`.
+  value = 0;
   /** Need not be whole: old samples count less. */
-  count: number;
+  count = 0;
 
   constructor(value = 0, count = 0) {
     this.value = value;

@@ -42,6 +42,9 @@ const MIN_CLAIMED_SLOWNESS = 0.85;
 /** So many owed turns outweigh one request in flight. More than for a client's own requests, since a report counts all. */
 const TURNS_PER_REQUEST = 20;
 
+/** With `?.` instead, V8 would allocate each number that is read. */
+const NO_REPORT: LoadReport = { inFlight: 0, idleMs: 0, errorRate: 0 };
+
 /** Costs are whole numbers of this part of a request: V8 allocates 16 bytes for any other number that a function returns. */
 const PARTS = 1_024;
 const MAX_COST = 2 ** 30 - 1;
@@ -101,7 +104,7 @@ export class ReportPool {
     }
     if (this.#loads.length < MIN_REPORTS) return false;
     if (this.#usualLoadPerWeight.value * weightOf(holder) >= MIN_USUAL_LOAD) return true;
-    return ((holder.report?.inFlight ?? 0) + 1) * holder.reportedCost >= STRIKING_COST;
+    return ((holder.report ?? NO_REPORT).inFlight + 1) * holder.reportedCost >= STRIKING_COST;
   }
 
   /** @returns the endpoint of a similar weight with the least load; the holder of the turn while it is probably as good */
@@ -129,7 +132,7 @@ export class ReportPool {
 
   #costOf(load: EndpointLoad, hasReport: boolean, countsOwed: boolean): number {
     const usual = this.#usualLoadPerWeight.value * weightOf(load);
-    const fresh = load.report?.inFlight ?? 0;
+    const fresh = (load.report ?? NO_REPORT).inFlight;
     const faded = (this.#nowMs - load.reportedAtMs) / FADE_MS;
     // Without a report it is taken to have somewhat more than usual.
     const reported = hasReport
