@@ -12,7 +12,8 @@ interface Entry {
  * Virtual time of a whole world: events in order of their time.
  */
 export class Timeline {
-  readonly #entries = new TinyQueue<Entry>([], inOrder);
+  #entries = new TinyQueue<Entry>([], inOrder);
+  #cancelsSincePurge = 0;
   #nowMs = 0;
   #order = 0;
   /** Events that ran. */
@@ -31,7 +32,15 @@ export class Timeline {
     this.#entries.push(entry);
     return () => {
       entry.task = undefined;
+      if (++this.#cancelsSincePurge > this.#entries.length / 2 + 100) this.#purge();
     };
+  }
+
+  /** Most timeouts are cancelled long before they are due, and would slow down the queue until then. */
+  #purge(): void {
+    this.#cancelsSincePurge = 0;
+    const waiting = this.#entries.data.filter(({ task }) => task !== undefined);
+    this.#entries = new TinyQueue(waiting, inOrder);
   }
 
   /** Lets all promises settle. */
