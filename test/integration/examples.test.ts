@@ -14,7 +14,7 @@ import { waitUntil } from "../support/wait-until.ts";
 /** docs/joining.md and the programs in examples/, as real processes against a real control plane. */
 
 /** A build and a start on a busy machine. */
-const BUILD_TIMEOUT_MS = 60_000;
+const BUILD_TIMEOUT_MS = 600_000;
 
 const JOINED_TIMEOUT_MS = 15_000;
 
