@@ -1,7 +1,7 @@
 import type { EndpointLoad } from "../core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../core/balancing/load-report.ts";
 import type { Address } from "../core/model/instance.ts";
-import type { Outcome } from "../core/resilience/outcome.ts";
+import type { Outcome } from "../core/model/outcome.ts";
 import type { ChannelEndpoint } from "../ports/channel-balancing.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { AttemptTarget } from "../ports/exchange.ts";

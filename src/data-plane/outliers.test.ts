@@ -3,7 +3,7 @@ import { endpointNamed } from "../../test/support/loads.ts";
 import { seededRandom } from "../../test/support/seeded-random.ts";
 import type { PolicyName } from "../core/balancing/policy.ts";
 import { serviceKey } from "../core/model/names.ts";
-import type { Outcome } from "../core/resilience/outcome.ts";
+import type { Outcome } from "../core/model/outcome.ts";
 import { ONE_CLIENT_FAILURES, OUTLIER_FAILURES } from "./outliers.ts";
 import { UpstreamService } from "./upstream-service.ts";
 

@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../core/balancing/endpoint-load.ts";
-import type { Outcome } from "../core/resilience/outcome.ts";
+import type { Outcome } from "../core/model/outcome.ts";
 import { LatencyHistogram } from "../core/telemetry/latency-histogram.ts";
 
 /** What happened to the attempts that went to one endpoint, or to any of a service. */

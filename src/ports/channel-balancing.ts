@@ -1,7 +1,7 @@
 import type { LoadReport } from "../core/balancing/load-report.ts";
 import type { Address } from "../core/model/instance.ts";
 import type { ServiceKey } from "../core/model/names.ts";
-import type { Outcome } from "../core/resilience/outcome.ts";
+import type { Outcome } from "../core/model/outcome.ts";
 
 /**
  * Balancing for clients that keep a connection to each endpoint: the mesh lists the endpoints and picks

@@ -1,5 +1,5 @@
+import type { Outcome } from "../model/outcome.ts";
 import type { Random } from "../model/random.ts";
-import type { Outcome } from "../resilience/outcome.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
 import { Mean } from "./mean.ts";

@@ -1,6 +1,6 @@
 import { mix32 } from "../model/hash.ts";
+import type { Outcome } from "../model/outcome.ts";
 import type { Random } from "../model/random.ts";
-import type { Outcome } from "../resilience/outcome.ts";
 import type { Level } from "./candidates.ts";
 import { type EndpointLoad, NO_LEVEL } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { equalLoads, scorekeeperOf } from "../../../test/support/loads.ts";
 import { lognormal } from "../../../test/support/random-times.ts";
 import { seededRandom } from "../../../test/support/seeded-random.ts";
-import type { Outcome } from "../resilience/outcome.ts";
+import type { Outcome } from "../model/outcome.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 
 type Result = readonly [outcome: Outcome, ms: number];

@@ -1,4 +1,4 @@
-import type { Outcome } from "../resilience/outcome.ts";
+import type { Outcome } from "../model/outcome.ts";
 import { type EndpointLoad, LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
 import { beyond, FEW_SAMPLES, MAX_DEVIATION, Mean } from "./mean.ts";
 import { weightOf } from "./weights.ts";

@@ -1,4 +1,4 @@
-import type { Outcome } from "../resilience/outcome.ts";
+import type { Outcome } from "../model/outcome.ts";
 import { LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
 import type { ServedReport } from "./load-report.ts";
 import { LogTimeMean } from "./mean.ts";

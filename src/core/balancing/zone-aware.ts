@@ -1,6 +1,6 @@
 import type { Locality } from "../model/instance.ts";
+import type { Outcome } from "../model/outcome.ts";
 import type { Random } from "../model/random.ts";
-import type { Outcome } from "../resilience/outcome.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
 import type { Policy } from "./policy.ts";

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import type { Outcome } from "../model/outcome.ts";
 import { grpcCodeOfAnswer } from "./grpc-status.ts";
-import { type AttemptEnd, type Outcome, outcomeOfAttempt, outcomeOfCall } from "./outcome.ts";
+import { type AttemptEnd, outcomeOfAttempt, outcomeOfCall } from "./outcome.ts";
 
 test.each([
   ["responded", 200, "success"],

@@ -1,3 +1,4 @@
+import type { Outcome } from "../model/outcome.ts";
 import { CLIENT_CLOSED_REQUEST, httpStatusOf } from "./grpc-status.ts";
 
 /**
@@ -26,13 +27,6 @@ export type AttemptEnd =
   | "client-gone"
   | "client-slow"
   | "client-invalid";
-
-/**
- * The result of an attempt for balancing and statistics. `failure` is the endpoint's fault; of a `cancelled`
- * attempt only the duration counts. `refused` is a 4xx, which may be the client's fault or the endpoint's: statistics count it
- * as a success, and balancing holds it against an endpoint that refuses more than the others.
- */
-export type Outcome = "success" | "refused" | "failure" | "cancelled";
 
 /** @param status of a complete HTTP response; 0 for a TCP connection. */
 export function outcomeOfStatus(status: number): Outcome {

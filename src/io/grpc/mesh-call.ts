@@ -4,7 +4,8 @@ import {
   type Metadata,
   connectivityState as State,
 } from "@grpc/grpc-js";
-import { type Outcome, outcomeOfCall } from "../../core/resilience/outcome.ts";
+import type { Outcome } from "../../core/model/outcome.ts";
+import { outcomeOfCall } from "../../core/resilience/outcome.ts";
 import type { ChannelEndpoint, ChannelService } from "../../ports/channel-balancing.ts";
 import { decodeOrcaReport, GRPC_REPORT } from "../wire/orca-report.ts";
 import { AnswerHold, type CallListener } from "./mesh-answer.ts";

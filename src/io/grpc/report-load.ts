@@ -1,6 +1,7 @@
 import { Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/grpc-js";
 import { ServedLoad } from "../../core/balancing/served-load.ts";
-import { type Outcome, outcomeOfCall } from "../../core/resilience/outcome.ts";
+import type { Outcome } from "../../core/model/outcome.ts";
+import { outcomeOfCall } from "../../core/resilience/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { encodeOrcaReport, GRPC_REPORT } from "../wire/orca-report.ts";
 

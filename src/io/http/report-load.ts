@@ -2,7 +2,8 @@ import type { Server } from "node:http";
 import onHeaders from "on-headers";
 import { orcaReport, REPORT_HEADER, REPORT_WISH } from "../../core/balancing/orca-report.ts";
 import { ServedLoad } from "../../core/balancing/served-load.ts";
-import { type Outcome, outcomeOfStatus } from "../../core/resilience/outcome.ts";
+import type { Outcome } from "../../core/model/outcome.ts";
+import { outcomeOfStatus } from "../../core/resilience/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 
 /** Lets a server report its load with its responses to those that ask for it. */

@@ -3,8 +3,8 @@ import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
 import type { PolicyName } from "../../../src/core/balancing/policy.ts";
 import type { Endpoint } from "../../../src/core/model/endpoint.ts";
 import type { ServiceKey } from "../../../src/core/model/names.ts";
+import type { Outcome } from "../../../src/core/model/outcome.ts";
 import type { Random } from "../../../src/core/model/random.ts";
-import type { Outcome } from "../../../src/core/resilience/outcome.ts";
 import { type ServiceSettings, UpstreamService } from "../../../src/data-plane/upstream-service.ts";
 import type { SimHost } from "./sim-host.ts";
 

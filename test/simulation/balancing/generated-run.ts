@@ -1,8 +1,8 @@
 import type { PolicyName } from "../../../src/core/balancing/policy.ts";
 import { ServedLoad } from "../../../src/core/balancing/served-load.ts";
 import { newFastRandom } from "../../../src/core/model/fast-random.ts";
+import type { Outcome } from "../../../src/core/model/outcome.ts";
 import type { Random } from "../../../src/core/model/random.ts";
-import type { Outcome } from "../../../src/core/resilience/outcome.ts";
 import { endpointNamed } from "../../support/loads.ts";
 import { exponential, lognormal } from "../../support/random-times.ts";
 import { Timeline } from "../timeline.ts";

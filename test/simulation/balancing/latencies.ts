@@ -1,4 +1,4 @@
-import type { Outcome } from "../../../src/core/resilience/outcome.ts";
+import type { Outcome } from "../../../src/core/model/outcome.ts";
 
 export interface Figures {
   readonly p50Ms: number;

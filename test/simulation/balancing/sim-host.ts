@@ -1,6 +1,6 @@
 import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
 import { ServedLoad } from "../../../src/core/balancing/served-load.ts";
-import type { Outcome } from "../../../src/core/resilience/outcome.ts";
+import type { Outcome } from "../../../src/core/model/outcome.ts";
 import type { Timeline } from "../timeline.ts";
 import { LatenciesByLoad, type Probe } from "./prequal-server.ts";
 import { ALWAYS_IDLE, type Scenario } from "./scenarios.ts";
