@@ -31,7 +31,7 @@ const MIN_SPEED_PER_SAMPLE = 0.25;
 
 /** A longer row of errors costs weight until the next success; at most so much that this comes soon after a recovery. */
 const HARMLESS_ROW = 3;
-const MIN_ROW_FACTOR = 1 / 16;
+const MIN_ROW_FACTOR = 1 / 8;
 
 /** Keeps a ratio of success rates finite. */
 const MIN_SUCCESSES = 0.02;
