@@ -43,7 +43,7 @@ export function explanationNotes(
     `endpoints, states, weights and priorities: ${sourceText(list)}`,
     agent === undefined
       ? "this is what an agent with default settings does before its first request; --agent HOST:PORT asks a running one"
-      : `requests in flight and response times (5 s for a failure): measured by the agent at ${agent}; reports: by the endpoints themselves`,
+      : `requests in flight and times to the first byte: measured by the agent at ${agent}; reports: by the endpoints themselves`,
   ];
   if (client !== undefined) {
     const picked = endpoints.find(({ probability }) => probability === 1);

@@ -20,7 +20,7 @@ test.each([
 });
 
 test.each([
-  ["", "", "is missing; use one of adaptive"],
+  ["", "", "is missing its policy; use one of adaptive"],
   ["fastest", "", '"fastest" is unknown; use one of adaptive'],
   ["?session=cookie:a", "", "is missing"],
   ["adaptive?", "", '"" is no parameter; use hashOn'],

@@ -72,7 +72,7 @@ export function isHashOn(text: string): boolean {
 export function readBalancing(text: string): Balancing | BalancingFault {
   const [policy = "", query] = text.split("?", 2);
   if (!isPolicyName(policy)) {
-    const what = policy === "" ? "is missing" : `${echo(policy)} is unknown`;
+    const what = policy === "" ? "is missing its policy" : `${echo(policy)} is unknown`;
     return { parameter: "", description: `${what}; use one of ${POLICY_NAMES.join(", ")}` };
   }
   let balancing: Balancing = { policy };

@@ -142,6 +142,17 @@ test("peak_ewma keeps away from the endpoint that answers slowly", () => {
   ).toBeLessThan(0.02);
 });
 
+test.each([
+  { policy: "adaptive", scores: { reliability: 0.1 }, by: "errors" },
+  { policy: "adaptive", scores: { likelySpeed: 0.1 }, by: "slow" },
+  { policy: "least_request", scores: { likelySpeed: 0.1 }, by: undefined },
+  { policy: "round_robin", scores: { reliability: 0.1 }, by: undefined },
+] as const)("$policy names $by for a candidate with $scores", ({ policy, scores, by }) => {
+  const loads = equalLoads(2).map((load, i) => (i === 0 ? Object.assign(load, scores) : load));
+  const { endpoints } = explained(loads, { policy });
+  expect(endpoints.map(({ reason }) => reason?.by)).toEqual([by, undefined]);
+});
+
 test("adaptive uses the reports for each pick while they are fresh", () => {
   const share = (ageMs: number, loads = equalLoads(20)) => {
     for (const [i, load] of loads.entries()) {

@@ -6,7 +6,7 @@ import { EndpointLoad } from "./endpoint-load.ts";
 import { type PickedBy, type PickShares, pickShares } from "./pick-shares.ts";
 import type { PolicyName } from "./policy.ts";
 import { PolicyByLevel } from "./policy-by-level.ts";
-import { type Reason, whyLastResort, whyNoCandidate } from "./reason.ts";
+import { type Reason, whyAvoided, whyLastResort, whyNoCandidate } from "./reason.ts";
 import { type Subset, withSubsets } from "./subset.ts";
 
 /** What the next request to a service meets. */
@@ -55,7 +55,8 @@ export function explain(situation: Situation, key: string | undefined): Explanat
   const isUnused = new Set(loadsOf(all).filter((load) => !isCandidate.has(load)));
   const reasonOf = (load: EndpointLoad): Reason | undefined => {
     const found = objections.get(load);
-    if (isCandidate.has(load)) return found ?? whyLastResort(load, nowMs);
+    if (isCandidate.has(load))
+      return found ?? whyLastResort(load, nowMs) ?? whyAvoided(load, policy);
     if (isUnused.has(load)) return UNUSED;
     return found?.by === "unix-socket" ? found : whyNoCandidate(load, candidates[0], nowMs);
   };

@@ -1,10 +1,12 @@
 import type { EndpointLoad } from "./endpoint-load.ts";
+import type { PolicyName } from "./policy.ts";
 
 /** Why an endpoint gets no requests, or would get none if there were a better one. */
 export interface Reason {
   /**
    * `unix-socket`: it is at one that the agent's settings do not allow. `port`: it lacks the port that they name; it is picked
    * all the same, and the request fails. `weight`: of 0. `subset`: the agent uses only some endpoints.
+   * `errors`, `slow`: it gets requests, but less than its share.
    */
   readonly by:
     | "unix-socket"
@@ -14,7 +16,9 @@ export interface Reason {
     | "ejected"
     | "weight"
     | "subset"
-    | "priority";
+    | "priority"
+    | "errors"
+    | "slow";
   /** For people. */
   readonly why: string;
 }
@@ -61,6 +65,29 @@ export function whyNoCandidate(
 export function whyLastResort(load: EndpointLoad, nowMs: number): Reason | undefined {
   const flaw = FLAWS.find(({ has }) => has(load));
   return flaw && { by: flaw.by, why: `${flaw.what(load, nowMs)}; no other endpoint is better` };
+}
+
+/** Policies that go by what `Scorekeeper` found: by errors alone, or also by speed. */
+const SCORED: { readonly [Name in PolicyName]?: "errors" | "speed" } = {
+  least_request: "errors",
+  least_request_full_scan: "errors",
+  peak_ewma: "speed",
+  adaptive: "speed",
+};
+
+/** A smaller loss of weight needs no explanation. */
+const NOTABLE_FACTOR = 0.7;
+
+/** Why a policy gives an ordinary candidate less than its share, whatever its load. */
+export function whyAvoided(load: EndpointLoad, policy: PolicyName): Reason | undefined {
+  const scored = SCORED[policy];
+  if (scored !== undefined && load.reliability < NOTABLE_FACTOR) {
+    const percent = Math.round(100 * load.errors.value);
+    const why = `${percent} % of its recent requests failed or were refused (4xx), more than at other endpoints`;
+    return { by: "errors", why };
+  }
+  if (scored !== "speed" || load.likelySpeed >= NOTABLE_FACTOR) return undefined;
+  return { by: "slow", why: "it responds more slowly than other endpoints" };
 }
 
 function whyEjected({ ejection }: EndpointLoad, nowMs: number): string {
