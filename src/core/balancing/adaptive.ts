@@ -16,7 +16,7 @@ const MIN_TRIED = 0.03;
 const TURNS = 50;
 
 /** How often an endpoint that reports is challenged by one that does not. Below 1, because load does less harm where it is known. */
-const SILENT_CHALLENGES = 0.4;
+const SILENT_CHALLENGES = 0.55;
 
 /** The guard takes a failure for a response of this duration, so that reports which lead to failures do harm. */
 const FAILURE_MS = 5_000;

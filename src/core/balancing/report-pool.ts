@@ -30,11 +30,11 @@ const MIN_USUAL_LOAD = 1 / 3;
 const STRIKING_COST = 3;
 
 /** Logarithms of times, and error rates, that differ by less are equal. */
-const TIME_TOLERANCE = 0.2;
+const TIME_TOLERANCE = 0.15;
 const ERROR_TOLERANCE = 0.1;
 
 /** Below 1, because a program that only waits seems the slower, the fewer requests it has: it would never get more. */
-const SLOWNESS_POWER = 0.8;
+const SLOWNESS_POWER = 0.65;
 
 /** A claim to be faster than others gains little: when it is wrong, the endpoint gets more than it can do. */
 const MIN_CLAIMED_SLOWNESS = 0.85;
@@ -56,7 +56,8 @@ const MAX_COST = 2 ** 30 - 1;
 export class ReportPool {
   /** Oldest first, each endpoint once. */
   readonly #loads: EndpointLoad[] = [];
-  readonly #usualLogIdleMs = new Mean();
+  /** Not of logarithms: endpoints that claim to be very fast would make the honest ones seem slow. */
+  readonly #usualIdleMs = new Mean();
   readonly #usualLoadPerWeight = new Mean();
   /** Rises slowly, so that requests have left a failing endpoint before its errors seem usual. */
   readonly #usualErrorRate = new Mean(0, REPORTS);
@@ -68,13 +69,13 @@ export class ReportPool {
   add(load: EndpointLoad, report: LoadReport): void {
     const weight = weightOf(load);
     const mostLoad = 2 * this.#usualLoadPerWeight.value + 4 / weight;
-    this.#usualLoadPerWeight.add(Math.min(mostLoad, Math.round(report.inFlight) / weight), REPORTS);
+    const requests = Math.max(Math.round(report.inFlight), load.inFlight - 1);
+    this.#usualLoadPerWeight.add(Math.min(mostLoad, requests / weight), REPORTS);
     let slowness = 1;
     if (report.idleMs > 0) {
-      const usual = this.#usualLogIdleMs;
-      const slower = Math.log(report.idleMs) - usual.value;
-      if (usual.count > 0) slowness = Math.exp(SLOWNESS_POWER * beyond(slower, TIME_TOLERANCE));
-      usual.add(usual.value + slower - (usual.count > 0 ? beyond(slower, 1) : 0), REPORTS);
+      const usualMs = this.#usualIdleMs.value || report.idleMs;
+      slowness = Math.exp(SLOWNESS_POWER * beyond(Math.log(report.idleMs / usualMs), TIME_TOLERANCE));
+      this.#usualIdleMs.add(Math.min(report.idleMs, 2 * usualMs), REPORTS);
     }
     const moreErrors = report.errorRate - this.#usualErrorRate.value - ERROR_TOLERANCE;
     this.#usualErrorRate.add(report.errorRate - Math.max(0, moreErrors), REPORTS);
@@ -140,7 +141,10 @@ export class ReportPool {
       : Math.floor(usual + 1 + Math.sqrt(usual) / 2);
     // All that are idle are equally good.
     const requests = Math.max(reported < 1 ? 0 : reported, load.inFlight) + 1;
-    const cost = (requests * (hasReport ? load.reportedCost : 1)) / load.reliability;
+    const stillFails = load.isFailing && this.#nowMs - load.reportedAtMs <= MAX_AGE_OF_ALL_MS;
+    const each = hasReport || stillFails ? load.reportedCost : 1;
+    // What this client measured itself exposes an endpoint that claims to be idle.
+    const cost = (requests * each) / (load.reliability * Math.min(1, load.speed));
     // In halves, so that a few owed turns break no ties.
     const owed = countsOwed ? Math.trunc((2 * load.owedTurns) / TURNS_PER_REQUEST) / 2 : 0;
     return Math.min(MAX_COST, (cost - owed) * PARTS) | 0;

@@ -137,15 +137,15 @@ export class Scorekeeper {
     }
     if (errors.count === 0) return;
     const usual = this.#usualErrors.value;
-    const byChance = CERTAIN * Math.sqrt((usual * (1 - usual)) / errors.count);
+    const excess = errors.value - usual;
+    const error = Math.sqrt((usual * (1 - usual)) / errors.count);
     // One error proves nothing, however rare errors are.
-    const more = beyond(
-      errors.value - usual,
-      ERROR_TOLERANCE + Math.max(1 / errors.count, byChance),
-    );
+    const one = 1 / errors.count;
+    const more = beyond(excess, ERROR_TOLERANCE + Math.max(one, CERTAIN * error));
     load.reliability = (1 - more / (1 - usual + MIN_SUCCESSES)) ** 3;
-    const isUnusual = errors.value > usual || errors.value === 1;
-    load.isFailing = more > 0 || (load.errorsInARow > 0 && isUnusual);
+    const isUnusual = excess > 0 || errors.value === 1;
+    load.isFailing =
+      excess > ERROR_TOLERANCE + Math.max(one, error) || (load.errorsInARow > 0 && isUnusual);
     if (!isUnusual || load.errorsInARow <= HARMLESS_ROW) return;
     load.reliability *= Math.max(MIN_ROW_FACTOR, HARMLESS_ROW / load.errorsInARow);
   }
