@@ -74,7 +74,9 @@ export class ReportPool {
     let slowness = 1;
     if (report.idleMs > 0) {
       const usualMs = this.#usualIdleMs.value || report.idleMs;
-      slowness = Math.exp(SLOWNESS_POWER * beyond(Math.log(report.idleMs / usualMs), TIME_TOLERANCE));
+      slowness = Math.exp(
+        SLOWNESS_POWER * beyond(Math.log(report.idleMs / usualMs), TIME_TOLERANCE),
+      );
       this.#usualIdleMs.add(Math.min(report.idleMs, 2 * usualMs), REPORTS);
     }
     const moreErrors = report.errorRate - this.#usualErrorRate.value - ERROR_TOLERANCE;

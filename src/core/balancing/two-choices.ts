@@ -6,6 +6,9 @@ import { WeightedLottery } from "./weighted-lottery.ts";
 import { WeightedRoundRobin } from "./weighted-round-robin.ts";
 import { isOfSimilarWeight, weightOf, weightsOf, withoutZeroWeights } from "./weights.ts";
 
+/** Where a draw lies within its part is independent of which part that is. */
+const PARTS = 65_536;
+
 /**
  * Weighted round robin, in which one other endpoint may take the turn if it is less loaded, or better. Equal endpoints take as
  * many turns from each other as they lose, so their shares follow their weights. Unlike a global minimum, it does not stampede
@@ -59,7 +62,9 @@ export class TwoChoices implements Policy {
     const unit = Math.min(weightOf(holder), weightOf(challenger));
     const holderPart = unit / weightOf(holder);
     const challengerPart = unit / weightOf(challenger);
-    const rounding = random();
+    // One draw serves three decisions: V8 would not inline more calls, and then allocate their results.
+    const draw = random();
+    const rounding = draw * PARTS - Math.floor(draw * PARTS);
     const held = Math.floor(holder.inFlight * holderPart + rounding);
     const offered = Math.floor(challenger.inFlight * challengerPart + rounding);
     let quality = holder.reliability / challenger.reliability;
@@ -76,12 +81,12 @@ export class TwoChoices implements Policy {
     const total = this.#totalWeight;
     const chance = Math.min(1, (total - weightOf(holder)) / (total - weightOf(challenger)));
     const weightLost = (1 - quality) * chance;
-    if (quality < 1 && random() * (quality + weightLost) < weightLost) return challenger;
+    if (quality < 1 && draw * (quality + weightLost) < weightLost) return challenger;
 
     const owed = holder.owedTurns * holderPart - challenger.owedTurns * challengerPart;
     const lead = held - offered - (claimsOwedTurns(holder) ? owed / TURNS_PER_REQUEST : 0);
     const isFarBehind = held > 2 * (offered + 1);
-    if (lead < 0.5 || (!isFarBehind && random() >= chance)) return holder;
+    if (lead < 0.5 || (!isFarBehind && 1 - draw > chance)) return holder;
     return passTurn(holder, challenger);
   }
 }
