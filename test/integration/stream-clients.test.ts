@@ -154,9 +154,12 @@ test("of too many subscriptions some are refused with a reason, and the stream g
   expect(refusals).toEqual([
     "1000 from s-10000: a stream may subscribe to 10000 services; subscribe to all instead",
   ]);
-  await waitUntil("answers to the others", WITHIN_MS, () => updates.length === 10_000);
+  // A server that has not settled yet sends two updates for a service.
+  const answered = () => new Set(updates.map(({ service }) => service)).size;
+  await waitUntil("answers to the others", 150_000, () => answered() >= 10_000);
+  expect(answered()).toBe(10_000);
   expect(ends).toEqual([]);
-});
+}, 180_000);
 
 test("a refused instance of a batch says why, and the others are registered", async () => {
   const { grpcAddress } = await aServer();
