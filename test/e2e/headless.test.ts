@@ -6,7 +6,9 @@ import { SMALL_SCALE } from "./scale.ts";
 test.skipIf(findNginx() === undefined)(
   "agents serve without a control plane, also one that is restarted meanwhile, and fail no request",
   async () => {
-    const { result, shortfalls } = await headless(SMALL_SCALE, () => undefined);
+    // Longer than the instances' renewals: a server that settles before they return lists none of them.
+    const scale = { ...SMALL_SCALE, settleAfter: "15s" };
+    const { result, shortfalls } = await headless(scale, () => undefined);
     expect(shortfalls).toEqual([]);
     expect(result.figures).toMatchObject({ failed: 0 });
   },
