@@ -59,7 +59,7 @@ test.skipIf(!hasPip)(
     expect(registered.exit, registered.stderr).toBe(0);
     const healthy = await weir("call", "python", "Check");
     expect(JSON.parse(healthy.stdout)).toEqual({ status: "SERVING" });
-    const unknown = await weir("call", "python", "Check", '{"service": "nobody"}');
+    const unknown = await weir("call", "python", "Check", '{"service": "missing"}');
     expect([unknown.exit, unknown.stderr]).toEqual([3, expect.stringMatching(/NOT_FOUND/)]);
   },
   PYTHON_TIMEOUT_MS,
