@@ -1,7 +1,9 @@
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
+import { createServer } from "node:tls";
 import { nkeys } from "nats";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { NatsBusOptions } from "../../src/io/nats/nats-bus.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import { ClientCertificateFiles } from "../../src/io/tls/client-certificates.ts";
@@ -211,6 +213,36 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
       ...certificates({ ca: authority.path, ...authority.issue({ commonName: "replica" }) }),
     });
     await shown.connected();
+  });
+
+  /** What `handshake_first` does, in front of a server of any release. @returns its port */
+  async function tlsFirst(files: { cert: string; key: string }): Promise<number> {
+    const server = await natsServer();
+    const keys = { cert: readFileSync(files.cert), key: readFileSync(files.key) };
+    const front = createServer(keys, (client) => {
+      const back = connect(server.port, "127.0.0.1");
+      back.once("data", (info) => {
+        client.write(String(info).replace("{", '{"tls_required":true,'));
+        back.pipe(client).pipe(back);
+      });
+      client.on("error", () => {}).on("close", () => back.destroy());
+      back.on("error", () => {}).on("close", () => client.destroy());
+    });
+    await new Promise<void>((resolve) => front.listen(0, "127.0.0.1", resolve));
+    onTestFinished(() => void front.close());
+    return (front.address() as AddressInfo).port;
+  }
+
+  test("a server that wants TLS before its greeting is connected, and its certificate is checked", async () => {
+    const authority = ca();
+    const port = await tlsFirst(authority.issue({ names: "IP:127.0.0.1" }));
+    const options = certificates({ ca: authority.path });
+    const trusting = natsBus({ servers: [`tls://127.0.0.1:${port}`], ...options });
+    const unknown = natsBus({ servers: [`tls://127.0.0.1:${port}`] });
+    const wrongName = natsBus({ servers: [`tls://localhost:${port}`], ...options });
+    await trusting.connected();
+    await unknown.problem(/the CA of the server's certificate is unknown/);
+    await wrongName.problem(/certificate is not for this host name/);
   });
 
   test("a server without TLS is refused when TLS is wanted", async () => {

@@ -1,3 +1,4 @@
+import type { ConnectionOptions } from "node:tls";
 import { connect, type NatsConnection } from "nats";
 import type { Random } from "../../core/model/random.ts";
 import type { ClientCertificates } from "../../ports/certificates.ts";
@@ -39,8 +40,13 @@ export async function dialNats(
 ): Promise<NatsConnection> {
   const timeout = options.dialTimeoutMs ?? DIAL_TIMEOUT_MS;
   const authenticator = authenticatorFor(options, server);
-  const { address, hasTls } = await findServer(server, timeout, options);
-  const tls = tlsOptions(server, options.certificates, hasTls);
+  const { certificates, clock, random } = options;
+  const greeting = { clock, random, tls: () => tlsOptions(server, certificates) };
+  const { address, hasTls, isTlsFirst } = await findServer(server, timeout, greeting);
+  // With options, the client refuses a server without TLS, so that an attacker in between cannot strip TLS
+  // that was configured. Otherwise TLS is used where the server offers it, as the client does by default.
+  const usesTls = certificates !== undefined || server.isTls || hasTls;
+  const tls: object = { ...(usesTls && greeting.tls()), handshakeFirst: isTlsFirst };
   return await connect({
     servers: `${address.includes(":") ? `[${address}]` : address}:${server.port}`,
     name: options.name,
@@ -55,21 +61,15 @@ export async function dialNats(
     resolve: false,
     noEcho: true,
     noAsyncTraces: true,
-    ...(tls && { tls }),
+    ...(usesTls && { tls }),
     ...(authenticator && { authenticator }),
   });
 }
 
-/**
- * With options, the client refuses a server without TLS, so that an attacker in between cannot strip TLS
- * that was configured. Otherwise TLS is used where the server offers it, as the client does by default.
- */
 function tlsOptions(
   server: NatsServer,
   certificates: ClientCertificates | undefined,
-  isOffered: boolean,
-): object | undefined {
-  if (certificates === undefined && !server.isTls && !isOffered) return undefined;
+): ConnectionOptions {
   const { ca, cert, key } = certificates?.current() ?? {};
   return {
     // Without `host` the client checks the certificate of a server named by address for "localhost".

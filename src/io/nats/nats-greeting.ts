@@ -1,5 +1,6 @@
 import { lookup } from "node:dns/promises";
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
+import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import type { Random } from "../../core/model/random.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { shuffled } from "./shuffled.ts";
@@ -7,6 +8,9 @@ import { TimedOutError, withinTime } from "./within-time.ts";
 
 /** An INFO line has some 500 bytes, and a few thousand with the URLs of a large cluster. */
 const MAX_GREETING_BYTES = 64 * 1024;
+
+/** Servers greet as soon as they accept. A slower one only costs a needless second connection. */
+const TLS_FIRST_AFTER_MS = 250;
 
 /** The answer did not come from a NATS server. */
 export class NotNatsError extends Error {
@@ -19,6 +23,15 @@ export interface Greeting {
   readonly address: string;
   /** The server offers or requires TLS. */
   readonly hasTls: boolean;
+  /** The server greets only after the TLS handshake: `handshake_first` in its configuration. */
+  readonly isTlsFirst: boolean;
+}
+
+export interface GreetingOptions {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** For a server that wants TLS before its greeting. */
+  readonly tls: () => ConnectionOptions;
 }
 
 /**
@@ -32,13 +45,15 @@ export interface Greeting {
 export async function findServer(
   { host, port }: { readonly host: string; readonly port: number },
   timeoutMs: number,
-  { clock, random }: { readonly clock: Clock; readonly random: Random },
+  options: GreetingOptions,
 ): Promise<Greeting> {
+  const { clock, random } = options;
   const addresses = await withinTime(addressesOf(host), timeoutMs, clock, "resolving its name");
   let last: unknown;
   for (const address of shuffled(addresses, random)) {
     try {
-      return { address, hasTls: hasTls(await greet(address, port, timeoutMs, clock)) };
+      const { line, isTlsFirst } = await greet(address, port, timeoutMs, options);
+      return { address, hasTls: hasTls(line) || isTlsFirst, isTlsFirst };
     } catch (error) {
       last = error;
     }
@@ -50,32 +65,91 @@ async function addressesOf(host: string): Promise<string[]> {
   return (await lookup(host, { all: true })).map(({ address }) => address);
 }
 
-/** Reads the server's INFO line, and closes the connection in every case. */
-function greet(address: string, port: number, timeoutMs: number, clock: Clock): Promise<string> {
+/**
+ * A server with `handshake_first` is silent until the client begins TLS, so a second connection tries that when the first one
+ * hears nothing. The first greeting counts. Closes both connections in every case.
+ */
+function greet(
+  address: string,
+  port: number,
+  timeoutMs: number,
+  { clock, tls }: GreetingOptions,
+): Promise<{ readonly line: string; readonly isTlsFirst: boolean }> {
   return new Promise((resolve, reject) => {
-    const socket = connect(port, address);
-    let text = "";
-    const end = (error?: Error): void => {
-      cancel();
-      socket.destroy();
-      if (error === undefined) resolve(text.slice(0, text.indexOf("\r\n")));
-      else reject(error);
+    const plain = connect(port, address);
+    let secure: Socket | undefined;
+    let plainFailure: Error | undefined;
+    let tlsFailure: Error | undefined;
+    let openCount = 1;
+    const end = (): void => {
+      cancelTls();
+      cancelTimeout();
+      plain.destroy();
+      secure?.destroy();
     };
-    const cancel = clock.after(timeoutMs, () => {
-      const how = socket.connecting
+    const greeted = (isTlsFirst: boolean) => (line: string) => {
+      end();
+      resolve({ line, isTlsFirst });
+    };
+    const fail = (error: Error): void => {
+      end();
+      reject(tlsFailure ?? plainFailure ?? error);
+    };
+    const cancelTls = clock.after(Math.min(TLS_FIRST_AFTER_MS, timeoutMs / 2), () => {
+      try {
+        secure = connectTls({ ...tls(), host: address, port });
+      } catch (error) {
+        if (!(error instanceof Error)) throw error;
+        tlsFailure = error;
+        return;
+      }
+      openCount++;
+      readGreeting(secure, greeted(true), (error) => {
+        if (isTlsRefusal(error)) tlsFailure = error;
+        if (--openCount === 0) fail(error);
+      });
+    });
+    const cancelTimeout = clock.after(timeoutMs, () => {
+      const how = plain.connecting
         ? "it does not answer: check the network and firewalls"
         : "it accepts connections but sends nothing: is it overloaded or frozen?";
-      end(new TimedOutError(how));
+      fail(new TimedOutError(how));
     });
-    socket.on("error", end);
-    socket.on("close", () => end(new NotNatsError("it closed the connection without a greeting")));
-    socket.on("data", (chunk: Buffer) => {
-      text += chunk.toString("latin1");
-      if (!"INFO ".startsWith(text.slice(0, 5).toUpperCase()) || text.length > MAX_GREETING_BYTES) {
-        end(new NotNatsError("it does not speak NATS"));
-      } else if (text.includes("\r\n")) end();
+    readGreeting(plain, greeted(false), (error) => {
+      plainFailure = error;
+      if (--openCount === 0) fail(error);
     });
   });
+}
+
+/** Calls one of the two callbacks, once. */
+function readGreeting(
+  socket: Socket,
+  greeted: (line: string) => void,
+  failed: (error: Error) => void,
+): void {
+  let text = "";
+  let isOver = false;
+  const end = (error?: Error): void => {
+    if (isOver) return;
+    isOver = true;
+    if (error === undefined) greeted(text.slice(0, text.indexOf("\r\n")));
+    else failed(error);
+  };
+  socket.on("error", end);
+  socket.on("close", () => end(new NotNatsError("it closed the connection without a greeting")));
+  socket.on("data", (chunk: Buffer) => {
+    text += chunk.toString("latin1");
+    if (!"INFO ".startsWith(text.slice(0, 5).toUpperCase()) || text.length > MAX_GREETING_BYTES) {
+      end(new NotNatsError("it does not speak NATS"));
+    } else if (text.includes("\r\n")) end();
+  });
+}
+
+/** Whether the peer speaks TLS, and one side refused the other. Errors of the network say nothing about that. */
+function isTlsRefusal(error: Error): boolean {
+  const code = "code" in error ? String(error.code) : "";
+  return code !== "" && !/^E[A-Z]+$|WRONG_VERSION|PACKET_LENGTH/.test(code);
 }
 
 function hasTls(line: string): boolean {
