@@ -51,6 +51,12 @@ export class BalancedEndpoint implements ChannelEndpoint {
     return nowMs;
   }
 
+  track(breakOff: (why: string) => void): () => void {
+    this.load.calls ??= new Set();
+    this.load.calls.add(breakOff);
+    return () => this.load.calls?.delete(breakOff);
+  }
+
   reported(report: LoadReport): void {
     this.#upstream.reported(this.load, report, this.#clock.nowMs());
   }

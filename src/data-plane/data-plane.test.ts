@@ -40,6 +40,7 @@ function started(disk: { saved: SavedKnowledge | undefined }) {
         },
       },
       retirePool: () => undefined,
+      cutPool: () => undefined,
     },
   );
   plane.start();

@@ -20,6 +20,7 @@ import { EndpointWatch } from "./endpoint-watch.ts";
 import { HealthMonitor } from "./health-monitor.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import type { RegistrationView } from "./local-registration.ts";
+import { type CutPool, LongConnections } from "./long-connections.ts";
 import { OutsideHosts } from "./outside-hosts.ts";
 import { RegistrationClient } from "./registration-client.ts";
 import { ReplicaList } from "./replica-list.ts";
@@ -56,6 +57,7 @@ export interface DataPlaneWorld {
   readonly signer?: Signer;
   /** Closes the connections to one process of an endpoint; `key` comes from `poolKey`. */
   readonly retirePool: (key: string) => void;
+  readonly cutPool: CutPool;
 }
 
 export interface DataPlaneOptions {
@@ -98,6 +100,7 @@ export class DataPlane {
   readonly #replicas: ReplicaList;
   readonly #sockets: AllowedSockets;
   readonly #sessionDrains: SessionDrains | undefined;
+  readonly #longConnections: LongConnections;
   readonly #seen = new VersionVector();
   #watch: EndpointWatch | undefined;
   #registrations: RegistrationClient | undefined;
@@ -113,6 +116,7 @@ export class DataPlane {
     this.#replicas = new ReplicaList(config.controlPlane, random, usesListedReplicas);
     this.#sockets = new AllowedSockets(config.unixSockets);
     this.#sessionDrains = world.signer && new SessionDrains(clock);
+    this.#longConnections = new LongConnections(world);
     this.table = this.#newTable();
     const content = () => ({ services: this.table.saved(), positions: this.#seen.list() });
     this.#saver = new StateSaver({ store: lastKnownGood, clock, log, content });
@@ -191,6 +195,7 @@ export class DataPlane {
     await this.#watch?.stop();
     this.#ejections.stop();
     this.#sessionDrains?.stop();
+    this.#longConnections.stop();
     await this.#saver.stop();
   }
 
@@ -233,6 +238,7 @@ export class DataPlane {
       settingsOf: (key) => settingsFor(config, key, seed),
       sockets: this.#sockets,
       sessionDrains: this.#sessionDrains,
+      longConnections: this.#longConnections,
       isPolicyFixed: (key) => config.services.get(key)?.policy !== undefined,
       onSubscribe: (namespace, service) => this.#watch?.subscribe(namespace, service),
       onForget: (namespace, service) => this.#watch?.unsubscribe(namespace, service),

@@ -12,6 +12,7 @@ import type { Log } from "../ports/log.ts";
 import type { ServiceSubscription } from "../ports/watch-source.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
 import type { WatchedServices } from "./endpoint-watch.ts";
+import type { LongConnections } from "./long-connections.ts";
 import type { SessionDrains } from "./session-drains.ts";
 import { type ServiceSettings, UpstreamService } from "./upstream-service.ts";
 import { whyForbidden } from "./why-empty.ts";
@@ -51,6 +52,8 @@ export interface ServiceTableOptions {
   readonly sockets?: AllowedSockets;
   /** Keeps sessions at draining endpoints. Default: they leave at once. */
   readonly sessionDrains?: SessionDrains | undefined;
+  /** Default: connections stay open whatever happens to their endpoints. */
+  readonly longConnections?: LongConnections;
   /** Whether the configuration sets this service's policy, which overrides the service's own default. */
   readonly isPolicyFixed: (key: ServiceKey) => boolean;
   /** Called for each service that is watched from now on. */
@@ -248,6 +251,7 @@ export class ServiceTable implements WatchedServices {
       this.#reportForbidden(entry);
     }
     if (result.outcome === "applied") {
+      this.#options.longConnections?.evicted(entry.upstream, result.evicted);
       entry.exists = update.kind !== "absent" || update.exists;
       if (entry.exists) this.#strangers.delete(entry.key);
       else this.#strangers.add(entry.key);
@@ -263,9 +267,10 @@ export class ServiceTable implements WatchedServices {
     if (!isName(namespace) || !isName(service)) return undefined;
     if (this.#entries.size >= MAX_SERVICES && !this.#makeRoom()) return undefined;
     const key = serviceKey(namespace, service);
-    const { settingsOf, sockets } = this.#options;
+    const { settingsOf, sockets, longConnections } = this.#options;
     const upstream = new UpstreamService(key, settingsOf(key), sockets);
     upstream.onIdle((endpoint) => this.#options.onIdle(key, endpoint));
+    upstream.onSelected = () => longConnections?.review(upstream);
     const entry: ServiceEntry = {
       key,
       upstream,
@@ -371,6 +376,7 @@ function refusedDefaults(reason: string): ApplyResult {
     digestMismatch: false,
     held: false,
     draining: [],
+    evicted: [],
   };
 }
 

@@ -3,6 +3,7 @@ import { addresses, duration, words } from "../config/fields.ts";
 import { idField, nameField, oneOf, serviceField, wholeNumber } from "../config/word-fields.ts";
 import { isHashOn, readBalancing } from "../core/balancing/balancing.ts";
 import { DEFAULT_POLICY } from "../core/balancing/policy.ts";
+import { CLOSE_OCCASIONS } from "../core/balancing/unwanted-connections.ts";
 
 /** Node's timers take at most 31 bits of milliseconds. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -22,6 +23,8 @@ const timeout = duration({ minMs: 1, maxMs: MAX_TIMER_MS });
 const hashOn = z.string().refine(isHashOn, {
   error: ({ input }) => `${input} is not ip, path, header:NAME or cookie:NAME`,
 });
+
+const closeOccasions = words.pipe(z.array(oneOf(CLOSE_OCCASIONS)));
 
 const socketPath = z.string().regex(/^\//, {
   error: "must be the path of a socket, like /run/app.sock, or of a folder, like /run/apps/",
@@ -114,6 +117,8 @@ export const dataPlaneShape = {
       maxEndpoints: wholeNumber(12, 65_535).optional(),
     })
     .prefault({}),
+  // None, because an instance that fails one check may serve its open connections well.
+  closeConnectionsOn: closeOccasions.default([]),
   // None but those of its own instances, because registrations also come from other machines.
   unixSockets: words.pipe(z.array(socketPath)).default([]),
   services: z
@@ -125,6 +130,7 @@ export const dataPlaneShape = {
         retries: wholeNumber(0, 10).optional(),
         timeout: timeout.optional(),
         port: nameField.optional(),
+        closeConnectionsOn: closeOccasions.optional(),
       }),
     )
     .default([]),

@@ -56,6 +56,7 @@ export function settingsFor(config: DataPlaneConfig, key: ServiceKey, seed = 0):
       minPerSecond: retries.minPerSecond,
     },
     maxConnectionsPerEndpoint: pool.maxConnectionsPerEndpoint,
+    closeConnectionsOn: override?.closeConnectionsOn ?? config.closeConnectionsOn,
     locality,
     ...(pool.maxEndpoints !== undefined && { subset: { size: pool.maxEndpoints, seed } }),
   };

@@ -10,6 +10,7 @@ import { type Picker, PolicyByLevel } from "../core/balancing/policy-by-level.ts
 import { Scorekeeper } from "../core/balancing/scorekeeper.ts";
 import { type Subset, withSubsets } from "../core/balancing/subset.ts";
 import { pickUntried, usableOf } from "../core/balancing/untried.ts";
+import type { CloseOccasion } from "../core/balancing/unwanted-connections.ts";
 import type { Endpoint } from "../core/model/endpoint.ts";
 import { mix32 } from "../core/model/hash.ts";
 import type { Locality, Protocol } from "../core/model/instance.ts";
@@ -42,6 +43,8 @@ export interface ServiceSettings extends Balancing {
   readonly subset?: Subset;
   /** Name of the port to use. Default: the one that fits the protocol of the request best. */
   readonly port?: string;
+  /** Default: connections stay open, unless their instance is evicted. */
+  readonly closeConnectionsOn?: readonly CloseOccasion[];
 }
 
 /**
@@ -61,6 +64,8 @@ export class UpstreamService {
   readonly key: ServiceKey;
   readonly stats = new ServiceStats();
   readonly retryBudget: RetryBudget;
+  /** Called whenever the candidates were chosen anew. */
+  onSelected: (() => void) | undefined;
   #settings: ServiceSettings;
   /** The settings with a shorter time to connect. */
   readonly #quickLimits: AttemptLimits & { readonly handshakeTimeoutMs: number };
@@ -166,6 +171,7 @@ export class UpstreamService {
     this.#candidates = levels.flatMap(({ loads }) => loads);
     this.#scores.update(this.#candidates);
     this.#picker = this.#policies.update(levels);
+    this.onSelected?.();
   }
 
   /** Picks an endpoint only when no other one can take requests. */
@@ -270,7 +276,7 @@ export class UpstreamService {
    */
   end(
     load: EndpointLoad,
-    outcome: Outcome,
+    result: Outcome,
     startedAtMs: number,
     nowMs: number,
     respondedAtMs = nowMs,
@@ -278,6 +284,7 @@ export class UpstreamService {
   ): void {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;
+    const outcome = result === "failure" && startedAtMs <= load.cutAtMs ? "cancelled" : result;
     if (outcome === "success" || outcome === "refused") load.heardAtMs = nowMs;
     const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
     this.#scores.ended(load, outcome, firstByteMs, nowMs);

@@ -1,10 +1,13 @@
 import type { LookupAddress } from "node:dns";
 import { lookup } from "node:dns/promises";
-import type { LookupFunction } from "node:net";
+import type { LookupFunction, Socket } from "node:net";
 import type { NameResolver } from "../ports/name-resolver.ts";
 
 /** How long an answer is used without a new lookup; short, because a restarted container has a new address. */
 const FRESH_MS = 5_000;
+
+/** How often a name with open connections is looked up, to notice that it has moved. */
+export const FOLLOW_MS = 10_000;
 
 /** How long an answer is used while lookups fail. Later, the address may belong to another machine. */
 const MAX_STALE_MS = 60_000;
@@ -22,6 +25,8 @@ interface Name {
   readonly text: string;
   addresses: readonly LookupAddress[];
   answeredAtMs: number;
+  /** When the last lookup was queued, whether it succeeded or not. */
+  askedAtMs: number;
   /** The running or queued lookup, shared by all callers for this name. */
   pending: Promise<void> | undefined;
   failure: NodeJS.ErrnoException | undefined;
@@ -69,19 +74,27 @@ export class HostLookup {
     throw name.failure ?? Object.assign(new Error(`${host} has no address`), { code: "ENOTFOUND" });
   }
 
+  /** The last answer for a name, without waiting; empty when there is none. An old one is refreshed in the background. */
+  known(host: string): readonly LookupAddress[] {
+    const name = this.#name(host);
+    if (this.#options.nowMs() - name.askedAtMs >= FOLLOW_MS) void this.#refresh(name);
+    return name.addresses;
+  }
+
   #name(text: string): Name {
     const known = this.#names.get(text);
     if (known !== undefined) return known;
     const [oldest] = this.#names.keys();
     if (oldest !== undefined && this.#names.size >= MAX_NAMES) this.#names.delete(oldest);
-    const answeredAtMs = Number.NEGATIVE_INFINITY;
-    const name = { text, addresses: [], answeredAtMs, pending: undefined, failure: undefined };
+    const never = { answeredAtMs: Number.NEGATIVE_INFINITY, askedAtMs: Number.NEGATIVE_INFINITY };
+    const name = { text, addresses: [], ...never, pending: undefined, failure: undefined };
     this.#names.set(text, name);
     return name;
   }
 
   #refresh(name: Name): Promise<void> {
     name.pending ??= new Promise<void>((start) => {
+      name.askedAtMs = this.#options.nowMs();
       this.#waiting.push({ name, start });
       this.#startNext();
     })
@@ -123,16 +136,35 @@ export class HostLookup {
 }
 
 /** Shared by the process, like the threads that it limits. */
-const shared = new HostLookup({
+export const sharedLookup = new HostLookup({
   resolve: (host) => lookup(host, { all: true }),
   nowMs: () => performance.now(),
 });
 
-export const { lookup: lookupHost } = shared;
+export const { lookup: lookupHost } = sharedLookup;
+
+/**
+ * Whether a connection leads to an address that its host name no longer has. A name that has no address, for example while the
+ * name server is down, has not moved: its connections are all that still works.
+ */
+export function hasMoved(host: string, sockets: Iterable<Socket>): boolean {
+  const addresses = sharedLookup.known(host).map(({ address }) => withoutZone(address));
+  if (addresses.length === 0) return false;
+  for (const { remoteAddress, destroyed } of sockets) {
+    if (destroyed || remoteAddress === undefined) continue;
+    if (!addresses.includes(withoutZone(remoteAddress))) return true;
+  }
+  return false;
+}
+
+/** A link-local address may end in `%eth0`. */
+function withoutZone(address: string): string {
+  return address.replace(/%.*/, "");
+}
 
 /** The same resolver, for callers that choose among a name's addresses themselves. */
 export const systemNameResolver: NameResolver = {
   async addresses(host) {
-    return (await shared.addresses(host)).map(({ address }) => address);
+    return (await sharedLookup.addresses(host)).map(({ address }) => address);
   },
 };

@@ -23,6 +23,12 @@ export interface ChannelEndpoint {
   /** Counts a call in flight. @returns the current time, to be passed to exactly one `end`. */
   begin(): number;
 
+  /**
+   * Registers a running call, which `breakOff` must end when the endpoint's long connections are cut.
+   * @returns a function to call when the call has ended.
+   */
+  track(breakOff: (why: string) => void): () => void;
+
   /** It told its load with a response. Call it before `end`. */
   reported(report: LoadReport): void;
 

@@ -157,3 +157,15 @@ test("the end of an endpoint ends the client's side", async () => {
   await once(socket, "close");
   await expect.poll(() => proxy.path.inFlight).toBe(0);
 });
+
+test("WebSockets leave the connections for requests free", async () => {
+  const settings = { maxConnectionsPerEndpoint: 2, retryAttempts: 0, connectTimeoutMs: 10_000 };
+  const proxy = await proxyTo([await echoServer()], { settings });
+  // More than the limit at once, so that some wait for a connection while others are upgraded.
+  const sockets = Array.from({ length: 6 }, () => open(proxy));
+  await Promise.all(sockets.map((socket) => once(socket, "open")));
+  const request = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
+  expect(await sendRaw(proxy.port, request)).toMatch(/^HTTP\/1.1 200 .*plain$/s);
+  for (const socket of sockets) socket.close();
+  await expect.poll(() => proxy.path.inFlight, { timeout: 20_000 }).toBe(0);
+});

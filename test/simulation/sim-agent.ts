@@ -49,6 +49,7 @@ export class SimAgent {
         prober: { probe: () => Promise.resolve({ ok: true, detail: "" }) },
         lastKnownGood: this.#disk.store(process, world),
         retirePool: () => undefined,
+        cutPool: () => undefined,
       },
     );
     this.plane = plane;

@@ -63,6 +63,7 @@ export class SimClient {
         prober: { probe: () => Promise.resolve({ ok: true, detail: "" }) },
         lastKnownGood: { load: () => undefined, save: () => Promise.resolve() },
         retirePool: () => undefined,
+        cutPool: () => undefined,
       },
     );
     this.plane = plane;

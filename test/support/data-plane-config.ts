@@ -18,6 +18,7 @@ export function dataPlaneConfig(
     retries: { attempts: 0, budgetPercent: 20, minPerSecond: 10 },
     timeouts: { connect: 1_000, request: 15_000, idle: 300_000 },
     unixSockets: [],
+    closeConnectionsOn: [],
     pool: { maxConnectionsPerEndpoint: 256 },
   };
 }

@@ -100,8 +100,8 @@ export class EchoServer {
     return this.#held.length;
   }
 
-  start(): Promise<void> {
-    return new Promise((resolve) => this.#listener.listen(0, "127.0.0.1", resolve));
+  start(host = "127.0.0.1", port = 0): Promise<void> {
+    return new Promise((resolve) => this.#listener.listen(port, host, resolve));
   }
 
   /** Answers all held calls. */

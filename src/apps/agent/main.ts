@@ -113,7 +113,7 @@ async function startAgent(
     signer: sessionSigner(config.sessionKeyFile),
     processFigures,
     spans: await openOtlpSpanWriter({ url: config.traces, softwareVersion, log }),
-    retirePool: (key) => pools.retire(key),
+    ...poolControl(pools),
   });
   const { takeOver } = config;
   const listener = new ProxyListener({ handler: agent.handler, pools, security });
@@ -161,6 +161,10 @@ async function startAgent(
       security.stop();
     },
   };
+}
+
+function poolControl(pools: EndpointPools) {
+  return { retirePool: pools.retire.bind(pools), cutPool: pools.cut.bind(pools) };
 }
 
 async function bindAll(

@@ -119,6 +119,7 @@ function meshWorld(config: MeshConfig, log: Log): MeshWorld<MeshFetch> {
         : lastKnownGoodIn(config.stateDir, "stateDir", systemClock, log),
     signer: sessionSigner(config.sessionKeyFile),
     retirePool: (key) => pools.retire(key),
+    cutPool: (key, why, graceMs) => pools.cut(key, why, graceMs),
     openApi: (address) => connectApi(address, access),
     openHttp: (handler, identity): HttpClients<MeshFetch> => {
       const elsewhere = getGlobalDispatcher();

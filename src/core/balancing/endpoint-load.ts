@@ -72,6 +72,10 @@ export class EndpointLoad {
   sessionDrain: { readonly isOver: boolean } | undefined;
   /** Connecting takes longer than within a data centre, so it always gets the whole connect timeout. */
   isFar = false;
+  /** When this agent last cut its long connections. What began before and then fails is not the endpoint's fault. */
+  cutAtMs = Number.NEGATIVE_INFINITY;
+  /** Breaks off the running calls that no connection pool carries: those of gRPC's channels. */
+  calls: Set<(why: string) => void> | undefined;
 
   constructor(endpoint: Endpoint) {
     this.endpoint = endpoint;

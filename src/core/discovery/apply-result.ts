@@ -21,4 +21,6 @@ export interface ApplyResult {
   readonly held: boolean;
   /** Draining endpoints in this update, unusable ones included: report the requests in flight to them. */
   readonly draining: readonly Endpoint[];
+  /** Ids of the instances that the update removes because an operator evicted them. */
+  readonly evicted: readonly string[];
 }

@@ -145,6 +145,7 @@ export class EndpointSet {
       this.#upsert(upsert, settled, effects);
     }
     for (const removal of removals) {
+      if (removal.reason === "evicted") effects.evicted.push(removal.id);
       const winner = upserted.get(removal.id);
       if (winner === undefined) this.#remove(removal, effects);
       // An upsert in the same update replaces the removed process.
@@ -278,10 +279,11 @@ interface Effects {
   urgent: boolean;
   readonly rejected: RejectedEndpoint[];
   readonly draining: Endpoint[];
+  readonly evicted: InstanceId[];
 }
 
 function newEffects(): Effects {
-  return { changed: false, urgent: false, rejected: [], draining: [] };
+  return { changed: false, urgent: false, rejected: [], draining: [], evicted: [] };
 }
 
 function noteDraining(content: Endpoint | undefined, { draining }: Effects): void {

@@ -23,6 +23,12 @@ export interface DrainedProcess {
   readonly operatorRevision: number;
 }
 
+/** Operators evict by hand, one instance at a time. */
+const MAX_SNAPSHOT_EVICTIONS = 32;
+
+/** More than the longest id and registration id take on the wire. */
+const MAX_REMOVAL_BYTES = 512;
+
 interface Versioned<T> {
   readonly item: T;
   readonly version: number;
@@ -202,9 +208,10 @@ export class ServiceView {
   /** The whole set in chunks; `absent` when it is empty. */
   snapshot(settled: boolean, sizeOf: (endpoint: Endpoint) => number): EndpointsUpdate[] {
     const all = this.endpoints();
-    if (all.length === 0) return [this.#header("absent", settled)];
+    const evictions = this.#recentEvictions();
+    if (all.length === 0) return [{ ...this.#header("absent", settled), removals: evictions }];
     const chunks: Endpoint[][] = [[]];
-    let bytes = 0;
+    let bytes = evictions.length * MAX_REMOVAL_BYTES;
     for (const endpoint of all) {
       const size = sizeOf(endpoint) + 4;
       if (bytes + size > MAX_CHUNK_BYTES - 1024 && bytes > 0) {
@@ -217,6 +224,7 @@ export class ServiceView {
     return chunks.map((upserts, chunk) => ({
       ...this.#header("snapshot", settled),
       upserts,
+      removals: chunk === 0 ? evictions : [],
       chunk,
       isLastChunk: chunk === chunks.length - 1,
     }));
@@ -248,6 +256,13 @@ export class ServiceView {
       removals: [],
       digest: this.digest,
     };
+  }
+
+  /** An agent that missed an eviction must still learn of it, to end its connections to that instance. */
+  #recentEvictions(): Removal[] {
+    const evictions = [...this.#removals.values()].filter(({ item }) => item.reason === "evicted");
+    evictions.sort((a, b) => b.version - a.version);
+    return evictions.slice(0, MAX_SNAPSHOT_EVICTIONS).map(({ item }) => item);
   }
 
   #noteDrain(endpoint: Endpoint, former: Endpoint | undefined, version: number): void {

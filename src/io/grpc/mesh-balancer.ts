@@ -1,5 +1,6 @@
 import { type ChannelOptions, experimental, connectivityState as State } from "@grpc/grpc-js";
 import type { ChannelEndpoint, ChannelService } from "../../ports/channel-balancing.ts";
+import { MeshLeaf } from "./mesh-leaf.ts";
 import { type Connections, type Leaf, MeshPicker, RefusingPicker } from "./mesh-picker.ts";
 import { MESH_POLICY, MeshConfig } from "./mesh-plan.ts";
 import type { NoMesh } from "./mesh-registry.ts";
@@ -105,14 +106,8 @@ export class MeshBalancer implements experimental.LoadBalancer {
 
   #newLeaf(endpoint: ChannelEndpoint): Leaf | undefined {
     if (!endpoint.isWanted) return undefined;
-    const addresses = [addressOf(endpoint)];
-    const leaf = new experimental.LeafLoadBalancer(
-      { addresses },
-      this.#leafHelper,
-      this.#options,
-      "",
-    );
-    leaf.startConnecting();
+    const leaf = new MeshLeaf(endpoint, this.#leafHelper, this.#options);
+    leaf.start();
     return leaf;
   }
 
@@ -146,8 +141,4 @@ export class MeshBalancer implements experimental.LoadBalancer {
 function stateOf({ leaves, unready, isConnecting }: Connections): State {
   if (unready.length < leaves.size) return State.READY;
   return isConnecting ? State.CONNECTING : State.TRANSIENT_FAILURE;
-}
-
-function addressOf({ address, port }: ChannelEndpoint): experimental.SubchannelAddress {
-  return address.kind === "unix" ? { path: address.value } : { host: address.value, port };
 }

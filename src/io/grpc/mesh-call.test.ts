@@ -33,6 +33,7 @@ class Stage {
         this.told.push("begin");
         return this.nowMs;
       },
+      track: () => () => undefined,
       reported: ({ inFlight }) => {
         this.told.push(`${inFlight} in flight`);
       },

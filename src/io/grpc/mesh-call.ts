@@ -1,5 +1,5 @@
 import {
-  type status as Code,
+  status as Code,
   experimental,
   type Metadata,
   connectivityState as State,
@@ -48,6 +48,7 @@ export class MeshCall implements experimental.PickResult {
   #respondedAtMs: number | undefined;
   readonly #retries: boolean;
   #isStarted = false;
+  #untrack: (() => void) | undefined;
 
   /** @param retries it is made again when it ends UNAVAILABLE. */
   constructor(
@@ -98,8 +99,12 @@ export class MeshCall implements experimental.PickResult {
 
   #observed(subchannel: RealSubchannel): RealSubchannel {
     const observed: RealSubchannel = Object.create(subchannel);
-    observed.createCall = (metadata, host, method, listener, callNumber) =>
-      subchannel.createCall(metadata, host, method, this.#listening(method, listener), callNumber);
+    observed.createCall = (metadata, host, method, listener, callNumber) => {
+      const listening = this.#listening(method, listener);
+      const call = subchannel.createCall(metadata, host, method, listening, callNumber);
+      this.#untrack = this.#endpoint.track((why) => call.cancelWithStatus(Code.UNAVAILABLE, why));
+      return call;
+    };
     return observed;
   }
 
@@ -118,6 +123,7 @@ export class MeshCall implements experimental.PickResult {
       },
       onReceiveMessage: (message: unknown) => listener.onReceiveMessage(message),
       onReceiveStatus: (status) => {
+        this.#untrack?.();
         this.#readReport(status.metadata);
         // gRPC forgets `onCallEnded` of a call that it starts after it has failed it.
         this.#end(outcomeOfCall(status.code));

@@ -1,7 +1,9 @@
+import type { Socket } from "node:net";
 import { buildConnector, Pool } from "undici";
 import { isSamePlace } from "../../core/routing/same-place.ts";
 import type { AttemptLimits, AttemptTarget } from "../../ports/exchange.ts";
-import { lookupHost } from "../host-lookup.ts";
+import { hasMoved, lookupHost } from "../host-lookup.ts";
+import { PoolSockets } from "./pool-sockets.ts";
 
 /**
  * How long an idle connection to an endpoint is kept. Node servers close theirs after 5 s, and a request
@@ -18,6 +20,9 @@ const MAX_RESPONSE_HEADER_BYTES = 32 * 1024;
 /** A pool is closed after one to two intervals without use, because endpoints may vanish without notice. */
 const SWEEP_INTERVAL_MS = 60_000;
 
+/** How often connections are compared with the addresses of their host name. */
+const NAME_CHECK_MS = 1_000;
+
 interface PoolEntry {
   readonly pool: Pool;
   /** Where the connections lead; the same process may move to another address. */
@@ -31,7 +36,10 @@ interface PoolEntry {
 export class UpstreamPools {
   readonly #entries = new Map<string, PoolEntry>();
   readonly #closing = new Set<Pool>();
+  readonly #sockets = new PoolSockets<Pool>();
   readonly #sweeper: NodeJS.Timeout;
+  /** Runs once an endpoint has a host name. */
+  #nameCheck: NodeJS.Timeout | undefined;
 
   constructor() {
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS);
@@ -52,7 +60,15 @@ export class UpstreamPools {
       return entry.pool;
     }
     this.retire(target.key);
-    const pool = newPool(target, limits, () => this.#entries.get(target.key)?.limits ?? limits);
+    const pool: Pool = newPool(
+      target,
+      limits,
+      () => this.#entries.get(target.key)?.limits ?? limits,
+      (socket) => this.#sockets.add(target.key, pool, socket),
+    );
+    if (target.address.kind === "hostname") {
+      this.#nameCheck ??= setInterval(() => this.#followNames(), NAME_CHECK_MS).unref();
+    }
     this.#entries.set(target.key, { pool, target, limits, usedSinceSweep: true });
     return pool;
   }
@@ -68,9 +84,24 @@ export class UpstreamPools {
     this.#close(entry.pool);
   }
 
+  /** Breaks off the upgraded connections of an endpoint when its requests have ended, and all others after `graceMs`. */
+  cut(key: string, why: string, graceMs: number): void {
+    this.retire(key);
+    for (const [pool, sockets] of this.#sockets.of(key)) {
+      // The program may not listen for errors on a socket that it took over.
+      const breakOff = () => {
+        for (const socket of sockets) socket.on("error", () => undefined).destroy(new Error(why));
+      };
+      setTimeout(breakOff, graceMs).unref();
+      // A pool that is closed has no requests left, so its open sockets are the upgraded ones.
+      pool.close(breakOff);
+    }
+  }
+
   /** Closes all connections at once. */
   async destroy(): Promise<void> {
     clearInterval(this.#sweeper);
+    clearInterval(this.#nameCheck);
     const pools = [...this.#closing, ...[...this.#entries.values()].map(({ pool }) => pool)];
     this.#entries.clear();
     await Promise.all(pools.map((pool) => pool.destroy()));
@@ -79,6 +110,15 @@ export class UpstreamPools {
   #close(pool: Pool): void {
     this.#closing.add(pool);
     pool.close(() => this.#closing.delete(pool));
+  }
+
+  #followNames(): void {
+    for (const [key, { target, pool }] of this.#entries) {
+      const { kind, value } = target.address;
+      if (kind !== "hostname") continue;
+      const sockets = this.#sockets.of(key).get(pool);
+      if (sockets !== undefined && hasMoved(value, sockets)) this.retire(key);
+    }
   }
 
   #sweep(): void {
@@ -93,6 +133,7 @@ function newPool(
   target: AttemptTarget,
   { maxConnectionsPerEndpoint }: AttemptLimits,
   limitsNow: () => AttemptLimits,
+  opened: (socket: Socket) => void,
 ): Pool {
   const { address } = target;
   return new Pool(originOf(target), {
@@ -101,7 +142,10 @@ function newPool(
       const { connectTimeoutMs, handshakeTimeoutMs: timeout = connectTimeoutMs } = limitsNow();
       const where = address.kind === "unix" ? { socketPath: address.value } : {};
       const connect = buildConnector({ timeout, keepAlive: true, lookup: lookupHost, ...where });
-      connect(options, callback);
+      connect(options, (...result) => {
+        if (result[0] === null) opened(result[1]);
+        callback(...result);
+      });
     },
     pipelining: 1,
     keepAliveTimeout: KEEP_ALIVE_MS,

@@ -30,6 +30,13 @@ export class EndpointPools {
     this.http2.retire(key);
   }
 
+  /** Breaks off the TCP connections and WebSockets of an endpoint at once, and the requests that still run after `graceMs`. */
+  cut(key: string, why: string, graceMs: number): void {
+    this.tcp.cut(key, why);
+    this.http1.cut(key, why, graceMs);
+    this.http2.cut(key, why, graceMs);
+  }
+
   /** Closes all connections at once. */
   destroy(): void {
     this.http1.destroy();

@@ -31,6 +31,8 @@ export interface RequestCarrier {
   resume(): void;
   /** A response timed out, so the endpoint's machine may be gone. */
   doubt(): void;
+  /** The endpoint switched to another protocol, so the connection belongs to one client until it closes. */
+  upgraded?(): void;
   /** Closes the connection at once, without further events for its user. */
   destroy(): void;
 }
@@ -38,6 +40,7 @@ export interface RequestCarrier {
 /** The pool that a connection belongs to. */
 export interface ConnectionOwner {
   connected(connection: EndpointConnection): void;
+  upgraded?(connection: EndpointConnection): void;
   closed(connection: EndpointConnection, error: Error | undefined): void;
 }
 
@@ -58,12 +61,16 @@ export class EndpointConnection implements RequestCarrier {
   isConnected = false;
   /** Whether the endpoint closed the connection. */
   isEnded = false;
+  /** Whether it carries another protocol than HTTP now, such as a WebSocket. */
+  isUpgraded = false;
   /** For protocols that write frames directly. */
   readonly socket: EndpointSocket;
+  readonly #owner: ConnectionOwner;
   readonly #connectTimer: NodeJS.Timeout;
   #error: Error | undefined;
 
   constructor({ address, port }: AttemptTarget, connectTimeoutMs: number, owner: ConnectionOwner) {
+    this.#owner = owner;
     const where =
       address.kind === "unix"
         ? { path: address.value }
@@ -133,6 +140,16 @@ export class EndpointConnection implements RequestCarrier {
 
   /** Nothing to do: no other request uses the connection, and it is closed after the timeout. */
   doubt(): void {}
+
+  upgraded(): void {
+    this.isUpgraded = true;
+    this.#owner.upgraded?.(this);
+  }
+
+  /** Closes the connection at once. Its user sees a failure, and passes that on to the client. */
+  breakOff(why: string): void {
+    this.socket.destroy(new Error(why));
+  }
 
   /** Resets the connection, so that the endpoint sees a failure. No further events for its user. */
   reset(): void {

@@ -7,6 +7,7 @@ const PATIENCE_MS = 20_000;
 
 class CountingPool implements ConnectionPool {
   readonly target: AttemptTarget;
+  readonly connections = [];
   isUnused = false;
   isRetired = false;
   sweeps = 0;

@@ -1,5 +1,7 @@
 import { isSamePlace } from "../../../core/routing/same-place.ts";
 import type { AttemptTarget } from "../../../ports/exchange.ts";
+import { hasMoved } from "../../host-lookup.ts";
+import type { EndpointConnection } from "./endpoint-connection.ts";
 
 /** How often idle connections are checked. */
 export const SWEEP_INTERVAL_MS = 1_000;
@@ -7,6 +9,7 @@ export const SWEEP_INTERVAL_MS = 1_000;
 /** The connections to one port of one process of an endpoint. */
 export interface ConnectionPool {
   readonly target: AttemptTarget;
+  readonly connections: Iterable<EndpointConnection>;
   /** Whether it has no connections and no waiting requests. */
   readonly isUnused: boolean;
   /** Closes connections that were idle for too long. Called every `SWEEP_INTERVAL_MS`, even after `retire`. */
@@ -64,6 +67,19 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
     }
   }
 
+  /** Retires the pools of an endpoint, and breaks off their upgraded connections at once, and the others after `graceMs`. */
+  cut(key: string, why: string, graceMs: number): void {
+    this.retire(key);
+    for (const pool of this.#retired) {
+      if (pool.target.key !== key) continue;
+      for (const connection of pool.connections)
+        if (connection.isUpgraded) connection.breakOff(why);
+      setTimeout(() => {
+        for (const connection of pool.connections) connection.breakOff(why);
+      }, graceMs).unref();
+    }
+  }
+
   /** Closes all connections at once. */
   destroy(): void {
     clearInterval(this.#sweeper);
@@ -77,10 +93,17 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
       for (const pool of pools) pool.sweep();
       // Endpoints may leave without a call of `retire`.
       if (pools.every(({ isUnused }) => isUnused)) this.#pools.delete(key);
+      else if (pools.some(leadsToFormerAddress)) this.retire(key);
     }
     for (const pool of this.#retired) {
       pool.sweep();
       if (pool.isUnused) this.#retired.delete(pool);
     }
   }
+}
+
+function leadsToFormerAddress({ target: { address }, connections }: ConnectionPool): boolean {
+  if (address.kind !== "hostname") return false;
+  const sockets = Array.from(connections, ({ socket }) => socket);
+  return hasMoved(address.value, sockets);
 }

@@ -44,6 +44,8 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   readonly heads = new ResponseHeads();
   readonly #idle: EndpointConnection[] = [];
   readonly #all = new Set<EndpointConnection>();
+  /** These of `#all` never carry a request again, and do not count against the limit. */
+  readonly #upgraded = new Set<EndpointConnection>();
   /** In order of arrival. */
   readonly #waiting = new Set<ConnectionWaiter<EndpointConnection>>();
   #connecting = 0;
@@ -59,7 +61,11 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
 
   /** Whether no further connection may be opened. */
   isFull({ maxConnectionsPerEndpoint }: AttemptLimits): boolean {
-    return this.#all.size - this.#connecting >= maxConnectionsPerEndpoint;
+    return this.#all.size - this.#upgraded.size - this.#connecting >= maxConnectionsPerEndpoint;
+  }
+
+  get connections(): Iterable<EndpointConnection> {
+    return this.#all;
   }
 
   get isUnused(): boolean {
@@ -130,8 +136,14 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     this.#offer(connection);
   }
 
+  upgraded(connection: EndpointConnection): void {
+    this.#upgraded.add(connection);
+    this.#connect();
+  }
+
   closed(connection: EndpointConnection, error: Error | undefined): void {
     this.#all.delete(connection);
+    if (this.#upgraded.delete(connection)) return;
     const index = this.#idle.indexOf(connection);
     if (index >= 0) this.#idle.splice(index, 1);
     // Some servers close after every response without announcing it, which would fail the next request.
@@ -150,7 +162,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   #connect(): void {
     const limits = this.#limits;
     if (limits === undefined || this.#connecting >= this.#waiting.size) return;
-    if (this.#all.size >= limits.maxConnectionsPerEndpoint) return;
+    if (this.#all.size - this.#upgraded.size >= limits.maxConnectionsPerEndpoint) return;
     this.#connecting++;
     const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
     this.#all.add(new EndpointConnection(this.target, timeoutMs, this));

@@ -18,6 +18,7 @@ export class Tunnel implements ConnectionUser {
     this.#connection = connection;
     this.#ended = ended;
     connection.user = this;
+    connection.upgraded?.();
     client.timer.start(client.idleTimeoutMs);
   }
 

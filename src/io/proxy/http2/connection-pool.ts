@@ -27,6 +27,10 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     this.target = target;
   }
 
+  get connections(): Iterable<EndpointConnection> {
+    return this.#all;
+  }
+
   get isUnused(): boolean {
     return this.#all.size === 0 && this.#waiting.size === 0;
   }

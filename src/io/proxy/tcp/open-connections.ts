@@ -1,23 +1,30 @@
-/** Counts the unshared connections to each process of an endpoint. */
+import type { EndpointConnection } from "../endpoint/endpoint-connection.ts";
+
+/** The unshared connections to each process of an endpoint. */
 export class OpenConnections {
-  readonly #counts = new Map<string, number>();
+  readonly #byKey = new Map<string, Set<EndpointConnection>>();
 
   /** Number of processes with such connections. */
   get size(): number {
-    return this.#counts.size;
+    return this.#byKey.size;
   }
 
-  /** Counts a connection, which `free` must release once. @returns `false` when the limit is reached. */
-  take(key: string, limit: number): boolean {
-    const count = this.#counts.get(key) ?? 0;
-    if (count >= limit) return false;
-    this.#counts.set(key, count + 1);
-    return true;
+  countOf(key: string): number {
+    return this.#byKey.get(key)?.size ?? 0;
   }
 
-  free(key: string): void {
-    const count = this.#counts.get(key) ?? 0;
-    if (count > 1) this.#counts.set(key, count - 1);
-    else this.#counts.delete(key);
+  add(key: string, connection: EndpointConnection): void {
+    this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(connection));
+  }
+
+  delete(key: string, connection: EndpointConnection): void {
+    const connections = this.#byKey.get(key);
+    connections?.delete(connection);
+    if (connections?.size === 0) this.#byKey.delete(key);
+  }
+
+  /** Breaks off the connections to one process. */
+  cut(key: string, why: string): void {
+    for (const connection of this.#byKey.get(key) ?? []) connection.breakOff(why);
   }
 }

@@ -76,7 +76,7 @@ export class TcpExchange implements Exchange, ConnectionOwner {
       return;
     }
     const { maxConnectionsPerEndpoint, connectTimeoutMs, handshakeTimeoutMs } = limits;
-    if (!this.#open.take(target.key, maxConnectionsPerEndpoint)) {
+    if (this.#open.countOf(target.key) >= maxConnectionsPerEndpoint) {
       const detail = `all ${maxConnectionsPerEndpoint} connections are in use`;
       listener.attemptEnded("pool-full", 0, detail);
       return;
@@ -85,6 +85,7 @@ export class TcpExchange implements Exchange, ConnectionOwner {
     this.#listener = listener;
     const allowedMs = Math.min(handshakeTimeoutMs ?? connectTimeoutMs, timeoutMs);
     this.#connection = new EndpointConnection(target, allowedMs, this);
+    this.#open.add(target.key, this.#connection);
   }
 
   reject(status: number, reason: ReasonFlag, message: string): void {
@@ -116,9 +117,9 @@ export class TcpExchange implements Exchange, ConnectionOwner {
 
   #ended(...[end, status, detail]: Parameters<AttemptListener["attemptEnded"]>): void {
     const listener = this.#listener;
+    if (this.#target && this.#connection) this.#open.delete(this.#target.key, this.#connection);
     this.#connection = undefined;
     this.#listener = undefined;
-    if (this.#target !== undefined) this.#open.free(this.#target.key);
     this.#target = undefined;
     listener?.attemptEnded(end, status, detail);
   }

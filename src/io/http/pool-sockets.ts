@@ -1,0 +1,23 @@
+import type { Socket } from "node:net";
+
+/** The open sockets of undici's pools, which forget a socket when it is upgraded. */
+export class PoolSockets<Pool> {
+  readonly #byKey = new Map<string, Map<Pool, Set<Socket>>>();
+
+  /** @param key of the endpoint's process. */
+  add(key: string, pool: Pool, socket: Socket): void {
+    const pools = this.#byKey.get(key) ?? new Map<Pool, Set<Socket>>();
+    const sockets = pools.get(pool) ?? new Set();
+    this.#byKey.set(key, pools.set(pool, sockets.add(socket)));
+    socket.once("close", () => {
+      sockets.delete(socket);
+      if (sockets.size === 0) pools.delete(pool);
+      if (pools.size === 0) this.#byKey.delete(key);
+    });
+  }
+
+  /** The sockets to one process, by the pool that opened them, whether that is still in use or not. */
+  of(key: string): ReadonlyMap<Pool, ReadonlySet<Socket>> {
+    return this.#byKey.get(key) ?? new Map();
+  }
+}
