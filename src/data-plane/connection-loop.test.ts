@@ -171,3 +171,21 @@ test("no connection is opened after a stop", () => {
   expect(opened).toHaveLength(1);
   expect(opened[0]?.isClosed).toBe(true);
 });
+
+test("a client that is sent to a replica goes there, though it lost that one last, and elsewhere if it fails", () => {
+  const told = ["one", "two", "three"].map((replicaId) => ({
+    replicaId,
+    address: `${replicaId}:1`,
+  }));
+  const { clock, last } = startedLoop(["one:1", "two:1", "three:1"]);
+  last().events.welcomed("one", 10_000, told);
+  last().events.drained(0, "it stops", told);
+  clock.advance(DRAIN_SPREAD_MS);
+  expect(last().address).toBe("two:1");
+  last().events.welcomed("two", 10_000, told);
+  last().events.drained(0, "it has too many", told, "one");
+  clock.advance(DRAIN_SPREAD_MS);
+  expect(last().address).toBe("one:1");
+  clock.advance(CONNECT_WATCHDOG_MS + 1_000);
+  expect(last().address).toBe("three:1");
+});

@@ -40,8 +40,13 @@ export interface ConnectionEvents {
   welcomed(replicaId: string, lifeEveryMs: number, replicas: readonly ReplicaAddress[]): void;
   /** Any message arrived. */
   alive(): void;
-  /** The server asks its client to move to another replica, and lists them. */
-  drained(retryAfterMs: number, reason: string, replicas: readonly ReplicaAddress[]): void;
+  /** The server asks its client to move to another replica, and lists them. @param moveTo the id of the one to try first */
+  drained(
+    retryAfterMs: number,
+    reason: string,
+    replicas: readonly ReplicaAddress[],
+    moveTo?: string,
+  ): void;
   ended(end: StreamEnd): void;
 }
 
@@ -106,6 +111,8 @@ export class ConnectionLoop {
   #replicaId = "";
   #problem = "";
   #warnedAtMs = Number.NEGATIVE_INFINITY;
+  /** The id of the replica for the next attempt only; `""` for any. */
+  #moveTo = "";
   #isStopped = false;
 
   constructor(options: ConnectionLoopOptions) {
@@ -153,7 +160,9 @@ export class ConnectionLoop {
     this.#setTimer(CONNECT_WATCHDOG_MS, () =>
       this.#failed(`no answer within ${CONNECT_WATCHDOG_MS / 1000} s`),
     );
-    const wanted = replicas.next();
+    const moveTo = this.#moveTo;
+    this.#moveTo = "";
+    const wanted = replicas.next(undefined, moveTo);
     this.#destination = wanted;
     const host = resolver && hostToResolve(wanted.name);
     if (host === undefined) {
@@ -165,7 +174,7 @@ export class ConnectionLoop {
       (addresses) => {
         if (!isCurrent()) return;
         replicas.resolved(wanted.name, addresses);
-        this.#open(replicas.next(wanted.name));
+        this.#open(replicas.next(wanted.name, moveTo));
       },
       (error: Error) => {
         if (!isCurrent()) return;
@@ -184,8 +193,10 @@ export class ConnectionLoop {
         if (isCurrent()) this.#welcomed(replicaId, lifeEveryMs, replicas);
       },
       alive: () => isCurrent() && this.#alive(),
-      drained: (retryAfterMs, reason, replicas) => {
-        if (isCurrent()) this.#drained(retryAfterMs, reason, replicas);
+      drained: (retryAfterMs, reason, replicas, moveTo = "") => {
+        if (!isCurrent()) return;
+        this.#moveTo = moveTo;
+        this.#drained(retryAfterMs, reason, replicas);
       },
       ended: (end) => isCurrent() && this.#ended(end),
     });

@@ -194,7 +194,7 @@ export class EndpointWatch {
         const fields = { services: names, reason };
         this.#options.log.warn(fields, "the control plane refuses to tell this agent of services");
       },
-      drain: (retryAfterMs, reason, told) => events.drained(retryAfterMs, reason, told),
+      drain: (...drain) => events.drained(...drain),
       end: (end) => events.ended(end),
     });
     return stream;

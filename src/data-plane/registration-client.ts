@@ -185,8 +185,8 @@ export class RegistrationClient {
           events.alive();
           this.#notice(notice);
         },
-        drain: (retryAfterMs, told) =>
-          events.drained(retryAfterMs, "the server ends the session", told),
+        drain: (retryAfterMs, told, moveTo) =>
+          events.drained(retryAfterMs, "the server ends the session", told, moveTo),
         end: (end) => events.ended(end),
       },
     );

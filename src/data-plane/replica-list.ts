@@ -22,6 +22,8 @@ interface Target extends Destination {
 /** A configured or reported name, and the addresses behind it. */
 interface Name {
   readonly isConfigured: boolean;
+  /** The replica that servers list under this name; `""` for none. */
+  listedId: string;
   targets: Target[];
 }
 
@@ -54,10 +56,16 @@ export class ReplicaList {
       .size;
   }
 
-  /** @returns where to connect next. @param name restricts the choice to the addresses of this name. */
-  next(name?: string): Destination {
+  /**
+   * @param name restricts the choice to the addresses of this name.
+   * @param replicaId comes first if an address of it is known, even after a failure there.
+   * @returns where to connect next.
+   */
+  next(name?: string, replicaId = ""): Destination {
     const targets = name === undefined ? this.#targets() : (this.#names.get(name)?.targets ?? []);
-    const [first, ...others] = targets;
+    const idOf = (target: Target) => target.replicaId || this.#names.get(target.name)?.listedId;
+    const wanted = replicaId === "" ? [] : targets.filter((target) => idOf(target) === replicaId);
+    const [first, ...others] = wanted.length > 0 ? wanted : targets;
     if (first === undefined) return name === undefined ? NOWHERE : this.next();
     const best = others.reduce((a, b) => (isBefore(b, a) ? b : a), first);
     return { name: best.name, address: best.address };
@@ -105,6 +113,7 @@ export class ReplicaList {
     }
     for (const { replicaId, address } of usable) {
       const name = this.#names.get(address) ?? this.#add(address, false);
+      name.listedId = replicaId;
       const [only] = name.targets;
       // Several addresses may belong to several replicas: only a connection shows which is which.
       if (only !== undefined && name.targets.length === 1) only.replicaId = replicaId;
@@ -127,7 +136,7 @@ export class ReplicaList {
   }
 
   #add(name: string, isConfigured: boolean): Name {
-    const entry = { isConfigured, targets: [newTarget(name, name, this.#random())] };
+    const entry = { isConfigured, listedId: "", targets: [newTarget(name, name, this.#random())] };
     this.#names.set(name, entry);
     return entry;
   }

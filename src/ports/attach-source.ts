@@ -59,8 +59,8 @@ export interface AttachListener {
   deregistered(requestId: number): void;
   beat(): void;
   notice(notice: AttachNotice): void;
-  /** The server will end the session soon. */
-  drain(retryAfterMs: number, replicas: readonly ReplicaAddress[]): void;
+  /** The server will end the session soon. @param moveTo the id of the replica to try first, if it names one */
+  drain(retryAfterMs: number, replicas: readonly ReplicaAddress[], moveTo?: string): void;
   /** Called exactly once, as the last call; not called after `close`. */
   end(end: StreamEnd): void;
 }

@@ -27,8 +27,11 @@ export type NoticeKind = "superseded" | "reattach" | "evicted";
 /** The server's end of an Attach session. */
 export interface AttachSink {
   notice(lease: LeaseKey, kind: NoticeKind, detail: string): void;
-  drain(retryAfterMs: number): void;
+  /** Asks the client to go elsewhere. @param moveTo the id of the replica to try first; `""` for any */
+  drain(retryAfterMs: number, moveTo: string): void;
   end(): void;
+  /** Its client lives in this process, and cannot move to another replica. */
+  readonly isLocal?: boolean;
 }
 
 /** How a registration ended; `not-found` and `superseded` say that it was over already. */

@@ -11,8 +11,8 @@ export interface WatchSink {
   /** Sends one prepared message. @returns false on back-pressure: nothing more until `writable`. */
   send(frame: Uint8Array): boolean;
   heartbeat(): void;
-  /** Asks the agent to go elsewhere. */
-  drain(retryAfterMs: number, reason: string): void;
+  /** Asks the agent to go elsewhere. @param moveTo the id of the replica to try first; `""` for any */
+  drain(retryAfterMs: number, reason: string, moveTo: string): void;
   /** Ends the stream; without an error with status OK. */
   end(error?: MeshError): void;
 }

@@ -46,8 +46,13 @@ export interface WatchListener {
   heartbeat(): void;
   /** The server did not take some subscriptions; the stream continues. */
   refused?(services: readonly ServiceName[], reason: string): void;
-  /** The server will end the stream soon. */
-  drain(retryAfterMs: number, reason: string, replicas: readonly ReplicaAddress[]): void;
+  /** The server will end the stream soon. @param moveTo the id of the replica to try first, if it names one */
+  drain(
+    retryAfterMs: number,
+    reason: string,
+    replicas: readonly ReplicaAddress[],
+    moveTo?: string,
+  ): void;
   /** Called exactly once, as the last call; not called after `close`. */
   end(end: StreamEnd): void;
 }

@@ -41,6 +41,8 @@ export interface XdsSink {
   send(frame: Uint8Array): boolean;
   /** Ends the stream; without an error with status OK. */
   end(error?: MeshError): void;
+  /** Ends the stream, and makes the client open its next one on a new connection, which may lead to another replica. */
+  sendAway(): void;
 }
 
 /** One open stream, as the gRPC handler drives it. */
@@ -76,7 +78,7 @@ export interface XdsService {
   /** How often clients report their load. */
   readonly loadIntervalMs: number;
   /** A client begins to report what it sends. */
-  openLoads(caller: Principal): XdsLoadSession;
+  openLoads(caller: Principal, sink?: Pick<XdsSink, "sendAway">): XdsLoadSession;
 }
 
 /** Encodes for xDS. */

@@ -14,10 +14,10 @@ export class Crowd {
   #moves = 0;
 
   readonly #stage: Stage;
-  readonly #check: WatcherCheck;
+  readonly #check: Pick<WatcherCheck, "watches" | "saw">;
   #processes = 0;
 
-  constructor(stage: Stage, check: WatcherCheck) {
+  constructor(stage: Stage, check: Pick<WatcherCheck, "watches" | "saw">) {
     this.#stage = stage;
     this.#check = check;
   }

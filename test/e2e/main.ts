@@ -12,6 +12,7 @@ import { leave } from "./leave.ts";
 import { library } from "./library.ts";
 import { natsOutage } from "./nats-outage.ts";
 import { partition } from "./partition.ts";
+import { rebalance } from "./rebalance.ts";
 import { replicas } from "./replicas.ts";
 import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./scale.ts";
 import { sessionCookies } from "./session-cookies.ts";
@@ -32,6 +33,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     drain,
     sessions: sessionCookies,
     replicas,
+    rebalance,
     "nats-outage": natsOutage,
     partition,
     tcp,

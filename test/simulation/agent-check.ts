@@ -48,7 +48,7 @@ export class AgentCheck {
       },
       update: (update) => this.#update(this.#asRead(update), listener, order),
       heartbeat: () => listener.heartbeat(),
-      drain: (retryAfterMs, reason, replicas) => listener.drain(retryAfterMs, reason, replicas),
+      drain: (...drain) => listener.drain(...drain),
       end: (end) => listener.end(end),
     };
   }

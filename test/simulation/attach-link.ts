@@ -118,8 +118,8 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
     this.connection.answer(() => this.listener?.notice({ lease: name, kind, detail }));
   }
 
-  drain(retryAfterMs: number): void {
-    this.connection.answer(() => this.listener?.drain(retryAfterMs, []));
+  drain(retryAfterMs: number, moveTo: string): void {
+    this.connection.answer(() => this.listener?.drain(retryAfterMs, [], moveTo));
   }
 
   end(): void {

@@ -57,8 +57,8 @@ export class WatchServerEnd implements ServerEnd, WatchSink {
     this.connection.answer(() => this.listener?.heartbeat());
   }
 
-  drain(retryAfterMs: number, reason: string): void {
-    this.connection.answer(() => this.listener?.drain(retryAfterMs, reason, []));
+  drain(retryAfterMs: number, reason: string, moveTo: string): void {
+    this.connection.answer(() => this.listener?.drain(retryAfterMs, reason, [], moveTo));
   }
 
   end(error?: MeshError): void {

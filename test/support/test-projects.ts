@@ -10,6 +10,7 @@ const FULL = [
   "test/e2e/{envoy,grpc,small-fleet}*.test.ts",
   "test/integration/{call-python,clients,examples,import-directions,operating-docs}.test.ts",
   "test/integration/{package,package-from-checkout,prometheus,prometheus-alerts}.test.ts",
+  "test/{e2e/rebalance,integration/moved-name}.test.ts",
   "test/simulation/balancing/balancing.test.ts",
 ];
 

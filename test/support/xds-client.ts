@@ -67,6 +67,11 @@ export class XdsTestClient implements XdsSink {
     this.#session.closed(false);
   }
 
+  sendAway(): void {
+    this.endedWith = "ok";
+    this.#session.closed(true);
+  }
+
   close(isByClient = true): void {
     this.#session.closed(isByClient);
   }

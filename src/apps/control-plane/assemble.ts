@@ -86,13 +86,13 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   registry.observe(events);
   const others = othersOf(options, cluster);
   const turnover = newTurnover(options, epoch, others.peers);
-  const sessions = new AttachSessions(registry, turnover);
+  const sessions = new AttachSessions(registry, turnover, clock);
   const encoder = encoderOf(options.encoder, others.positions);
   const traffic = new Traffic(clock, replicaId, trafficPeers(options.cluster));
   const told = (one: ServiceTraffic) => traffic.reported(one);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
   const watches = new WatchSessions({ ...streams, ...others });
-  const xds = new XdsSessions({ ...options.xds, clock, discovery });
+  const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover });
   const policies = new Policies(options.policies, discovery);
   const peers = cluster?.calls ?? NO_PEERS;
   const renewals = new Renewals(registry, clock, peers);

@@ -11,6 +11,7 @@ import { assemble, type ControlPlaneOptions, type ReplicaParts } from "./assembl
 import type { Discovery } from "./discovery/discovery.ts";
 import { startLeaderWork } from "./policies/leader-work.ts";
 import type { Policies } from "./policies/policies.ts";
+import { Rebalancer } from "./rebalancer.ts";
 import { LeaseReaper } from "./registry/lease-reaper.ts";
 import { newRefusalTally } from "./registry/registry-errors.ts";
 import { longestLeaseMs, nextEpoch, restore } from "./registry/restore.ts";
@@ -72,7 +73,8 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const snapshots = new SnapshotKeeper({ clock, log, store, registry: records, identity });
   const preservation = new SelfPreservation();
   const reaper = new LeaseReaper({ clock, log, preservation, ...parts });
-  joinCluster(parts, (reason) => void stop().then(() => options.fenced?.(reason)));
+  const rebalancer = newRebalancer(parts, clock, log);
+  joinCluster(parts, rebalancer, (reason) => void stop().then(() => options.fenced?.(reason)));
   const endLeaderWork = startLeaderWork({ ...options, clock: parts.sharedClock });
   const endTraffic = parts.traffic.start();
   const cancelSettle = settleWhen(parts, clock, log, settlesAtMs - startedAtMs);
@@ -92,6 +94,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     reaper.stop();
     const termEnded = endLeaderWork();
     cluster?.leave();
+    rebalancer.planFarewell();
     await sendAway(clock, parts);
     await snapshots.stop();
     await Promise.all([termEnded, policies.close()]);
@@ -101,13 +104,29 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   return { access, replica, discovery, watches, xds, admin, policies, traffic, turnover, stop };
 }
 
+function newRebalancer(
+  { cluster, discovery, turnover }: ReplicaParts,
+  clock: Clock,
+  log: Log,
+): Rebalancer {
+  const members = () => cluster?.list() ?? [];
+  const isServing = () => discovery.isSettled && cluster?.members.hearsAny === true;
+  return new Rebalancer({ clock, log, turnover, members, isServing });
+}
+
 /** From now on this replica answers its peers and receives their changes. */
-function joinCluster(parts: ReplicaParts, fenced: (reason: string) => void): void {
+function joinCluster(
+  parts: ReplicaParts,
+  rebalancer: Rebalancer,
+  fenced: (reason: string) => void,
+): void {
   const { cluster, renewals, drains, turnover } = parts;
   cluster?.start({
     renew: (leases) => renewals.renewOwn(leases),
     pending: (question) => drains.answer(question),
-    rebalance: (share, reason) => void turnover.rebalance(share, reason),
+    rebalance: (share, reason, moveTo) => void turnover.rebalance(share, reason, moveTo),
+    streams: () => turnover.counts,
+    balance: () => rebalancer.tick(),
     fenced,
   });
 }

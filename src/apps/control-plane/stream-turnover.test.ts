@@ -31,7 +31,7 @@ function turning(count: number, random: Random = seededRandom(1), hasElsewhere =
   const clock = new FakeClock();
   const turnover = new StreamTurnover({ clock, random, hasElsewhere });
   const streams = Array.from({ length: count }, () => new TestStream(clock));
-  for (const stream of streams) turnover.opened(stream);
+  for (const stream of streams) turnover.opened(stream, "watch");
   return { clock, turnover, streams };
 }
 

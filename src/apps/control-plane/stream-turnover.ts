@@ -1,4 +1,5 @@
 import type { Random } from "../../core/model/random.ts";
+import type { StreamCounts, StreamKind } from "../../core/replication/stream-shares.ts";
 import type { Clock } from "../../ports/clock.ts";
 
 /**
@@ -13,16 +14,26 @@ export const REBALANCE_WINDOW_MS = 10_000;
 /** A stream that is still open this long after its agent was asked to leave is ended. */
 export const LEAVE_WITHIN_MS = 5_000;
 
+/** Fewer streams than fit into that window at this rate move sooner. */
+const MOVES_PER_SECOND = 100;
+
+/** A younger stream may not have its first answer, and gRPC's xDS clients take its end for a failure then. */
+const MIN_MOVED_AGE_MS = 2_000;
+
 const SWEEP_MS = 1_000;
 
 /** A stream that can be asked to move to another replica. */
 export interface MovableStream {
-  drain(retryAfterMs: number, reason: string): void;
+  /** @param moveTo the id of the replica that its client should try first; `""` for any */
+  drain(retryAfterMs: number, reason: string, moveTo: string): void;
   /** Ends it with status OK. */
   end(): void;
 }
 
 interface Stay {
+  readonly kind: StreamKind;
+  readonly openedAtMs: number;
+  moveTo: string;
   dueAtMs: number;
   reason: string;
   isAsked: boolean;
@@ -37,10 +48,14 @@ export interface TurnoverOptions {
   readonly hasElsewhere: () => boolean;
 }
 
-/** Asks streams to move to another replica: each when it is old, and a share of them when a replica joins. */
+/**
+ * Asks streams to move to another replica: each when it is old, and some when a replica joins. Clients of xDS move only by
+ * `move`: they choose their replica themselves, and a drain waits for each one that left.
+ */
 export class StreamTurnover {
   readonly #options: TurnoverOptions;
   readonly #stays = new Map<MovableStream, Stay>();
+  readonly #counts = { watch: 0, attach: 0, xds: 0 };
   #cancelSweep: () => void;
 
   constructor(options: TurnoverOptions) {
@@ -48,30 +63,74 @@ export class StreamTurnover {
     this.#cancelSweep = this.#scheduleSweep();
   }
 
-  opened(stream: MovableStream): void {
-    this.#stays.set(stream, { dueAtMs: this.#oldAtMs(), reason: OLD, isAsked: false });
+  get counts(): StreamCounts {
+    return { ...this.#counts };
+  }
+
+  opened(stream: MovableStream, kind: StreamKind): void {
+    this.closed(stream);
+    const times = { openedAtMs: this.#options.clock.nowMs(), dueAtMs: this.#oldAtMs(kind) };
+    this.#stays.set(stream, { kind, ...times, moveTo: "", reason: OLD, isAsked: false });
+    this.#counts[kind]++;
   }
 
   closed(stream: MovableStream): void {
+    const stay = this.#stays.get(stream);
+    if (stay !== undefined) this.#counts[stay.kind]--;
     this.#stays.delete(stream);
   }
 
   /**
-   * Asks a random share of the streams to leave within 10 s. Agents prefer replicas that they have not
-   * lost before, so most go to the one that is new to them.
+   * Asks randomly chosen streams to move, within 10 s.
+   * @param moves a replica's id for each of them
+   */
+  move(kind: StreamKind, moves: readonly string[]): { asked: number; withinMs: number } {
+    const { clock, random } = this.#options;
+    const nowMs = clock.nowMs();
+    const withinMs = Math.min(REBALANCE_WINDOW_MS, (1_000 * moves.length) / MOVES_PER_SECOND);
+    const stays = [...this.#stays.values()].filter(
+      (stay) => stay.kind === kind && !stay.isAsked && nowMs - stay.openedAtMs >= MIN_MOVED_AGE_MS,
+    );
+    let asked = 0;
+    for (const [i, stay] of stays.entries()) {
+      // Selection sampling. Source: Knuth, TAOCP 3.4.2, algorithm S.
+      if (random() * (stays.length - i) >= moves.length - asked) continue;
+      stay.dueAtMs = Math.min(stay.dueAtMs, nowMs + random() * withinMs);
+      stay.reason = REBALANCED;
+      stay.moveTo = moves[asked++] ?? "";
+    }
+    return { asked, withinMs };
+  }
+
+  /** Sets where streams should go when this replica stops. @param moves a replica's id for each of them */
+  direct(kind: StreamKind, moves: readonly string[]): void {
+    let next = 0;
+    for (const stay of this.#stays.values())
+      if (stay.kind === kind) stay.moveTo = moves[next++] ?? "";
+  }
+
+  /** The replica that was chosen for a stream; `""` for none. */
+  destinationOf(stream: MovableStream): string {
+    return this.#stays.get(stream)?.moveTo ?? "";
+  }
+
+  /**
+   * Asks a random share of the Watch streams and Attach sessions to leave within 10 s.
    *
    * @param share 0..1; 1/n of all streams for a replica that joined as one of n
    * @param reason for the agents' logs
+   * @param moveTo the id of the replica that they should try first; `""` for any
    * @returns how many streams were chosen
    */
-  rebalance(share: number, reason = "streams are rebalanced across replicas"): number {
+  rebalance(share: number, reason = REBALANCED, moveTo = ""): number {
     const { clock, random } = this.#options;
     let chosen = 0;
     for (const stay of this.#stays.values()) {
-      if (stay.isAsked || random() >= share) continue;
+      if (stay.kind === "xds" || stay.isAsked || random() >= share) continue;
       const dueAtMs = clock.nowMs() + random() * REBALANCE_WINDOW_MS;
       stay.dueAtMs = Math.min(stay.dueAtMs, dueAtMs);
       stay.reason = reason;
+      stay.moveTo = moveTo;
       chosen++;
     }
     return chosen;
@@ -81,7 +140,8 @@ export class StreamTurnover {
     this.#cancelSweep();
   }
 
-  #oldAtMs(): number {
+  #oldAtMs(kind: StreamKind): number {
+    if (kind === "xds") return Number.POSITIVE_INFINITY;
     const { clock, random, streamAgeMs = STREAM_AGE_MS } = this.#options;
     return clock.nowMs() + streamAgeMs * (0.5 + random());
   }
@@ -98,18 +158,21 @@ export class StreamTurnover {
     for (const [stream, stay] of this.#stays) {
       if (stay.dueAtMs > nowMs) continue;
       if (stay.isAsked) {
-        this.#stays.delete(stream);
+        this.closed(stream);
         stream.end();
       } else if (hasElsewhere) {
         stay.isAsked = true;
         stay.dueAtMs = nowMs + LEAVE_WITHIN_MS;
-        stream.drain(0, stay.reason);
+        stream.drain(0, stay.reason, stay.moveTo);
       } else {
-        stay.dueAtMs = this.#oldAtMs();
+        stay.dueAtMs = this.#oldAtMs(stay.kind);
+        stay.moveTo = "";
         stay.reason = OLD;
       }
     }
   }
 }
 
-const OLD = "the stream is old; streams are rebalanced across replicas";
+const REBALANCED = "streams are rebalanced across replicas";
+
+const OLD = `the stream is old; ${REBALANCED}`;

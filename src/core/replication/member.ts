@@ -1,6 +1,7 @@
 import type { Origin } from "../model/origin.ts";
 import { isLive, type ReplicaState } from "../model/replica-state.ts";
 import type { Heartbeat, MemberFlags, ReceivedPosition } from "./messages.ts";
+import type { StreamCounts } from "./stream-shares.ts";
 
 /** Another replica's state, for operators. */
 export interface MemberView {
@@ -13,6 +14,7 @@ export interface MemberView {
   readonly softwareVersion: string;
   readonly capabilities: readonly string[];
   readonly flags: MemberFlags;
+  readonly streams?: StreamCounts | undefined;
   /** Time since its last heartbeat, or since its failure timer was reset. */
   readonly silentMs: number;
   /** Its wall clock minus ours at its last heartbeat; includes the message's latency. */
@@ -93,6 +95,7 @@ export class Member {
     const { state } = this;
     return {
       ...{ origin, state, seq, received, address, softwareVersion, capabilities, flags },
+      streams: this.#heartbeat.streams,
       silentMs: this.silentMs(nowMs),
       clockOffsetMs: this.#clockOffsetMs,
     };

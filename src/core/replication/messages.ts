@@ -3,6 +3,7 @@ import type { Origin } from "../model/origin.ts";
 import type { OriginPosition } from "../model/version-vector.ts";
 import type { InstanceState } from "../registry/instance-state.ts";
 import type { Call, CallReply } from "./calls.ts";
+import type { StreamCounts } from "./stream-shares.ts";
 
 /** The messages between replicas; `io/wire` encodes them. */
 export type ReplicationMessage =
@@ -54,6 +55,8 @@ export interface Heartbeat {
   /** See `core/model/capabilities`. */
   readonly capabilities: readonly string[];
   readonly flags: MemberFlags;
+  /** Release 0.1 does not report them. */
+  readonly streams?: StreamCounts | undefined;
 }
 
 export interface MemberFlags {

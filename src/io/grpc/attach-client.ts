@@ -79,8 +79,8 @@ function receive({ message }: AttachResponse, listener: AttachListener): void {
       return;
     }
     case "drain": {
-      const { retryAfter, replicas } = message.value;
-      listener.drain(durationToMs(retryAfter) ?? 0, replicas);
+      const { retryAfter, replicas, moveTo } = message.value;
+      listener.drain(durationToMs(retryAfter) ?? 0, replicas, moveTo);
       return;
     }
     case undefined:

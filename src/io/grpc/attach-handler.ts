@@ -104,9 +104,12 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
     });
   }
 
-  drain(retryAfterMs: number): void {
+  drain(retryAfterMs: number, moveTo: string): void {
     const replicas = [...this.#peers()];
-    this.#write({ $case: "drain", value: { retryAfter: msToDuration(retryAfterMs), replicas } });
+    this.#write({
+      $case: "drain",
+      value: { retryAfter: msToDuration(retryAfterMs), replicas, moveTo },
+    });
   }
 
   end(): void {

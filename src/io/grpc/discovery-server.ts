@@ -133,10 +133,10 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
     this.#say({ $case: "heartbeat", value: { sequence: BigInt(++this.#heartbeats) } });
   }
 
-  drain(retryAfterMs: number, reason: string): void {
+  drain(retryAfterMs: number, reason: string, moveTo: string): void {
     const replicas = [...this.#watches.peers()];
     const retryAfter = msToDuration(retryAfterMs);
-    this.#say({ $case: "drain", value: { retryAfter, reason, replicas } });
+    this.#say({ $case: "drain", value: { retryAfter, reason, replicas, moveTo } });
   }
 
   end(error?: MeshError): void {

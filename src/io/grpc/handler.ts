@@ -11,7 +11,7 @@ import { onRevoked, principalName } from "./authenticate.ts";
 import type { CountEnd } from "./finished-calls.ts";
 import { type PeerEnd, peerEndOf } from "./peer-end.ts";
 import { toServiceError } from "./status.ts";
-import { resetWhenUnread } from "./unread-answers.ts";
+import { http2StreamOf, resetWhenUnread } from "./unread-answers.ts";
 
 /**
  * Wrappers that make handlers safe. A promise that a handler leaves rejected, or a lone
@@ -41,6 +41,8 @@ export interface CallContext {
   readonly signal: AbortSignal;
   /** To be asked for while the stream is open; tells how it ended afterwards. */
   peerEnd(): PeerEnd;
+  /** Makes the caller open a new connection for its next calls. Open ones continue. */
+  goAway(): void;
 }
 
 type AnyCall =
@@ -82,6 +84,10 @@ class Context implements CallContext {
 
   peerEnd(): PeerEnd {
     return peerEndOf(this.#call);
+  }
+
+  goAway(): void {
+    http2StreamOf(this.#call)?.session?.close();
   }
 
   #watch(): AbortSignal {

@@ -107,8 +107,8 @@ function receive(
       listener.refused?.(message.value.subscriptions, message.value.reason);
       return;
     case "drain": {
-      const { retryAfter, reason, replicas } = message.value;
-      listener.drain(durationToMs(retryAfter) ?? 0, reason, replicas);
+      const { retryAfter, reason, replicas, moveTo } = message.value;
+      listener.drain(durationToMs(retryAfter) ?? 0, reason, replicas, moveTo);
       return;
     }
     case undefined:

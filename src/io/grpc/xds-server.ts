@@ -16,7 +16,6 @@ import {
   type LoadStatsRequest,
   type LoadStatsResponse,
 } from "../../gen/envoy/service/load_stats/v3/lrs.ts";
-import type { Principal } from "../../ports/authorizer.ts";
 import type {
   XdsLoad,
   XdsLoadSession,
@@ -55,7 +54,7 @@ export function xdsServices(xds: XdsService): GrpcService[] {
     ),
   };
   const loads: LoadReportingServiceServer = {
-    streamLoadStats: duplex((stream, { principal }) => new LoadStream(stream, principal, xds)),
+    streamLoadStats: duplex((stream, context) => new LoadStream(stream, context, xds)),
   };
   return [
     { definition, handlers: discovery },
@@ -67,7 +66,7 @@ type AnyRequest = DiscoveryRequest | DeltaDiscoveryRequest;
 
 class XdsConnection<Request extends AnyRequest> implements XdsSink, StreamListener<Request> {
   readonly #call: OutgoingStream<never>;
-  readonly #caller: Principal;
+  readonly #context: CallContext;
   readonly #peerEnd: PeerEnd;
   readonly #xds: XdsService;
   readonly #variant: XdsVariant;
@@ -82,7 +81,7 @@ class XdsConnection<Request extends AnyRequest> implements XdsSink, StreamListen
     read: (request: Request) => XdsRequest | undefined,
   ) {
     this.#call = call;
-    this.#caller = context.principal;
+    this.#context = context;
     this.#peerEnd = context.peerEnd();
     this.#xds = xds;
     this.#variant = variant;
@@ -91,7 +90,12 @@ class XdsConnection<Request extends AnyRequest> implements XdsSink, StreamListen
 
   message(message: Request): void {
     // Only the first request has to say it.
-    this.#session ??= this.#xds.open(this.#caller, nodeFromWire(message.node), this.#variant, this);
+    this.#session ??= this.#xds.open(
+      this.#context.principal,
+      nodeFromWire(message.node),
+      this.#variant,
+      this,
+    );
     const request = this.#read(message);
     // Of other types Weir has nothing, and clients stop waiting after 15 s.
     if (request !== undefined) this.#session.request(request);
@@ -112,6 +116,11 @@ class XdsConnection<Request extends AnyRequest> implements XdsSink, StreamListen
   end(error?: MeshError): void {
     if (error === undefined) this.#call.end();
     else this.#call.fail(error);
+  }
+
+  sendAway(): void {
+    this.#context.goAway();
+    this.#call.end();
   }
 }
 
@@ -176,9 +185,9 @@ class LoadStream implements StreamListener<LoadStatsRequest> {
   readonly #intervalMs: number;
   #isAnswered = false;
 
-  constructor(call: OutgoingStream<LoadStatsResponse>, caller: Principal, xds: XdsService) {
+  constructor(call: OutgoingStream<LoadStatsResponse>, context: CallContext, xds: XdsService) {
     this.#call = call;
-    this.#session = xds.openLoads(caller);
+    this.#session = xds.openLoads(context.principal, { sendAway: () => call.end() });
     this.#intervalMs = xds.loadIntervalMs;
   }
 

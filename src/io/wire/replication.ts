@@ -174,6 +174,7 @@ function heartbeatToWire(heartbeat: Heartbeat): HeartbeatMessage {
     leaving: isLeaving,
     isolated: isIsolated,
     settled: isSettled,
+    streams: heartbeat.streams,
   };
 }
 
@@ -187,6 +188,7 @@ function heartbeatFromWire(message: HeartbeatMessage): Heartbeat {
     received: message.received.map(receivedFromWire),
     ...{ address, softwareVersion, capabilities: announced(message.capabilities) },
     flags: { isLeaving: leaving, isIsolated: isolated, isSettled: settled },
+    ...(message.streams && { streams: message.streams }),
   };
 }
 

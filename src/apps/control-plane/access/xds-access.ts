@@ -29,8 +29,9 @@ export class XdsAccess implements XdsService {
     return this.#sessions.open({ node, variant, peer: caller.peer, refusal }, sink);
   }
 
-  openLoads(caller: Principal): XdsLoadSession {
-    return this.#sessions.openLoads(caller.peer, (key) => this.#refusal(caller, key) === undefined);
+  openLoads(caller: Principal, sink?: Pick<XdsSink, "sendAway">): XdsLoadSession {
+    const mayWatch = (key: ServiceKey): boolean => this.#refusal(caller, key) === undefined;
+    return this.#sessions.openLoads(caller.peer, mayWatch, sink);
   }
 
   /** One stream may carry the services of a whole process: a refusal must not end it. */

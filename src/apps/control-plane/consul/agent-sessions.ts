@@ -126,7 +126,7 @@ export class AgentSessions {
       if (kind === "reattach") this.#lost.add(kept);
       else this.#options.forget(kept);
     },
-    // It lives in this process: it cannot move to another replica, and ends with this one.
+    isLocal: true,
     drain() {},
     end() {},
   };

@@ -5,23 +5,34 @@ import type { RegisterInput } from "../../../core/registry/admission.ts";
 import type { InstanceRecord, RecordLeases } from "../../../core/registry/record.ts";
 import type { LeaseKey } from "../../../core/registry/registry.ts";
 import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { AttachSink, EndResult, NoticeKind } from "../../../ports/registry-service.ts";
-import type { StreamTurnover } from "../stream-turnover.ts";
+import type { MovableStream, StreamTurnover } from "../stream-turnover.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
 import { drainingError } from "./registry-errors.ts";
 
 /** One file descriptor and about 30 KB each: far more than one machine's agents. */
 export const MAX_SESSIONS = 20_000;
 
+/**
+ * How long the leases of a client that was sent away are renewed in its place. Enough for 5 s at a replica that it cannot
+ * reach, and for the attempt after that: the shortest lease is 3 s.
+ */
+export const MOVE_GRACE_MS = 7_000;
+
+const MOVE_RENEWAL_MS = 1_000;
+
 /** The open Attach sessions by id. Notices about an instance go to the session that holds its lease. */
 export class AttachSessions implements RegistryObserver {
   readonly #registry: JournaledRegistry;
   readonly #turnover: StreamTurnover;
+  readonly #clock: Clock;
   readonly #sessions = new Map<string, OpenSession>();
   #opened = 0;
   #isDraining = false;
 
-  constructor(registry: JournaledRegistry, turnover: StreamTurnover) {
+  constructor(registry: JournaledRegistry, turnover: StreamTurnover, clock: Clock) {
+    this.#clock = clock;
     this.#registry = registry;
     this.#turnover = turnover;
     registry.observe(this);
@@ -45,12 +56,13 @@ export class AttachSessions implements RegistryObserver {
       );
     }
     const id = `${this.#registry.replicaId}-${++this.#opened}-${clientId}`;
-    const session = new OpenSession(id, this.#registry, sink, () => {
+    const session: OpenSession = new OpenSession(id, this.#registry, sink, () => {
       this.#sessions.delete(id);
-      this.#turnover.closed(sink);
+      this.#turnover.closed(session.movable);
+      if (session.isSentAway) this.#renewWhileMoving(session, MOVE_GRACE_MS);
     });
     this.#sessions.set(id, session);
-    this.#turnover.opened(sink);
+    if (sink.isLocal !== true) this.#turnover.opened(session.movable, "attach");
     return session;
   }
 
@@ -85,11 +97,22 @@ export class AttachSessions implements RegistryObserver {
 
   drain(retryAfterMs: number): void {
     this.#isDraining = true;
-    for (const { sink } of this.#sessions.values()) sink.drain(retryAfterMs);
+    for (const { sink, movable } of this.#sessions.values()) {
+      sink.drain(retryAfterMs, this.#turnover.destinationOf(movable));
+    }
   }
 
   end(): void {
     for (const { sink } of this.#sessions.values()) sink.end();
+  }
+
+  #renewWhileMoving(session: OpenSession, leftMs: number): void {
+    if (this.#isDraining || !session.hasLeases) return;
+    session.beat();
+    if (leftMs <= 0) return;
+    this.#clock.after(MOVE_RENEWAL_MS, () =>
+      this.#renewWhileMoving(session, leftMs - MOVE_RENEWAL_MS),
+    );
   }
 
   /** @param group the leases that the record belongs to, or belonged to */
@@ -113,12 +136,28 @@ export class OpenSession {
   readonly #groups = new Map<number, RecordLeases>();
   /** Its own client is taking instances out. */
   isDeregistering = false;
+  /** Its client was asked to move to another replica, and did not have to be forced. */
+  isSentAway = false;
+  readonly movable: MovableStream = {
+    drain: (retryAfterMs, _reason, moveTo) => {
+      this.isSentAway = true;
+      this.sink.drain(retryAfterMs, moveTo);
+    },
+    end: () => {
+      this.isSentAway = false;
+      this.sink.end();
+    },
+  };
 
   constructor(id: string, registry: JournaledRegistry, sink: AttachSink, forget: () => void) {
     this.id = id;
     this.sink = sink;
     this.#registry = registry;
     this.#forget = forget;
+  }
+
+  get hasLeases(): boolean {
+    return [...this.#groups.values()].some(({ size }) => size > 0);
   }
 
   /** @throws MeshError for this registration only; the others of a batch continue. */

@@ -22,7 +22,7 @@ const CUT_OFF_AFTER_MS = 8_000;
 /** Reactions to changes of the membership. */
 export interface MemberEvents {
   /** A replica joined whose answers are complete. @param liveCount it and this one included. */
-  ready(liveCount: number): void;
+  ready(liveCount: number, heartbeat: Heartbeat): void;
   /** Another process has our id, and is newer: this one must stop. */
   fenced(reason: string): void;
   /** Out of contact for so long that ends may have been missed for good. */
@@ -101,7 +101,7 @@ export class ClusterMembers {
     this.#apply(this.membership.heard(heartbeat, nowMs, nowMs));
     if (!heartbeat.flags.isSettled || this.#ready.get(replicaId) === epoch) return;
     this.#ready.set(replicaId, epoch);
-    this.#tell((listener) => listener.ready(this.membership.liveIds().length));
+    this.#tell((listener) => listener.ready(this.membership.liveIds().length, heartbeat));
   }
 
   left(control: Control): void {

@@ -7,6 +7,7 @@ import type { GateFacts } from "../../../core/replication/feature-gate.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
 import { MEMBERSHIP_TICK_MS } from "../../../core/replication/membership.ts";
 import type { Heartbeat } from "../../../core/replication/messages.ts";
+import type { StreamCounts } from "../../../core/replication/stream-shares.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -73,7 +74,11 @@ export interface ClusterContext {
 /** What the program does for the cluster. */
 export interface ClusterDuties extends CallHandlers {
   /** Asks a share of the streams, 0..1, to leave for other replicas. */
-  rebalance(share: number, reason?: string): void;
+  rebalance(share: number, reason?: string, moveTo?: string): void;
+  /** The clients that could move to other replicas. */
+  streams(): StreamCounts;
+  /** Called each second, to give other replicas their shares of them. */
+  balance(): void;
   /** Another process has this replica's id and is newer: this one must stop. */
   fenced(reason: string): void;
 }
@@ -93,6 +98,7 @@ export class Cluster {
   readonly #orphans: OrphanKeeper | undefined;
   readonly #laterLife = new LaterLife(TWIN_HEARD_WITHIN_MS);
   readonly #ends: (() => void)[] = [];
+  #duties: ClusterDuties | undefined;
   #startedAtMs = 0;
   #isLeaving = false;
 
@@ -113,6 +119,7 @@ export class Cluster {
       ...options,
       ...{ softwareVersion, clock, clusterClock, log, flags },
       origin: self,
+      streams: () => this.#duties?.streams(),
       registry: registry.records,
       publish: () => registry.publish(),
       heard: (message) => {
@@ -148,6 +155,7 @@ export class Cluster {
   start(duties: ClusterDuties): void {
     const { bus } = this.#options;
     const { clock } = this.#context;
+    this.#duties = duties;
     this.#startedAtMs = clock.nowMs();
     this.members.listen(this.#memberEvents(duties));
     this.members.busChanged(bus.state.isConnected);
@@ -168,6 +176,7 @@ export class Cluster {
         this.#tellCompleteness();
         this.#raiseEpoch();
         this.releases.review();
+        duties.balance();
       }),
     );
   }
@@ -254,7 +263,10 @@ export class Cluster {
 
   #memberEvents(duties: ClusterDuties): MemberEvents {
     return {
-      ready: (liveCount) => duties.rebalance(1 / liveCount),
+      ready: (liveCount, { streams, origin }) => {
+        // A replica of release 0.1 does not say how many it has, and is taken to have none.
+        if (streams === undefined) duties.rebalance(1 / liveCount, undefined, origin.replicaId);
+      },
       fenced: (reason) => duties.fenced(reason),
       stale: () => this.replicator.reload(),
       renewed: () => rearmAll(this.#context.registry.records, this.#context.clock.nowMs()),

@@ -55,6 +55,8 @@ export interface ReplicatorOptions {
   /** Sends applied changes to agents. */
   readonly publish: () => void;
   readonly flags: () => MemberFlags;
+  /** Default: heartbeats do not report them. */
+  readonly streams?: () => Heartbeat["streams"];
   /** Called for each heartbeat and goodbye, also of this replica's id, before it is used. */
   readonly heard: (message: Heartbeat | Control) => void;
   /** Called for each heartbeat of an incompatible replica. */
@@ -305,6 +307,7 @@ export class Replicator {
       ...{ type: "heartbeat", origin, seq, wallMs, received, address, softwareVersion },
       capabilities: REPLICA_CAPABILITIES,
       flags: flags(),
+      streams: this.#options.streams?.(),
     });
   }
 

@@ -118,7 +118,7 @@ export class WatchSessions implements Follower {
     const watcher = new Watcher(hello, sink, clock.nowMs());
     this.#slots[this.#opened++ % HEARTBEAT_SLOTS]?.add(watcher);
     this.#fanOut.watchers.add(watcher);
-    turnover.opened(sink);
+    turnover.opened(sink, "watch");
     const held = new DeferredSubscriptions();
     if (whenCaughtUp !== undefined && hello.seen?.length) {
       held.hold();
@@ -169,9 +169,10 @@ export class WatchSessions implements Follower {
   /** Asks every agent to move to another replica. */
   drain(retryAfterMs: number): void {
     this.#isDraining = true;
-    this.#options.turnover.stop();
+    const { turnover } = this.#options;
+    turnover.stop();
     for (const { sink } of this.#fanOut.watchers)
-      sink.drain(retryAfterMs, "the server is shutting down");
+      sink.drain(retryAfterMs, "the server is shutting down", turnover.destinationOf(sink));
   }
 
   end(): void {

@@ -15,11 +15,13 @@ import type {
   XdsSink,
 } from "../../../ports/xds-service.ts";
 import { inSlices } from "../in-slices.ts";
+import type { StreamTurnover } from "../stream-turnover.ts";
 import { clientViews } from "./client-views.ts";
 import { DrainingSessions } from "./draining-sessions.ts";
 import { HostAddresses } from "./host-addresses.ts";
 import { LoadReports, type ReportedRequests } from "./load-reports.ts";
 import { LostClients } from "./lost-clients.ts";
+import { type ConnectionStream, MovableConnections } from "./movable-connections.ts";
 import { SharedLists } from "./shared-lists.ts";
 import type { XdsSubscription } from "./subscription.ts";
 import type { Topic } from "./topic.ts";
@@ -35,6 +37,7 @@ export interface XdsSessionsOptions {
   readonly discovery: FollowedServices;
   readonly encoder: XdsEncoder;
   readonly resolver: NameResolver;
+  readonly turnover: StreamTurnover;
 }
 
 /** Clients that speak xDS: gRPC libraries and Envoy. */
@@ -46,13 +49,16 @@ export class XdsSessions implements Follower {
   readonly #loads = new LoadReports();
   readonly #lost = new LostClients();
   readonly #wildcards = new Set<TypeStream>();
-  readonly #streams = new Set<XdsStream>();
+  /** With the function that removes each from its connection. */
+  readonly #streams = new Map<XdsStream, () => void>();
+  readonly #connections: MovableConnections;
   /** Set while a change is offered to many streams. */
   #progressed: Set<ServiceKey> | undefined;
   #opened = 0;
   #isDraining = false;
 
-  constructor({ clock, discovery, encoder, resolver }: XdsSessionsOptions) {
+  constructor({ clock, discovery, encoder, resolver, turnover }: XdsSessionsOptions) {
+    this.#connections = new MovableConnections(turnover);
     this.#clock = clock;
     this.#discovery = discovery;
     const hosts = new HostAddresses(clock, resolver, (service) => this.#refresh(service));
@@ -73,7 +79,10 @@ export class XdsSessions implements Follower {
       loads: this.#loads,
       lost: this.#lost,
       wildcards: this.#wildcards,
-      closed: (stream) => void this.#streams.delete(stream),
+      closed: (stream) => {
+        this.#streams.get(stream)?.();
+        this.#streams.delete(stream);
+      },
     };
     discovery.follow(this);
   }
@@ -103,15 +112,23 @@ export class XdsSessions implements Follower {
     }
     const run = `${this.#discovery.epoch}-${++this.#opened}`;
     const stream = new XdsStream(client, sink, this.#context, run);
-    this.#streams.add(stream);
+    this.#streams.set(stream, this.#connections.add(client.peer, "discovery", stream));
     return stream;
   }
 
   /** @param mayWatch whether the caller has the right to watch a service */
-  openLoads(peer: string, mayWatch: (key: ServiceKey) => boolean): XdsLoadSession {
+  openLoads(
+    peer: string,
+    mayWatch: (key: ServiceKey) => boolean,
+    stream?: ConnectionStream,
+  ): XdsLoadSession {
     const { reported, closed } = this.#loads.open(peer);
+    const remove = stream && this.#connections.add(peer, "loads", stream);
     return {
-      closed,
+      closed: () => {
+        remove?.();
+        closed();
+      },
       reported: (loads) => {
         const known = loads.filter((load) => this.#count(load, mayWatch));
         reported(known, this.#clock.nowMs());
@@ -128,7 +145,7 @@ export class XdsSessions implements Follower {
   }
 
   completed(): void {
-    inSlices(this.#clock, [...this.#streams], (stream) => stream.pump());
+    inSlices(this.#clock, [...this.#streams.keys()], (stream) => stream.pump());
   }
 
   *agentsOf(service: ServiceKey): Iterable<ServiceAgent> {
@@ -139,13 +156,13 @@ export class XdsSessions implements Follower {
   }
 
   agentViews(): AgentView[] {
-    return clientViews(this.#streams, this.#clock.nowMs());
+    return clientViews([...this.#streams.keys()], this.#clock.nowMs());
   }
 
   /** Ends all streams; their clients connect again, and keep what they have meanwhile. */
   end(): void {
     this.#isDraining = true;
-    for (const stream of [...this.#streams]) stream.end();
+    for (const stream of [...this.#streams.keys()]) stream.end();
   }
 
   /** Sends what changed of a service. All resources are made anew before one is sent: some belong together. */

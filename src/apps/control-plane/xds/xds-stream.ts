@@ -23,6 +23,7 @@ export class XdsStream implements XdsSession, CarryingStream {
   isWritable = true;
   readonly #sink: XdsSink;
   readonly #context: XdsStreamContext;
+  #isSentAway = false;
 
   /** @param run tells streams apart whose clients have the same id, at all replicas */
   constructor(client: XdsClient, sink: XdsSink, context: XdsStreamContext, run: string) {
@@ -74,9 +75,15 @@ export class XdsStream implements XdsSession, CarryingStream {
     this.#sink.end();
   }
 
+  sendAway(): void {
+    this.#isSentAway = true;
+    this.#sink.sendAway();
+  }
+
   closed(isByClient: boolean): void {
     this.isWritable = false;
     this.#context.closed(this);
-    for (const type of this.types.values()) type.close(isByClient);
+    // A client that was sent away goes on calling what it knows, so drains wait for it as for one that is lost.
+    for (const type of this.types.values()) type.close(isByClient && !this.#isSentAway);
   }
 }

@@ -381,6 +381,8 @@ export interface StreamDrain {
   reason: string;
   /** The replicas that there are now, also those that joined since the welcome; empty when it does not say. */
   replicas: ReplicaAddress[];
+  /** The id of the replica to try first, which has less than its share of streams; empty when any will do. */
+  moveTo: string;
 }
 
 /** See DiscoveryService.Resolve. */
@@ -2084,7 +2086,7 @@ export const ResourceUpdate: MessageFns<ResourceUpdate> = {
 };
 
 function createBaseStreamDrain(): StreamDrain {
-  return { retryAfter: undefined, reason: "", replicas: [] };
+  return { retryAfter: undefined, reason: "", replicas: [], moveTo: "" };
 }
 
 export const StreamDrain: MessageFns<StreamDrain> = {
@@ -2097,6 +2099,9 @@ export const StreamDrain: MessageFns<StreamDrain> = {
     }
     for (const v of message.replicas) {
       ReplicaAddress.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.moveTo !== "") {
+      writer.uint32(34).string(message.moveTo);
     }
     return writer;
   },
@@ -2136,6 +2141,14 @@ export const StreamDrain: MessageFns<StreamDrain> = {
             }
 
             message.replicas.push(ReplicaAddress.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.moveTo = reader.string();
             continue;
           }
         }

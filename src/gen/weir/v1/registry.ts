@@ -418,6 +418,8 @@ export interface SessionDrain {
     | undefined;
   /** The replicas that there are now, also those that joined since the welcome; empty when it does not say. */
   replicas: ReplicaAddress[];
+  /** The id of the replica to try first, which has less than its share of sessions; empty when any will do. */
+  moveTo: string;
 }
 
 /** See RegistryService.ListServices. */
@@ -2189,7 +2191,7 @@ export const InstanceNotice: MessageFns<InstanceNotice> = {
 };
 
 function createBaseSessionDrain(): SessionDrain {
-  return { retryAfter: undefined, replicas: [] };
+  return { retryAfter: undefined, replicas: [], moveTo: "" };
 }
 
 export const SessionDrain: MessageFns<SessionDrain> = {
@@ -2199,6 +2201,9 @@ export const SessionDrain: MessageFns<SessionDrain> = {
     }
     for (const v of message.replicas) {
       ReplicaAddress.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.moveTo !== "") {
+      writer.uint32(26).string(message.moveTo);
     }
     return writer;
   },
@@ -2230,6 +2235,14 @@ export const SessionDrain: MessageFns<SessionDrain> = {
             }
 
             message.replicas.push(ReplicaAddress.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.moveTo = reader.string();
             continue;
           }
         }

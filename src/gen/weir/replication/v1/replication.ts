@@ -245,6 +245,18 @@ export interface Heartbeat {
   settled: boolean;
   /** What it can do beyond release 0.1. A feature that needs all replicas waits until each one lists its capability. */
   capabilities: string[];
+  /** Its clients, so that replicas with more than their share can send it some. Release 0.1 does not say. */
+  streams: StreamCounts | undefined;
+}
+
+/** The clients of a replica that could move to another one. */
+export interface StreamCounts {
+  /** Watch streams. */
+  watch: number;
+  /** Attach sessions. */
+  attach: number;
+  /** Connections of xDS clients. */
+  xds: number;
 }
 
 /** How far a replica has received the changes of another one. */
@@ -1220,6 +1232,7 @@ function createBaseHeartbeat(): Heartbeat {
     isolated: false,
     settled: false,
     capabilities: [],
+    streams: undefined,
   };
 }
 
@@ -1260,6 +1273,9 @@ export const Heartbeat: MessageFns<Heartbeat> = {
     }
     for (const v of message.capabilities) {
       writer.uint32(82).string(v!);
+    }
+    if (message.streams !== undefined) {
+      StreamCounts.encode(message.streams, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -1355,6 +1371,82 @@ export const Heartbeat: MessageFns<Heartbeat> = {
             }
 
             message.capabilities.push(reader.string());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.streams = StreamCounts.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseStreamCounts(): StreamCounts {
+  return { watch: 0, attach: 0, xds: 0 };
+}
+
+export const StreamCounts: MessageFns<StreamCounts> = {
+  encode(message: StreamCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.watch !== 0) {
+      writer.uint32(8).uint32(message.watch);
+    }
+    if (message.attach !== 0) {
+      writer.uint32(16).uint32(message.attach);
+    }
+    if (message.xds !== 0) {
+      writer.uint32(24).uint32(message.xds);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StreamCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStreamCounts();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.watch = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.attach = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.xds = reader.uint32();
             continue;
           }
         }

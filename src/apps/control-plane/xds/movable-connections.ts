@@ -1,0 +1,48 @@
+import type { MovableStream, StreamTurnover } from "../stream-turnover.ts";
+
+/** A stream on an xDS client's connection. */
+export interface ConnectionStream {
+  /** Ends it, so that its client opens it again on a new connection. */
+  sendAway(): void;
+}
+
+/**
+ * The connections of xDS clients, which move with all of their streams: drains match a client's load reports to its
+ * discovery streams by their connection.
+ */
+export class MovableConnections {
+  readonly #turnover: StreamTurnover;
+  readonly #byPeer = new Map<string, MovableConnection>();
+
+  constructor(turnover: StreamTurnover) {
+    this.#turnover = turnover;
+  }
+
+  /** @returns a function to call when the stream has ended. */
+  add(peer: string, use: "discovery" | "loads", stream: ConnectionStream): () => void {
+    const connection = this.#byPeer.get(peer) ?? new MovableConnection();
+    const { discovery, loads } = connection;
+    this.#byPeer.set(peer, connection);
+    if (use === "discovery" && discovery.size === 0) this.#turnover.opened(connection, "xds");
+    connection[use].add(stream);
+    return () => {
+      if (!connection[use].delete(stream) || discovery.size > 0) return;
+      this.#turnover.closed(connection);
+      if (loads.size === 0) this.#byPeer.delete(peer);
+    };
+  }
+}
+
+class MovableConnection implements MovableStream {
+  readonly discovery = new Set<ConnectionStream>();
+  readonly loads = new Set<ConnectionStream>();
+
+  /** The protocol has no message for it, and cannot name a replica. */
+  drain(): void {
+    this.end();
+  }
+
+  end(): void {
+    for (const stream of [...this.discovery, ...this.loads]) stream.sendAway();
+  }
+}

@@ -1,0 +1,44 @@
+import { expect, test } from "vitest";
+import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { farewellMoves, isUneven, shortfall, surplusMoves } from "./stream-shares.ts";
+
+const takers = (counts: readonly number[]) =>
+  counts.map((count, i) => ({ replicaId: `${i}`, count }));
+
+test.each([
+  { own: 150, others: [150, 0], uneven: true, lacking: 100 },
+  { own: 105, others: [104, 91], uneven: false, lacking: 9 },
+  { own: 1, others: [0, 0], uneven: false, lacking: 2 / 3 },
+  { own: 2, others: [0], uneven: true, lacking: 1 },
+  { own: 9, others: [], uneven: false, lacking: 0 },
+])("$own beside $others is uneven: $uneven", ({ own, others, uneven, lacking }) => {
+  expect(isUneven(own, takers(others))).toBe(uneven);
+  expect(shortfall(own, takers(others))).toBeCloseTo(lacking);
+});
+
+test("replicas that decide at the same time even out, and move no more clients than they have too many", () => {
+  const random = seededRandom(1);
+  for (let round = 0; round < 300; round++) {
+    const before = Array.from({ length: 2 + (round % 4) }, () => Math.floor(random() ** 2 * 1_000));
+    const mean = before.reduce((a, b) => a + b) / before.length;
+    const after = [...before];
+    for (const [i, own] of before.entries()) {
+      const moves = surplusMoves(own, takers(before).toSpliced(i, 1), Number.POSITIVE_INFINITY);
+      expect(moves.length).toBe(Math.max(0, own - Math.ceil(mean)));
+      for (const to of moves) after[Number(to)] = (after[Number(to)] ?? 0) + 1;
+      after[i] = (after[i] ?? 0) - moves.length;
+    }
+    for (const count of after) expect(Math.abs(count - mean)).toBeLessThan(2 * before.length);
+  }
+});
+
+test("a limit bounds the moves", () => {
+  expect(surplusMoves(90, takers([0, 0]), 4)).toEqual(["0", "0", "1", "1"]);
+});
+
+test("a replica that stops fills the emptiest ones first", () => {
+  expect(farewellMoves(3, takers([10, 0]))).toEqual(["1", "1", "1"]);
+  expect(farewellMoves(4, takers([5, 5]))).toEqual(["0", "0", "1", "1"]);
+  expect(farewellMoves(4, [])).toEqual([]);
+  expect(farewellMoves(0, takers([0]))).toEqual([]);
+});

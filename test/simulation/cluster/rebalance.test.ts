@@ -1,0 +1,197 @@
+import { expect, test } from "vitest";
+import { MOVE_GRACE_MS } from "../../../src/apps/control-plane/registry/attach-sessions.ts";
+import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
+import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
+import { aLease } from "../../support/builders.ts";
+import { anInput } from "../../support/control-plane.ts";
+import { FakeCluster } from "../../support/fake-cluster.ts";
+import { seededRandom } from "../../support/seeded-random.ts";
+import { registerOrders, XdsTestClient } from "../../support/xds-client.ts";
+
+type Choice = (moveTo: string, from: string) => string;
+
+/** Replicas with clients of all kinds, which reconnect where `choose` says when they are sent away. */
+class Fleet {
+  readonly cluster = new FakeCluster();
+  readonly planes = new Map<string, ControlPlane>();
+  readonly moves = { watch: 0, attach: 0, xds: 0 };
+  readonly #choose: Choice;
+  readonly #random = seededRandom(3);
+  #opened = 0;
+
+  constructor(choose: Choice = (moveTo) => moveTo) {
+    this.#choose = choose;
+  }
+
+  async start(...ids: string[]): Promise<void> {
+    for (const id of ids) this.planes.set(id, this.cluster.replica(id, `${id}-${++this.#opened}`));
+    await this.pass(3_000);
+  }
+
+  async stop(id: string): Promise<void> {
+    void this.#plane(id).stop();
+    this.planes.delete(id);
+    await this.pass(2_000);
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.cluster.pass(ms, 100);
+  }
+
+  add(kind: "watch" | "attach" | "xds", count: number, ...ids: string[]): void {
+    for (const id of ids) for (let i = 0; i < count; i++) this.#open(kind, id);
+  }
+
+  counts(kind: "watch" | "attach" | "xds"): number[] {
+    return [...this.planes.values()].map(({ turnover }) => turnover.counts[kind]);
+  }
+
+  #plane(id: string): ControlPlane {
+    const plane = this.planes.get(id);
+    if (plane === undefined) throw new Error(`a client was sent to ${id}, which does not run`);
+    return plane;
+  }
+
+  #open(kind: "watch" | "attach" | "xds", id: string): void {
+    const plane = this.#plane(id);
+    const name = `client-${++this.#opened}`;
+    const move = (moveTo: string) => {
+      this.moves[kind]++;
+      this.cluster.clock.after(300, () => {
+        const ids = [...this.planes.keys()];
+        const any = ids[Math.floor(this.#random() * ids.length)] ?? "";
+        this.#open(kind, this.#choose(moveTo, id) || any);
+      });
+    };
+    if (kind === "xds") {
+      const client = new XdsTestClient(plane, { peer: name });
+      client.sendAway = () => {
+        client.close();
+        move("");
+      };
+    } else if (kind === "attach") {
+      const drain = (_ms: number, moveTo: string) => {
+        session.closed();
+        move(moveTo);
+      };
+      const session = plane.replica.attach(name, { notice() {}, drain, end() {} });
+    } else {
+      const drain = (_ms: number, _reason: string, moveTo: string) => {
+        session.closed(false);
+        move(moveTo);
+      };
+      const hello = { isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1", peer: name };
+      const sink = { send: () => true, heartbeat() {}, drain, end() {} };
+      const session = plane.watches.open({ ...hello, agentId: name }, sink);
+    }
+  }
+}
+
+test.each(["watch", "attach"] as const)(
+  "added replicas get their shares of %s clients, with few needless moves",
+  async (kind) => {
+    const fleet = new Fleet();
+    await fleet.start("a", "b");
+    await fleet.pass(5_000);
+    fleet.add(kind, 200, "a");
+    fleet.add(kind, 100, "b");
+    await fleet.pass(3_000);
+    expect(fleet.moves[kind]).toBe(0);
+    await fleet.start("c");
+    await fleet.pass(12_000);
+    expect(Math.min(...fleet.counts(kind))).toBeGreaterThanOrEqual(90);
+    expect(fleet.moves[kind]).toBeLessThanOrEqual(120);
+  },
+);
+
+test.each([0, 4_000, 20_000])(
+  "a rolling restart with pauses of %i ms ends even, within 1.5 times the 500 moves that it needs",
+  async (pauseMs) => {
+    const fleet = new Fleet();
+    await fleet.start("a", "b", "c");
+    fleet.add("watch", 100, "a", "b", "c");
+    await fleet.pass(5_000);
+    for (const id of ["a", "b", "c"]) {
+      await fleet.stop(id);
+      await fleet.start(id);
+      await fleet.pass(pauseMs);
+    }
+    await fleet.pass(15_000);
+    expect(Math.min(...fleet.counts("watch"))).toBeGreaterThanOrEqual(90);
+    expect(fleet.moves.watch).toBeLessThanOrEqual(750);
+  },
+);
+
+test.each(["xds", "watch"] as const)(
+  "%s clients that choose a replica at random are spread in rounds",
+  async (kind) => {
+    const fleet = new Fleet(() => "");
+    await fleet.start("a", "b");
+    fleet.add(kind, 150, "a", "b");
+    await fleet.pass(5_000);
+    await fleet.start("c");
+    await fleet.pass(30_000);
+    expect(Math.min(...fleet.counts(kind))).toBeGreaterThanOrEqual(80);
+  },
+);
+
+test("clients that always come back are left alone after two small trials", async () => {
+  const fleet = new Fleet((_moveTo, from) => from);
+  await fleet.start("a");
+  fleet.add("xds", 300, "a");
+  await fleet.start("b");
+  await fleet.pass(60_000);
+  expect(fleet.moves.xds).toBe(40);
+});
+
+test("a replica gets no clients before it has settled", async () => {
+  const fleet = new Fleet();
+  await fleet.start("a");
+  fleet.add("watch", 10, "a");
+  fleet.planes.set("b", fleet.cluster.replica("b", "b", { settleAfterMs: 20_000 }));
+  await fleet.pass(19_000);
+  expect(fleet.counts("watch")).toEqual([10, 0]);
+  await fleet.pass(6_000);
+  expect(fleet.counts("watch")).toEqual([5, 5]);
+});
+
+test("the shortest lease outlasts a move that takes long, and ends when its client never arrives", async () => {
+  const cluster = new FakeCluster();
+  const plane = cluster.replica("a");
+  cluster.replica("b");
+  registerOrders(plane, 1);
+  await cluster.pass(5_000, 100);
+  const session = plane.replica.attach("c", {
+    notice() {},
+    drain: () => session.closed(),
+    end() {},
+  });
+  session.register(anInput({ id: "moved", leaseMs: 3_000 }));
+  for (let i = 0; i < 3; i++) {
+    session.flush();
+    await cluster.pass(1_000, 100);
+  }
+  session.flush();
+  expect(plane.turnover.move("attach", ["b"]).asked).toBe(1);
+  await cluster.pass(MOVE_GRACE_MS + 2_000, 100);
+  expect(plane.replica.registry.find(aLease("moved"))).toBeDefined();
+  await cluster.pass(5_000, 100);
+  expect(plane.replica.registry.find(aLease("moved"))).toBeUndefined();
+});
+
+test("a drain waits for an xDS client that was sent away as for a lost one", async () => {
+  const cluster = new FakeCluster();
+  const plane = cluster.replica("a");
+  cluster.replica("b");
+  registerOrders(plane, 1);
+  registerOrders(plane, 2);
+  await cluster.pass(5_000, 100);
+  const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
+  await cluster.pass(3_000, 100);
+  plane.turnover.move("xds", ["b"]);
+  await cluster.pass(2_000, 100);
+  expect(client.endedWith).toBe("ok");
+  const drain = plane.replica.drain(aLease("i1"), 20_000, new AbortController().signal);
+  await cluster.pass(21_000, 100);
+  expect((await drain).pending).toMatchObject([{ agentId: "client", kind: "disconnected" }]);
+});
