@@ -55,11 +55,14 @@ export async function goPrograms(): Promise<GrpcPrograms> {
   };
 }
 
-/** Builds the program in a folder. @returns its path @throws Error where Go is missing or cannot reach its modules */
-export async function buildGo(sources: string, name: string): Promise<string> {
+/**
+ * Builds the program in a folder, or another package `main` that its go.mod requires.
+ * @returns its path @throws Error where Go is missing or cannot reach its modules
+ */
+export async function buildGo(sources: string, name: string, main = "."): Promise<string> {
   await mkdir(FOLDER, { recursive: true, mode: 0o700 });
   const program = join(FOLDER, name);
-  await run("go", ["build", "-o", program, "."], { cwd: sources });
+  await run("go", ["build", "-o", program, main], { cwd: sources });
   return program;
 }
 

@@ -1,5 +1,6 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade [--json] [--small] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
+import { relayConformance } from "../conformance/relay.ts";
 import { alarms } from "./alarms.ts";
 import { dashboard } from "./dashboard.ts";
 import { deploy } from "./deploy.ts";
@@ -44,10 +45,11 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     alarms,
     "small-fleet": smallFleet,
     upgrade,
+    conformance: ({ only }, say) => relayConformance(only, say),
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade [--json] [--small] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
@@ -55,6 +57,7 @@ async function main(): Promise<number> {
     options: {
       json: { type: "boolean", default: false },
       small: { type: "boolean", default: false },
+      only: { type: "string" },
       rps: { type: "string" },
       instances: { type: "string" },
       pictures: { type: "string" },
@@ -70,6 +73,7 @@ async function main(): Promise<number> {
   const base = values.small ? SMALL_SCALE : FULL_SCALE;
   const scale = {
     ...base,
+    only: values.only,
     requestsPerSecond: Number(values.rps ?? base.requestsPerSecond),
     instances: Number(values.instances ?? base.instances),
     dashboard: { ...base.dashboard, ...(values.pictures && { pictures: values.pictures }) },

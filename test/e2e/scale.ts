@@ -37,6 +37,8 @@ export interface Scale {
   readonly dashboard: DashboardScale;
   /** Small: one fault instead of twelve. */
   readonly alarms: { readonly isSmall: boolean };
+  /** The one suite that `conformance` runs. Default: all. */
+  readonly only?: string | undefined;
   /** `checkout` replaces the release from the git history. */
   readonly upgrade?: { readonly checkout: string | undefined; readonly agentsFirst: boolean };
 }

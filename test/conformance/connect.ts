@@ -1,0 +1,92 @@
+/** Connect's conformance suite: Connect, gRPC and gRPC-Web, with an agent between its reference clients and servers. */
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { actAsClient, actAsServer } from "./connect-adapters.ts";
+import { type Mesh, runToEnd, type SuiteResult, suiteProgram } from "./suite.ts";
+
+const COMMANDS = "connectrpc.com/conformance/cmd";
+const PIPE = fileURLToPath(new URL("stdio-pipe.ts", import.meta.url));
+
+/** Only ends a hang. */
+const TIMEOUT_MS = 900_000;
+
+/** The suite's defaults, but no TLS, which the agent does not speak to instances. */
+const FEATURES = { supportsTls: false, supportsHalfDuplexBidiOverHttp1: true };
+
+/** What both versions of HTTP can carry: gRPC and full duplex need HTTP/2 on both sides. */
+const CROSSED_FEATURES = {
+  ...FEATURES,
+  protocols: ["PROTOCOL_CONNECT", "PROTOCOL_GRPC_WEB"],
+  streamTypes: ["UNARY", "CLIENT_STREAM", "SERVER_STREAM", "HALF_DUPLEX_BIDI_STREAM"].map(
+    (type) => `STREAM_TYPE_${type}`,
+  ),
+};
+
+/** The cases for servers, with unusual requests. The clients are connect-go and grpc-go. */
+export async function connectServer(mesh: Mesh): Promise<SuiteResult> {
+  const server = await suiteProgram(`${COMMANDS}/referenceserver`);
+  const act = (runner: Socket) => actAsServer(mesh, runner, server, false);
+  return runCases(mesh, { name: "connect-server", mode: "server", features: FEATURES, act });
+}
+
+/** The same from HTTP/1.1 to HTTP/2 and the reverse. A case's name has the client's version. */
+export async function connectCrossed(mesh: Mesh): Promise<SuiteResult> {
+  const server = await suiteProgram(`${COMMANDS}/referenceserver`);
+  const act = (runner: Socket) => actAsServer(mesh, runner, server, true);
+  const features = CROSSED_FEATURES;
+  return runCases(mesh, { name: "connect-crossed", mode: "server", features, act });
+}
+
+/** The cases for clients, with unusual responses and cancellation. The servers are connect-go and grpc-go. */
+export async function connectClient(mesh: Mesh): Promise<SuiteResult> {
+  const client = await suiteProgram(`${COMMANDS}/referenceclient`);
+  const act = (runner: Socket) => actAsClient(mesh, runner, client);
+  return runCases(mesh, { name: "connect-client", mode: "client", features: FEATURES, act });
+}
+
+interface Cases {
+  readonly name: string;
+  /** What the runner believes that it tests. */
+  readonly mode: "client" | "server";
+  readonly features: object;
+  /** Called each time that the runner starts the program under test. */
+  readonly act: (runner: Socket) => Promise<void>;
+}
+
+async function runCases({ stage }: Mesh, cases: Cases): Promise<SuiteResult> {
+  const { name, mode, features, act } = cases;
+  const runner = await suiteProgram(`${COMMANDS}/connectconformance`);
+  const configPath = join(stage.directory, `${name}.yaml`);
+  await writeFile(configPath, JSON.stringify({ features }));
+  const listener = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+    socket.on("error", () => undefined);
+    act(socket).catch((error: unknown) => {
+      stage.note(`${name}: ${error}`);
+      socket.destroy();
+    });
+  });
+  await once(listener.listen(0, "127.0.0.1"), "listening");
+  const { port } = listener.address() as AddressInfo;
+  // One server at a time, so that no agent starts while cases with short deadlines run.
+  const flags = ["--mode", mode, "--conf", configPath, "--max-servers", "1"];
+  const command = [runner, ...flags, "--", process.execPath, PIPE, String(port), mode];
+  const { exit, output } = await runToEnd(stage, `${name}-runner`, command, TIMEOUT_MS);
+  listener.close();
+  return readOutput(output, exit);
+}
+
+/** @throws Error unless the summary accounts for every case and for the exit code. */
+function readOutput(output: string, exit: number | string): SuiteResult {
+  const failures = [...output.matchAll(/^FAILED: (.*):\n((?:\t.*\n)*)/gm)].map(
+    ([, name = "", message = ""]) => ({ name, message: message.replace(/^\t/gm, "").trim() }),
+  );
+  const [, total, passed] = /^Total cases: (\d+)\n(\d+) passed/m.exec(output) ?? [];
+  const isComplete =
+    Number(passed) + failures.length === Number(total) && !output.includes("could not be run");
+  if (!isComplete || (exit === 0) !== (failures.length === 0))
+    throw new Error(`Connect's runner ended with ${exit}:\n${output.slice(-2_000)}`);
+  return { total: Number(total), failures };
+}

@@ -1,0 +1,55 @@
+/** `npm run test:conformance [-- NAME...]`: other projects' test suites. Ends with `N passed, N failed`. */
+import { parseArgs } from "node:util";
+import type { Run } from "../e2e/scale.ts";
+import { RELAY_SUITES, relayConformance } from "./relay.ts";
+
+interface ConformanceRun {
+  readonly name: string;
+  readonly run: (say: (line: string) => void) => Promise<Run>;
+}
+
+const RUNS: readonly ConformanceRun[] = [
+  ...RELAY_SUITES.map((name) => ({
+    name,
+    run: (say: (line: string) => void) => relayConformance(name, say),
+  })),
+];
+
+function say(line: string): void {
+  process.stderr.write(`${line}\n`);
+}
+
+/** A run that cannot start is a failure, and the others still run. */
+async function passes({ name, run }: ConformanceRun): Promise<boolean> {
+  try {
+    const { result, shortfalls } = await run(say);
+    for (const shortfall of shortfalls) say(`fell short: ${shortfall}`);
+    const verdict = shortfalls.length === 0 ? "ok" : "failed";
+    process.stdout.write(`${name}: ${verdict} ${JSON.stringify(result.figures)}\n`);
+    return shortfalls.length === 0;
+  } catch (error) {
+    say(error instanceof Error ? error.message : String(error));
+    process.stdout.write(`${name}: failed to run\n`);
+    return false;
+  }
+}
+
+async function main(): Promise<number> {
+  const { positionals } = parseArgs({ allowPositionals: true });
+  const names = RUNS.map(({ name }) => name);
+  const unknown = positionals.find((name) => !names.includes(name));
+  if (unknown !== undefined) {
+    say(`no run is named "${unknown}"\nusage: npm run test:conformance [-- ${names.join("|")}...]`);
+    return 2;
+  }
+  const wanted = RUNS.filter(({ name }) => positionals.length === 0 || positionals.includes(name));
+  let passed = 0;
+  for (const run of wanted) if (await passes(run)) passed++;
+  process.stdout.write(`${passed} passed, ${wanted.length - passed} failed\n`);
+  return passed === wanted.length ? 0 : 1;
+}
+
+// Through `exit`, whose listeners end what was started.
+for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(130));
+
+process.exit(await main());

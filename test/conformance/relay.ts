@@ -1,0 +1,87 @@
+/** Outside suites for HTTP/2, Connect and gRPC, each with an agent between its client and its server. */
+import { startControlPlane } from "../e2e/control-plane.ts";
+import { type Run, runOf } from "../e2e/scale.ts";
+import { Stage } from "../e2e/stage.ts";
+import { connectClient, connectCrossed, connectServer } from "./connect.ts";
+import { h2spec } from "./h2spec.ts";
+import { interop } from "./interop.ts";
+import type { Mesh, SuiteResult } from "./suite.ts";
+
+interface Suite {
+  /** Prefix of its figures' names. */
+  readonly name: string;
+  readonly parts: Readonly<Record<string, (mesh: Mesh) => Promise<SuiteResult>>>;
+  readonly maxFailed: number;
+}
+
+const SUITES: readonly Suite[] = [
+  // h2spec tests RFC 7540, and RFC 9113 has dropped some of its rules.
+  { name: "h2spec", parts: { h2spec }, maxFailed: 5 },
+  {
+    name: "connect",
+    parts: {
+      "connect-server": connectServer,
+      "connect-client": connectClient,
+      "connect-crossed": connectCrossed,
+    },
+    maxFailed: 0,
+  },
+  { name: "interop", parts: { interop }, maxFailed: 0 },
+];
+
+export const RELAY_SUITES: readonly string[] = SUITES.map(({ name }) => name);
+
+/** Of a failed case's message; the logs have all of it. */
+const MESSAGE_CHARACTERS = 600;
+
+/** Names each failed case to `say`. @param only a suite or one of its parts; `undefined` for all */
+export async function relayConformance(
+  only: string | undefined,
+  say: (line: string) => void,
+): Promise<Run> {
+  const suites = select(only);
+  return await Stage.run(say, async (stage) => {
+    stage.note("the first run builds the suites with Go, which takes some minutes");
+    const mesh = { stage, plane: await startControlPlane(stage, { settleAfter: "0s" }) };
+    const figures: Record<string, number> = {};
+    const shortfalls: string[] = [];
+    for (const suite of suites) {
+      const { total, failed } = await runSuite(mesh, suite, say);
+      figures[`${suite.name}_total`] = total;
+      figures[`${suite.name}_passed`] = total - failed;
+      figures[`${suite.name}_failed`] = failed;
+      if (failed > suite.maxFailed)
+        shortfalls.push(`${suite.name}: ${failed} of ${total} cases failed`);
+    }
+    return runOf("conformance", figures, shortfalls);
+  });
+}
+
+function select(only: string | undefined): readonly Suite[] {
+  if (only === undefined) return SUITES;
+  for (const suite of SUITES) {
+    if (suite.name === only) return [suite];
+    const part = Object.entries(suite.parts).find(([name]) => name === only);
+    if (part !== undefined) return [{ ...suite, parts: Object.fromEntries([part]) }];
+  }
+  const names = new Set(SUITES.flatMap(({ name, parts }) => [name, ...Object.keys(parts)]));
+  throw new Error(`no suite is named "${only}"; --only takes ${[...names].join(", ")}`);
+}
+
+async function runSuite(
+  mesh: Mesh,
+  { parts }: Suite,
+  say: (line: string) => void,
+): Promise<{ total: number; failed: number }> {
+  const counts = { total: 0, failed: 0 };
+  for (const [part, run] of Object.entries(parts)) {
+    const { total, failures } = await run(mesh);
+    if (total === 0) throw new Error(`${part} ran no case`);
+    for (const { name, message } of failures)
+      say(`FAILED ${part}: ${name}\n${message.slice(0, MESSAGE_CHARACTERS).replace(/^/gm, "    ")}`);
+    mesh.stage.note(`${part}: ${total - failures.length} of ${total} passed`);
+    counts.total += total;
+    counts.failed += failures.length;
+  }
+  return counts;
+}

@@ -1,0 +1,82 @@
+/** What the suites share: their programs, their results, and an agent in front of a server. */
+import { basename } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Protocol } from "../../src/gen/weir/v1/types.ts";
+import { startAgent } from "../e2e/agents.ts";
+import type { ControlPlane } from "../e2e/control-plane.ts";
+import { buildGo } from "../e2e/grpc-programs.ts";
+import { Keeper } from "../e2e/keeper.ts";
+import type { Stage } from "../e2e/stage.ts";
+
+/** Its go.mod and go.sum pin the suites and everything that they import. */
+const MODULE = fileURLToPath(new URL(".", import.meta.url));
+
+export interface Mesh {
+  readonly stage: Stage;
+  readonly plane: ControlPlane;
+}
+
+export interface FailedCase {
+  readonly name: string;
+  readonly message: string;
+}
+
+export interface SuiteResult {
+  readonly total: number;
+  readonly failures: readonly FailedCase[];
+}
+
+/** Builds a `tool` of go.mod, unless Go finds it up to date. @returns the binary's path */
+export async function suiteProgram(source: string): Promise<string> {
+  try {
+    return await buildGo(MODULE, `conformance-${basename(source)}`, source);
+  } catch (cause) {
+    const need = "it needs Go 1.26 or newer, and access to Go's module proxy";
+    throw new Error(`${source} could not be built: ${need}\n${cause}`, { cause });
+  }
+}
+
+export interface Front {
+  /** Of the agent, on 127.0.0.1. */
+  readonly port: number;
+  stop(): void;
+}
+
+/** Starts an agent that routes every path to one server, because the suites' clients cannot name a service. */
+export async function agentInFront(
+  { stage, plane }: Mesh,
+  server: { readonly name: string; readonly port: number; readonly protocol: Protocol },
+): Promise<Front> {
+  const service = `${server.name}-${server.port}`;
+  const keeper = new Keeper(stage, plane, service, server.protocol);
+  await keeper.register({ name: service, port: server.port, pid: process.pid });
+  const config = { subscribe: [service], routes: [{ pathPrefix: "/", service }] };
+  const id = `agent-${service}`;
+  const agent = await startAgent(stage, { id, controlPlane: plane.address, config });
+  return {
+    port: Number(new URL(agent.origin).port),
+    stop: () => agent.program().signal("SIGKILL"),
+  };
+}
+
+/** Runs a program to its end, or kills it after `timeoutMs`. Its output also goes to `NAME.log`. */
+export async function runToEnd(
+  stage: Stage,
+  name: string,
+  command: readonly string[],
+  timeoutMs: number,
+): Promise<{ exit: number | string; output: string }> {
+  const program = stage.foreign(name, command);
+  let output = "";
+  for (const stream of [program.child.stdout, program.child.stderr])
+    stream?.setEncoding("utf8").on("data", (text: string) => {
+      output += text;
+    });
+  const timer = setTimeout(() => {
+    output += `\nkilled after ${timeoutMs / 1_000} s`;
+    program.signal("SIGKILL");
+  }, timeoutMs);
+  const exit = await program.exited;
+  clearTimeout(timer);
+  return { exit, output };
+}
