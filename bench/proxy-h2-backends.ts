@@ -18,16 +18,18 @@ export const VARIED_PATHS: readonly string[] = Array.from(
 );
 
 /** @throws Error that names the package to install. */
-export async function startHttp2Backends(): Promise<Backends> {
+export async function startHttp2Backends(
+  { count, bodyBytes } = { count: BACKENDS, bodyBytes: BODY_BYTES },
+): Promise<Backends> {
   const binary = BINARIES.find((path) => existsSync(path));
   if (binary === undefined)
     throw new Error("nghttpd is not installed; try: apt-get install nghttp2-server");
   const folder = mkdtempSync(join(tmpdir(), "weir-bench-nghttpd-"));
   const index = join(folder, "index.html");
-  writeFileSync(index, ".".repeat(BODY_BYTES));
+  writeFileSync(index, ".".repeat(bodyBytes));
   for (const path of VARIED_PATHS) linkSync(index, join(folder, path));
   const servers: Server[] = [];
-  for (let i = 0; i < BACKENDS; i++) {
+  for (let i = 0; i < count; i++) {
     const port = await freePort();
     const command = [binary, "--no-tls", "-a", "127.0.0.1", "-d", folder, String(port)];
     servers.push(await startProgram("nghttpd", command, `127.0.0.1:${port}`));

@@ -1,6 +1,7 @@
 /** Compares the sidecar's HTTP/2 and gRPC with Envoy's, with the same backends; see README.md. */
 import { round } from "./median.ts";
 import type { Backends } from "./proxy-backends.ts";
+import { distantRound, startDistantBackend, withoutProxy } from "./proxy-distant.ts";
 import { envoyHttp2 } from "./proxy-envoy.ts";
 import { ghzRound } from "./proxy-ghz.ts";
 import { startGrpcBackends } from "./proxy-grpc-backends.ts";
@@ -24,6 +25,8 @@ interface Part {
   readonly startBackends: () => Promise<Backends>;
   readonly sidecar: ProxySubject;
   readonly loads: readonly Load[];
+  /** Figures of the set-up itself, which are listed with the peers. */
+  readonly baseline?: (backends: Backends) => Promise<Figures>;
 }
 
 const byRate = (own: Round, theirs: Round): number =>
@@ -31,6 +34,13 @@ const byRate = (own: Round, theirs: Round): number =>
 
 /** Client and servers use most of two cores, so calls per second would reveal little about the proxy. */
 const byProcessorTime = (own: Round, theirs: Round): number => theirs.cpuUs / own.cpuUs;
+
+const DISTANT: Part = {
+  startBackends: startDistantBackend,
+  sidecar: weirHttp2,
+  loads: [{ name: "distant", run: distantRound, ratio: byRate }],
+  baseline: withoutProxy,
+};
 
 const PARTS: readonly Part[] = [
   {
@@ -46,12 +56,13 @@ const PARTS: readonly Part[] = [
     sidecar: weirGrpc,
     loads: [{ name: "grpc", run: (proxy) => ghzRound(proxy), ratio: byProcessorTime }],
   },
+  DISTANT,
 ];
 
 export interface ProxyHttp2Options {
   /** Alternating rounds of both proxies. */
   readonly rounds: number;
-  /** Only the proxies whose name contains this. */
+  /** Only the proxies whose name contains this; or `distant`, for that load alone. */
   readonly only: string;
   readonly say: (line: string) => void;
 }
@@ -60,13 +71,17 @@ export async function proxyHttp2(options: ProxyHttp2Options): Promise<BenchResul
   const figures: Figures = {};
   const peers: Figures = {};
   options.say("starting; the first run fetches Envoy and builds ghz and a gRPC server");
+  if (options.only === "distant") {
+    await measure(DISTANT, { ...options, only: "" }, figures, peers);
+    return { figures, peers };
+  }
   for (const part of PARTS) await measure(part, options, figures, peers);
   if (weirGrpc.name.includes(options.only)) Object.assign(figures, await countLosses(options.say));
   return { figures, peers };
 }
 
 async function measure(
-  { startBackends, sidecar, loads }: Part,
+  { startBackends, sidecar, loads, baseline }: Part,
   { rounds, only, say }: ProxyHttp2Options,
   figures: Figures,
   peers: Figures,
@@ -84,6 +99,7 @@ async function measure(
         if (theirs) addRound(peers, "envoy_", `_${name}`, theirs);
       }
     });
+    Object.assign(peers, await baseline?.(backends));
   } finally {
     await backends.stop();
   }

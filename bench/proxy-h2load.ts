@@ -15,14 +15,19 @@ export const STREAMS = 8;
 export const ROUND_SECONDS = 2;
 
 /** @param paths that each connection requests in turn. @throws Error after a failed request or without h2load. */
-export async function h2loadRound(proxy: RunningProxy, paths: readonly string[]): Promise<Round> {
+export async function h2loadRound(
+  proxy: Pick<RunningProxy, "address" | "pid">,
+  paths: readonly string[],
+  { connections, streams } = { connections: CONNECTIONS, streams: STREAMS },
+): Promise<Round> {
   const folder = mkdtempSync(join(tmpdir(), "weir-bench-h2load-"));
   try {
     const list = join(folder, "paths");
     const log = join(folder, "log");
     writeFileSync(list, paths.map((path) => `http://${proxy.address}${path}\n`).join(""));
     const before = cpuMs(proxy.pid);
-    const output = await h2load([`--input-file=${list}`, `--log-file=${log}`]);
+    const shape = [`-c${connections}`, `-m${streams}`];
+    const output = await h2load([...shape, `--input-file=${list}`, `--log-file=${log}`]);
     const spent = cpuMs(proxy.pid) - before;
     const answers = readFileSync(log, "utf8").trimEnd().split("\n");
     if (!output.includes(" 0 failed, 0 errored, 0 timeout") || !answers.every(isGood))
@@ -34,9 +39,8 @@ export async function h2loadRound(proxy: RunningProxy, paths: readonly string[])
 }
 
 async function h2load(load: readonly string[]): Promise<string> {
-  const args = [`-c${CONNECTIONS}`, `-m${STREAMS}`, `-D${ROUND_SECONDS}`];
   try {
-    const all = [...args, "-H", `:authority: ${HOST}`, ...load];
+    const all = [`-D${ROUND_SECONDS}`, "-H", `:authority: ${HOST}`, ...load];
     return (await promisify(execFile)("h2load", all)).stdout;
   } catch (cause) {
     throw new Error("h2load did not run; is it installed? try: apt-get install nghttp2-client", {
