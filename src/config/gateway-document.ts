@@ -19,15 +19,19 @@ const schema = z.strictObject({
   gateway: z.string().min(1),
   listen: z.string(),
   tls: z.union([certificate, z.array(certificate)]).optional(),
+  /** Some servers read `X_User` as `X-User`, which lets a client forge a header that a proxy set. */
+  underscores_in_headers: z.enum(["reject", "drop", "allow"]).default("reject"),
+  /** A server that decodes `%2F` may see another path than the one that was routed. */
+  escaped_slashes: z.enum(["redirect", "reject", "decode", "keep"]).default("redirect"),
   routes: z.array(route).min(1),
 });
 
-const GATEWAY: DocumentKind<z.infer<typeof schema>> = {
+type GatewayDocument = z.infer<typeof schema>;
+
+const GATEWAY: DocumentKind<GatewayDocument> = {
   name: "a gateway",
   schema,
-  fields: ["gateway", "listen", "tls", "routes", "certificate", "key"].concat(
-    Object.keys(route.shape),
-  ),
+  fields: [schema, certificate, route].flatMap(({ shape }) => Object.keys(shape)),
   example: '"gateway: edge", "listen: 0.0.0.0:8080" and "routes: [{ service: orders }]"',
 };
 
@@ -48,13 +52,18 @@ export interface Gateway {
   readonly port: number;
   /** Files on the proxy's machine; it chooses by the name that a client asks for. Empty for plaintext. */
   readonly certificates: readonly { readonly certificate: string; readonly key: string }[];
+  /** What happens to a request with `_` in the name of a header. */
+  readonly underscoresInHeaders: GatewayDocument["underscores_in_headers"];
+  /** What happens to a request with `%2F` or `%5C` in its path. */
+  readonly escapedSlashes: GatewayDocument["escaped_slashes"];
   /** In the order in which a proxy has to try them. */
   readonly routes: readonly GatewayRoute[];
 }
 
 /** @param path as the user gave it, for messages. @throws MeshError INVALID_ARGUMENT that names every invalid field */
 export function parseGateways(path: string, text: string): Gateway[] {
-  return parseDocuments(path, text, GATEWAY, ({ gateway, listen, tls = [], routes }) => {
+  return parseDocuments(path, text, GATEWAY, (document) => {
+    const { gateway, listen, tls = [], routes } = document;
     const violations: FieldViolation[] = [];
     const colon = listen.lastIndexOf(":");
     const port = Number(listen.slice(colon + 1));
@@ -80,6 +89,8 @@ export function parseGateways(path: string, text: string): Gateway[] {
       address: listen.slice(0, colon).replace(/^\[|\]$/g, ""),
       port,
       certificates: [tls].flat(),
+      underscoresInHeaders: document.underscores_in_headers,
+      escapedSlashes: document.escaped_slashes,
       // The longest path first: proxies take the first that fits.
       routes: known.sort((a, b) => b.path.length - a.path.length),
     };

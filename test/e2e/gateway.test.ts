@@ -15,6 +15,26 @@ import { startEnvoy } from "./xds-clients.ts";
 
 const START_TIMEOUT_MS = 60_000;
 
+/** What a request with the header `x_user`, and one for `/a%2Fb`, get under each setting. */
+const VARIANTS = [
+  { settings: "", underscore: "400", slash: "307 /a/b" },
+  {
+    settings: "underscores_in_headers: allow\nescaped_slashes: keep",
+    underscore: "hello / ann",
+    slash: "hello /a%2Fb",
+  },
+  {
+    settings: "underscores_in_headers: drop\nescaped_slashes: decode",
+    underscore: "hello /",
+    slash: "hello /a/b",
+  },
+  { settings: "escaped_slashes: reject", underscore: "400", slash: "400" },
+];
+
+function outcomeOf({ status, headers, body }: Awaited<ReturnType<typeof ask>>): string {
+  return status === 200 ? String(body) : `${status} ${headers.location ?? ""}`.trim();
+}
+
 test("Envoy routes what comes from outside as docs/grpc.md writes it down", async (context) => {
   // With CI=true a missing tool is a failure.
   if (process.env["CI"] !== "true") {
@@ -32,7 +52,14 @@ test("Envoy routes what comes from outside as docs/grpc.md writes it down", asyn
       const tls = `tls: { certificate: ${stage.directory}/edge.crt, key: ${stage.directory}/edge.key }`;
       makeCertificate(stage.directory);
       const other = own.replace("edge", "secure").replace(String(plain), String(secure));
-      await startEnvoy(stage, plane, `${own}---\n${other}${tls}\n`);
+      const variants = await Promise.all(
+        VARIANTS.map(async (variant) => ({ ...variant, port: await freePort() })),
+      );
+      const more = variants.map(
+        ({ settings, port }) =>
+          `---\ngateway: at-${port}\nlisten: 127.0.0.1:${port}\nroutes: [{ service: hello }]\n${settings}\n`,
+      );
+      await startEnvoy(stage, plane, `${own}---\n${other}${tls}\n${more.join("")}`);
       const answerTo = async (host: string, path: string): Promise<string> => {
         const { status, body } = await ask({ port: plain }, { path, headers: { host } });
         return `${status} ${body}`;
@@ -47,14 +74,21 @@ test("Envoy routes what comes from outside as docs/grpc.md writes it down", asyn
       expect(await answerTo("other.example.com", "/orders/7")).toBe("200 hello /orders/7");
       const args = ["-sk", "-H", "Host: x", `https://127.0.0.1:${secure}/b`];
       expect(await runIn(stage.directory, "curl", args)).toBe("hello /b");
+      for (const { settings, port, underscore, slash } of variants) {
+        const withHeader = await ask({ port }, { path: "/", headers: { x_user: "ann" } });
+        expect(outcomeOf(withHeader), settings).toBe(underscore);
+        expect(outcomeOf(await ask({ port }, { path: "/a%2Fb" })), settings).toBe(slash);
+      }
       return runOf("gateway", {}, []);
     },
   );
 });
 
-/** An instance that answers with its service and the path that it was asked for. */
+/** An instance that answers with its service, the path that it was asked for, and the header `x_user`. */
 async function serve(stage: Stage, controlPlane: string, service: string): Promise<void> {
-  const server = createServer(({ url }, response) => response.end(`${service} ${url}`));
+  const server = createServer(({ url, headers }, response) =>
+    response.end(`${service} ${url} ${headers["x_user"] ?? ""}`.trim()),
+  );
   const port = await freePort();
   await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   stage.onClose(async () => {

@@ -10,14 +10,15 @@ export function envoyListeners(gateways: readonly Gateway[]): object {
   return { resources: gateways.map(listenerOf) };
 }
 
-function listenerOf({ name, address, port, certificates, routes }: Gateway): object {
+function listenerOf(gateway: Gateway): object {
+  const { name, address, port, certificates } = gateway;
   return {
     "@type": `${TYPE}.config.listener.v3.Listener`,
     name,
     address: { socket_address: { address, port_value: port } },
     filter_chains: [
       {
-        filters: [{ name: "http", typed_config: connectionManager(name, routes) }],
+        filters: [{ name: "http", typed_config: connectionManager(gateway) }],
         ...(certificates.length > 0 && { transport_socket: tls(certificates) }),
       },
     ],
@@ -40,8 +41,21 @@ function tls(certificates: Gateway["certificates"]): object {
   };
 }
 
+const UNDERSCORE_ACTIONS: Readonly<Record<Gateway["underscoresInHeaders"], string>> = {
+  reject: "REJECT_REQUEST",
+  drop: "DROP_HEADER",
+  allow: "ALLOW",
+};
+
+const ESCAPED_SLASH_ACTIONS: Readonly<Record<Gateway["escapedSlashes"], string>> = {
+  redirect: "UNESCAPE_AND_REDIRECT",
+  reject: "REJECT_REQUEST",
+  decode: "UNESCAPE_AND_FORWARD",
+  keep: "KEEP_UNCHANGED",
+};
+
 /** Settings of a proxy at the edge. Source: Envoy's "Configuring Envoy as an edge proxy". */
-function connectionManager(name: string, routes: readonly GatewayRoute[]): object {
+function connectionManager({ name, routes, underscoresInHeaders, escapedSlashes }: Gateway): object {
   const hosts = [...new Set(routes.map(({ host }) => host))];
   return {
     "@type": `${TYPE}.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager`,
@@ -49,10 +63,10 @@ function connectionManager(name: string, routes: readonly GatewayRoute[]): objec
     use_remote_address: true,
     normalize_path: true,
     merge_slashes: true,
-    path_with_escaped_slashes_action: "UNESCAPE_AND_REDIRECT",
+    path_with_escaped_slashes_action: ESCAPED_SLASH_ACTIONS[escapedSlashes],
     common_http_protocol_options: {
       idle_timeout: "3600s",
-      headers_with_underscores_action: "REJECT_REQUEST",
+      headers_with_underscores_action: UNDERSCORE_ACTIONS[underscoresInHeaders],
     },
     request_headers_timeout: "10s",
     strip_any_host_port: true,
