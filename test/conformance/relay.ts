@@ -78,7 +78,9 @@ async function runSuite(
     const { total, failures } = await run(mesh);
     if (total === 0) throw new Error(`${part} ran no case`);
     for (const { name, message } of failures)
-      say(`FAILED ${part}: ${name}\n${message.slice(0, MESSAGE_CHARACTERS).replace(/^/gm, "    ")}`);
+      say(
+        `FAILED ${part}: ${name}\n${message.slice(0, MESSAGE_CHARACTERS).replace(/^/gm, "    ")}`,
+      );
     mesh.stage.note(`${part}: ${total - failures.length} of ${total} passed`);
     counts.total += total;
     counts.failed += failures.length;
