@@ -42,7 +42,10 @@ test.each([
   [edge("route: [{ service: a }]"), /route.*did you mean "routes"/],
   ['{ gateway: edge, listen: "80", routes: [{ service: a }] }', /listen.*ADDRESS:PORT/],
   [edge("escaped_slashes: allow, routes: [{ service: a }]"), /escaped_slashes.*"keep"/],
-  [edge("underscores_in_headers: true, routes: [{ service: a }]"), /underscores_in_headers.*"allow"/],
+  [
+    edge("underscores_in_headers: true, routes: [{ service: a }]"),
+    /underscores_in_headers.*"allow"/,
+  ],
   [edge("escaped_slash: keep, routes: [{ service: a }]"), /did you mean "escaped_slashes"/],
   ["", /holds no gateway; write "gateway: edge"/],
 ])("%s is refused: %s", (text, problem) => {

@@ -55,7 +55,12 @@ const ESCAPED_SLASH_ACTIONS: Readonly<Record<Gateway["escapedSlashes"], string>>
 };
 
 /** Settings of a proxy at the edge. Source: Envoy's "Configuring Envoy as an edge proxy". */
-function connectionManager({ name, routes, underscoresInHeaders, escapedSlashes }: Gateway): object {
+function connectionManager({
+  name,
+  routes,
+  underscoresInHeaders,
+  escapedSlashes,
+}: Gateway): object {
   const hosts = [...new Set(routes.map(({ host }) => host))];
   return {
     "@type": `${TYPE}.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager`,
