@@ -5,7 +5,7 @@ import { serverConfigFrom } from "../../src/apps/control-plane/config.ts";
 import { runServer } from "../../src/apps/control-plane/main.ts";
 import { type ConnectOptions, Mesh } from "../../src/apps/library/main.ts";
 import type { DoorAddresses } from "../../src/core/model/door.ts";
-import type { ServiceDefaults } from "../../src/core/model/instance.ts";
+import type { Protocol, ServiceDefaults } from "../../src/core/model/instance.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
 import { connectApi } from "../../src/io/grpc/api-client.ts";
 import type { ControlPlaneApi } from "../../src/ports/control-plane-api.ts";
@@ -60,12 +60,16 @@ export async function registered(
   controlPlane: string,
   id: string,
   port: number,
-  more: { readonly service?: string; readonly defaults?: ServiceDefaults } = {},
+  more: {
+    readonly service?: string;
+    readonly defaults?: ServiceDefaults;
+    readonly protocol?: Protocol;
+  } = {},
 ): Promise<ControlPlaneApi> {
   const api = connectApi(controlPlane);
   onTestFinished(() => api.close());
-  const { service = "orders", defaults } = more;
-  const ports = [{ name: "http", port, protocol: "http1" as const }];
+  const { service = "orders", defaults, protocol = "http1" } = more;
+  const ports = [{ name: "http", port, protocol }];
   const process = `${id}-process` as RegistrationId;
   const instance = anInstance({ id, service, ports, leaseMs: 300_000, registrationId: process });
   await api.register({ instance, defaults, leaseToken: new Uint8Array() });

@@ -30,17 +30,30 @@ export function attemptFailure(
   const detail = code === "" ? message : `${message} (${code})`;
   if (wasRelayed) return { end: "truncated", detail };
   if (!wasSent) return { end: "connect-failed", detail };
+  if (isUnprocessed(error, message)) return { end: "refused", detail };
   switch (code) {
     case "UND_ERR_HEADERS_TIMEOUT":
     case "UND_ERR_BODY_TIMEOUT":
       return { end: "timed-out", detail };
     case "UND_ERR_HEADERS_OVERFLOW":
+    case "ERR_HTTP2_ERROR":
     case "ERR_INVALID_CHAR":
     case "ERR_HTTP_INVALID_STATUS_CODE":
       return { end: "protocol-error", detail };
     default:
       return { end: isParserError(error, code) ? "protocol-error" : "reset", detail };
   }
+}
+
+const REFUSED_STREAM = 7;
+
+/** undici has no codes for a stream above the last id of a GOAWAY, and for one whose HEADERS were never sent. */
+const UNPROCESSED = /^HTTP\/2: "(GOAWAY" frame received|frameError" received - type 1,)/;
+
+/** Whether HTTP/2 guarantees that the endpoint has not processed the request. Source: RFC 9113, 8.7. */
+function isUnprocessed(error: unknown, message: string): boolean {
+  const { http2ErrorCode } = Object(error) as { http2ErrorCode?: number };
+  return http2ErrorCode === REFUSED_STREAM || UNPROCESSED.test(message);
 }
 
 /** Node's parser errors have a code; undici's may lack one and are known by their name. */

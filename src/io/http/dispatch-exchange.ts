@@ -18,6 +18,7 @@ import { attemptFailure, isNotSent, isProgramFault, UNSENT } from "./attempt-err
 import { ProgramBody } from "./dispatch-body.ts";
 import { failureOf } from "./dispatch-failure.ts";
 import { addTo, headerValue, withHeader, withoutHeader, withRawAdded } from "./dispatch-headers.ts";
+import { Http2Attempt } from "./http2-attempt.ts";
 import type { UpstreamPools } from "./upstream-pools.ts";
 
 /** What all exchanges of a program share. */
@@ -60,6 +61,8 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   #listener: AttemptListener | undefined;
   #controller: Controller | undefined;
   #timer: NodeJS.Timeout | undefined;
+  /** The key of the endpoint, if the attempt shares its connection with others. */
+  #sharedKey: string | undefined;
   #isPaused = false;
   #wasSent = false;
   /** Of the response that the program sees; 0 before its head. */
@@ -164,9 +167,12 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       headersTimeout: 0,
       bodyTimeout: bodyTimeout ?? limits.idleTimeoutMs,
     };
-    const pool = this.#context.pools.poolFor(target, limits);
-    if (this.#inContext === undefined) pool.dispatch(options, this);
-    else this.#inContext(() => pool.dispatch(options, this));
+    const http2 = usesHttp2(target, options) ? new Http2Attempt(options, this) : undefined;
+    this.#sharedKey = http2 && target.key;
+    const pool = this.#context.pools.poolFor(target, limits, http2 !== undefined);
+    const sent = http2?.options ?? options;
+    if (this.#inContext === undefined) pool.dispatch(sent, http2 ?? this);
+    else this.#inContext(() => pool.dispatch(sent, http2 ?? this));
   }
 
   reject(_status: number, reason: ReasonFlag, message: string): void {
@@ -181,6 +187,8 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       this.#timer?.refresh();
       return;
     }
+    // The connection may be dead, and cancelling a stream does not close it.
+    if (this.#wasSent && this.#sharedKey !== undefined) this.#context.pools.retire(this.#sharedKey);
     if (this.#wasSent && this.#body?.isAwaited === true)
       this.#end("client-slow", 0, "the request's body did not arrive in time");
     else if (this.#wasSent) this.#end("timed-out", 0, "no response in time");
@@ -314,6 +322,12 @@ const ATTEMPT_OVER = new Error("the attempt is over");
 /** Not a closure, so that a request costs one timer and nothing else. */
 function onDeadline(exchange: DispatchExchange): void {
   exchange.deadlinePassed();
+}
+
+/** WebSockets and tunnels use HTTP/1.1, as few servers take them over HTTP/2. */
+function usesHttp2({ protocol }: AttemptTarget, options: Dispatcher.DispatchOptions): boolean {
+  if (protocol !== "http2" && protocol !== "grpc") return false;
+  return !options.upgrade && options.method !== "CONNECT";
 }
 
 /** A request that no endpoint could take, or whose body its own program broke: not the endpoint's failure. */

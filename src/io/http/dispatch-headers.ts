@@ -30,6 +30,27 @@ export function headerValue(headers: Headers | undefined, name: string): string 
   return values.join(", ");
 }
 
+/** Source: RFC 9113, 8.2.2. undici itself refuses the other such headers, in both versions of HTTP. */
+const HTTP1_ONLY: ReadonlySet<string> = new Set([
+  "connection",
+  "proxy-connection",
+  "http2-settings",
+]);
+
+/**
+ * Names in lower case and values in turn, without the headers that HTTP/2 forbids. undici would close the connection, with
+ * all of its requests, over one of those, or over a name that is repeated in another case.
+ */
+export function http2Headers(headers: Headers | undefined): string[] {
+  const list: unknown[] = [];
+  for (const [key, value] of pairsOf(headers)) {
+    const name = key.toLowerCase();
+    if (name !== "te" && !HTTP1_ONLY.has(name)) list.push(name, value);
+  }
+  if (/\btrailers\b/i.test(headerValue(headers, "te"))) list.push("te", "trailers");
+  return list as string[];
+}
+
 function pairsOf(headers: Headers | undefined): Iterable<readonly [string, unknown]> {
   if (headers === undefined || headers === null) return [];
   if (Array.isArray(headers)) {

@@ -23,6 +23,22 @@ const SWEEP_INTERVAL_MS = 60_000;
 /** How often connections are compared with the addresses of their host name. */
 const NAME_CHECK_MS = 1_000;
 
+const HTTP2: Pool.Options & { readonly useH2c: true } = {
+  allowH2: true,
+  useH2c: true,
+  // After a GOAWAY, undici reconnects only while fewer requests than this remain on the old connection.
+  pipelining: 100,
+  // What a response that is not read may hold. It allows 50 MB/s at a round trip of 20 ms.
+  initialWindowSize: 1024 * 1024,
+  // Node renews this one whether or not the program reads, so it holds no memory.
+  connectionWindowSize: 16 * 1024 * 1024,
+  // gRPC servers close a connection that sends pings without data.
+  pingInterval: 0,
+};
+
+/** Appended to an endpoint's key for its HTTP/2 pool. Upgrades to the same endpoint need one for HTTP/1.1. */
+const HTTP2_SUFFIX = "\nhttp2";
+
 interface PoolEntry {
   readonly pool: Pool;
   /** Where the connections lead; the same process may move to another address. */
@@ -32,7 +48,7 @@ interface PoolEntry {
   usedSinceSweep: boolean;
 }
 
-/** Connection pools, one for each process of an endpoint. */
+/** Connection pools, one for each process of an endpoint and version of HTTP. */
 export class UpstreamPools {
   readonly #entries = new Map<string, PoolEntry>();
   readonly #closing = new Set<Pool>();
@@ -46,30 +62,32 @@ export class UpstreamPools {
     this.#sweeper.unref();
   }
 
-  /** Number of endpoints with a pool. */
+  /** Number of pools. */
   get size(): number {
     return this.#entries.size;
   }
 
   /** Finds or creates a pool. The number of its connections is limited when it is created. */
-  poolFor(target: AttemptTarget, limits: AttemptLimits): Pool {
-    const entry = this.#entries.get(target.key);
+  poolFor(target: AttemptTarget, limits: AttemptLimits, isHttp2: boolean): Pool {
+    const key = isHttp2 ? target.key + HTTP2_SUFFIX : target.key;
+    const entry = this.#entries.get(key);
     if (entry !== undefined && isSamePlace(entry.target, target)) {
       entry.usedSinceSweep = true;
       entry.limits = limits;
       return entry.pool;
     }
-    this.retire(target.key);
+    this.#retire(key);
     const pool: Pool = newPool(
       target,
       limits,
-      () => this.#entries.get(target.key)?.limits ?? limits,
+      isHttp2,
+      () => this.#entries.get(key)?.limits ?? limits,
       (socket) => this.#sockets.add(target.key, pool, socket),
     );
     if (target.address.kind === "hostname") {
       this.#nameCheck ??= setInterval(() => this.#followNames(), NAME_CHECK_MS).unref();
     }
-    this.#entries.set(target.key, { pool, target, limits, usedSinceSweep: true });
+    this.#entries.set(key, { pool, target, limits, usedSinceSweep: true });
     return pool;
   }
 
@@ -78,6 +96,11 @@ export class UpstreamPools {
    * later request to it would connect again.
    */
   retire(key: string): void {
+    this.#retire(key);
+    this.#retire(key + HTTP2_SUFFIX);
+  }
+
+  #retire(key: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
     this.#entries.delete(key);
@@ -116,15 +139,15 @@ export class UpstreamPools {
     for (const [key, { target, pool }] of this.#entries) {
       const { kind, value } = target.address;
       if (kind !== "hostname") continue;
-      const sockets = this.#sockets.of(key).get(pool);
-      if (sockets !== undefined && hasMoved(value, sockets)) this.retire(key);
+      const sockets = this.#sockets.of(target.key).get(pool);
+      if (sockets !== undefined && hasMoved(value, sockets)) this.#retire(key);
     }
   }
 
   #sweep(): void {
     for (const [key, entry] of this.#entries) {
       if (entry.usedSinceSweep || entry.pool.stats.size > 0) entry.usedSinceSweep = false;
-      else this.retire(key);
+      else this.#retire(key);
     }
   }
 }
@@ -132,6 +155,7 @@ export class UpstreamPools {
 function newPool(
   target: AttemptTarget,
   { maxConnectionsPerEndpoint }: AttemptLimits,
+  isHttp2: boolean,
   limitsNow: () => AttemptLimits,
   opened: (socket: Socket) => void,
 ): Pool {
@@ -141,7 +165,8 @@ function newPool(
     connect(options, callback) {
       const { connectTimeoutMs, handshakeTimeoutMs: timeout = connectTimeoutMs } = limitsNow();
       const where = address.kind === "unix" ? { socketPath: address.value } : {};
-      const connect = buildConnector({ timeout, keepAlive: true, lookup: lookupHost, ...where });
+      const settings = { timeout, keepAlive: true, lookup: lookupHost, useH2c: isHttp2, ...where };
+      const connect = buildConnector(settings);
       connect(options, (...result) => {
         if (result[0] === null) opened(result[1]);
         callback(...result);
@@ -153,7 +178,7 @@ function newPool(
     maxHeaderSize: MAX_RESPONSE_HEADER_BYTES,
     // The exchange has its own limit until the response's head, which includes connecting and queueing.
     headersTimeout: 0,
-    allowH2: false,
+    ...(isHttp2 ? HTTP2 : { allowH2: false }),
   });
 }
 

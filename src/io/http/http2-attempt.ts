@@ -1,0 +1,135 @@
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import type { ClientHttp2Stream } from "node:http2";
+import { addAbortSignal } from "node:stream";
+import { type Dispatcher, errors } from "undici";
+import { headerValue, http2Headers } from "./dispatch-headers.ts";
+
+/** Node publishes each new stream here, during the call that opens it. */
+const STREAM_CREATED = "http2.client.stream.created";
+
+/** Node resets new streams while a session holds 10 MB of unsent data, so bodies are written in pieces. */
+const PIECE_BYTES = 64 * 1024;
+
+type Controller = Dispatcher.DispatchController;
+type Handler = Dispatcher.DispatchHandler;
+type Headers = Parameters<NonNullable<Handler["onResponseEnd"]>>[1];
+type Chunks = AsyncIterable<string | Uint8Array> | Iterable<string | Uint8Array>;
+
+/**
+ * One request on an HTTP/2 pool of undici. It watches the request's stream, because undici 8 alone
+ * - ends an aborted upload as if it were complete,
+ * - takes a response that was reset for a complete one,
+ * - drops the unread part of a response when trailers or a reset follow it, and
+ * - does not compare a streamed body with its length.
+ */
+export class Http2Attempt implements Handler {
+  /** To dispatch with this handler. */
+  readonly options: Dispatcher.DispatchOptions;
+  readonly #handler: Handler;
+  #stream: ClientHttp2Stream | undefined;
+  #hasEndStream = false;
+  #isOver = false;
+
+  constructor(options: Dispatcher.DispatchOptions, handler: Handler) {
+    this.#handler = handler;
+    const headers = http2Headers(options.headers);
+    let body: unknown = options.body;
+    if (isBytes(body) && Buffer.byteLength(body) > PIECE_BYTES) {
+      if (headerValue(headers, "content-length") === "")
+        headers.push("content-length", String(Buffer.byteLength(body)));
+      body = [body];
+    }
+    if (isChunks(body)) body = this.#upload(body, headerValue(headers, "content-length"));
+    this.options = { ...options, headers, body: body as null };
+  }
+
+  /** undici opens the stream next, in the same tick. It calls this again when it repeats a refused request. */
+  onRequestStart(controller: Controller, context: unknown): void {
+    subscribe(STREAM_CREATED, this.#onStream);
+    queueMicrotask(() => unsubscribe(STREAM_CREATED, this.#onStream));
+    this.#handler.onRequestStart?.(controller, context);
+  }
+
+  onBodySent(chunk: Buffer): void {
+    if (!this.#isOver) this.#handler.onBodySent?.(chunk);
+  }
+
+  onRequestSent(): void {
+    if (!this.#isOver) this.#handler.onRequestSent?.();
+  }
+
+  onResponseStarted(): void {
+    this.#handler.onResponseStarted?.();
+  }
+
+  onResponseStart(controller: Controller, status: number, headers: Headers, text?: string): void {
+    this.#handler.onResponseStart?.(controller, status, headers, text);
+  }
+
+  onResponseData(controller: Controller, chunk: Buffer): void {
+    this.#handler.onResponseData?.(controller, chunk);
+  }
+
+  onResponseEnd(controller: Controller, trailers: Headers): void {
+    if (this.#stream !== undefined && !this.#hasEndStream) {
+      this.onResponseError(controller, new Error("the stream was closed before its end"));
+      return;
+    }
+    this.#isOver = true;
+    // An upload that the instance has stopped would wait for its window for ever.
+    if (this.#stream?.closed === true) this.#stream.destroy();
+    this.#handler.onResponseEnd?.(controller, trailers);
+  }
+
+  onResponseError(controller: Controller, error: Error): void {
+    this.#isOver = true;
+    unsubscribe(STREAM_CREATED, this.#onStream);
+    // Only Node's own AbortError resets a stream with CANCEL without ending it first.
+    if (this.#stream !== undefined) addAbortSignal(AbortSignal.abort(), this.#stream);
+    // Later, because undici is still rearranging the queue that a retry may enter.
+    queueMicrotask(() => this.#handler.onResponseError?.(controller, error));
+  }
+
+  readonly #onStream = (message: unknown): void => {
+    unsubscribe(STREAM_CREATED, this.#onStream);
+    const { stream } = message as { stream: ClientHttp2Stream };
+    this.#stream = stream;
+    stream.on("error", () => undefined);
+    stream.on("removeListener", (event: string, listener: (chunk: Buffer) => void) => {
+      if (event === "data" && !this.#isOver) stream.on("data", listener);
+    });
+    // Node ends the readable side after a reset, too, but it marks the stream as closed first.
+    const push = stream.push;
+    stream.push = (chunk, encoding) => {
+      if (chunk === null && !stream.closed && stream === this.#stream) this.#hasEndStream = true;
+      return push.call(stream, chunk, encoding);
+    };
+  };
+
+  /** Stops reading, which releases the program's stream, when the instance takes no more. */
+  async *#upload(chunks: Chunks, contentLength: string): AsyncGenerator<Uint8Array> {
+    const expected = contentLength === "" ? undefined : Number(contentLength);
+    let total = 0;
+    for await (const chunk of chunks) {
+      const bytes = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
+      total += bytes.byteLength;
+      if (expected !== undefined && total > expected) break;
+      for (let at = 0; at < bytes.byteLength; at += PIECE_BYTES) {
+        if (this.#stream?.writable === false) return;
+        yield bytes.subarray(at, at + PIECE_BYTES);
+      }
+    }
+    if (expected !== undefined && total !== expected)
+      throw new errors.RequestContentLengthMismatchError();
+  }
+}
+
+function isBytes(body: unknown): body is string | Uint8Array {
+  return typeof body === "string" || body instanceof Uint8Array;
+}
+
+/** The forms in which `ProgramBody` passes a stream, or what it kept of one. */
+function isChunks(body: unknown): body is Chunks {
+  if (typeof body !== "object" || body === null) return false;
+  return Array.isArray(body) || Symbol.asyncIterator in body;
+}
