@@ -31,8 +31,8 @@ VOLUME /var/lib/weir
 # As a number, so that an orchestrator can verify that it is not root; this is the user "node" of Node's images.
 USER 1000:1000
 EXPOSE 7400 7401 15000 15001
-HEALTHCHECK --interval=5s --timeout=15s --start-period=15s --retries=3 CMD ["node", "/opt/weir/health.mjs"]
-# Node runs as process 1 and handles the signal itself: it drains, then exits.
+HEALTHCHECK --interval=5s --timeout=15s --start-period=15s --retries=3 CMD ["node", "--disable-sigusr1", "/opt/weir/health.mjs"]
+# Node runs as process 1 and handles the signal itself: it drains, then exits. An agent with a command puts an init in front of itself.
 STOPSIGNAL SIGTERM
-ENTRYPOINT ["node", "/opt/weir/dist/apps/cli/main.js"]
+ENTRYPOINT ["node", "--disable-sigusr1", "/opt/weir/dist/apps/cli/main.js"]
 CMD ["server"]

@@ -17,6 +17,9 @@ const stampFile = join(root, "node_modules", ".weir-setup");
 const localNode = join(root, "node_modules", ".bin", "node");
 const localWeir = join(root, "node_modules", ".bin", "weir");
 
+// Without a listener, Node opens its debugger.
+process.on("SIGUSR1", () => undefined);
+
 function say(line) {
   process.stderr.write(`setup: ${line}\n`);
 }

@@ -5,7 +5,7 @@
  * checkout's own Node.
  */
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { closeSync, existsSync, openSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { isNodeRecentEnough, NODE_NEEDED } from "./node-version.mjs";
@@ -13,6 +13,22 @@ import { isNodeRecentEnough, NODE_NEEDED } from "./node-version.mjs";
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const source = join(root, "src", "apps", "cli", "main.ts");
 const built = join(root, "dist", "apps", "cli", "main.js");
+
+/** The signals of src/core/model/signals.ts, which an old Node cannot load. */
+const SIGNALS = "HUP TERM INT QUIT USR1 USR2 WINCH ALRM VTALRM URG IO PWR CONT".split(" ");
+const JOB_CONTROL_SIGNALS = ["TSTP", "TTIN", "TTOU"];
+
+// Without a listener, Node opens its debugger.
+process.on("SIGUSR1", () => undefined);
+
+function hasTerminal() {
+  try {
+    closeSync(openSync("/dev/tty", "r"));
+    return true;
+  } catch {
+    return false;
+  }
+}
 
 function fail(sentence) {
   process.stderr.write(`weir: ${sentence}\n`);
@@ -23,10 +39,11 @@ function fail(sentence) {
 function handOver(program) {
   const node = join(root, "node_modules", ".bin", "node");
   if (!existsSync(node)) setUp();
-  const child = spawn(node, [program, ...process.argv.slice(2)], { stdio: "inherit" });
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR2"]) {
+  const args = ["--disable-sigusr1", program, ...process.argv.slice(2)];
+  const child = spawn(node, args, { stdio: "inherit" });
+  for (const name of hasTerminal() ? SIGNALS : [...SIGNALS, ...JOB_CONTROL_SIGNALS]) {
     // A terminal sends Ctrl-C to both processes; the program treats two signals at once as one.
-    process.on(signal, () => child.kill(signal));
+    process.on(`SIG${name}`, () => child.kill(`SIG${name}`));
   }
   child.on("error", (error) => fail(`cannot start ${node}: ${error.message}`));
   child.on("exit", (code, signal) => {

@@ -7,7 +7,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 
-/** The command line of process 1, without an init in front of it. */
+/** The command line of process 1; that of an init ends with the same words. */
 const words = readFileSync("/proc/1/cmdline", "utf8").split("\0");
 const role = words.find((word) => ["server", "agent", "dev"].includes(word)) ?? "server";
 

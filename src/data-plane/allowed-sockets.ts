@@ -10,9 +10,12 @@ const DETOUR = /\/(\.{0,2})(\/|$)/;
 export class AllowedSockets {
   readonly #paths: Set<string>;
   readonly #folders: readonly string[];
+  /** The machine whose loopback addresses requests may go to; `""` when it is unknown. */
+  readonly machine: string;
 
   /** @param settings paths of sockets, and folders that end in a slash */
-  constructor(settings: readonly string[] = []) {
+  constructor(settings: readonly string[] = [], machine = "") {
+    this.machine = machine;
     this.#paths = new Set(settings);
     this.#folders = settings.filter((path) => path.endsWith("/"));
   }

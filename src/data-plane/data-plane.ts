@@ -6,6 +6,7 @@ import { type PathRoute, routeTable } from "../core/routing/match.ts";
 import type { AttachSource } from "../ports/attach-source.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { LastKnownGood } from "../ports/last-known-good.ts";
+import type { LocalNetwork } from "../ports/local-network.ts";
 import type { Log } from "../ports/log.ts";
 import type { NameResolver } from "../ports/name-resolver.ts";
 import type { Prober } from "../ports/prober.ts";
@@ -18,6 +19,7 @@ import type { ConnectionNews, ConnectionState } from "./connection-loop.ts";
 import { Ejections } from "./ejections.ts";
 import { EndpointWatch } from "./endpoint-watch.ts";
 import { HealthMonitor } from "./health-monitor.ts";
+import { InstanceLocator } from "./instance-locator.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import type { RegistrationView } from "./local-registration.ts";
 import { type CutPool, LongConnections } from "./long-connections.ts";
@@ -51,6 +53,8 @@ export interface DataPlaneWorld {
   readonly usesListedReplicas?: boolean;
   /** Without it, the sources resolve host names themselves. */
   readonly nameResolver?: NameResolver;
+  /** Without it, addresses that settings leave open are 127.0.0.1. */
+  readonly network?: LocalNetwork;
   readonly prober: Prober;
   readonly lastKnownGood: LastKnownGood;
   /** Makes the tokens of sessions. Default: there are no sessions. */
@@ -96,6 +100,7 @@ export class DataPlane {
   readonly #world: DataPlaneWorld;
   readonly #saver: StateSaver;
   readonly #monitor: HealthMonitor;
+  readonly #locator: InstanceLocator | undefined;
   readonly #ejections: Ejections;
   readonly #replicas: ReplicaList;
   readonly #sockets: AllowedSockets;
@@ -114,7 +119,9 @@ export class DataPlane {
     this.#options = options;
     this.#world = world;
     this.#replicas = new ReplicaList(config.controlPlane, random, usesListedReplicas);
-    this.#sockets = new AllowedSockets(config.unixSockets);
+    this.#sockets = new AllowedSockets(config.unixSockets, world.network?.machine);
+    const locating = { controlPlanes: config.controlPlane, prober, clock, log };
+    this.#locator = world.network && new InstanceLocator({ ...locating, network: world.network });
     this.#sessionDrains = world.signer && new SessionDrains(clock);
     this.#longConnections = new LongConnections(world);
     this.table = this.#newTable();
@@ -165,11 +172,19 @@ export class DataPlane {
     this.#tellTraffic();
   }
 
-  /** Keeps an instance registered. With a probe, it is registered after the first result. */
-  add(local: LocalInstance): void {
-    if (this.#sockets.add(local.instance.address)) this.table.socketsChanged();
-    this.#registrations?.add(local);
-    if (local.probe !== undefined) this.#monitor.add(local.key, local.probe);
+  /**
+   * Keeps an instance registered. With a probe, it is registered after the first result.
+   * @param onLocated gets it with its actual address, and again when that changes.
+   */
+  add(given: LocalInstance, onLocated?: (local: LocalInstance) => void): void {
+    const register = (local: LocalInstance): void => {
+      onLocated?.(local);
+      if (this.#sockets.add(local.instance.address)) this.table.socketsChanged();
+      this.#registrations?.add(local);
+      if (local.probe !== undefined) this.#monitor.add(local.key, local.probe);
+    };
+    if (this.#locator === undefined) register(given);
+    else this.#locator.add(given, register);
   }
 
   /** Sets the health of an instance that reports it itself instead of being probed. */
@@ -179,12 +194,14 @@ export class DataPlane {
 
   /** Deregisters one instance. Resolves when a server has confirmed it, or after 2 s. */
   async remove(key: string): Promise<void> {
+    this.#locator?.remove(key);
     this.#monitor.remove(key);
     await this.#registrations?.remove(key);
   }
 
   /** Deregisters all local instances. Requests are still served. */
   async deregister(): Promise<void> {
+    this.#locator?.stop();
     this.#monitor.stop();
     await this.#registrations?.stop();
   }

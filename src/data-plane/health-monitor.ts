@@ -28,6 +28,8 @@ export interface ProbePlan {
   readonly intervalMs: number;
   readonly timeoutMs: number;
   readonly thresholds: ProbeThresholds;
+  /** Default: the monitor's. */
+  readonly prober?: Prober;
 }
 
 export interface HealthMonitorOptions {
@@ -97,8 +99,8 @@ export class HealthMonitor {
   }
 
   #probe(instanceKey: string, watched: Watched): void {
-    const { clock, prober } = this.#options;
-    const { target, timeoutMs } = watched.plan;
+    const { clock } = this.#options;
+    const { target, timeoutMs, prober = this.#options.prober } = watched.plan;
     const startedAtMs = clock.nowMs();
     prober.probe(target, timeoutMs, watched.abort.signal).then(
       (result) => this.#record(instanceKey, watched, result, startedAtMs),

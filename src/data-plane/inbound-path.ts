@@ -16,6 +16,7 @@ import type {
 } from "../ports/exchange.ts";
 import type { AccessLog } from "./access-log.ts";
 import type { LocalInstance } from "./local-instance.ts";
+import { LOOPBACK } from "./own-address.ts";
 import { FAILURES } from "./proxied-request.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 import type { RequestTrace, Tracing } from "./request-trace.ts";
@@ -50,8 +51,7 @@ export class InboundPath implements ExchangeHandler {
   readonly accessLog: AccessLog;
   readonly served: ServedLoad;
   readonly tracing: Tracing | undefined;
-  readonly #http: AttemptTarget;
-  readonly #grpc: AttemptTarget;
+  #targets: ProgramTargets;
   #inFlight = 0;
 
   /** @param program with one port: the one on which the program itself listens, on this machine */
@@ -67,16 +67,12 @@ export class InboundPath implements ExchangeHandler {
       idleTimeoutMs: IDLE_TIMEOUT_MS,
       maxConnectionsPerEndpoint: DEFAULT_MAX_IN_FLIGHT,
     };
-    const [port] = program.instance.ports;
-    invariant(port !== undefined, `${program.key} has a port`);
-    const target = {
-      address: { kind: "ip", value: "127.0.0.1" },
-      port: port.port,
-      // No namespace is empty, so this is no other endpoint's key.
-      key: `/inbound/${program.key}`,
-    } as const;
-    this.#http = { ...target, protocol: spokenOn(port, "http") };
-    this.#grpc = { ...target, protocol: spokenOn(port, "grpc") };
+    this.#targets = targetsOf(program, LOOPBACK);
+  }
+
+  /** @param host the loopback address on which the program listens; 127.0.0.1 at first */
+  programIsAt(host: string): void {
+    this.#targets = targetsOf(this.program, host);
   }
 
   handle(exchange: Exchange): void {
@@ -91,7 +87,7 @@ export class InboundPath implements ExchangeHandler {
       request.attemptEnded("pool-full", 0, `${DEFAULT_MAX_IN_FLIGHT} requests are in flight`);
       return;
     }
-    const target = traffic === "grpc" ? this.#grpc : this.#http;
+    const target = this.#targets[traffic];
     const route = { path, strippedPrefix: "" };
     request.sentTo(target);
     exchange.attempt(target, this.limits, route, Number.POSITIVE_INFINITY, request);
@@ -109,6 +105,23 @@ export class InboundPath implements ExchangeHandler {
   /** Shared by all requests. */
   readonly report = (status: number): ServedReport =>
     this.served.report(this.clock.nowMs(), outcomeOfStatus(status));
+}
+
+type ProgramTargets = Readonly<Record<"http" | "grpc", AttemptTarget>>;
+
+function targetsOf(program: LocalInstance, host: string): ProgramTargets {
+  const [port] = program.instance.ports;
+  invariant(port !== undefined, `${program.key} has a port`);
+  const target = {
+    address: { kind: "ip", value: host },
+    port: port.port,
+    // No namespace is empty, so this is no other endpoint's key.
+    key: `/inbound/${program.key}/${host}`,
+  } as const;
+  return {
+    http: { ...target, protocol: spokenOn(port, "http") },
+    grpc: { ...target, protocol: spokenOn(port, "grpc") },
+  };
 }
 
 /** One request on its way to the program. */

@@ -1,5 +1,6 @@
 import type { Instance, ServiceDefaults } from "../core/model/instance.ts";
 import type { ProbePlan } from "./health-monitor.ts";
+import type { AddressChoice } from "./own-address.ts";
 
 /** An instance that this agent registers and probes, as configured. */
 export interface LocalInstance {
@@ -10,4 +11,12 @@ export interface LocalInstance {
   readonly defaults: ServiceDefaults | undefined;
   /** `undefined` switches probes off: the instance counts as healthy while the agent runs. */
   readonly probe: ProbePlan | undefined;
+  /** Set when the settings leave the address open; it is 127.0.0.1 until it is chosen. */
+  readonly addressChoice?: AddressChoice;
+  /** The only machine on which the address leads to this instance. Default: the address is valid everywhere. */
+  readonly machine?: string;
+  /** Where the program listens, when its address is that of its agent. */
+  readonly programHost?: string;
+  /** Without a probe: whether one connection checks where the program listens. */
+  readonly isLookedFor?: boolean;
 }

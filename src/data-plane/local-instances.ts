@@ -8,6 +8,7 @@ import { MESH_DOMAIN } from "../core/routing/match.ts";
 import type { ProbeTarget } from "../ports/prober.ts";
 import type { ProbePlan } from "./health-monitor.ts";
 import type { LocalInstance } from "./local-instance.ts";
+import { AUTO, LOOPBACK } from "./own-address.ts";
 import type { InstanceSettings } from "./settings-schema.ts";
 
 /** An instance that needs more than 1 s for a probe counts as failing. */
@@ -45,7 +46,8 @@ function localInstance(
   const slash = entry.service.indexOf("/");
   const namespace = slash === -1 ? agentNamespace : entry.service.slice(0, slash);
   const service = entry.service.slice(slash + 1);
-  const address = addressOf(entry.address);
+  const given = entry.address === AUTO ? undefined : entry.address;
+  const address = addressOf(given ?? LOOPBACK);
   const ports = portsOf(entry, address);
   const metadata = Object.entries(entry.metadata);
   const domain = namespace === agentNamespace ? MESH_DOMAIN : `${namespace}.${MESH_DOMAIN}`;
@@ -66,6 +68,7 @@ function localInstance(
     },
     defaults: defaultsOf(entry),
     probe: probeOf(entry, address, ports[0]?.port ?? 0, meshHost),
+    ...(given === undefined && { addressChoice: entry.address === AUTO ? "auto" : "default" }),
   };
 }
 

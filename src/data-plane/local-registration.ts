@@ -1,4 +1,5 @@
 import type { Health } from "../core/model/instance.ts";
+import { withMachineTag } from "../core/model/machine-tag.ts";
 import type { RegistrationId } from "../core/model/names.ts";
 import type { LeaseName, Registration } from "../ports/attach-source.ts";
 import type { LocalInstance } from "./local-instance.ts";
@@ -54,7 +55,7 @@ export function newLocalRegistration(
 ): LocalRegistration {
   return {
     local,
-    registrationId: registrationId as RegistrationId,
+    registrationId: withMachineTag(registrationId, local.machine ?? "") as RegistrationId,
     generation: 0,
     leaseToken: new Uint8Array(),
     health: local.probe === undefined ? "healthy" : "unhealthy",

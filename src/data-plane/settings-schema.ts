@@ -53,7 +53,8 @@ const port = wholeNumber(1, 65_535);
 export const instanceSchema = z.strictObject({
   service: serviceField,
   id: idField,
-  address: z.string().min(1).default("127.0.0.1"),
+  // Or `auto`. Default: 127.0.0.1 when the control plane runs on this machine, else `auto`.
+  address: z.string().min(1).optional(),
   port: port.optional(),
   ports: z
     .array(z.strictObject({ name: nameField, port, protocol: oneOf(PROTOCOLS).default("http1") }))

@@ -15,6 +15,7 @@ import type { Endpoint } from "../core/model/endpoint.ts";
 import { mix32 } from "../core/model/hash.ts";
 import type { Locality, Protocol } from "../core/model/instance.ts";
 import { invariant } from "../core/model/invariant.ts";
+import { isForeignLoopback } from "../core/model/machine-tag.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 import type { Outcome } from "../core/model/outcome.ts";
 import type { Random } from "../core/model/random.ts";
@@ -129,14 +130,16 @@ export class UpstreamService {
     return this.#retired.values();
   }
 
-  /** An endpoint that gets no requests, because it is at a unix socket that the settings do not allow. */
+  /** An endpoint that gets no requests, because of a unix socket that the settings do not allow, or another machine's loopback. */
   get forbidden(): Endpoint | undefined {
     return this.#forbidden;
   }
 
-  /** Whether the settings allow requests to the address of an endpoint. */
-  allows({ address }: Endpoint): boolean {
-    return this.#sockets.allows(address);
+  /** Whether requests may go to the address of an endpoint. */
+  allows(endpoint: Endpoint): boolean {
+    return (
+      this.#sockets.allows(endpoint.address) && !isForeignLoopback(endpoint, this.#sockets.machine)
+    );
   }
 
   get endpointCount(): number {

@@ -33,7 +33,9 @@ export function whyEmpty(service: Service): string {
   return `no endpoint of ${key} can take requests (${states}): check why its instances fail their probes`;
 }
 
-/** Why an endpoint at a unix socket gets no requests, and what to do. */
+/** Why an endpoint at a unix socket or at another machine's loopback gets no requests, and what to do. */
 export function whyForbidden({ id, address }: Endpoint): string {
+  if (address.kind !== "unix")
+    return `endpoint ${id} is at ${address.value} of another machine, which cannot be reached from here; register it with an address of that machine (--address)`;
   return `endpoint ${id} is at the unix socket ${address.value}, which this agent may not use; if it should, add the path to unixSockets in its settings`;
 }

@@ -3,8 +3,8 @@ import { freePort } from "../../test/support/free-port.ts";
 import { systemNetwork } from "./local-network.ts";
 
 test("the way to this machine starts at loopback, although nothing listens there", async () => {
-  const source = await systemNetwork.sourceFor(`127.0.0.1:${await freePort()}`);
-  expect(source).toBe("127.0.0.1");
+  const { source, isLocal } = await systemNetwork.routeTo(`127.0.0.1:${await freePort()}`);
+  expect([source, isLocal]).toEqual(["127.0.0.1", true]);
   expect(systemNetwork.has(source)).toBe(true);
   expect(systemNetwork.has("203.0.113.7")).toBe(false);
 });

@@ -1,24 +1,26 @@
+import { createHash } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { readFileSync, readlinkSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
+import { isThisMachine } from "../core/model/loopback.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 import { systemNameResolver } from "./host-lookup.ts";
 
 /** Asks the operating system. */
 export const systemNetwork: LocalNetwork = {
-  has: (ip) =>
-    Object.values(networkInterfaces())
-      .flat()
-      .some((entry) => entry?.address === ip),
+  machine: machineId(),
+  has: hasAddress,
 
-  async sourceFor(destination) {
+  async routeTo(destination) {
     const colon = destination.lastIndexOf(":");
     const host = destination.slice(0, colon).replace(/^\[|\]$/g, "");
     let failure: unknown;
     for (const ip of await systemNameResolver.addresses(host)) {
       try {
-        return await sourceOf(ip, Number(destination.slice(colon + 1)));
+        const source = await sourceOf(ip, Number(destination.slice(colon + 1)));
+        return { source, isLocal: isThisMachine(source) || hasAddress(ip) };
       } catch (error) {
         failure = error;
       }
@@ -26,6 +28,28 @@ export const systemNetwork: LocalNetwork = {
     throw failure;
   },
 };
+
+function hasAddress(ip: string): boolean {
+  try {
+    return Object.values(networkInterfaces()).some((entries) =>
+      entries?.some(({ address }) => address === ip),
+    );
+  } catch {
+    // Sandboxes may forbid the list of interfaces.
+    return false;
+  }
+}
+
+/** On Linux, a loopback interface belongs to one network namespace of one running kernel. Host names are neither unique nor constant. */
+function machineId(): string {
+  try {
+    const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8");
+    const hash = createHash("sha256").update(boot).update(readlinkSync("/proc/self/ns/net"));
+    return hash.digest("hex").slice(0, 12);
+  } catch {
+    return "";
+  }
+}
 
 /** Connecting a UDP socket only looks up the route, so this works while the destination is down. */
 async function sourceOf(ip: string, port: number): Promise<string> {

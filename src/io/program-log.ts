@@ -1,10 +1,9 @@
-import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { isatty } from "node:tty";
 import type { Log } from "../ports/log.ts";
 import { ecsLog } from "./ecs-log.ts";
 import { pinoLog } from "./pino-log.ts";
 import { systemClock } from "./system-clock.ts";
+import { isInForeground } from "./terminal.ts";
 import { TerminalLines } from "./terminal-lines.ts";
 import { textLog } from "./text-log.ts";
 
@@ -39,26 +38,4 @@ export function programLog({ level, name, format }: ProgramLogOptions): Log {
     now: () => new Date(),
     write: (line) => lines.write(line),
   });
-}
-
-/** Whether this process belongs to the terminal's foreground job. True where that is unknown. */
-function isInForeground(): boolean {
-  try {
-    const [own, front] = process.platform === "linux" ? groupsOfProc() : groupsOfPs();
-    return own === front;
-  } catch {
-    return true;
-  }
-}
-
-/** The name before the last parenthesis may contain any character. Source: proc_pid_stat(5). */
-function groupsOfProc(): readonly (string | undefined)[] {
-  const stat = readFileSync("/proc/self/stat", "utf8");
-  const [, , group, , , terminalGroup] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return [group, terminalGroup];
-}
-
-function groupsOfPs(): readonly string[] {
-  const args = ["-o", "pgid=,tpgid=", "-p", String(process.pid)];
-  return execFileSync("ps", args, { encoding: "utf8" }).trim().split(/\s+/);
 }

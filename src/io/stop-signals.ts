@@ -1,13 +1,9 @@
+import { constants } from "node:os";
+import type { StopSignal } from "../core/model/signals.ts";
 import { systemClock } from "./system-clock.ts";
-
-/** Signals that ask a process to end. */
-export type StopSignal = "SIGINT" | "SIGTERM";
 
 /** Under npm, one Ctrl-C arrives twice, from the terminal and from npm. A user's second one takes longer. */
 const SAME_SIGNAL_MS = 300;
-
-/** By the convention of shells, 128 + the signal's number. */
-const SIGNAL_EXITS: Readonly<Record<StopSignal, number>> = { SIGINT: 130, SIGTERM: 143 };
 
 /** Short, so that the port is free soon for the next program. */
 const PARENT_POLL_MS = 250;
@@ -26,19 +22,22 @@ function untilShellOfNpxEnds(ended: () => void): void {
 }
 
 /**
- * Resolves at the first SIGINT or SIGTERM; a second one ends the process at once.
+ * Resolves at the first of these signals; a second one ends the process at once, with 128 + its number.
  *
  * @param isRunByNpx whether the parent process is a shell of npx.
  */
-export function stopSignal(isRunByNpx = false): Promise<StopSignal> {
+export function stopSignal(
+  signals: readonly StopSignal[],
+  isRunByNpx = false,
+): Promise<StopSignal> {
   return new Promise((resolve) => {
     if (isRunByNpx) untilShellOfNpxEnds(() => resolve("SIGTERM"));
     let askedAtMs: number | undefined;
-    for (const signal of ["SIGINT", "SIGTERM"] as const) {
+    for (const signal of signals) {
       process.on(signal, () => {
         const nowMs = systemClock.nowMs();
         askedAtMs ??= nowMs;
-        if (nowMs - askedAtMs > SAME_SIGNAL_MS) process.exit(SIGNAL_EXITS[signal]);
+        if (nowMs - askedAtMs > SAME_SIGNAL_MS) process.exit(128 + constants.signals[signal]);
         resolve(signal);
       });
     }

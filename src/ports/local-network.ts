@@ -1,10 +1,20 @@
+/** The way from this machine to a host. */
+export interface Route {
+  /** The IP address from which this machine would connect. */
+  readonly source: string;
+  /** Whether the host is this machine. */
+  readonly isLocal: boolean;
+}
+
 /** The addresses of this machine. */
 export interface LocalNetwork {
+  /** The same for all processes that share a loopback interface, and for no others: up to 16 hex digits; `""` where that is unknown. */
+  readonly machine: string;
   /** Whether an interface has this IP address. */
   has(ip: string): boolean;
   /**
-   * The IP address from which this machine would connect to `host:port`. Nothing is sent there.
+   * The route to `host:port`. Nothing is sent there.
    * @throws Error when the host has no address, or no route leads to it.
    */
-  sourceFor(destination: string): Promise<string>;
+  routeTo(destination: string): Promise<Route>;
 }

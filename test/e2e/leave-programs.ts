@@ -48,6 +48,11 @@ export async function webPrograms(): Promise<readonly WebProgram[]> {
   return [...(await pythonPrograms()), ...(await nodePrograms()), await goProgram()];
 }
 
+/** It finds its NAME in the environment. */
+export async function gunicornCommand(port: number): Promise<readonly string[]> {
+  return (await pythonPrograms()).find(({ kind }) => kind === "gunicorn")?.command(port) ?? [];
+}
+
 async function pythonPrograms(): Promise<readonly WebProgram[]> {
   const check = "import flask, gunicorn, uvicorn";
   const [env = "", path = "", ...python] = await pythonWith(

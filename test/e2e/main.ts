@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 import { relayConformance } from "../conformance/relay.ts";
 import { alarms } from "./alarms.ts";
@@ -13,6 +13,7 @@ import { leave } from "./leave.ts";
 import { library } from "./library.ts";
 import { natsOutage } from "./nats-outage.ts";
 import { partition } from "./partition.ts";
+import { programs } from "./programs.ts";
 import { rebalance } from "./rebalance.ts";
 import { replicas } from "./replicas.ts";
 import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./scale.ts";
@@ -31,6 +32,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     library,
     grpc,
     leave,
+    programs,
     drain,
     sessions: sessionCookies,
     replicas,
@@ -49,7 +51,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

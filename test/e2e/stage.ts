@@ -35,7 +35,7 @@ export interface Started extends Program {
 }
 
 /** `SIGSTOP` freezes a program and `SIGCONT` wakes it. */
-export type ProgramSignal = "SIGTERM" | "SIGKILL" | "SIGSTOP" | "SIGCONT";
+export type ProgramSignal = NodeJS.Signals;
 
 /** Everything that a run starts, so that all of it ends with the run, by pid, also when the run fails. */
 export class Stage {

@@ -131,7 +131,7 @@ test.skipIf(!hasPython)(
     const weir = [process.execPath, MAIN, "agent", ...ports, "--", process.execPath, "-e", server];
     const window = new RunningProcess("python3", ["-c", WINDOW, ...weir], { cwd: scratchFolder() });
     onTestFinished(() => void window.end("SIGKILL"));
-    expect([await window.exited, window.stderr]).toEqual([0, ""]);
+    expect([await window.exited, window.stderr]).toEqual([143, ""]);
     expect(await isListening(port)).toBe(false);
   },
 );

@@ -1,9 +1,10 @@
-import type { CliContext, StopSignal } from "../../src/apps/cli/context.ts";
+import type { CliContext } from "../../src/apps/cli/context.ts";
 import { runCli } from "../../src/apps/cli/program.ts";
 import type { Configured, Flags, Programs } from "../../src/apps/cli/programs.ts";
 import { VERBS } from "../../src/apps/cli/verbs.ts";
 import type { MigrationConfig, MirrorConfig } from "../../src/apps/mirror/config.ts";
 import type { MigrationPlan } from "../../src/apps/mirror/main.ts";
+import type { StopSignal } from "../../src/core/model/signals.ts";
 import type { ServicePolicy } from "../../src/core/policies/service-policy.ts";
 import type { SendResult } from "../../src/ports/alarm-channel.ts";
 import type { ControlPlaneAccessSettings } from "../../src/ports/control-plane-access.ts";
@@ -11,6 +12,7 @@ import type { CallEnd, MethodCall } from "../../src/ports/method-caller.ts";
 import { FakeCheckProbe } from "./fake-check-probe.ts";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeControlPlaneApi } from "./fake-control-plane-api.ts";
+import { fakeNetwork } from "./fake-network.ts";
 
 // Loaded in advance, so that a command waits only for promises during a test.
 await Promise.all(VERBS.map(({ load }) => load()));
@@ -123,6 +125,7 @@ export class FakeCli {
         },
         close: async () => undefined,
       }),
+      network: async () => fakeNetwork,
       checkProbe: async () => this.probe,
       readText: async (path) => this.files.get(path) ?? "",
       readPolicies: async () => this.kept,

@@ -1,6 +1,7 @@
 import type { SettingViolation } from "../../config/parse-settings.ts";
 import type { LocalInstance } from "../../data-plane/local-instance.ts";
-import { type AgentInstanceSettings, AUTO } from "./config-schema.ts";
+import { AUTO, LOOPBACK } from "../../data-plane/own-address.ts";
+import type { AgentInstanceSettings } from "./config-schema.ts";
 
 /** A local instance, and where the agent takes the requests for it. */
 export interface AgentInstance extends LocalInstance {
@@ -8,23 +9,23 @@ export interface AgentInstance extends LocalInstance {
   readonly inbound?: string | undefined;
 }
 
-const THIS_MACHINE = "127.0.0.1";
-
 /** Others reach the instance where the agent listens for it, unless its settings name another address. */
 export function advertised(entry: AgentInstanceSettings): AgentInstanceSettings {
-  const { inbound, address } = entry;
-  if (inbound === undefined || inbound === AUTO || address !== THIS_MACHINE) return entry;
-  return { ...entry, address: hostOf(inbound) };
+  const { inbound, address = LOOPBACK } = entry;
+  if (inbound === undefined || inbound === AUTO) return entry;
+  const isOpen = address === LOOPBACK || (address === AUTO && !isAnyAddress(inbound));
+  return isOpen ? { ...entry, address: hostOf(inbound) } : entry;
 }
 
 /** Probes go to the program itself, which may accept connections of this machine only. */
 export function behindInbound(local: LocalInstance, inbound: string | undefined): AgentInstance {
   const { probe } = local;
-  if (inbound === undefined || probe === undefined) return { ...local, inbound };
+  if (inbound === undefined) return { ...local, inbound };
   return {
     ...local,
     inbound,
-    probe: { ...probe, target: { ...probe.target, host: THIS_MACHINE } },
+    programHost: LOOPBACK,
+    probe: probe && { ...probe, target: { ...probe.target, host: LOOPBACK } },
   };
 }
 
@@ -48,13 +49,13 @@ export function inboundViolations(entries: readonly AgentInstanceSettings[]): Se
 }
 
 function problemOf(entry: AgentInstanceSettings, inbound: string): string | undefined {
-  const { address, ports = [] } = entry;
+  const { address = LOOPBACK, ports = [] } = entry;
   if (protocolOf(entry) === "tcp")
     return "takes requests of HTTP and gRPC, and this port is tcp: leave inbound out";
   if (ports.length > 1) return "takes requests for one port: register each port as an instance";
   if (/^(?:unix:|\/)/.test(address)) return "takes requests for a port, and not for a unix socket";
-  if (address !== THIS_MACHINE || !isAnyAddress(inbound)) return undefined;
-  return `${inbound} is no address to connect to: add that of this machine, for example address: 10.0.0.7`;
+  if (address !== LOOPBACK || !isAnyAddress(inbound)) return undefined;
+  return `${inbound} is no address to connect to: add that of this machine, for example address: 10.0.0.7, or auto`;
 }
 
 function protocolOf({ ports, defaults }: AgentInstanceSettings) {

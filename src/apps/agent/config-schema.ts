@@ -3,8 +3,10 @@ import { address, duration, flag, words } from "../../config/fields.ts";
 import { logShape } from "../../config/log-fields.ts";
 import { filePath, securityShape } from "../../config/security-fields.ts";
 import { idField, oneOf, serviceField } from "../../config/word-fields.ts";
+import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../core/model/signals.ts";
 import { ACCESS_LOG_MODES } from "../../data-plane/access-log.ts";
 import { isNetwork } from "../../data-plane/client-address.ts";
+import { AUTO } from "../../data-plane/own-address.ts";
 import { dataPlaneShape, instanceSchema } from "../../data-plane/settings-schema.ts";
 import { tracesShape } from "./config-traces.ts";
 
@@ -17,9 +19,6 @@ const networks = words.pipe(
   ),
 );
 
-/** For `inbound`, and for the `address` of such an instance when none is given: the agent chooses when it starts. */
-export const AUTO = "auto";
-
 export const inboundField = z
   .string()
   .refine((text) => text === AUTO || address.safeParse(text).success, {
@@ -28,18 +27,10 @@ export const inboundField = z
   });
 
 /** An entry of `instances`. */
-export const agentInstanceSchema = instanceSchema
-  .extend({
-    address: instanceSchema.shape.address.unwrap().optional(),
-    // Where the agent takes the requests for it, so that it can report the load.
-    inbound: inboundField.optional(),
-  })
-  .transform((entry) => ({
-    ...entry,
-    address:
-      entry.address ??
-      (entry.inbound === AUTO ? AUTO : instanceSchema.shape.address.parse(undefined)),
-  }));
+export const agentInstanceSchema = instanceSchema.extend({
+  // Where the agent takes the requests for it, so that it can report the load.
+  inbound: inboundField.optional(),
+});
 
 export type AgentInstanceSettings = z.infer<typeof agentInstanceSchema>;
 
@@ -55,6 +46,14 @@ export const agentSchema = z.strictObject({
   trustForwardedFor: networks.default(["127.0.0.0/8", "::1/128"]),
   // Longer than a usual request, shorter than the time that supervisors allow for a stop.
   drainDeadline: duration({ minMs: 0, maxMs: 600_000 }).default(20_000),
+  // With the drain before it and the agent's own requests after it, a stop takes at most 85 s; systemd allows 90 s.
+  stopTimeout: duration({ minMs: 100, maxMs: 86_400_000 }).default(45_000),
+  // Besides SIGTERM, SIGINT and SIGQUIT.
+  stopSignals: words.pipe(z.array(oneOf([...STOP_SIGNALS, ...OPTIONAL_STOP_SIGNALS]))).default([]),
+  // Off, because SIGHUP ends a program that does not handle it.
+  forwardSighup: flag.default(false),
+  // Default: when the agent is a terminal's foreground job and has no instances.
+  shareTerminal: flag.optional(),
   // A secret that all agents share, so that no client can choose its instance. Default: a key that is no secret.
   sessionKeyFile: filePath.optional(),
   accessLog: oneOf(ACCESS_LOG_MODES).default("off"),

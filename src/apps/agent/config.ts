@@ -9,6 +9,7 @@ import { withoutSecrets } from "../../config/without-secrets.ts";
 import { isLoopback } from "../../core/model/loopback.ts";
 import type { PathRoute } from "../../core/routing/match.ts";
 import { localInstances } from "../../data-plane/local-instances.ts";
+import { AUTO, LOOPBACK } from "../../data-plane/own-address.ts";
 import { splitServiceName, type WatchPlan, watchPlan } from "../../data-plane/settings.ts";
 import {
   type AgentInstance,
@@ -17,7 +18,7 @@ import {
   inboundViolations,
 } from "./config-inbound.ts";
 import { joinedInstance, settingsBeside } from "./config-joined.ts";
-import { type AgentSettings, agentSchema } from "./config-schema.ts";
+import { type AgentInstanceSettings, type AgentSettings, agentSchema } from "./config-schema.ts";
 import { exposedTcpPorts, type TcpPort, tcpPorts } from "./config-tcp.ts";
 import { type SpansTarget, spansTarget } from "./config-traces.ts";
 
@@ -83,7 +84,10 @@ export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
       ...splitServiceName(service, namespace),
     })),
     sources: parsed.sources.map((source) =>
-      withSpans(joined ? withJoined(source, settings, entries) : source, spans),
+      withAddresses(
+        withSpans(joined ? withJoined(source, settings, entries) : source, spans),
+        settings,
+      ),
     ),
   };
 }
@@ -98,6 +102,17 @@ function exposedToken(settings: AgentSettings): SettingViolation[] {
     `the token would cross the network to ${far} in plaintext; ` +
     "use TLS (--control-plane-tls-ca FILE), or add --insecure if the network is trusted";
   return [{ path: ["controlPlaneTokenFile"], description }];
+}
+
+/** Shows what the `address` of an instance is when it is left out. */
+function withAddresses(of: SettingSource, { controlPlane }: AgentSettings): SettingSource {
+  if (of.name !== "instances" || !Array.isArray(of.value)) return of;
+  const isLocal = controlPlane.every(isLoopback);
+  const value = of.value.map((entry: AgentInstanceSettings) => ({
+    ...entry,
+    address: entry.address ?? (isLocal && entry.inbound !== AUTO ? LOOPBACK : AUTO),
+  }));
+  return { ...of, value };
 }
 
 function withSpans(of: SettingSource, spans: SpansTarget | undefined): SettingSource {

@@ -50,7 +50,10 @@ export function ejectionView({ why, sinceMs, untilMs }: Ejection, nowMs: number)
 }
 
 function objectionOf(endpoint: Endpoint, upstream: UpstreamService): Reason | undefined {
-  if (!upstream.allows(endpoint)) return { by: "unix-socket", why: whyForbidden(endpoint) };
+  if (!upstream.allows(endpoint)) {
+    const by = endpoint.address.kind === "unix" ? "unix-socket" : "loopback";
+    return { by, why: whyForbidden(endpoint) };
+  }
   if (upstream.targetOf(endpoint, "http") !== undefined) return undefined;
   const names = endpoint.ports.map(({ name }) => name).join(", ");
   const why = `it has no port "${upstream.settings.port}", only: ${names}; requests that it gets fail with 503: correct the service's port in the agent's settings`;

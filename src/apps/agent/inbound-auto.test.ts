@@ -1,22 +1,11 @@
 import { expect, test } from "vitest";
+import { fakeNetwork } from "../../../test/support/fake-network.ts";
 import { agentConfigFrom } from "./config.ts";
 import { withInboundAddresses } from "./inbound-auto.ts";
 
-const SOURCES: Record<string, string> = {
-  "127.0.0.1:7400": "127.0.0.1",
-  "localhost:7400": "::1",
-  "cp:7400": "10.0.0.7",
-  "cp6:7400": "fd00::7",
-};
-
-const network = {
-  has: (ip: string) => ["10.0.0.7", "10.1.0.7", "fd00::7"].includes(ip),
-  sourceFor: async (to: string) => SOURCES[to] ?? Promise.reject(new Error("ENOTFOUND")),
-};
-
 async function instanceOf(flags: object) {
   const joined = { service: "orders", port: "8081", inbound: "auto", ...flags };
-  return (await withInboundAddresses(agentConfigFrom({ flags: joined, env: {} }), network))
+  return (await withInboundAddresses(agentConfigFrom({ flags: joined, env: {} }), fakeNetwork))
     .instances[0];
 }
 
@@ -42,9 +31,9 @@ test("a settings file says auto for each instance, and others stay as they are",
   const fileText = `controlPlane: ["cp:7400"]
 instances: [{ service: a, id: a, port: 1, inbound: auto }, { service: b, id: b, port: 2 }]`;
   const config = agentConfigFrom({ flags: {}, env: {}, fileText });
-  expect((await withInboundAddresses(config, network)).instances).toMatchObject([
+  expect((await withInboundAddresses(config, fakeNetwork)).instances).toMatchObject([
     { inbound: "10.0.0.7:0", instance: { address: { kind: "ip", value: "10.0.0.7" } } },
-    { inbound: undefined, instance: { address: { kind: "ip", value: "127.0.0.1" } } },
+    { inbound: undefined, addressChoice: "default" },
   ]);
 });
 

@@ -12,6 +12,8 @@ export interface InboundPorts {
   readonly services: ReadonlySet<ServiceKey>;
   /** All instances as others reach them. @param addresses that were bound, in the order of `entrances` */
   registered(addresses: readonly string[]): LocalInstance[];
+  /** Sends the requests for an instance to where its program was found. */
+  located(local: LocalInstance): void;
 }
 
 export function inboundPorts(
@@ -20,11 +22,18 @@ export function inboundPorts(
 ): InboundPorts {
   const options = { ...around, connectTimeoutMs: timeouts.connect };
   const behind = instances.filter(({ inbound }) => inbound !== undefined);
+  const entrances = behind.map((local) => ({
+    listen: local.inbound ?? "",
+    handler: new InboundPath(local, options),
+  }));
   return {
-    entrances: behind.map((local) => ({
-      listen: local.inbound ?? "",
-      handler: new InboundPath(local, options),
-    })),
+    entrances,
+    located({ key, programHost }) {
+      if (programHost === undefined) return;
+      entrances
+        .find(({ handler }) => handler.program.key === key)
+        ?.handler.programIsAt(programHost);
+    },
     services: new Set(
       behind.map(({ instance: { namespace, service } }) => serviceKey(namespace, service)),
     ),

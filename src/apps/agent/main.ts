@@ -54,6 +54,7 @@ export interface RunningAgent {
   readonly isTls: boolean;
   /** Whether clients need a token. */
   readonly needsToken: boolean;
+  readonly log: Log;
   /** Whether it is ready for requests; `text` says what it waits for. */
   readiness(): { readonly isReady: boolean; readonly text: string };
   /** Reads certificates and tokens again. @throws MeshError when they are invalid; the last valid ones stay in use. */
@@ -85,6 +86,12 @@ export async function runAgent(
   }
 }
 
+const NETWORK = {
+  nameResolver: systemNameResolver,
+  network: systemNetwork,
+  prober: proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber }),
+};
+
 interface Start extends StartedFor {
   readonly softwareVersion: string;
   readonly log: Log;
@@ -107,8 +114,7 @@ async function startAgent(
     attachSource: grpcAttachSource(access),
     usesListedReplicas: access.usesListedReplicas,
     openApi: (address) => connectApi(address, access),
-    nameResolver: systemNameResolver,
-    prober: proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber }),
+    ...NETWORK,
     lastKnownGood: lastKnownGoodIn(config.stateDir, "--state-dir", systemClock, log),
     signer: sessionSigner(config.sessionKeyFile),
     processFigures,
@@ -119,8 +125,8 @@ async function startAgent(
   const listener = new ProxyListener({ handler: agent.handler, pools, security });
   const tcp = new TcpListeners({ handler: agent.handler, pools, log });
   const inbound = new InboundListeners(pools);
-  const mayMove = movable.has("admin");
-  const admin = await startAdmin(config.admin, agent.pages, { takeOver, mayMove, security });
+  const adminOptions = { takeOver, mayMove: movable.has("admin"), security };
+  const admin = await startAdmin(config.admin, agent.pages, adminOptions);
   const open = async () => ({
     bound: await bindAll(listener, tcp, config, movable),
     inboundAddresses: await inbound.listen(agent.inbound, takeOver),
@@ -145,6 +151,7 @@ async function startAgent(
     adminAddress: admin.address,
     isTls: security.certificates !== undefined,
     needsToken: config.tokenFile !== undefined,
+    log,
     readiness: () => readinessOf(agent.pages),
     reload: () => security.reload(),
     leave,

@@ -97,7 +97,8 @@ export function assembleAgent(
       agentId = id;
       metricsAddress = bound.admin;
       plane.start();
-      for (const instance of inbound.registered(bound.inbound)) plane.add(instance);
+      for (const instance of inbound.registered(bound.inbound))
+        plane.add(instance, inbound.located);
     },
     async leave(drainMs) {
       await Promise.all(config.instances.map((local) => drain(plane, local, world, drainMs)));

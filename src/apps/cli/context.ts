@@ -1,9 +1,11 @@
+import type { StopSignal } from "../../core/model/signals.ts";
 import type { ServicePolicy } from "../../core/policies/service-policy.ts";
 import type { SendResult } from "../../ports/alarm-channel.ts";
 import type { CheckProbe } from "../../ports/check-probe.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
+import type { LocalNetwork } from "../../ports/local-network.ts";
 import type { MethodCaller } from "../../ports/method-caller.ts";
 
 /**
@@ -27,6 +29,7 @@ export interface CliContext {
   ): Promise<MethodCaller>;
   /** For `weir check`: examines ports and certificates from outside. */
   checkProbe(): Promise<CheckProbe>;
+  network(): Promise<LocalNetwork>;
   /** A unique id. */
   newId(): string;
   /** Sends a test message over each channel of an alarms file, by name. @throws MeshError INVALID_ARGUMENT */
@@ -54,11 +57,9 @@ export interface Terminal {
   say(line: string): void;
 }
 
-export type StopSignal = "SIGINT" | "SIGTERM";
-
 /** Signals of the process. Until a verb calls `stop`, they end the process as usual. */
 export interface Signals {
-  /** Resolves at the first SIGINT or SIGTERM; a second one ends the process at once. */
-  stop(): Promise<StopSignal>;
+  /** Resolves at the first of these signals, by default `STOP_SIGNALS`; a second one ends the process at once. */
+  stop(signals?: readonly StopSignal[]): Promise<StopSignal>;
   onHangup(listener: () => void): void;
 }

@@ -1,5 +1,6 @@
 import type { SettingSource } from "../../config/parse-settings.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import type { AgentConfig } from "../agent/config.ts";
 import type { HaproxySettings } from "../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../mirror/config.ts";
 import type { CliContext } from "./context.ts";
@@ -14,13 +15,14 @@ import {
   serverLines,
 } from "./program-lines.ts";
 import type { Configured, Flags, Programs, Setting } from "./programs.ts";
-import { startWithCommand } from "./run-command.ts";
+import { type OwnProcess, withCommand } from "./run-command.ts";
 
 /** What `loadablePrograms` needs. */
 export interface ProgramOptions {
   readonly context: CliContext;
   /** @throws Error as `node:fs` does. */
   readonly readText: (path: string) => string;
+  readonly own: OwnProcess;
 }
 
 type Input = {
@@ -33,7 +35,8 @@ type Input = {
  * The programs that `weir` can run. Each is loaded only when it is started, because its packages would
  * slow down every other verb.
  */
-export function loadablePrograms({ context, readText }: ProgramOptions): Programs {
+export function loadablePrograms(options: ProgramOptions): Programs {
+  const { context, readText } = options;
   const inputOf = ({ config, ...flags }: Flags): Input => {
     const { env } = context;
     const path = config ?? env["WEIR_CONFIG"];
@@ -65,18 +68,7 @@ export function loadablePrograms({ context, readText }: ProgramOptions): Program
         fileText: file?.text,
         filePath: file?.path,
       });
-      return configured(config.sources, context.env, async () => {
-        const { runAgent } = await import("../agent/main.ts");
-        const hasCommand = command.length > 0;
-        const movable = movablePorts(config.sources, hasCommand);
-        const agent = await runAgent(config, context.version, { movable, hasCommand });
-        const running = {
-          lines: agentLines(agent, config, hasCommand),
-          stop: () => agent.stop(),
-          reload: async () => agent.reload(),
-        };
-        return startWithCommand({ context, agent, running, command });
-      });
+      return loadableAgent(config, command, options);
     },
     async dev(flags) {
       const { devConfigFrom } = await import("../dev/config.ts");
@@ -108,6 +100,36 @@ export function loadablePrograms({ context, readText }: ProgramOptions): Program
     migrate: (config) => loadableMigration(config, context),
     planMigration: async (config) => (await import("../mirror/main.ts")).planOfMigration(config),
   };
+}
+
+function loadableAgent(
+  config: AgentConfig,
+  command: readonly string[],
+  { context, own }: ProgramOptions,
+): Configured {
+  const hasCommand = command.length > 0;
+  const startAgent = async () => {
+    const { runAgent } = await import("../agent/main.ts");
+    const movable = movablePorts(config.sources, hasCommand);
+    const agent = await runAgent(config, context.version, { movable, hasCommand });
+    const unused = hasCommand ? [] : config.sources.filter(isForCommand).map(({ name }) => name);
+    if (unused.length > 0)
+      agent.log.warn({ unused }, "these settings apply only to a command: weir agent -- COMMAND");
+    const running = {
+      lines: agentLines(agent, config, hasCommand),
+      stop: () => agent.stop(),
+      reload: async () => agent.reload(),
+    };
+    return { agent, running };
+  };
+  const alone = configured(config.sources, context.env, async () => (await startAgent()).running);
+  if (!hasCommand) return alone;
+  return { ...alone, ...withCommand({ context, own, config, command, startAgent }) };
+}
+
+function isForCommand({ name, source }: SettingSource): boolean {
+  const names = ["stopTimeout", "stopSignals", "forwardSighup", "shareTerminal"];
+  return source !== "default" && names.includes(name);
 }
 
 async function loadableHaproxy(

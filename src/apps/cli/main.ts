@@ -1,11 +1,15 @@
 #!/usr/bin/env node
+import "../../io/no-debugger.ts";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
+import { isatty } from "node:tty";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import { STOP_SIGNALS } from "../../core/model/signals.ts";
 import { keepNextTickFast } from "../../io/fast-next-tick.ts";
+import { ensureReaper, originalEnvironment } from "../../io/first-process.ts";
 import { stopSignal } from "../../io/stop-signals.ts";
 import { systemClock } from "../../io/system-clock.ts";
-import { isTerminalGone } from "../../io/terminal-hangup.ts";
+import { hasTerminal, isInForeground, isTerminalGone } from "../../io/terminal.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import type { MethodCaller } from "../../ports/method-caller.ts";
@@ -118,7 +122,7 @@ async function log() {
 
 const context: CliContext = {
   // Shells have it, and mostly keep it to themselves.
-  env: { HOSTNAME: hostname(), ...process.env },
+  env: { HOSTNAME: hostname(), ...originalEnvironment(process.env) },
   clock: systemClock,
   version: readVersion(),
   newId: () => crypto.randomUUID(),
@@ -129,12 +133,14 @@ const context: CliContext = {
     say: (line) => void process.stderr.write(`${line}\n`),
   },
   signals: {
-    stop: () => stopSignal(process.env["npm_lifecycle_event"] === "npx"),
+    stop: (signals = STOP_SIGNALS) =>
+      stopSignal(signals, process.env["npm_lifecycle_event"] === "npx"),
     onHangup,
   },
   connect,
   openMethods,
   checkProbe: async () => (await import("../../io/probe/check-probe.ts")).socketCheckProbe,
+  network: async () => (await import("../../io/local-network.ts")).systemNetwork,
   testAlarms: async (path) =>
     (await import("../../io/alarm-channels.ts")).testAlarms({ path, text: await readText(path) }),
   readText,
@@ -162,6 +168,11 @@ keepNextTickFast();
 const programs = loadablePrograms({
   context,
   readText: (path) => readFileSync(path, "utf8"),
+  own: {
+    hasTerminal,
+    isInteractive: () => isatty(0) && isInForeground(),
+    ensureReaper: () => ensureReaper(process.env),
+  },
 });
 process.exitCode = await runCli(process.argv.slice(2), context, programs);
 setTimeout(() => process.exit(), LINGER_MS).unref();

@@ -68,7 +68,7 @@ function withSecurityFlags(command: Command): Command {
 
 /** Adds the flags of `weir agent`. */
 export function withAgentFlags(command: Command): Command {
-  return withSecurityFlags(
+  const withOwn = withSecurityFlags(
     command
       .option("--config <file>", "settings file (YAML)")
       .option("--control-plane <host:port,...>", "control planes, tried in turn")
@@ -79,7 +79,10 @@ export function withAgentFlags(command: Command): Command {
       .option("--service <name>", "register an instance of this service, which listens on --port")
       .option("--port <n>", "port of that instance")
       .option("--health <path>", "its HTTP health check (default: whether the port accepts)")
-      .option("--address <host>", "its address for other agents (default 127.0.0.1)")
+      .option(
+        "--address <host>",
+        "its address for other agents, or auto: the interface that reaches the control plane (default: 127.0.0.1 if that runs here, else auto)",
+      )
       .option(
         "--inbound <auto|host:port>",
         "take the requests for it here, and tell clients how busy it is; auto picks address and port",
@@ -100,6 +103,16 @@ export function withAgentFlags(command: Command): Command {
       .option("--traces <url>", "send spans of traced requests to this collector (OTLP over HTTP)")
       .option("--take-over", "share the ports with a running agent, to replace it"),
   );
+  return withCommandFlags(withOwn);
+}
+
+/** Adds the flags for the command of `weir agent -- COMMAND`. */
+function withCommandFlags(command: Command): Command {
+  return command
+    .option("--stop-timeout <duration>", "time for the command to end before SIGKILL (default 45s)")
+    .option("--stop-signals <names>", "further signals that drain and stop it, like SIGWINCH")
+    .option("--forward-sighup", "pass SIGHUP on to the command, besides reloading the agent")
+    .option("--share-terminal", "give the command /dev/tty and Ctrl-C, without a drain before it");
 }
 
 /** Adds the flags of `weir dev`. */

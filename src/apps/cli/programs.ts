@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import type { StopSignal } from "../../core/model/signals.ts";
 import type { HaproxySettings } from "../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../mirror/config.ts";
 import type { MigrationPlan } from "../mirror/main.ts";
@@ -22,14 +23,17 @@ export interface Setting {
 /** A program with valid settings, ready to start. */
 export interface Configured {
   readonly settings: readonly Setting[];
-  start(): Promise<RunningProgram>;
+  /** Default: `STOP_SIGNALS`. */
+  readonly stopSignals?: readonly StopSignal[];
+  /** @param stopped resolves at a stop signal, for a start that waits. */
+  start(stopped: Promise<StopSignal>): Promise<RunningProgram>;
 }
 
 export interface RunningProgram {
   /** Its addresses, and what to try next. */
   readonly lines: readonly string[];
-  /** Drains the program and stops it. */
-  stop(): Promise<void>;
+  /** Drains the program and stops it. @param signal that asked for it. @returns the exit code, if the stop decides it. */
+  stop(signal?: StopSignal): Promise<void> | Promise<number>;
   /** Reads certificates and tokens again, on SIGHUP; left out when the program has nothing to reload. */
   readonly reload?: () => Promise<void>;
   /** The exit code of a program that can end by itself, such as an agent with a command. */
@@ -108,12 +112,14 @@ export async function runProgram(
   const configured = await readSettings(context, verdict, configure);
   if (configured === undefined) return;
   // Installed before the start: a user or script may send a signal as soon as it sees the addresses.
-  const stopped = context.signals.stop().then(() => EXIT.ok);
-  const running = await configured.start();
-  context.signals.onHangup(() => reload(context, running));
+  const stopped = context.signals.stop(configured.stopSignals);
+  let running: RunningProgram | undefined;
+  context.signals.onHangup(() => running && reload(context, running));
+  running = await configured.start(stopped);
   context.terminal.out(`${running.lines.join("\n")}\n`);
-  verdict.exitCode = await Promise.race([stopped, running.ended ?? stopped]);
-  await running.stop();
+  const end = await Promise.race([stopped, running.ended ?? stopped]);
+  const [signal, exitCode] = typeof end === "number" ? [undefined, end] : [end, EXIT.ok];
+  verdict.exitCode = (await running.stop(signal)) ?? exitCode;
 }
 
 /** Reads the settings of a program. @returns `undefined` when they are wrong, after printing why and setting the exit code. */

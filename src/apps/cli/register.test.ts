@@ -13,6 +13,23 @@ async function settled(): Promise<void> {
 }
 
 describe("register", () => {
+  test("auto is the address that reaches the control plane, also in the id", async () => {
+    expect(await cli.run("register orders auto:8081 --once --server cp:7400")).toBe(0);
+    expect(cli.api.registrations[0]?.instance).toMatchObject({
+      id: "10.0.0.7:8081",
+      address: { kind: "ip", value: "10.0.0.7" },
+    });
+  });
+
+  test.each([
+    ["cp:7400", true],
+    ["10.0.0.7:7400", false],
+    ["127.0.0.1:7400", false],
+  ])("loopback with a control plane at %s is warned of: %s", async (server, isWarned) => {
+    expect(await cli.run(`register orders 127.0.0.1:8081 --once --server ${server}`)).toBe(0);
+    expect(cli.said.includes("register auto:8081")).toBe(isWarned);
+  });
+
   test("--once leaves the registration id to the server, so that repeating it changes nothing", async () => {
     const line =
       "register orders 127.0.0.1:8081 --once --weight 50 --metadata version=v2 --lease 30s";

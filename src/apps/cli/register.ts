@@ -3,15 +3,24 @@ import { readBalancing } from "../../core/balancing/balancing.ts";
 import { POLICY_NAMES } from "../../core/balancing/policy.ts";
 import {
   DEFAULT_WEIGHT,
+  formatAddress,
   type Metadata,
   NO_LOCALITY,
   NO_METADATA,
   type Protocol,
 } from "../../core/model/instance.ts";
+import { isLoopback, isThisMachine } from "../../core/model/loopback.ts";
 import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
 import { DEFAULT_LEASE_MS } from "../../core/model/validate-instance.ts";
+import { AUTO, ownAddress } from "../../data-plane/own-address.ts";
 import type { ControlPlaneApi, Registration } from "../../ports/control-plane-api.ts";
-import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
+import {
+  type ConnectionOptions,
+  serverOf,
+  serviceOf,
+  withApi,
+  withConnection,
+} from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { formatDuration, parseDuration } from "./duration.ts";
 import { EXIT } from "./exit-code.ts";
@@ -38,7 +47,10 @@ interface RegisterOptions extends ConnectionOptions {
 export function defineRegister(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
     .argument("<service>", "its name, or NAMESPACE/NAME")
-    .argument("<address>", "HOST:PORT, [IPV6]:PORT or unix:/path/of.sock")
+    .argument(
+      "<address>",
+      "HOST:PORT, [IPV6]:PORT, unix:/path/of.sock, or auto:PORT for the interface that reaches the control plane",
+    )
     .option("--id <id>", "id of the instance (default: made from the address)")
     .option("--weight <n>", "share of requests, 0..10000", parseCount, DEFAULT_WEIGHT)
     .option("--priority <n>", "0 serves first, higher numbers are backups", parseCount, 0)
@@ -54,7 +66,8 @@ export function defineRegister(command: Command, context: CliContext, verdict: V
     .option("--lease <duration>", "removed after this silence", parseLease, DEFAULT_LEASE_MS)
     .option("--once", "register and exit; the lease ends unless something renews it")
     .action(async (text: string, address: string, options: RegisterOptions) => {
-      const registration = registrationOf(context, options, text, address);
+      const where = await withOwnAddress(context, options, address);
+      const registration = registrationOf(context, options, text, where);
       await withApi(context, options, async (api) => {
         if (options.once) await registerOnce(context, options, api, registration);
         else await stayRegistered(context, api, registration, verdict);
@@ -95,6 +108,29 @@ async function stayRegistered(
   const say = (line: string): void => terminal.say(line);
   await keepRegistered({ api, clock, registration, stopping: stopping.signal, say });
   await stopped;
+}
+
+/** Replaces the host `auto`, and warns of loopback when the control plane runs on another machine. */
+async function withOwnAddress(
+  context: CliContext,
+  options: RegisterOptions,
+  where: string,
+): Promise<string> {
+  const { address, port } = parseArgument(where);
+  const server = serverOf(context, options);
+  if (address.kind === "hostname" && address.value === AUTO) {
+    const value = await ownAddress("auto", [server], await context.network());
+    return formatAddress({ kind: "ip", value }, port);
+  }
+  if (!isThisMachine(address.value) || isLoopback(server)) return where;
+  // A server without a route is reported by the call itself.
+  const route = await (await context.network()).routeTo(server).catch(() => undefined);
+  if (route?.isLocal === false) {
+    context.terminal.say(
+      `warning: callers on other machines reach their own machine at ${address.value}; for them, register auto:${port}`,
+    );
+  }
+  return where;
 }
 
 function registrationOf(

@@ -1,51 +1,63 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import type { StopSignal } from "../../core/model/signals.ts";
+import type { Log } from "../../ports/log.ts";
 import type { CliContext } from "./context.ts";
-import { COMMAND_MARK, type Process, processesOf, topsOf } from "./process-tree.ts";
+import { formatDuration } from "./duration.ts";
+import {
+  COMMAND_MARK,
+  childrenOfShells,
+  type Process,
+  processesOf,
+  topsOf,
+} from "./process-tree.ts";
 
 /** Pause between looks at the processes: short compared with a shutdown, long compared with one look. */
 const LOOK_MS = 50;
 
-/** After this time, also processes get a SIGTERM whose parent should have forwarded it, but did not, like some shells. */
-const ASK_ALL_AFTER_MS = 10_000;
+/** A shell that still runs after this time, or after half the stop timeout, has probably not forwarded the signal. */
+const PASS_SHELLS_AFTER_MS = 10_000;
 
-/** After this time, processes that ignored SIGTERM get a SIGKILL. */
-const KILL_AFTER_MS = 20_000;
-
-/** What still runs after this time cannot be killed, because it belongs to another user. */
-const GIVE_UP_AFTER_MS = 22_000;
+/** What still runs so long after SIGKILL cannot be killed, because it belongs to another user. */
+const GIVE_UP_AFTER_MS = 2_000;
 
 /** Each round finds processes that were forked during the previous one. */
 const KILL_ROUNDS = 5;
 
-/**
- * The command of `weir agent -- CMD`. It runs in its own session, so that Ctrl-C reaches only the agent, which takes the
- * program out of the mesh before it ends it.
- */
+export interface StartedCommandOptions {
+  /** Program and arguments. */
+  readonly command: readonly string[];
+  readonly env: CliContext["env"];
+  /** Whether it stays in the agent's process group. Otherwise it gets a session, so that Ctrl-C reaches only the agent. */
+  readonly sharesTerminal: boolean;
+  readonly context: CliContext;
+  readonly log: Log;
+}
+
+/** The command of `weir agent -- CMD`, with all processes that it starts. */
 export class StartedCommand {
   /** The exit code; 128 plus the signal's number after a signal. Rejects when the command cannot be started. */
   readonly ended: Promise<number>;
-  readonly #context: CliContext;
+  readonly #options: StartedCommandOptions;
   readonly #child: ChildProcess;
   readonly #mark: string;
-  readonly #kill = (): void => this.#killAll();
+  readonly #kill = (): void => this.#killAll("the agent exits at once, so the program is killed");
 
-  /** @param command program and arguments. */
-  constructor(command: readonly string[], env: CliContext["env"], context: CliContext) {
+  constructor(options: StartedCommandOptions) {
+    const { command, env, sharesTerminal, context } = options;
     const [program = "", ...args] = command;
-    this.#context = context;
+    this.#options = options;
     this.#mark = context.newId();
     this.#child = spawn(program, args, {
       stdio: "inherit",
       env: { ...env, [COMMAND_MARK]: this.#mark },
-      detached: true,
+      detached: !sharesTerminal,
     });
     // A second signal ends this process at once; the command must not keep running without its agent.
     process.once("exit", this.#kill);
-    if (this.#child.pid !== undefined) killOnCrash(this.#child.pid);
-    // The default action of SIGQUIT would skip the exit handler, and the command would keep running.
-    process.once("SIGQUIT", () => process.exit(128 + constants.signals.SIGQUIT));
+    const { pid } = this.#child;
+    if (pid !== undefined) killOnCrash(sharesTerminal ? pid : -pid);
     this.ended = new Promise((resolve, reject) => {
       this.#child.on("error", (error) => reject(cannotStart(program, error)));
       this.#child.on("exit", (code, signal) => {
@@ -59,52 +71,95 @@ export class StartedCommand {
     return pid === undefined || exitCode !== null || signalCode !== null;
   }
 
+  /** Signals the program itself, and none of its children. */
+  signal(name: NodeJS.Signals): void {
+    const { pid } = this.#child;
+    if (pid !== undefined && !this.hasEnded) send(pid, name);
+  }
+
+  signalAll(name: NodeJS.Signals): void {
+    for (const { pid } of this.#processes()) send(pid, name);
+  }
+
   /**
-   * Ends the command and everything that it started. Each process gets one SIGTERM, and only after its parent has ended:
-   * npm, gunicorn and others forward signals, and a second SIGTERM would interrupt the shutdown of their children.
+   * Ends the command and everything that it started. Each process gets one signal, and only after its parent has ended:
+   * npm, gunicorn and others forward signals, and a second one would interrupt the shutdown of their children.
+   *
+   * @returns the exit code; 1 when the program cannot be ended.
    */
-  async stop(): Promise<void> {
-    const { clock, terminal } = this.#context;
-    const startedAtMs = clock.nowMs();
+  async stop(signal: StopSignal, timeoutMs: number): Promise<number> {
+    const { log } = this.#options;
+    // A shell that gets SIGINT waits for its child, because Ctrl-C would have reached both.
+    const passShellsMs = signal === "SIGINT" ? 0 : Math.min(PASS_SHELLS_AFTER_MS, timeoutMs / 2);
     const asked = new Set<number>();
-    for (let left = this.#processes(); left.length > 0; left = this.#processes()) {
-      const waitedMs = clock.nowMs() - startedAtMs;
-      if (waitedMs > GIVE_UP_AFTER_MS) {
-        const pids = left.map(({ pid }) => pid).join(" ");
-        terminal.say(
-          `could not end these processes of the command; end them yourself: kill ${pids}`,
-        );
-        break;
+    // What a shell starts later is part of its shutdown.
+    const earlier = new Set(this.#processes().map(({ pid }) => pid));
+    const left = await this.#whileRunning(timeoutMs, (running, waitedMs) => {
+      const behindShells = waitedMs < passShellsMs ? [] : childrenOfShells(running);
+      const due = [...topsOf(running), ...behindShells.filter(({ pid }) => earlier.has(pid))];
+      for (const one of due) {
+        if (!asked.has(one.pid)) send(one.pid, this.#signalFor(one, signal));
+        asked.add(one.pid);
       }
-      if (waitedMs > KILL_AFTER_MS) signal(left, "SIGKILL");
-      const due = waitedMs > ASK_ALL_AFTER_MS ? left : topsOf(left);
-      signal(
-        due.filter(({ pid }) => !asked.has(pid)),
-        "SIGTERM",
+    });
+    if (left.length > 0) {
+      const within = `${formatDuration(timeoutMs)} of ${signal}`;
+      this.#killAll(
+        `the program did not end within ${within}, so it is killed; --stop-timeout allows more time`,
       );
-      for (const { pid } of due) asked.add(pid);
+    }
+    const pids = (await this.#whileRunning(GIVE_UP_AFTER_MS)).map(({ pid }) => pid);
+    process.off("exit", this.#kill);
+    if (pids.length > 0) log.error({ pids }, "could not kill these processes; end them yourself");
+    const isStuck = pids.includes(this.#child.pid ?? 0);
+    if (isStuck) this.#child.unref();
+    return isStuck ? 1 : this.ended;
+  }
+
+  /** Shells start background jobs with SIGINT and SIGQUIT ignored. */
+  #signalFor({ pid, ignored }: Process, signal: StopSignal): StopSignal {
+    if (pid === this.#child.pid) return signal;
+    const isIgnored = ((ignored >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n;
+    return isIgnored ? "SIGTERM" : signal;
+  }
+
+  /** @returns the processes that still run after `limitMs`. */
+  async #whileRunning(
+    limitMs: number,
+    look: (running: readonly Process[], waitedMs: number) => void = () => undefined,
+  ): Promise<readonly Process[]> {
+    const { clock } = this.#options.context;
+    const startedAtMs = clock.nowMs();
+    for (;;) {
+      const running = this.#processes();
+      const waitedMs = clock.nowMs() - startedAtMs;
+      if (running.length === 0 || waitedMs > limitMs) return running;
+      look(running, waitedMs);
       await new Promise<void>((wake) => clock.after(LOOK_MS, wake));
     }
-    process.off("exit", this.#kill);
   }
 
   #processes(): Process[] {
     const { pid } = this.#child;
-    return pid === undefined ? [] : processesOf(pid, this.#mark);
+    return pid === undefined ? [] : processesOf(pid, this.#mark, !this.hasEnded);
   }
 
-  #killAll(): void {
+  #killAll(why: string): void {
     for (let round = 0; round < KILL_ROUNDS; round++) {
-      const left = this.#processes();
-      if (left.length === 0) return;
-      signal(left, "SIGKILL");
+      const pids = this.#processes().map(({ pid }) => pid);
+      if (pids.length === 0) return;
+      for (const pid of pids) send(pid, "SIGKILL");
+      if (round === 0) this.#options.log.error({ pids }, why);
     }
   }
 }
 
-/** If this process is killed with SIGKILL, a small shell kills the command: it notices the end of its input. */
-function killOnCrash(group: number): void {
-  const script = `read _; kill -s KILL -- -${group}`;
+/**
+ * If this process is killed with SIGKILL, a small shell kills the command: it notices the end of its input.
+ * @param target a process id; negative for its group.
+ */
+function killOnCrash(target: number): void {
+  const script = `read _; kill -s KILL -- ${target}`;
   const watcher = spawn("sh", ["-c", script], {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
@@ -115,13 +170,11 @@ function killOnCrash(group: number): void {
   watcher.unref();
 }
 
-function signal(processes: readonly Process[], name: "SIGTERM" | "SIGKILL"): void {
-  for (const { pid } of processes) {
-    try {
-      process.kill(pid, name);
-    } catch {
-      // The process has ended, or belongs to another user.
-    }
+function send(pid: number, name: NodeJS.Signals): void {
+  try {
+    process.kill(pid, name);
+  } catch {
+    // The process has ended, or belongs to another user.
   }
 }
 

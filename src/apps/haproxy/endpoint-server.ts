@@ -3,6 +3,7 @@ import { serverName } from "../../core/haproxy/server.ts";
 import type { ServingEndpoint } from "../../core/haproxy/serving-endpoints.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { Address } from "../../core/model/instance.ts";
+import { isForeignLoopback } from "../../core/model/machine-tag.ts";
 import { choosePort } from "../../core/routing/port-choice.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { NameResolver } from "../../ports/name-resolver.ts";
@@ -13,13 +14,18 @@ const LOOKUP_MS = 200;
 export interface ServerWorld {
   readonly clock: Clock;
   readonly nameResolver: NameResolver;
+  /** The `LocalNetwork.machine` of the HAProxies. Default: unknown. */
+  readonly machine?: string;
 }
 
 /** Why HAProxy cannot send requests to an endpoint; `undefined` when it can. @param port name of the port to use */
 export function whyNoServer(
-  { address, ports }: Endpoint,
+  endpoint: Endpoint,
   port: string | undefined,
+  { machine = "" }: ServerWorld,
 ): string | undefined {
+  const { address, ports } = endpoint;
+  if (isForeignLoopback(endpoint, machine)) return `it is at ${address.value} of another machine`;
   if (address.kind === "unix") return "HAProxy is not given unix sockets";
   if (choosePort(ports, "http", port) === undefined) return `it has no port "${port}"`;
   return undefined;

@@ -1,11 +1,13 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
+import { isLoopback } from "../../core/model/loopback.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { controlPlaneAccess } from "../../io/control-plane-access.ts";
 import { grpcWatchSource } from "../../io/grpc/watch-client.ts";
 import { haproxyAt } from "../../io/haproxy/runtime-api.ts";
 import { systemNameResolver } from "../../io/host-lookup.ts";
+import { systemNetwork } from "../../io/local-network.ts";
 import { programLog } from "../../io/program-log.ts";
 import { systemClock } from "../../io/system-clock.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
@@ -46,6 +48,7 @@ export async function runHaproxy(
     random: Math.random,
     log,
     nameResolver: systemNameResolver,
+    machine: settings.sockets.every(isHere) ? systemNetwork.machine : "",
     watchSource: grpcWatchSource(access),
     usesListedReplicas: access.usesListedReplicas,
   });
@@ -59,4 +62,8 @@ async function check(haproxy: Haproxy, backend: string, log: Log): Promise<void>
     if (!isAway) throw error;
     log.warn({ problem: error.message }, "HAProxy does not answer yet; trying again until it does");
   }
+}
+
+function isHere(socket: string): boolean {
+  return socket.includes("/") || isLoopback(socket);
 }

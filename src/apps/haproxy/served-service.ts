@@ -66,7 +66,7 @@ export class ServedService {
     if (result.outcome === "applied" && update.settled) this.#isComplete = true;
     for (const keeper of this.#keepers) keeper.changed();
     const rejected = update.upserts.flatMap((endpoint) => {
-      const reason = whyNoServer(endpoint, this.#options.port);
+      const reason = whyNoServer(endpoint, this.#options.port, this.#world);
       return reason === undefined ? [] : [{ id: endpoint.id, reason }];
     });
     return { ...result, rejected: [...result.rejected, ...rejected] };
@@ -86,7 +86,9 @@ export class ServedService {
   async #wanted(): Promise<WantedServers> {
     const { port } = this.#options;
     const endpoints = this.set.endpoints();
-    const usable = endpoints.filter((endpoint) => whyNoServer(endpoint, port) === undefined);
+    const usable = endpoints.filter(
+      (endpoint) => whyNoServer(endpoint, port, this.#world) === undefined,
+    );
     const serving = servingEndpoints(usable);
     const servers = await Promise.all(serving.map((one) => serverOf(one, port, this.#world)));
     const listed = new Set(endpoints.map(serverName));

@@ -22,6 +22,7 @@ import { MeshDispatcher } from "../../io/http/mesh-dispatcher.ts";
 import { type MeshFetch, meshFetch } from "../../io/http/mesh-fetch.ts";
 import { reportLoadOf } from "../../io/http/report-load.ts";
 import { UpstreamPools } from "../../io/http/upstream-pools.ts";
+import { systemNetwork } from "../../io/local-network.ts";
 import { pinoLog } from "../../io/pino-log.ts";
 import { httpProber } from "../../io/probe/http-prober.ts";
 import { tcpProber } from "../../io/probe/tcp-prober.ts";
@@ -107,11 +108,12 @@ function meshWorld(config: MeshConfig, log: Log): MeshWorld<MeshFetch> {
     log,
     newId: randomUUID,
     hostName,
-    stopSignal: () => stopSignal(),
+    stopSignal: () => stopSignal(["SIGINT", "SIGTERM"]),
     watchSource: grpcWatchSource(access),
     attachSource: grpcAttachSource(access),
     usesListedReplicas: access.usesListedReplicas,
     nameResolver: systemNameResolver,
+    network: systemNetwork,
     prober: proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber }),
     lastKnownGood:
       config.stateDir === ""

@@ -106,7 +106,10 @@ export function localInstanceFrom(
   }
   const [local] = instances;
   if (local === undefined) throw new MeshError("INTERNAL", "no instance came of the options");
-  return local;
+  return {
+    ...local,
+    isLookedFor: settings.probe === undefined && local.addressChoice !== undefined,
+  };
 }
 
 const NO_PROBE = { none: true, interval: 2_000, timeout: 1_000, rise: 2, fall: 3 };

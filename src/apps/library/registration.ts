@@ -8,7 +8,7 @@ const DRAIN_BUDGET_MS = 10_000;
 
 /** An instance that this program has registered. Its lease is renewed until `close`. */
 export class Registration {
-  readonly local: LocalInstance;
+  local: LocalInstance;
   /** `registered`, `away` without a control plane, or finally `superseded` or `evicted`. */
   status: RegistrationStatus = "away";
   /** Why it is not registered; empty while it is. */

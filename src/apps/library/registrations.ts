@@ -40,7 +40,7 @@ export class Registrations {
     );
     this.#open.set(key, registration);
     try {
-      await abortable(this.#registered(local), signal);
+      await abortable(this.#registered(registration), signal);
       return registration;
     } catch (error) {
       await this.#forget(key);
@@ -61,8 +61,8 @@ export class Registrations {
     await Promise.all([...this.#open.values()].map((registration) => registration.close(budgetMs)));
   }
 
-  #registered(local: LocalInstance): Promise<void> {
-    const { key } = local;
+  #registered(registration: Registration): Promise<void> {
+    const { key } = registration.local;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const cancel = this.#world.clock.after(REGISTER_TIMEOUT_MS, () => {
       reject(registerTimeout(key, this.#plane.connection.problem));
@@ -74,7 +74,9 @@ export class Registrations {
         else if (FINAL.has(view.status)) reject(refusal(view));
       },
     });
-    this.#plane.add(local);
+    this.#plane.add(registration.local, (located) => {
+      registration.local = located;
+    });
     return promise;
   }
 

@@ -14,7 +14,7 @@ export interface Situation extends PickedBy {
   /** The endpoints that the agent uses. Default: all. */
   readonly subset?: Subset | undefined;
   readonly loads: Iterable<EndpointLoad>;
-  /** What an agent's settings have against an endpoint, whatever its state: a `unix-socket` or a `port`. */
+  /** What an agent's settings have against an endpoint, whatever its state: a `unix-socket`, a `loopback` or a `port`. */
   readonly objection: (endpoint: Endpoint) => Reason | undefined;
 }
 
@@ -34,6 +34,10 @@ export interface Explanation {
   readonly picks: number;
 }
 
+function isForbidding(objection: Reason | undefined): boolean {
+  return objection?.by === "unix-socket" || objection?.by === "loopback";
+}
+
 /**
  * Where the next request to a service goes, and why. Asks the code that requests ask, about copies.
  *
@@ -45,7 +49,7 @@ export function explain(situation: Situation, key: string | undefined): Explanat
   if (key !== undefined && policy !== "source_hash") throw uselessKey(policy);
   const loads = Array.from(situation.loads, (load) => copyOf(load, nowMs)).sort(byId);
   const objections = new Map(loads.map((load) => [load, objection(load.endpoint)]));
-  const allowed = loads.filter((load) => objections.get(load)?.by !== "unix-socket");
+  const allowed = loads.filter((load) => !isForbidding(objections.get(load)));
   const all = selectLevels(allowed);
   const levels = subset === undefined ? all : withSubsets(all, subset);
   const candidates = loadsOf(levels);
@@ -58,7 +62,7 @@ export function explain(situation: Situation, key: string | undefined): Explanat
     if (isCandidate.has(load))
       return found ?? whyLastResort(load, nowMs) ?? whyAvoided(load, policy);
     if (isUnused.has(load)) return UNUSED;
-    return found?.by === "unix-socket" ? found : whyNoCandidate(load, candidates[0], nowMs);
+    return isForbidding(found) ? found : whyNoCandidate(load, candidates[0], nowMs);
   };
   const endpoints = loads.map((load) => ({
     load,

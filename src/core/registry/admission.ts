@@ -1,6 +1,7 @@
 import type { RemovalReason } from "../model/endpoint.ts";
 import { hash64 } from "../model/hash.ts";
 import { formatAddress, type Instance, type ServiceDefaults } from "../model/instance.ts";
+import { machineOf, withMachineTag } from "../model/machine-tag.ts";
 import type { RegistrationId, ServiceKey } from "../model/names.ts";
 import type { ValidInstance } from "../model/validate-instance.ts";
 import {
@@ -83,7 +84,8 @@ export function registrationIdOf(
   // The first ids are forgotten here by now, but another replica or the journal may know that they ended.
   if (state.length > MAX_FORMER) attempt = `${attempt}/${state[0]?.registrationId}`;
   for (;;) {
-    const id = `${DERIVED}${hash64(attempt).toString(16)}` as RegistrationId;
+    const derived = `${DERIVED}${hash64(attempt).toString(16)}`;
+    const id = withMachineTag(derived, machineOf(instance.registrationId)) as RegistrationId;
     const known = state.find(({ registrationId }) => registrationId === id);
     if (known?.end === undefined || known.attachment !== undefined) return id;
     // Longer each time: several processes may have ended at one time, by one successor.

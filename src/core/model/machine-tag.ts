@@ -1,0 +1,29 @@
+import type { Endpoint } from "./endpoint.ts";
+import { isThisMachine } from "./loopback.ts";
+
+/**
+ * A loopback address that nobody asked for is valid on one machine only, so its registration id ends in a tag of that machine.
+ * The id carries it, because replicas and files of every release keep the id unchanged, and it is no data of the user's.
+ */
+const MARK = "@machine-";
+
+/** @param machine `LocalNetwork.machine`; `""` adds no tag. */
+export function withMachineTag(registrationId: string, machine: string): string {
+  return machine === "" ? registrationId : `${registrationId}${MARK}${machine}`;
+}
+
+/** @returns `""` for an id without a tag. */
+export function machineOf(registrationId: string): string {
+  return registrationId.includes(MARK)
+    ? (/@machine-([0-9a-f]{1,16})$/.exec(registrationId)?.[1] ?? "")
+    : "";
+}
+
+/** Whether the address of an endpoint would lead to another program on this machine. `false` where either machine is unknown. */
+export function isForeignLoopback(
+  { address, registrationId }: Pick<Endpoint, "address" | "registrationId">,
+  machine: string,
+): boolean {
+  const theirs = machineOf(registrationId);
+  return theirs !== "" && machine !== "" && theirs !== machine && isThisMachine(address.value);
+}

@@ -1,0 +1,140 @@
+import { isLoopback, isThisMachine } from "../core/model/loopback.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { LocalNetwork } from "../ports/local-network.ts";
+import type { Log } from "../ports/log.ts";
+import type { ProbeResult, Prober } from "../ports/prober.ts";
+import type { LocalInstance } from "./local-instance.ts";
+import { type AddressChoice, LOOPBACK, ownAddress } from "./own-address.ts";
+import { searchingProber } from "./searching-prober.ts";
+
+/** The network or the control plane's name may come up after this process. */
+const ROUTE_RETRY_MS = 1_000;
+
+/** A connection within a machine is accepted or refused at once. */
+const LOOK_TIMEOUT_MS = 1_000;
+
+export interface InstanceLocatorOptions {
+  readonly controlPlanes: readonly string[];
+  readonly network: LocalNetwork;
+  readonly prober: Prober;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** One instance whose address is being determined. */
+interface Search {
+  readonly signal: AbortSignal;
+  readonly located: (local: LocalInstance) => void;
+}
+
+/** Chooses the addresses that settings leave open, and finds programs that listen on another address than expected. */
+export class InstanceLocator {
+  readonly #options: InstanceLocatorOptions;
+  readonly #searches = new Map<string, AbortController>();
+
+  constructor(options: InstanceLocatorOptions) {
+    this.#options = options;
+  }
+
+  /** @param located gets the instance with its address; a second time when its program turns out to listen on ::1. */
+  add(local: LocalInstance, located: Search["located"]): void {
+    this.remove(local.key);
+    const abort = new AbortController();
+    this.#searches.set(local.key, abort);
+    const search = { signal: abort.signal, located };
+    const { addressChoice } = local;
+    if (addressChoice === undefined) this.#lookFor(local, search);
+    else if (this.#options.controlPlanes.every(isLoopback))
+      this.#lookFor(this.#at(local, LOOPBACK), search);
+    else this.#choose(local, addressChoice, search, true);
+  }
+
+  remove(key: string): void {
+    this.#searches.get(key)?.abort();
+    this.#searches.delete(key);
+  }
+
+  stop(): void {
+    for (const key of [...this.#searches.keys()]) this.remove(key);
+  }
+
+  #choose(local: LocalInstance, choice: AddressChoice, search: Search, isFirst: boolean): void {
+    const { controlPlanes, network, clock, log } = this.#options;
+    const { signal } = search;
+    const instance = local.key;
+    ownAddress(choice, controlPlanes, network).then(
+      (address) => {
+        if (signal.aborted) return;
+        log.info({ instance, address }, "chose the address of the instance");
+        this.#lookFor(this.#at(local, address), search);
+      },
+      ({ message: problem }: Error) => {
+        if (signal.aborted) return;
+        if (isFirst) log.warn({ instance, problem }, "the instance waits for its address");
+        const cancel = clock.after(ROUTE_RETRY_MS, () => {
+          signal.removeEventListener("abort", cancel);
+          this.#choose(local, choice, search, false);
+        });
+        signal.addEventListener("abort", cancel);
+      },
+    );
+  }
+
+  #lookFor(local: LocalInstance, search: Search): void {
+    const { probe, instance, programHost: host = instance.address.value } = local;
+    const isHere = isThisMachine(host) || this.#options.network.has(host);
+    if (!isHere || (probe === undefined && !local.isLookedFor)) {
+      search.located(local);
+      return;
+    }
+    let isMoved = false;
+    let isReported = false;
+    const prober = searchingProber(this.#options.prober, (found): ProbeResult => {
+      const moved = this.#moved(local, found);
+      if (moved !== undefined && !search.signal.aborted) {
+        isMoved = true;
+        this.#options.log.info({ instance: local.key, address: found }, "found the program");
+        search.located(moved);
+      }
+      const detail = whyUnreachable(found, host);
+      if (!isMoved && !isReported) this.#options.log.warn({ instance: local.key }, detail);
+      isReported = true;
+      return { ok: false, detail };
+    });
+    if (probe !== undefined) {
+      search.located({ ...local, probe: { ...probe, prober } });
+      return;
+    }
+    const target = { kind: "tcp", host, port: instance.ports[0]?.port ?? 0 } as const;
+    void prober.probe(target, LOOK_TIMEOUT_MS, search.signal).then(() => {
+      if (!isMoved && !search.signal.aborted) search.located(local);
+    });
+  }
+
+  /** @returns `undefined` when the address was given, or is meant for other machines. */
+  #moved(local: LocalInstance, host: string): LocalInstance | undefined {
+    const { programHost, addressChoice, instance } = local;
+    if (programHost !== undefined) return { ...probedAt(local, host), programHost: host };
+    const isChosenLoopback = addressChoice !== undefined && isThisMachine(instance.address.value);
+    return isChosenLoopback ? this.#at(local, host) : undefined;
+  }
+
+  #at(local: LocalInstance, value: string): LocalInstance {
+    return {
+      ...probedAt(local, local.programHost ?? value),
+      instance: { ...local.instance, address: { kind: "ip", value } },
+      machine: isThisMachine(value) ? this.#options.network.machine : "",
+    };
+  }
+}
+
+function probedAt(local: LocalInstance, host: string): LocalInstance {
+  const { probe } = local;
+  return { ...local, probe: probe && { ...probe, target: { ...probe.target, host } } };
+}
+
+function whyUnreachable(found: string, host: string): string {
+  const what = `the program accepts connections on ${found}, but not on ${host}: let it listen there`;
+  if (isThisMachine(host)) return `${what}, or set the instance's address to ${found}`;
+  return `${what}, or use an agent with --inbound auto; if all callers run on this machine, set the instance's address to ${found}`;
+}

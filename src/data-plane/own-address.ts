@@ -1,0 +1,41 @@
+import { isThisMachine } from "../core/model/loopback.ts";
+import { MeshError } from "../core/model/mesh-error.ts";
+import type { LocalNetwork, Route } from "../ports/local-network.ts";
+
+/** The value of `address` that lets Weir choose. */
+export const AUTO = "auto";
+
+export const LOOPBACK = "127.0.0.1";
+
+/**
+ * - `auto`: the address of the interface that reaches the control plane.
+ * - `default`: the same, but loopback when the control plane runs on this machine.
+ */
+export type AddressChoice = "auto" | "default";
+
+/** @throws MeshError INVALID_ARGUMENT when no route leads to a control plane. */
+export async function ownAddress(
+  choice: AddressChoice,
+  controlPlanes: readonly string[],
+  network: LocalNetwork,
+): Promise<string> {
+  const failures: string[] = [];
+  const local: Route[] = [];
+  for (const controlPlane of controlPlanes) {
+    try {
+      const route = await network.routeTo(controlPlane);
+      if (route.isLocal) local.push(route);
+      else return route.source;
+    } catch (error) {
+      failures.push(`${controlPlane}: ${error instanceof Error ? error.message : error}`);
+    }
+  }
+  if (choice === "default" && local.length > 0) return LOOPBACK;
+  const outward = local.find(({ source }) => !isThisMachine(source));
+  if (outward !== undefined || failures.length === 0) return outward?.source ?? LOOPBACK;
+  throw new MeshError(
+    "INVALID_ARGUMENT",
+    `cannot choose an address: no route leads to the control plane (${failures.join("; ")}); ` +
+      "give the address by which other machines reach this one, for example an agent's --address 10.0.0.7",
+  );
+}

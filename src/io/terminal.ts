@@ -1,0 +1,42 @@
+import { execFileSync } from "node:child_process";
+import { closeSync, openSync, readFileSync } from "node:fs";
+import { isatty } from "node:tty";
+
+const wasStartedAtTerminal = [0, 1, 2].some((descriptor) => isatty(descriptor)) && hasTerminal();
+
+/** Whether this process has a controlling terminal. */
+export function hasTerminal(): boolean {
+  try {
+    closeSync(openSync("/dev/tty", "r"));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Whether this process's terminal was closed. SIGHUP reports that, but also asks for a reload of settings. */
+export function isTerminalGone(): boolean {
+  return wasStartedAtTerminal && !hasTerminal();
+}
+
+/** Whether this process belongs to the terminal's foreground job. True where that is unknown. */
+export function isInForeground(): boolean {
+  try {
+    const [own, front] = process.platform === "linux" ? groupsOfProc() : groupsOfPs();
+    return own === front;
+  } catch {
+    return true;
+  }
+}
+
+/** The name before the last parenthesis may contain any character. Source: proc_pid_stat(5). */
+function groupsOfProc(): readonly (string | undefined)[] {
+  const stat = readFileSync("/proc/self/stat", "utf8");
+  const [, , group, , , terminalGroup] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return [group, terminalGroup];
+}
+
+function groupsOfPs(): readonly string[] {
+  const args = ["-o", "pgid=,tpgid=", "-p", String(process.pid)];
+  return execFileSync("ps", args, { encoding: "utf8" }).trim().split(/\s+/);
+}
