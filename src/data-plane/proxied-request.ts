@@ -362,6 +362,12 @@ export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
     what: "the request's body is not valid",
     advice: "Look at the program that sent it, and at the proxies before this one.",
   },
+  "too-large": {
+    status: 431,
+    reason: "BR",
+    what: "the request's headers are too large for the endpoint",
+    advice: "Send less metadata, or raise the limit of the instance's server.",
+  },
   truncated: { status: 0, reason: "UR", what: "", advice: "" },
   "client-gone": { status: 0, reason: "DC", what: "", advice: "" },
 };

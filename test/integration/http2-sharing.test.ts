@@ -9,8 +9,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Metadata } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import { ECHO_METHODS, echoServers } from "../support/echo-server.ts";
-import { Http2Client, startHttp2Server } from "../support/http2-programs.ts";
+import { ask } from "../support/http-client.ts";
+import { echoHttp2, Http2Client, startHttp2Server } from "../support/http2-programs.ts";
 import { endpointAt, startProxy, type TestProxy } from "../support/proxy.ts";
+import { rawHttp2Endpoint } from "../support/raw-http2-endpoint.ts";
 import { clientOf, proxyToGrpc } from "../support/relayed-grpc.ts";
 import { textServer } from "../support/text-server.ts";
 import { waitUntil } from "../support/wait-until.ts";
@@ -189,4 +191,76 @@ test("a client that reads none of its answers is refused more of them, until it 
     expect(Buffer.concat(await stream.toArray())).toHaveLength(answer.length);
   }
   expect((await client.ask()).status).toBe(200);
+});
+
+test("a head above the instance's own limit is not sent, whatever the client speaks", async () => {
+  const { port, sessions } = await startHttp2Server(echoHttp2, { maxHeaderListSize: 8_192 });
+  const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
+  onTestFinished(() => proxy.stop());
+  const client = new Http2Client(proxy);
+  const large = { headers: { large: "x".repeat(9_000) } };
+  for (const { status, body } of [await client.ask(large), await ask(proxy, large)]) {
+    expect(status).toBe(431);
+    expect(body).toContain("it accepts 8192 bytes of headers");
+  }
+  expect((await client.ask({ headers: { large: "x".repeat(7_000) } })).status).toBe(200);
+  expect(sessions.size).toBe(1);
+  expect(proxy.service.stats.failed).toBe(0);
+});
+
+test("a client that cancels thousands of requests ends no stream of another one", async () => {
+  let count = 0;
+  const proxy = await proxyTo((request, response) => {
+    count++;
+    if (request.method === "POST") echoHttp2(request, response);
+  });
+  const other = new Http2Client(proxy).start({ method: "POST" });
+  other.write("still ");
+  // Node's server closes a connection after 1,000 resets.
+  for (let round = 0; round < 25; round++) {
+    const client = new Http2Client(proxy);
+    for (let at = 0; at < 50; at++) client.start().on("error", () => undefined);
+    await waitUntil("all have arrived", PATIENCE_MS, () => count === 1 + 50 * (round + 1));
+    client.session.destroy();
+  }
+  other.end("here");
+  expect(Buffer.concat(await other.toArray()).toString()).toContain("still here");
+});
+
+test("a frozen instance ends the calls of a client with keepalive, and no others", async () => {
+  const endpoint = await rawHttp2Endpoint([]);
+  const orders = endpointAt("orders-0", endpoint.port, undefined, "grpc");
+  const proxy = await startProxy([orders], { settings: { idleTimeoutMs: 300_000 } });
+  onTestFinished(() => proxy.stop());
+  const patient = clientOf(proxy).say();
+  const pinging = clientOf(proxy, { "grpc.keepalive_time_ms": 20 }).say();
+  await waitUntil("both have arrived", PATIENCE_MS, () => proxy.service.stats.inFlight === 2);
+  const target = proxy.service.targetOf(orders, "grpc");
+  const pool = target && proxy.pools.http2.poolFor(target);
+  // Each sweep is a second.
+  await waitUntil("one has ended", PATIENCE_MS, () => {
+    pool?.sweep();
+    return proxy.service.stats.inFlight < 2;
+  });
+  expect(await pinging).toMatch(/^14: .*did not answer a keepalive probe/);
+  expect(proxy.service.stats.inFlight).toBe(1);
+  for (let seconds = 0; seconds < 300; seconds++) pool?.sweep();
+  expect(await patient).toMatch(/^14: .*did not answer a keepalive probe/);
+});
+
+test("a silent instance that answers probes keeps its calls", async () => {
+  const { port, sessions } = await startHttp2Server(() => undefined);
+  const orders = endpointAt("orders-0", port, undefined, "grpc");
+  const proxy = await startProxy([orders]);
+  onTestFinished(() => proxy.stop());
+  void clientOf(proxy, { "grpc.keepalive_time_ms": 20 }).say();
+  await waitUntil("it is connected", PATIENCE_MS, () => sessions.size === 1);
+  let probeCount = 0;
+  for (const session of sessions) session.on("remoteSettings", () => probeCount++);
+  const target = proxy.service.targetOf(orders, "grpc");
+  await waitUntil("a minute has passed", PATIENCE_MS, () => {
+    if (target !== undefined) proxy.pools.http2.poolFor(target).sweep();
+    return probeCount >= 10;
+  });
+  expect(proxy.service.stats).toMatchObject({ inFlight: 1, failed: 0 });
 });

@@ -131,8 +131,7 @@ test.each([
   }
 });
 
-/** Less than Node refuses to send. */
-const TOO_LARGE = "x".repeat(60_000);
+const TOO_LARGE = "x".repeat(90_000);
 
 test("a head that is too large costs its client the request, not the connection", async () => {
   const { proxy } = await sharedProxy("http2");

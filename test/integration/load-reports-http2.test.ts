@@ -74,11 +74,11 @@ function trailersOf({ client }: EchoClient, metadata = new Metadata()): Promise<
   });
 }
 
-test("an agent reads the reports of gRPC servers, and passes them on to clients that ask", async () => {
+test("an agent reads the reports of gRPC servers, and passes them on", async () => {
   const port = await aGrpcServer("a", 0, { interceptors: [reportLoadInterceptor()] });
   const { proxy, reports } = await anAgent(port, "grpc");
   const client = clientOf(proxy);
-  expect((await trailersOf(client)).get(GRPC_REPORT)).toEqual([]);
+  expect((await trailersOf(client)).get(GRPC_REPORT)).toEqual([expect.any(Buffer)]);
   expect(reports()).toMatchObject([{ errorRate: 0 }]);
   const asking = new Metadata();
   asking.set(WISH, "BIN");

@@ -6,6 +6,7 @@ import type {
   StreamCarrier,
   StreamUser,
 } from "../../src/io/proxy/http2/http2-stream.ts";
+import { Link } from "../../src/io/proxy/http2/receive-window.ts";
 
 /** Records a stream's frames instead of sending them. */
 class WrittenOutput extends FrameOutput {
@@ -42,6 +43,7 @@ class WrittenOutput extends FrameOutput {
 /** A stream's connection without a peer. */
 export class FakeCarrier implements StreamCarrier {
   readonly output = new WrittenOutput(new Socket());
+  readonly link = new Link();
   sendWindow: number;
   readonly answers: boolean;
   readonly blocked = new Set<Http2Stream>();
@@ -69,6 +71,7 @@ export class FakeCarrier implements StreamCarrier {
   }
 
   carried(): void {}
+  resetSent(): void {}
 
   forget(stream: Http2Stream): void {
     this.forgotten.push(stream);

@@ -18,12 +18,18 @@ import type { Answer, Asked } from "./http-client.ts";
 /** High, because Node refuses streams on a connection that buffers long answers. */
 const SESSION_MEGABYTES = 1_000;
 
+/** Above the agent's limit. */
+const maxSendHeaderBlockLength = 200_000;
+
 /** Runs a real HTTP/2 server without TLS until the test ends. @returns its port. */
 export async function startHttp2Server(
   listener: (request: Http2ServerRequest, response: Http2ServerResponse) => void,
   settings: Settings = {},
 ): Promise<{ readonly port: number; readonly sessions: ReadonlySet<ServerHttp2Session> }> {
-  const server = createServer({ maxSessionMemory: SESSION_MEGABYTES, settings }, listener);
+  const server = createServer(
+    { maxSessionMemory: SESSION_MEGABYTES, maxSendHeaderBlockLength, settings },
+    listener,
+  );
   const sessions = new Set<ServerHttp2Session>();
   server.on("session", (session) => {
     sessions.add(session);
@@ -59,7 +65,7 @@ export class Http2Client {
   readonly session: ClientHttp2Session;
 
   constructor({ url }: { readonly url: string }, settings: Settings = {}) {
-    this.session = connect(url, { settings });
+    this.session = connect(url, { maxSendHeaderBlockLength, settings });
     this.session.on("error", () => undefined);
     onTestFinished(() => this.session.destroy());
   }

@@ -1,10 +1,12 @@
 /** The gRPC codes that are treated specially. Source: google/rpc/code.proto. */
+export const GRPC_CANCELLED = 1;
 const GRPC_UNKNOWN = 2;
 export const GRPC_INVALID_ARGUMENT = 3;
 export const GRPC_DEADLINE_EXCEEDED = 4;
-const GRPC_PERMISSION_DENIED = 7;
+export const GRPC_PERMISSION_DENIED = 7;
+export const GRPC_RESOURCE_EXHAUSTED = 8;
 const GRPC_UNIMPLEMENTED = 12;
-const GRPC_INTERNAL = 13;
+export const GRPC_INTERNAL = 13;
 export const GRPC_UNAVAILABLE = 14;
 export const GRPC_UNAUTHENTICATED = 16;
 

@@ -14,6 +14,7 @@ import { CLIENT_CLOSED_REQUEST, httpStatusOf } from "./grpc-status.ts";
  * - `client-gone`: the client disconnected.
  * - `client-slow`: the client did not send its body in time.
  * - `client-invalid`: the client's body does not match the request's headers.
+ * - `too-large`: nothing was sent, because the request's headers exceed the limit that the endpoint announced.
  */
 export type AttemptEnd =
   | "responded"
@@ -26,7 +27,8 @@ export type AttemptEnd =
   | "truncated"
   | "client-gone"
   | "client-slow"
-  | "client-invalid";
+  | "client-invalid"
+  | "too-large";
 
 /** @param status of a complete HTTP response; 0 for a TCP connection. */
 export function outcomeOfStatus(status: number): Outcome {
@@ -59,6 +61,7 @@ export function outcomeOfAttempt(
       return isDeadlineOver(timeoutMs, elapsedMs) ? "failure" : "cancelled";
     case "client-slow":
     case "client-invalid":
+    case "too-large":
       return "cancelled";
     default:
       return "failure";
@@ -71,6 +74,7 @@ const DEADLINE_JITTER_MS = 5;
 /** gRPC's C core (Python, C++) sends a timeout of up to 1 % more than it waits. Source: its timeout_encoding.cc. */
 const DEADLINE_ROUNDING = 0.01;
 
-function isDeadlineOver(timeoutMs: number, elapsedMs: number): boolean {
+/** Whether a call that is cancelled after `elapsedMs` was cancelled because of its deadline. */
+export function isDeadlineOver(timeoutMs: number, elapsedMs: number): boolean {
   return elapsedMs >= Math.min(timeoutMs - DEADLINE_JITTER_MS, timeoutMs * (1 - DEADLINE_ROUNDING));
 }

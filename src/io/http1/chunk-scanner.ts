@@ -21,6 +21,11 @@ const FRAMING = /^(?:content-length|transfer-encoding)$/i;
 const ROUTING =
   /^(?:host|connection|te|upgrade|authorization|proxy-.*|cookie|x-forwarded-.*|x-weir-.*)$/i;
 
+/** Whether a field must not be a trailer. */
+export function isForbiddenTrailer(name: string, isRequest: boolean): boolean {
+  return FRAMING.test(name) || (isRequest && ROUTING.test(name));
+}
+
 type Part =
   | "size"
   | "extension"
@@ -149,8 +154,7 @@ export class ChunkScanner {
     if (name === "" && code === CR) this.#part = "last-lf";
     else if (name === "" || code !== COLON)
       this.fault = "a line after the last chunk is not a trailer";
-    else if (FRAMING.test(name) || (this.#isRequest && ROUTING.test(name)))
-      this.fault = `${name} cannot be a trailer`;
+    else if (isForbiddenTrailer(name, this.#isRequest)) this.fault = `${name} cannot be a trailer`;
     else this.#part = "trailer-value";
   }
 

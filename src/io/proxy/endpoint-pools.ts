@@ -18,10 +18,15 @@ export class EndpointPools {
   /** Connections that belong to one client each. They are not shared, and stay open when their endpoint drains. */
   readonly tcp = new OpenConnections();
 
-  /** The pool for an HTTP/1.1 request, which is translated if the endpoint expects HTTP/2. */
-  forRequest(target: AttemptTarget): RequestPool {
-    if (!speaksHttp2(target)) return this.http1.poolFor(target);
-    return new StreamRequestPool(this.http2.poolFor(target));
+  /**
+   * The pool for an HTTP/1.1 request, which is translated if the endpoint expects HTTP/2.
+   * @param upgrade the protocol that the request asks for. HTTP/2 has a form for WebSockets only.
+   */
+  forRequest(target: AttemptTarget, upgrade = ""): RequestPool {
+    const isTranslatable = upgrade === "" || upgrade.toLowerCase() === "websocket";
+    if (!speaksHttp2(target) || !isTranslatable) return this.http1.poolFor(target);
+    const fallback = upgrade === "" ? undefined : () => this.http1.poolFor(target);
+    return new StreamRequestPool(this.http2.poolFor(target), fallback);
   }
 
   /** Closes the connections of an endpoint that drains or has left, after their last request. */

@@ -16,8 +16,15 @@ export interface ConnectionUser {
   closed(error: Error | undefined): void;
 }
 
-/** The endpoint has not started to process the request, so any request may be sent to another one. */
-export class NotBegun extends Error {}
+/** The endpoint has not started to process the request. */
+export class NotBegun extends Error {
+  readonly end: "refused" | "too-large";
+
+  constructor(message: string, end: NotBegun["end"]) {
+    super(message);
+    this.end = end;
+  }
+}
 
 /** A connection that carries HTTP/1.1 requests to an endpoint, one at a time. */
 export interface RequestCarrier {

@@ -134,7 +134,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     else if (isHalfClosed) this.fail("client-gone", "the client closed the connection");
     else {
       this.isStale = this.#isReused && !this.response.isHeard;
-      const end = error instanceof NotBegun ? "refused" : "reset";
+      const end = error instanceof NotBegun ? error.end : "reset";
       this.fail(end, error === undefined ? "it closed the connection" : errorText(error));
     }
   }
@@ -194,7 +194,8 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     const { isRelayed, isUndelimited, status } = this.response;
     // The client must not take the partial response for a complete one.
     if (isRelayed) this.#context.client.cut(isUndelimited);
-    this.#end(isRelayed ? "truncated" : end, isRelayed ? status : 0, detail);
+    const isTruncated = isRelayed && end !== "client-gone";
+    this.#end(isTruncated ? "truncated" : end, isRelayed ? status : 0, detail);
     // The client has closed its sending side, and gets no response.
     if (end === "client-gone") this.#context.client.close();
   }

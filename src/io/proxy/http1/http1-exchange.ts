@@ -113,7 +113,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     const ownText = endpointHead(head, origin, route, target, wish);
     const { traceparent } = listener;
     const headText = traceparent === undefined ? ownText : withTraceparent(ownText, traceparent);
-    const pool = this.#pools.forRequest(target);
+    const pool = this.#pools.forRequest(target, head.upgrade);
     client.idleTimeoutMs = limits.idleTimeoutMs;
     // The client's own agent has waited already.
     if (listener.ownReport !== undefined) this.#halfCloseGraceMs = 0;

@@ -39,6 +39,11 @@ export class RequestUpload {
     return this.pace.bytes > 0;
   }
 
+  /** Whether the body has a connection to go to. */
+  get isSending(): boolean {
+    return this.#connection !== undefined;
+  }
+
   /** Why the body is invalid; `""` while it is valid. */
   get fault(): string {
     return this.#framing.fault;

@@ -7,6 +7,9 @@ const PROTOCOL = "HTTP/1.";
 
 const SPEAKS_HTTP2 = "it speaks HTTP/2; register this port with protocol: grpc, or http2";
 
+const NO_UPGRADES =
+  "it speaks only HTTP/2 on this port; an upgrade needs HTTP/1.1, or for a WebSocket an http2 port with RFC 8441";
+
 /** An HTTP/2 server starts with a SETTINGS frame: a length below 64 KiB, type 4, stream 0. Source: RFC 9113, 3.4. */
 function beginsLikeHttp2(bytes: Buffer, at: number): boolean {
   return bytes.length >= at + 9 && bytes[at] === 0 && bytes.readUIntBE(at + 3, 6) === 4 * 2 ** 40;
@@ -140,7 +143,7 @@ export class ResponseRelay {
         return;
       }
       if (typeof text !== "string") {
-        this.#refuse(beginsLikeHttp2(input, at) ? SPEAKS_HTTP2 : text.message);
+        this.#refuse(beginsLikeHttp2(input, at) ? this.#speaksHttp2 : text.message);
         return;
       }
       const head = this.#heads.read(text, this.#request);
@@ -156,6 +159,10 @@ export class ResponseRelay {
     }
   }
 
+  get #speaksHttp2(): string {
+    return this.#request.upgrade === "" ? SPEAKS_HTTP2 : NO_UPGRADES;
+  }
+
   #accepts({ fault, isNotSent }: ResponseHead): boolean {
     if (fault !== "") this.#refuse(fault);
     else if (isNotSent) this.state = "not-sent";
@@ -166,7 +173,7 @@ export class ResponseRelay {
   #awaitHead(input: Buffer, at: number): void {
     const start = input.toString("latin1", at, at + PROTOCOL.length);
     if (PROTOCOL.startsWith(start)) this.#pending = Buffer.from(input.subarray(at));
-    else this.#refuse(beginsLikeHttp2(input, at) ? SPEAKS_HTTP2 : "it is not HTTP/1.1");
+    else this.#refuse(beginsLikeHttp2(input, at) ? this.#speaksHttp2 : "it is not HTTP/1.1");
   }
 
   #begin(head: ResponseHead, input: Buffer, at: number): void {

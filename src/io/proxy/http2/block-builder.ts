@@ -1,4 +1,3 @@
-import { MAX_HEAD_BYTES } from "../../http1/request-head.ts";
 import { copyBytes } from "./copy-bytes.ts";
 import type { HeaderReader } from "./header-reader.ts";
 
@@ -28,7 +27,12 @@ function writeText(bytes: Buffer, from: number, text: string): number {
   return at + bytes.write(text, at, "latin1");
 }
 
-const room = Buffer.allocUnsafeSlow(MAX_HEAD_BYTES);
+/** Limits headers and trailers, which carry gRPC's metadata. Source: Node's limit; Envoy's default is 60 KiB. */
+export const MAX_HEADER_BYTES = 64 * 1024;
+
+export const TOO_LARGE = `its headers are too large: the limit is ${MAX_HEADER_BYTES} bytes`;
+
+const room = Buffer.allocUnsafeSlow(MAX_HEADER_BYTES);
 
 /**
  * Rewrites a header block from one connection for another one. Forwarded fields are copied in runs; most blocks are
@@ -73,7 +77,7 @@ export class BlockBuilder {
 
   /** Appends encoded fields. */
   add(bytes: Buffer, from = 0, to = bytes.length): void {
-    if (this.length + to - from > MAX_HEAD_BYTES) {
+    if (this.length + to - from > MAX_HEADER_BYTES) {
       this.isOverfull = true;
       return;
     }

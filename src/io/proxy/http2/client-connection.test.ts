@@ -14,6 +14,7 @@ import {
   PING,
   PREFACE,
   PUSH_PROMISE,
+  RST_STREAM,
   WINDOW_UPDATE,
 } from "./frames.ts";
 
@@ -123,4 +124,18 @@ test.each([
     );
   }
   expect(client.writable).toBe(isOpen);
+});
+
+test("a client that cancels thousands of calls at once keeps its other streams", () => {
+  const { client, connection, exchanges } = connect();
+  const ids = Array.from({ length: 3_000 }, (_, at) => 3 + 2 * at);
+  client.say([1, ...ids].map((id) => request(id)));
+  client.say(
+    ids.map((id) => ({ type: RST_STREAM, flags: 0, id, payload: Buffer.from([0, 0, 0, 8]) })),
+  );
+  expect([...connection.streams.keys()]).toEqual([1]);
+  expect(client.writable).toBe(true);
+  // It was told to use another connection for new ones.
+  client.say([request(9_001)]);
+  expect(exchanges).toHaveLength(3_001);
 });

@@ -1,11 +1,14 @@
 import type { Socket } from "node:net";
-import { MAX_HEAD_BYTES } from "../../http1/request-head.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-connection.ts";
 import { admit, badRequest } from "../http1/admission.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
+import { MAX_HEADER_BYTES } from "./block-builder.ts";
 import { isMismatch } from "./body-length.ts";
+import { COST_OF_RESET, FLOOD, FloodGuard } from "./flood-guard.ts";
 import {
   ConnectionFault,
+  DATA,
+  ENHANCE_YOUR_CALM,
   MAX_CONCURRENT_STREAMS,
   MAX_HEADER_LIST_SIZE,
   MAX_STREAM_ID,
@@ -14,15 +17,20 @@ import {
   PREFACE,
   PROTOCOL_ERROR,
   REFUSED_STREAM,
+  RST_STREAM,
+  STREAM_CLOSED,
 } from "./frames.ts";
 import { Http2Connection, unreadable } from "./http2-connection.ts";
 import { Http2Exchange } from "./http2-exchange.ts";
 import { Http2Stream } from "./http2-stream.ts";
+import { ClientKeepalive } from "./liveness.ts";
 import { RepeatedBlocks } from "./repeated-blocks.ts";
 import type { RequestBlock } from "./request-block.ts";
 import { RequestOrigin } from "./request-origin.ts";
+import { readTrailers } from "./request-trailers.ts";
 import { refuseStream } from "./stream-refusal.ts";
 import { type TickUser, ticker } from "./ticker.ts";
+import { agentBudget, MAX_CLIENT_BUDGET, WindowBudget } from "./window-budget.ts";
 
 /**
  * Equals the agent's limit for all requests. With a lower one, clients with many long streams would wait for another
@@ -44,17 +52,25 @@ const MAX_FAREWELL_MS = 300_000;
 
 const NO_BODY = { status: 400, message: "Content-Length announces a body, but there is none" };
 
+const AFTER_END = "it sent more after the end of its request";
+
 const EIGHT_BYTES = Buffer.alloc(8);
 
 /** A client's HTTP/2 connection. Each stream is a separate request, and gets its own endpoint. */
 export class Http2ClientConnection extends Http2Connection implements ClientRelay, TickUser {
   readonly answers = true;
+  readonly address: string;
+  readonly budget = new WindowBudget(MAX_CLIENT_BUDGET, agentBudget);
+  readonly keepalive = new ClientKeepalive();
   readonly #context: RelayContext;
   readonly #socket: Socket;
-  readonly #address: string;
   readonly #blocks: RepeatedBlocks;
   #prefaceLeft = PREFACE.length;
+  #guard = new FloodGuard();
+  /** The highest stream that was accepted, that the client has opened, and that this side has reset or ignored. */
   #lastId = 0;
+  #openedId = 0;
+  #resetId = 0;
   #idleMs = 0;
   /** `pinging`: a GOAWAY was sent, and the client may have opened streams before it received it. */
   #leaving: "" | "pinging" | "told" = "";
@@ -66,8 +82,8 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     super(socket);
     this.#context = context;
     this.#socket = socket;
-    this.#address = socket.remoteAddress ?? "";
-    const origin = new RequestOrigin(this.#address, context.scheme);
+    this.address = socket.remoteAddress ?? "";
+    const origin = new RequestOrigin(this.address, context.scheme);
     this.#blocks = new RepeatedBlocks(this.reader, origin);
     // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
     socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
@@ -80,19 +96,20 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     socket.on("close", () => this.#lost("it closed the connection"));
     this.greet([
       [MAX_CONCURRENT_STREAMS, MAX_STREAMS],
-      [MAX_HEADER_LIST_SIZE, MAX_HEAD_BYTES],
+      [MAX_HEADER_LIST_SIZE, MAX_HEADER_BYTES],
     ]);
     this.#received(bytes);
     if (context.isStopping) this.drain();
   }
 
   waited(elapsedMs: number): void {
-    this.guard.secondPassed();
+    this.#guard.secondPassed();
+    this.keepalive.waited(elapsedMs);
     if (this.streams.size > 0) return;
     this.#idleMs += elapsedMs;
     if (this.#isOver && this.#idleMs > MAX_FAREWELL_MS) this.#socket.destroy();
     const { isStopping, maxIdleMs } = this.#context;
-    if (this.#idleMs > (isStopping ? maxIdleMs : MAX_IDLE_MS)) this.#leaveAfter(this.#lastId);
+    if (this.#idleMs > (isStopping ? maxIdleMs : MAX_IDLE_MS)) this.#leave();
   }
 
   drain(): void {
@@ -111,19 +128,22 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   }
 
   headers(id: number, bytes: Buffer, from: number, to: number, isEnd: boolean): void {
-    const known = this.streams.get(id);
-    if (known !== undefined) {
-      this.#trailers(known, bytes, from, to);
+    if (id % 2 === 0)
+      throw new ConnectionFault(PROTOCOL_ERROR, "a client's streams have odd numbers");
+    if (id <= this.#openedId) {
+      this.#trailers(id, readTrailers(this.reader, bytes, from, to), isEnd);
       return;
     }
     const request = this.#blocks.read(bytes, from, to);
     if (request === undefined) throw unreadable(this.reader);
-    // A late frame for a closed stream, or for one opened after the GOAWAY.
-    if (id <= this.#lastId || this.#leaving === "told") return;
-    if (id % 2 === 0)
-      throw new ConnectionFault(PROTOCOL_ERROR, "a client's streams have odd numbers");
+    this.#openedId = id;
+    if (this.#leaving === "told") {
+      this.#resetId = id;
+      this.wasted(1);
+      return;
+    }
     this.#lastId = id;
-    const stream = new Http2Stream(id, this, this.streamWindow);
+    const stream = new Http2Stream(id, this, this.streamWindow, this.budget);
     stream.hasPeerEnded = isEnd;
     if (this.streams.size === 0) ticker.add(this);
     this.streams.set(id, stream);
@@ -140,33 +160,82 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     const fault = hasNoBody ? NO_BODY : request.fault;
     const target = fault === undefined ? admit(request, tokens, this.#socket) : badRequest(fault);
     if ("reason" in target) {
+      stream.isMalformed = fault?.status === 400;
       refuseStream(stream, request, target);
       return;
     }
-    const exchange = new Http2Exchange(pools, stream, request, target, this.#address);
+    const exchange = new Http2Exchange(pools, stream, request, target, this);
     stream.user = exchange;
+    if (!stream.hasPeerEnded) stream.openWindow();
     handler.handle(exchange);
+  }
+
+  /** @param block `undefined` if it is invalid. */
+  #trailers(id: number, block: Buffer | undefined, isEnd: boolean): void {
+    if (this.reader.fault !== "") throw unreadable(this.reader);
+    const stream = this.streams.get(id);
+    if (stream === undefined) {
+      if (id > this.#resetId)
+        throw new ConnectionFault(STREAM_CLOSED, "headers arrived for a closed stream");
+    } else if (stream.hasPeerEnded) this.failStream(stream, STREAM_CLOSED, AFTER_END);
+    else if (block === undefined || !isEnd)
+      this.failStream(stream, PROTOCOL_ERROR, "its trailers are invalid");
+    else {
+      stream.hasPeerEnded = true;
+      if (stream.user instanceof Http2Exchange) stream.user.trailers(block);
+      stream.settle();
+    }
+  }
+
+  /** Frames may cross a reset on the wire, so those up to the highest reset stream are ignored. Source: RFC 9113, 5.1. */
+  protected override stray(type: number, id: number): void {
+    if (id > this.#openedId || id % 2 === 0)
+      throw new ConnectionFault(PROTOCOL_ERROR, "a frame refers to a stream that was never opened");
+    if (type !== DATA) return;
+    const stream = this.streams.get(id);
+    if (stream !== undefined) this.failStream(stream, STREAM_CLOSED, AFTER_END);
+    else if (id > this.#resetId) {
+      this.output.number(RST_STREAM, id, STREAM_CLOSED);
+      this.resetSent(id);
+    }
+  }
+
+  resetSent(id: number): void {
+    this.#resetId = Math.max(this.#resetId, id);
   }
 
   override forget(stream: Http2Stream): void {
     super.forget(stream);
+    if (stream.isAnswered) this.#guard.earn();
     this.#idleMs = 0;
     if (this.#leaving === "told" && this.streams.size === 0) this.#close();
   }
 
-  /** Trailers of a request only end it: gRPC does not use them, and few other servers read them. */
-  #trailers(stream: Http2Stream, bytes: Buffer, from: number, to: number): void {
-    this.reader.begin(bytes, from, to);
-    while (this.reader.next());
-    if (this.reader.fault !== "") throw unreadable(this.reader);
-    if (stream.hasPeerEnded) return;
-    stream.hasPeerEnded = true;
-    stream.user?.data(bytes, to, to, true);
-    stream.settle();
+  override carried(): void {
+    this.#guard.earnByData();
   }
 
-  protected override pinged(): void {
-    if (this.#leaving === "pinging") this.#leaveAfter(this.#lastId);
+  /** The client may be a proxy that carries the streams of others, so a flood first ends the connection gracefully. */
+  protected override wasted(cost: number): void {
+    const isTold = this.#leaving === "told";
+    if (this.#guard.spend(cost)) return;
+    if (isTold) throw new ConnectionFault(ENHANCE_YOUR_CALM, FLOOD);
+    this.#guard = new FloodGuard();
+    this.#leave(FLOOD);
+  }
+
+  /** Without new streams, resets cannot become a flood. */
+  protected override aborted(): void {
+    if (this.#leaving !== "told") this.wasted(COST_OF_RESET);
+  }
+
+  protected override pinged(isAnswer: boolean): void {
+    if (!isAnswer) this.keepalive.pinged(this.sentBytes);
+    else if (this.#leaving === "pinging") this.#leave();
+  }
+
+  protected settled(settingCount: number): void {
+    if (settingCount === 0 && this.#openedId > 0) this.keepalive.probed();
   }
 
   protected peerLeaves(): void {}
@@ -177,10 +246,12 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.#lost(message);
   }
 
-  #leaveAfter(lastId: number): void {
+  /** Takes no more streams, and closes after the last one. */
+  #leave(reason = ""): void {
     if (this.#leaving === "told") return;
     this.#leaving = "told";
-    this.goAway(lastId, NO_ERROR);
+    // With an error code, Node's clients would drop their running calls.
+    this.goAway(this.#lastId, NO_ERROR, reason);
     if (this.streams.size === 0) this.#close();
   }
 

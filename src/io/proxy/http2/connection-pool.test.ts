@@ -7,12 +7,15 @@ import { Http2Pool } from "./connection-pool.ts";
 import type { AnswerUser, Http2EndpointConnection } from "./endpoint-connection.ts";
 import { GOAWAY, MAX_CONCURRENT_STREAMS, SETTINGS } from "./frames.ts";
 import type { Http2Stream } from "./http2-stream.ts";
+import { WindowBudget } from "./window-budget.ts";
 
 const PATIENCE_MS = 20_000;
 
 const LIMITS = { connectTimeoutMs: 10_000, idleTimeoutMs: 10_000, maxConnectionsPerEndpoint: 2 };
 
 class Asker extends FakeUser implements AnswerUser {
+  readonly budget = new WindowBudget(0);
+  readonly maxSilenceMs = Number.POSITIVE_INFINITY;
   lostBecause = "";
   isRefused = false;
 
@@ -170,4 +173,37 @@ test("a connection whose writes fail gets no stream", async () => {
   await waitUntil("the second is asked", PATIENCE_MS, () => isAsked(second));
   expect(second.connection).not.toBe(first.connection);
   expect(sockets).toHaveLength(2);
+});
+
+test("a connection rests after many resets, so that its server does not close it", async () => {
+  const { pool } = await poolTo(10);
+  const lasting = new Request(pool);
+  await waitUntil("it is asked", PATIENCE_MS, () => isAsked(lasting));
+  for (let count = 0; count < 100; count++) new Request(pool).stream?.reset(8);
+  const next = new Request(pool);
+  await waitUntil("the next is asked", PATIENCE_MS, () => isAsked(next));
+  expect(next.connection).not.toBe(lasting.connection);
+  expect(lasting.lostBecause).toBe("");
+  // With all connections open, a resting one is better than none.
+  expect(lasting.connection?.hasRoom).toBe(true);
+  next.connection?.leave();
+  next.stream?.reset(8);
+  await waitUntil("it rests", PATIENCE_MS, () => lasting.connection?.hasRoom === false);
+  for (let seconds = 0; seconds < 30; seconds++) pool.sweep();
+  expect(lasting.connection?.hasRoom).toBe(true);
+});
+
+test("an upload that takes the server's whole window blocks no later request", async () => {
+  const { pool } = await poolTo(10);
+  const first = new Request(pool);
+  await waitUntil("it is asked", PATIENCE_MS, () => isAsked(first));
+  const upload = first.connection?.ask(Buffer.alloc(0), false, first);
+  upload?.data(Buffer.alloc(100_000), 0, 100_000, false);
+  await waitUntil("the window is used", PATIENCE_MS, () => first.connection?.sendWindow === 0);
+  pool.sweep();
+  expect(first.connection?.hasRoom).toBe(true);
+  pool.sweep();
+  const next = new Request(pool);
+  await waitUntil("the next is asked", PATIENCE_MS, () => isAsked(next));
+  expect(next.connection).not.toBe(first.connection);
 });

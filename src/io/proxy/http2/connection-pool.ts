@@ -35,6 +35,10 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     return this.#all.size === 0 && this.#waiting.size === 0;
   }
 
+  get canGrow(): boolean {
+    return this.#limits === undefined || !this.isFull(this.#limits);
+  }
+
   /** Whether no further connection may be opened. */
   isFull({ maxConnectionsPerEndpoint }: AttemptLimits): boolean {
     return this.#open.size >= maxConnectionsPerEndpoint;

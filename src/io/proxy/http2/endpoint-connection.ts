@@ -1,18 +1,38 @@
 import { errorText } from "../../error-text.ts";
 import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-connection.ts";
-import { type ConnectionFault, ENABLE_PUSH, MAX_STREAM_ID, PREFACE } from "./frames.ts";
+import { SWEEP_INTERVAL_MS } from "../endpoint/pools-by-process.ts";
+import { listBytes } from "./block-fields.ts";
+import {
+  CANCEL,
+  type ConnectionFault,
+  ENABLE_CONNECT_PROTOCOL,
+  ENABLE_PUSH,
+  MAX_CONCURRENT_STREAMS,
+  MAX_HEADER_LIST_SIZE,
+  MAX_STREAM_ID,
+  PREFACE,
+  SETTINGS,
+} from "./frames.ts";
 import { Http2Connection, unreadable } from "./http2-connection.ts";
 import { Http2Stream, type StreamUser } from "./http2-stream.ts";
+import { Liveness, PROBE_TIMEOUT_MS } from "./liveness.ts";
 import { ResponseBlock } from "./response-block.ts";
+import type { WindowBudget } from "./window-budget.ts";
 
 /** Receives the response to one request. */
 export interface AnswerUser extends StreamUser {
+  /** Of the client that sent the request. */
+  readonly budget: WindowBudget;
+  /** How long the whole connection may be silent before the endpoint is probed. */
+  readonly maxSilenceMs: number;
   /** The head of an interim or final response, or trailers. */
   answered(block: ResponseBlock, isEnd: boolean): void;
 }
 
 /** The pool that an HTTP/2 connection belongs to. */
 export interface Http2ConnectionOwner {
+  /** Whether the pool may open another connection. */
+  readonly canGrow: boolean;
   /** The endpoint's settings have arrived, so streams can be opened. */
   ready(connection: Http2EndpointConnection): void;
   /** The room for streams has changed, or the connection takes no more. */
@@ -25,12 +45,37 @@ const HTTP1 = "HTTP/1.";
 /** Below the limit of most endpoints, because streams of a connection fail together and often share one CPU core. */
 const MAX_SHARED_STREAMS = 100;
 
+/**
+ * Servers close a connection with all its streams after too many resets: Netty after 200 in 30 s. After this many, a
+ * connection takes no streams for that time, so that its open ones cannot exceed the limit either.
+ */
+const MAX_RESETS = 100;
+const REST_SWEEPS = 30;
+
+/** With more unsent frames, new streams would only wait behind them. */
+const MAX_QUEUED_BYTES = 1024 * 1024;
+
+/** Real header lists are smaller than this multiple of their encoded size, so that most need not be measured. */
+const MAX_EXPANSION = 4;
+
+const NOTHING = Buffer.alloc(0);
+
 /** An HTTP/2 connection to one process of an endpoint, shared by many clients. */
 export class Http2EndpointConnection extends Http2Connection implements ConnectionUser {
   readonly answers = false;
   readonly connection: EndpointConnection;
   /** Number of the pool's sweeps since the last stream ended. */
   idleSweeps = 0;
+  /** Whether the endpoint accepts WebSockets as streams. Source: RFC 8441. */
+  acceptsWebSockets = false;
+  /** The endpoint's limit of concurrent streams. Starts with the recommended minimum. Source: RFC 9113, 6.5.2. */
+  #maxStreams = 100;
+  #maxHeaderBytes = Number.POSITIVE_INFINITY;
+  readonly #liveness = new Liveness();
+  #resetCount = 0;
+  /** Remaining sweeps in which new streams use other connections. */
+  #restSweeps = 0;
+  #sentBytesAtSweep = 0;
   readonly #owner: Http2ConnectionOwner;
   /** Runs until the endpoint's settings arrive. */
   readonly #readyTimer: NodeJS.Timeout;
@@ -58,24 +103,38 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
 
   /** Whether another stream can be opened now. */
   get hasRoom(): boolean {
-    const limit = Math.min(this.maxStreams, MAX_SHARED_STREAMS);
+    const isStrained = this.#restSweeps > 0 || this.output.unreadBytes > MAX_QUEUED_BYTES;
+    if (isStrained && this.#owner.canGrow) return false;
+    const limit = Math.min(this.#maxStreams, MAX_SHARED_STREAMS);
     return !this.#isLeaving && this.connection.isUsable && this.streams.size < limit;
   }
 
   /** Whether the endpoint accepts no streams at all for now; another connection would not help. */
   get isShut(): boolean {
-    return !this.#isLeaving && this.maxStreams === 0;
+    return !this.#isLeaving && this.#maxStreams === 0;
+  }
+
+  /**
+   * A head above the endpoint's limit must not be sent, because some servers close the whole connection for it.
+   * @returns why it is too large; `""` if it is not.
+   */
+  headFault(block: Buffer): string {
+    const limit = this.#maxHeaderBytes;
+    if (block.length * MAX_EXPANSION <= limit) return "";
+    const bytes = listBytes(block);
+    return bytes <= limit ? "" : `it accepts ${limit} bytes of headers, and these have ${bytes}`;
   }
 
   /** Opens a stream with a request's head. */
   ask(block: Buffer, isEnd: boolean, user: AnswerUser): Http2Stream {
-    const stream = new Http2Stream(this.#nextId, this, this.streamWindow);
+    const stream = new Http2Stream(this.#nextId, this, this.streamWindow, user.budget);
     stream.user = user;
     this.#nextId += 2;
     this.streams.set(stream.id, stream);
     this.#users.set(stream.id, user);
     if (this.#nextId > MAX_STREAM_ID) this.leave();
     stream.headers(block, isEnd);
+    stream.openWindow();
     return stream;
   }
 
@@ -93,8 +152,14 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     super.forget(stream);
     this.#users.delete(stream.id);
     this.idleSweeps = 0;
-    if (this.#isLeaving && this.streams.size === 0) this.connection.destroy();
+    const isSpent = this.#isLeaving || this.#restSweeps > 0;
+    if (isSpent && this.streams.size === 0) this.connection.destroy();
     else this.#owner.changed(this);
+  }
+
+  resetSent(): void {
+    this.#resetCount = (this.#resetCount + 1) % MAX_RESETS;
+    if (this.#resetCount === 0) this.#restSweeps = REST_SWEEPS;
   }
 
   /** A stream timed out. If nothing has arrived since it was opened, new streams use another connection. */
@@ -108,7 +173,13 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     if (this.streams.size === 0) this.connection.destroy();
   }
 
-  protected override settled(): void {
+  protected override setting(setting: number, value: number): void {
+    if (setting === MAX_CONCURRENT_STREAMS) this.#maxStreams = value;
+    if (setting === MAX_HEADER_LIST_SIZE) this.#maxHeaderBytes = value;
+    if (setting === ENABLE_CONNECT_PROTOCOL) this.acceptsWebSockets = value === 1;
+  }
+
+  protected settled(): void {
     if (this.#isReady) {
       this.#owner.changed(this);
       return;
@@ -120,6 +191,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
 
   received(bytes: Buffer): boolean {
     this.#lastHeardId = this.#nextId;
+    this.#liveness.heard();
     if (!this.#isReady && bytes.toString("latin1", 0, HTTP1.length) === HTTP1)
       this.connection.destroy("it speaks HTTP/1.1 on this port, and no HTTP/2");
     else this.read(bytes);
@@ -132,12 +204,35 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   }
 
   drained(): void {
+    this.#liveness.heard();
     this.output.isBlocked = false;
     this.flushBlocked();
   }
 
   secondPassed(): void {
-    this.guard.secondPassed();
+    if (this.#restSweeps > 0) this.#restSweeps--;
+    // One unread upload can take the whole window of a server that shares it between streams.
+    const isStalled = this.sendWindow <= 0 && this.sentBytes === this.#sentBytesAtSweep;
+    if (isStalled) this.#restSweeps ||= 1;
+    this.#sentBytesAtSweep = this.sentBytes;
+    if (this.streams.size === 0) this.#liveness.heard();
+    else this.#checkLiveness();
+  }
+
+  #checkLiveness(): void {
+    const liveness = this.#liveness;
+    liveness.silentMs += SWEEP_INTERVAL_MS;
+    const overdue = [...this.streams.values()].filter(
+      ({ id }) => (this.#users.get(id)?.maxSilenceMs ?? 0) <= liveness.silentMs,
+    );
+    if (overdue.length === 0) return;
+    const step = liveness.check();
+    // Empty settings must be acknowledged like a ping, but gRPC servers do not close the connection for them.
+    if (step === "probe") this.output.frame(SETTINGS, 0, 0, NOTHING, 0, 0);
+    if (step !== "give-up") return;
+    this.leave();
+    const detail = `it did not answer a keepalive probe within ${PROBE_TIMEOUT_MS} ms`;
+    for (const stream of overdue) this.failStream(stream, CANCEL, detail);
   }
 
   closed(error: Error | undefined): void {

@@ -27,6 +27,8 @@ export type FieldKind =
   | "proxy"
   /** Applies to HTTP/1.1 connections only. Source: RFC 9113, 8.2.2. */
   | "hop"
+  /** Not allowed in HTTP/2. */
+  | "invalid"
   | "other";
 
 /** The name of a field. Known names share one object. */
@@ -70,12 +72,18 @@ const HOP: ReadonlySet<string> = new Set([
 
 const PROXY: ReadonlySet<string> = new Set(["proxy-authenticate", "proxy-authentication-info"]);
 
+/** Names that RFC 9113, 8.2.1, allows: no upper case, and a colon only as the first character. */
+const NAME = /^:?[!#$%&'*+\-.^_`|~0-9a-z]+$/;
+
+export const INVALID_NAME = "a header's name is invalid, or not in lower case";
+
 function isRead(text: string): text is FieldKind {
   return READ.has(text);
 }
 
 function kindOf(text: string): FieldKind {
   if (isRead(text)) return text;
+  if (!NAME.test(text)) return "invalid";
   if (HOP.has(text)) return "hop";
   if (PROXY.has(text)) return "proxy";
   return text.startsWith(":") ? ":unknown" : "other";
@@ -85,6 +93,3 @@ function kindOf(text: string): FieldKind {
 export function fieldName(text: string): FieldName {
   return { text, kind: kindOf(text) };
 }
-
-/** Names that RFC 9113, 8.2.1, allows: no upper case, and a colon only as the first character. */
-export const NAME = /^:?[!#$%&'*+\-.^_`|~0-9a-z]+$/;

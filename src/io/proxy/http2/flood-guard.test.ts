@@ -1,17 +1,11 @@
 import { expect, test } from "vitest";
 import { COST_OF_RESET, FloodGuard } from "./flood-guard.ts";
-import { ConnectionFault } from "./frames.ts";
 
 /** @returns how often `spend` succeeded. */
 function spendAll(guard: FloodGuard, cost?: number): number {
-  for (let count = 0; ; count++) {
-    try {
-      guard.spend(cost);
-    } catch (error) {
-      if (error instanceof ConnectionFault) return count;
-      throw error;
-    }
-  }
+  let count = 0;
+  while (guard.spend(cost)) count++;
+  return count;
 }
 
 test("a peer may cause much cost at once, but not for ever", () => {

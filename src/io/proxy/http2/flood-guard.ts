@@ -1,5 +1,3 @@
-import { ConnectionFault, ENHANCE_YOUR_CALM } from "./frames.ts";
-
 /** Cost that a peer may cause at once, and per second. */
 const BURST = 10_000;
 const EACH_SECOND = 1_000;
@@ -16,21 +14,16 @@ const EARNED_BY_DATA = 4;
  */
 export const COST_OF_RESET = 30;
 
-/**
- * Counts frames without any progress: pings, settings, empty frames, streams that are opened and reset. A peer that
- * sends little else is disconnected.
- */
+export const FLOOD = "too many useless frames: pings, settings, empty frames, or reset streams";
+
+/** Weighs a client's frames without any progress against its useful work. */
 export class FloodGuard {
   #left = BURST;
 
-  /** Counts a useless frame, or an event of the given cost. @throws ConnectionFault above the limit. */
-  spend(cost = 1): void {
+  /** Counts a useless frame, or an event of the given cost. @returns `false` above the limit. */
+  spend(cost = 1): boolean {
     this.#left -= cost;
-    if (this.#left >= 0) return;
-    throw new ConnectionFault(
-      ENHANCE_YOUR_CALM,
-      "too many useless frames: pings, settings, empty frames, or reset streams",
-    );
+    return this.#left >= 0;
   }
 
   /** Counts a finished request or response. */

@@ -1,3 +1,4 @@
+import { checkPriority } from "./control-frames.ts";
 import {
   CONTINUATION,
   ConnectionFault,
@@ -15,7 +16,7 @@ import {
 } from "./frames.ts";
 
 /**
- * Far above the limit of a head. Heads between the two limits fail only their own request, while a block that is not
+ * Twice the limit of a head. Heads between the two limits fail only their own request, while a block that is not
  * read completely ends the connection, which clients may share.
  */
 const MAX_BLOCK_BYTES = 128 * 1024;
@@ -94,6 +95,8 @@ export class FrameReader {
     const id = bytes.readUInt32BE(at + 5) & 0x7fffffff;
     const from = at + FRAME_HEAD_BYTES;
     if (this.#block !== undefined) this.#continue(this.#block, type, flags, id, bytes, from, end);
+    else if (id === 0 && (type === DATA || type === HEADERS))
+      throw new ConnectionFault(PROTOCOL_ERROR, "a DATA or HEADERS frame refers to stream 0");
     else if (type === DATA) this.#data(flags, id, bytes, from, end);
     else if (type === HEADERS) this.#headers(flags, id, bytes, from, end);
     else if (type === CONTINUATION) {
@@ -123,6 +126,7 @@ export class FrameReader {
     }
     if ((flags & HAS_PRIORITY) !== 0) start += 5;
     if (start > to) throw new ConnectionFault(PROTOCOL_ERROR, "a HEADERS frame is too short");
+    if ((flags & HAS_PRIORITY) !== 0) checkPriority(id, bytes, start - 5);
     if ((flags & END_HEADERS) !== 0) {
       this.#user.headers(id, bytes, start, to, (flags & END_STREAM) !== 0);
       return;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { grpcTimeoutMs } from "./grpc-timeout.ts";
+import { grpcTimeoutMs, grpcTimeoutText } from "./grpc-timeout.ts";
 
 test.each([
   ["2H", 7_200_000],
@@ -20,3 +20,13 @@ test.each(["", "S", "5", "5s", "-5S", "1.5S", " 5S", "5S ", "123456789S", "5SS",
     expect(grpcTimeoutMs(text)).toBe(Number.POSITIVE_INFINITY);
   },
 );
+
+test.each([
+  [249.2, "250m"],
+  [-3, "1m"],
+  [99_999_999, "99999999m"],
+  [100_000_000, "100000S"],
+  [99_999_999 * 3_600_000 - 5_000, "99999999H"],
+])("%d ms are written as %s", (timeoutMs, text) => {
+  expect(grpcTimeoutText(timeoutMs)).toBe(text);
+});

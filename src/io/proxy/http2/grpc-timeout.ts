@@ -18,3 +18,12 @@ export function grpcTimeoutMs(text: string): number {
   if (unit === undefined || !/^[0-9]{1,8}$/.test(digits)) return Number.POSITIVE_INFINITY;
   return Number(digits) * unit;
 }
+
+/** The value of `grpc-timeout` for a finite time, rounded up. A time that is over becomes the shortest one. */
+export function grpcTimeoutText(timeoutMs: number): string {
+  for (const unit of ["m", "S", "M"]) {
+    const count = Math.ceil(Math.max(1, timeoutMs) / (UNITS[unit] ?? 1));
+    if (count < 1e8) return `${count}${unit}`;
+  }
+  return `${Math.ceil(timeoutMs / 3_600_000)}H`;
+}

@@ -125,10 +125,7 @@ test.each([
     hex: "ff ff ff ff ff ff ff 0f",
     because: "a missing field",
   },
-  { what: "no name", hex: "00 00 01 61", because: "an invalid name" },
   { what: "half a name", hex: "00 05 61", because: "an invalid name" },
-  { what: "a name in upper case", hex: "00 01 41 00", because: "an invalid name" },
-  { what: "a name with a colon in it", hex: "00 03 613a61 00", because: "an invalid name" },
   {
     what: "a name with an invalid encoding",
     hex: "00 81 00 00",

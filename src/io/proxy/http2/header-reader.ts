@@ -1,4 +1,4 @@
-import { type FieldName, fieldName, NAME } from "./field-names.ts";
+import { type FieldName, fieldName } from "./field-names.ts";
 import { HeaderTable } from "./header-table.ts";
 import { codedControls, decodeHuffman, isControlCode } from "./huffman.ts";
 import { STATIC_FIELDS } from "./static-table.ts";
@@ -134,7 +134,7 @@ export class HeaderReader {
     const length = this.#readNumber(0x7f);
     const start = this.fieldEnd;
     this.fieldEnd += length;
-    if (length <= 0 || this.fieldEnd > this.#end) return false;
+    if (length < 0 || this.fieldEnd > this.#end) return false;
     const known = isCoded ? codedNames : plainNames;
     const key = this.#bytes.toString("latin1", start, this.fieldEnd);
     const name = known.get(key);
@@ -142,8 +142,8 @@ export class HeaderReader {
       this.name = name;
       return true;
     }
-    const text = isCoded ? this.#text(start, this.fieldEnd, true) : key;
-    if (!NAME.test(text)) return false;
+    const text = isCoded ? decodeHuffman(this.#bytes, start, this.fieldEnd) : key;
+    if (text === undefined) return false;
     this.name = fieldName(text);
     if (key.length > MAX_KNOWN_NAME_BYTES) return true;
     if (known.size >= MAX_KNOWN_NAMES) known.clear();

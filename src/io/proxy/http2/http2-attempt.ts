@@ -1,22 +1,40 @@
-import { grpcCodeOfAnswer, httpStatusOf } from "../../../core/resilience/grpc-status.ts";
-import type { AttemptEnd } from "../../../core/resilience/outcome.ts";
+import { formatAddress } from "../../../core/model/instance.ts";
+import {
+  GRPC_DEADLINE_EXCEEDED,
+  grpcCodeOfAnswer,
+  httpStatusOf,
+} from "../../../core/resilience/grpc-status.ts";
+import { type AttemptEnd, isDeadlineOver } from "../../../core/resilience/outcome.ts";
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
 import { errorText } from "../../error-text.ts";
 import { AnswerOrder } from "./answer-order.ts";
+import { withValue } from "./block-fields.ts";
 import type { Http2Pool, StreamWaiter } from "./connection-pool.ts";
 import type { AnswerUser, Http2EndpointConnection } from "./endpoint-connection.ts";
-import { CANCEL, ENHANCE_YOUR_CALM, NO_ERROR, PROTOCOL_ERROR, REFUSED_STREAM } from "./frames.ts";
+import {
+  CANCEL,
+  ENHANCE_YOUR_CALM,
+  errorName,
+  INTERNAL_ERROR,
+  NO_ERROR,
+  PROTOCOL_ERROR,
+  REFUSED_STREAM,
+} from "./frames.ts";
+import { grpcTimeoutText } from "./grpc-timeout.ts";
 import type { Http2Stream } from "./http2-stream.ts";
+import { KEEPALIVE_SILENCE_MS } from "./liveness.ts";
 import { reportIn, withField, withReport } from "./load-fields.ts";
 import type { ResponseBlock } from "./response-block.ts";
-import type { StreamExchange } from "./stream-attempt.ts";
+import type { StreamAttempt, StreamExchange } from "./stream-attempt.ts";
+import { grpcCodeOfReset, trailersOf, trailersOnly } from "./stream-refusal.ts";
 import { ticker } from "./ticker.ts";
+import type { WindowBudget } from "./window-budget.ts";
 
 /** What an attempt waits for: a connection, the response's head, or the rest of the response. */
 type Phase = "connecting" | "asked" | "relaying" | "over";
 
 /** One attempt to get a response over HTTP/2 from one endpoint. */
-export class Http2Attempt implements StreamWaiter, AnswerUser {
+export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   readonly #exchange: StreamExchange;
   readonly #pool: Http2Pool;
   readonly #limits: AttemptLimits;
@@ -44,9 +62,17 @@ export class Http2Attempt implements StreamWaiter, AnswerUser {
     this.#listener = listener;
   }
 
-  /** Whether the client's body is being sent to the endpoint. */
   get isSending(): boolean {
     return this.#stream !== undefined;
+  }
+
+  get budget(): WindowBudget {
+    return this.#exchange.client.budget;
+  }
+
+  get maxSilenceMs(): number {
+    const { isUsed } = this.#exchange.client.keepalive;
+    return isUsed ? KEEPALIVE_SILENCE_MS : this.#limits.idleTimeoutMs;
   }
 
   /** @param block the request's head for this endpoint. */
@@ -66,24 +92,41 @@ export class Http2Attempt implements StreamWaiter, AnswerUser {
   connected(connection: Http2EndpointConnection): void {
     const exchange = this.#exchange;
     this.#phase = "asked";
+    const fault = connection.headFault(this.#block);
+    if (fault !== "") {
+      this.#end("too-large", 0, fault);
+      return;
+    }
     this.#connection = connection;
     exchange.stream.dueTick = this.#dueTick;
-    this.#stream = connection.ask(this.#block, exchange.isUploaded && !exchange.hasKept, this);
-    exchange.uploadTo(this.#stream);
+    this.#stream = connection.ask(this.#withTimeLeft(), !exchange.hasBody, this);
+    exchange.replay();
+  }
+
+  /** The head, with a `grpc-timeout` that excludes the time spent on earlier attempts and on connecting. */
+  #withTimeLeft(): Buffer {
+    const { elapsedMs, request } = this.#exchange;
+    if (elapsedMs < 1) return this.#block;
+    return withValue(this.#block, "grpc-timeout", grpcTimeoutText(request.timeoutMs - elapsedMs));
   }
 
   connectFailed(error: Error): void {
     this.#end("connect-failed", 0, errorText(error));
   }
 
-  /** The client has sent more of its body. @param bytes are borrowed: copy what you keep. */
   upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
     this.#stream?.data(bytes, from, to, isEnd);
+    if (isEnd) this.#awaitHead();
   }
 
-  /** The client has read this many bytes of the response. */
+  uploadTrailers(block: Buffer): void {
+    this.#stream?.headers(block, true);
+    this.#awaitHead();
+  }
+
   credit(byteCount: number): void {
     this.#stream?.credit(byteCount);
+    if (this.#phase === "relaying") this.#moved();
   }
 
   answered(block: ResponseBlock, isEnd: boolean): void {
@@ -124,8 +167,27 @@ export class Http2Attempt implements StreamWaiter, AnswerUser {
   reset(code: number): void {
     // The endpoint buffers too much for slow clients on this connection, so new streams use another one.
     if (code === ENHANCE_YOUR_CALM) this.#connection?.leave();
+    const detail = `it reset the stream with ${errorName(code)}`;
     if (code === REFUSED_STREAM) this.#fail("refused", "it refused the stream");
-    else this.#fail("reset", `it reset the stream with error ${code}`);
+    else if (this.#exchange.traffic === "grpc") this.#endCall(code, detail);
+    // Some clients would take NO_ERROR for the end of the response.
+    else this.#fail("reset", detail, code === NO_ERROR ? INTERNAL_ERROR : code);
+  }
+
+  /** Gives a call the status that its client would have derived from the reset. */
+  #endCall(code: number, detail: string): void {
+    const { stream, request, elapsedMs } = this.#exchange;
+    const isLate = code === CANCEL && isDeadlineOver(request.timeoutMs, elapsedMs);
+    const status = isLate ? GRPC_DEADLINE_EXCEEDED : grpcCodeOfReset(code);
+    const { address, port } = this.#pool.target;
+    const message = `The endpoint at ${formatAddress(address, port)} ended the call: ${detail}.`;
+    const hasHead = this.#phase === "relaying";
+    stream.headers(
+      hasHead ? trailersOf(status, message) : trailersOnly(status, "UR", message),
+      true,
+    );
+    this.#grpcStatus = status;
+    this.#finish();
   }
 
   lost(detail: string, isRefused: boolean): void {
@@ -135,6 +197,7 @@ export class Http2Attempt implements StreamWaiter, AnswerUser {
   /** The endpoint has accepted this many bytes of the request's body. */
   sent(byteCount: number): void {
     this.#exchange.uploaded(byteCount);
+    this.#awaitHead();
   }
 
   clientLeft(detail: string): void {
@@ -166,15 +229,23 @@ export class Http2Attempt implements StreamWaiter, AnswerUser {
     }
   }
 
+  /** The timeout for the response starts again when the endpoint has the whole body. */
+  #awaitHead(): void {
+    const { traffic, isUploaded, stream } = this.#exchange;
+    if (traffic === "grpc" || !isUploaded || this.#phase !== "asked") return;
+    if (this.#stream?.isHolding === false) stream.dueTick = ticker.after(this.#timeoutMs);
+  }
+
   /** No response is due while the client sends its body, except for gRPC, whose deadlines cover the whole call. */
   #headOverdue(): void {
     const { traffic, isUploaded, pace, stream } = this.#exchange;
-    if (traffic !== "grpc" && !isUploaded) {
+    const isHolding = this.#stream?.isHolding === true;
+    if (traffic !== "grpc" && (!isUploaded || isHolding)) {
       if (pace.isMoving(this.#timeoutMs)) {
         stream.dueTick = ticker.after(this.#timeoutMs);
         return;
       }
-      if (this.#stream?.isHolding !== true) {
+      if (!isHolding) {
         this.#fail("client-slow", "the request's body did not arrive in time");
         return;
       }
@@ -220,16 +291,17 @@ export class Http2Attempt implements StreamWaiter, AnswerUser {
   }
 
   /** Ends the attempt. A response that the client has received in part is broken off. */
-  #fail(end: AttemptEnd, detail: string): void {
+  #fail(end: AttemptEnd, detail: string, code = INTERNAL_ERROR): void {
     if (this.#phase !== "relaying") {
       this.#end(end, 0, detail);
       return;
     }
-    this.#breakOff(end === "timed-out" ? 504 : 503, "truncated", detail);
+    this.#breakOff(end === "timed-out" ? 504 : 503, "truncated", detail, code);
   }
 
-  #breakOff(status: number, end: AttemptEnd, detail: string): void {
-    this.#exchange.breakOff(status, `${status}: the endpoint's answer broke off: ${detail}.`);
+  #breakOff(status: number, end: AttemptEnd, detail: string, code = INTERNAL_ERROR): void {
+    const message = `${status}: the endpoint's answer broke off: ${detail}.`;
+    this.#exchange.breakOff(status, message, code);
     this.#end(end, this.#status, detail);
   }
 
@@ -242,13 +314,7 @@ export class Http2Attempt implements StreamWaiter, AnswerUser {
     this.#stream = undefined;
     // A stream that still holds a part of the response has its own timeout.
     if (!this.#exchange.stream.isHolding) this.#exchange.stream.dueTick = Number.POSITIVE_INFINITY;
-    if (stream !== undefined) endStream(stream, end);
+    stream?.abandon(end === "protocol-error" ? PROTOCOL_ERROR : CANCEL);
     this.#listener.attemptEnded(end, status, detail);
   }
-}
-
-function endStream(stream: Http2Stream, end: AttemptEnd): void {
-  if (end !== "responded") stream.reset(end === "protocol-error" ? PROTOCOL_ERROR : CANCEL);
-  // The rest of the request is no longer needed.
-  else if (stream.isSending) stream.reset(NO_ERROR);
 }

@@ -1,31 +1,37 @@
 import type { Socket } from "node:net";
-import { COST_OF_RESET, FloodGuard } from "./flood-guard.ts";
+import {
+  checkControlFrame,
+  checkPriority,
+  checkSetting,
+  SETTING_BYTES,
+  windowTooLarge,
+} from "./control-frames.ts";
 import { FrameOutput } from "./frame-output.ts";
 import { FrameReader, type FrameUser } from "./frame-reader.ts";
 import {
   ACK,
   COMPRESSION_ERROR,
   ConnectionFault,
+  DATA,
   DEFAULT_WINDOW,
   ENHANCE_YOUR_CALM,
+  errorName,
   FLOW_CONTROL_ERROR,
-  FRAME_SIZE_ERROR,
   GOAWAY,
   HEADER_TABLE_SIZE,
   INITIAL_WINDOW_SIZE,
-  MAX_CONCURRENT_STREAMS,
   MAX_WINDOW,
   NO_ERROR,
   PING,
   PRIORITY,
   PROTOCOL_ERROR,
-  PUSH_PROMISE,
   RST_STREAM,
   SETTINGS,
   WINDOW_UPDATE,
 } from "./frames.ts";
 import { HeaderReader } from "./header-reader.ts";
 import type { Http2Stream, StreamCarrier } from "./http2-stream.ts";
+import { Link } from "./receive-window.ts";
 
 /** Practically unlimited, because streams have their own windows, and a blocked one must not block others. */
 const CONNECTION_WINDOW = 2 ** 30;
@@ -42,18 +48,18 @@ const NOTHING = Buffer.alloc(0);
 export abstract class Http2Connection implements FrameUser, StreamCarrier {
   abstract readonly answers: boolean;
   readonly output: FrameOutput;
+  readonly link = new Link();
   readonly streams = new Map<number, Http2Stream>();
   readonly blocked = new Set<Http2Stream>();
   heldBytes = 0;
   sendWindow = DEFAULT_WINDOW;
   /** Initial send window of new streams, as set by the peer. */
   streamWindow = DEFAULT_WINDOW;
-  /** The peer's limit of concurrent streams. Starts with the recommended minimum. Source: RFC 9113, 6.5.2. */
-  maxStreams = 100;
   protected readonly reader = new HeaderReader();
-  protected readonly guard = new FloodGuard();
   readonly #frames = new FrameReader(this);
   #uncredited = 0;
+  /** Sum of all that the peer has allowed to send. */
+  #grantedBytes = DEFAULT_WINDOW;
 
   constructor(socket: Socket) {
     this.output = new FrameOutput(socket);
@@ -61,29 +67,48 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
 
   abstract headers(id: number, bytes: Buffer, from: number, to: number, isEnd: boolean): void;
 
+  abstract resetSent(id: number): void;
+
   /** The peer will not process streams above `lastId`. @param reason its error code and message. */
   protected abstract peerLeaves(lastId: number, reason: string): void;
-
-  /** The peer answered a ping. */
-  protected pinged(): void {}
 
   /** Ends the connection because of a protocol error of the peer. */
   protected abstract breakOff(fault: ConnectionFault): void;
 
+  /** The peer has sent a ping, or answered one. */
+  protected pinged(_isAnswer: boolean): void {}
+
+  /** One of the peer's settings. Unknown ones are ignored. */
+  protected setting(_setting: number, _value: number): void {}
+
+  /** A frame of settings was applied. */
+  protected abstract settled(settingCount: number): void;
+
+  /** The peer has caused work without any progress. @param cost in useless frames. */
+  protected wasted(_cost: number): void {}
+
+  /** The peer has ended a stream before its response, or by an error. */
+  protected aborted(): void {}
+
+  /** A frame refers to a stream that is not open, or brings data after the end of its stream. */
+  protected stray(_type: number, _id: number): void {}
+
+  carried(): void {}
+
   forget(stream: Http2Stream): void {
     this.streams.delete(stream.id);
-    if (stream.isAnswered) this.guard.earn();
   }
 
-  carried(): void {
-    this.guard.earnByData();
+  /** Data sent on all streams so far. */
+  protected get sentBytes(): number {
+    return this.#grantedBytes - this.sendWindow;
   }
 
   /** Sends this side's settings. @param settings pairs of identifier and value. */
   protected greet(settings: readonly (readonly [setting: number, value: number])[]): void {
     // Without a dynamic table, blocks are self-contained and can be forwarded unchanged.
     const all = [[HEADER_TABLE_SIZE, 0] as const, ...settings];
-    const payload = Buffer.allocUnsafe(all.length * 6);
+    const payload = Buffer.allocUnsafe(all.length * SETTING_BYTES);
     let at = 0;
     for (const [setting, value] of all) {
       at = payload.writeUInt16BE(setting, at);
@@ -115,6 +140,14 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
     this.output.frame(GOAWAY, 0, 0, payload, 0, payload.length);
   }
 
+  /** Ends one stream because of the peer. The others go on. */
+  protected failStream(stream: Http2Stream, code: number, detail: string): void {
+    const { user } = stream;
+    stream.reset(code);
+    user?.lost(detail, false);
+    this.aborted();
+  }
+
   /** Sends waiting data, after the peer has opened its window. */
   protected flushBlocked(): void {
     for (const stream of this.blocked) {
@@ -125,13 +158,16 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
 
   data(id: number, bytes: Buffer, from: number, to: number, padding: number, isEnd: boolean): void {
     const length = to - from + padding;
-    if (length === 0 && !isEnd) this.guard.spend();
+    if (length === 0 && !isEnd) this.wasted(1);
     this.#credit(length);
     const stream = this.streams.get(id);
-    // A late frame for a closed stream.
-    if (stream === undefined || stream.hasPeerEnded) return;
+    if (stream === undefined || stream.hasPeerEnded) {
+      this.stray(DATA, id);
+      return;
+    }
     if (!stream.takes(length)) {
-      throw new ConnectionFault(FLOW_CONTROL_ERROR, "more data arrived than the window allows");
+      this.failStream(stream, FLOW_CONTROL_ERROR, "it sent more data than its window allows");
+      return;
     }
     if (to > from) this.carried();
     if (padding > 0) stream.credit(padding);
@@ -141,31 +177,31 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
   }
 
   control(type: number, flags: number, id: number, bytes: Buffer, from: number, to: number): void {
+    checkControlFrame(type, flags, id, to - from);
     switch (type) {
       case WINDOW_UPDATE:
-        this.#widen(id, uint32(bytes, from, to) & MAX_WINDOW);
+        this.#widen(id, bytes.readUInt32BE(from) & MAX_WINDOW);
         return;
       case RST_STREAM:
-        this.#reset(id, uint32(bytes, from, to));
+        this.#reset(id, bytes.readUInt32BE(from));
         return;
       case PING:
-        if ((flags & ACK) !== 0) this.pinged();
-        else this.#pong(bytes, from, to);
+        this.wasted(1);
+        if ((flags & ACK) === 0) this.output.frame(PING, ACK, 0, bytes, from, to);
+        this.pinged((flags & ACK) !== 0);
         return;
       case SETTINGS:
+        this.wasted(1);
         if ((flags & ACK) === 0) this.#obey(bytes, from, to);
+        else this.link.acknowledged();
         return;
       case GOAWAY:
         this.#peerLeaves(bytes, from, to);
         return;
-      case PRIORITY:
-        this.guard.spend();
-        return;
-      case PUSH_PROMISE:
-        throw new ConnectionFault(PROTOCOL_ERROR, "server push is not allowed");
       default:
-        // Unknown frame types are ignored. Source: RFC 9113, 4.1.
-        this.guard.spend();
+        // Priorities and unknown frame types are ignored. Source: RFC 9113, 4.1 and 5.3.2.
+        if (type === PRIORITY) checkPriority(id, bytes, from);
+        this.wasted(1);
     }
   }
 
@@ -178,77 +214,79 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
 
   #widen(id: number, by: number): void {
     // Tiny updates are a sign of a flood.
-    if (by < 128) this.guard.spend();
-    if (id === 0) {
-      this.sendWindow += by;
-      if (by === 0 || this.sendWindow > MAX_WINDOW) throw wrongWindow();
-      this.flushBlocked();
+    if (by < 128) this.wasted(1);
+    if (id !== 0) {
+      this.#widenStream(id, by);
       return;
     }
+    if (by === 0) throw new ConnectionFault(PROTOCOL_ERROR, "a window update is 0");
+    this.sendWindow += by;
+    this.#grantedBytes += by;
+    if (this.sendWindow > MAX_WINDOW) throw windowTooLarge();
+    this.flushBlocked();
+  }
+
+  #widenStream(id: number, by: number): void {
     const stream = this.streams.get(id);
-    if (stream === undefined) return;
+    if (stream === undefined) {
+      this.stray(WINDOW_UPDATE, id);
+      return;
+    }
     stream.sendWindow += by;
-    if (by === 0 || stream.sendWindow > MAX_WINDOW) throw wrongWindow();
-    if (stream.isHolding) stream.flush();
+    if (by === 0) this.failStream(stream, PROTOCOL_ERROR, "it sent a window update of 0");
+    else if (stream.sendWindow > MAX_WINDOW)
+      this.failStream(stream, FLOW_CONTROL_ERROR, "its flow-control window is too large");
+    else if (stream.isHolding) stream.flush();
   }
 
   #reset(id: number, code: number): void {
-    if (id === 0) throw new ConnectionFault(PROTOCOL_ERROR, "a connection cannot be reset");
     const stream = this.streams.get(id);
     if (stream === undefined) {
-      this.guard.spend();
+      this.stray(RST_STREAM, id);
+      this.wasted(1);
       return;
     }
     stream.hasPeerEnded = true;
     const { user } = stream;
     stream.close();
     user?.reset(code);
-    if (!stream.isAnswered) this.guard.spend(COST_OF_RESET);
-  }
-
-  #pong(bytes: Buffer, from: number, to: number): void {
-    if (to - from !== 8) throw wrongSize("PING");
-    this.guard.spend();
-    this.output.frame(PING, ACK, 0, bytes, from, to);
+    if (!stream.isAnswered) this.aborted();
   }
 
   #obey(bytes: Buffer, from: number, to: number): void {
-    if ((to - from) % 6 !== 0) throw wrongSize("SETTINGS");
-    this.guard.spend();
     let window = this.streamWindow;
-    for (let at = from; at < to; at += 6) {
-      const value = bytes.readUInt32BE(at + 2);
+    for (let at = from; at < to; at += SETTING_BYTES) {
       const setting = bytes.readUInt16BE(at);
-      if (setting === MAX_CONCURRENT_STREAMS) this.maxStreams = value;
-      // Ignores unknown settings, and those that do not affect sending.
+      const value = bytes.readUInt32BE(at + 2);
+      checkSetting(setting, value);
       if (setting === INITIAL_WINDOW_SIZE) window = value;
+      else this.setting(setting, value);
     }
     // Sent before any waiting data, because the peer applies the new window from this point on.
     this.output.frame(SETTINGS, ACK, 0, NOTHING, 0, 0);
     if (window !== this.streamWindow) this.#changeWindows(window);
-    this.settled();
+    this.settled((to - from) / SETTING_BYTES);
   }
-
-  /** The peer's settings have arrived. */
-  protected settled(): void {}
 
   /** Called once per frame, however many settings it contains. Has a cost, because it updates every stream. */
   #changeWindows(size: number): void {
-    if (size > MAX_WINDOW) throw wrongWindow();
-    this.guard.spend(Math.ceil(this.streams.size / STREAMS_A_COST));
+    this.wasted(Math.ceil(this.streams.size / STREAMS_A_COST));
     const change = size - this.streamWindow;
+    // A stream that ends in the loop may make room for a new one, which starts with the new size.
+    const streams = [...this.streams.values()];
     this.streamWindow = size;
-    for (const stream of this.streams.values()) {
+    for (const stream of streams) {
       stream.sendWindow += change;
+      if (stream.sendWindow > MAX_WINDOW) throw windowTooLarge();
       if (stream.isHolding) stream.flush();
     }
   }
 
   #peerLeaves(bytes: Buffer, from: number, to: number): void {
-    if (to - from < 8) throw wrongSize("GOAWAY");
     const code = bytes.readUInt32BE(from + 4);
     const text = bytes.toString("latin1", from + 8, Math.min(to, from + 200));
-    const reason = code === NO_ERROR ? "it closes the connection" : `error ${code} ${text}`.trim();
+    const reason =
+      code === NO_ERROR ? "it closes the connection" : `${errorName(code)} ${text}`.trim();
     this.peerLeaves(bytes.readUInt32BE(from) & MAX_WINDOW, reason);
   }
 }
@@ -256,17 +294,4 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
 /** An undecodable header block ends the connection, because later blocks may refer to it. */
 export function unreadable({ fault }: HeaderReader): ConnectionFault {
   return new ConnectionFault(COMPRESSION_ERROR, `a header block cannot be read: ${fault}`);
-}
-
-function uint32(bytes: Buffer, from: number, to: number): number {
-  if (to - from !== 4) throw wrongSize("control");
-  return bytes.readUInt32BE(from);
-}
-
-function wrongSize(name: string): ConnectionFault {
-  return new ConnectionFault(FRAME_SIZE_ERROR, `a ${name} frame has the wrong size`);
-}
-
-function wrongWindow(): ConnectionFault {
-  return new ConnectionFault(FLOW_CONTROL_ERROR, "a window is too large, or a window update is 0");
 }

@@ -15,18 +15,20 @@ import { reportWish } from "../report-wish.ts";
 import { TranslatedAttempt } from "../translation/translated-attempt.ts";
 import { UploadPace } from "../upload-pace.ts";
 import { isMismatch } from "./body-length.ts";
-import { CANCEL, INTERNAL_ERROR, PROTOCOL_ERROR, REFUSED_STREAM } from "./frames.ts";
+import { CANCEL, errorName, INTERNAL_ERROR, PROTOCOL_ERROR, REFUSED_STREAM } from "./frames.ts";
 import { HeldBytes } from "./held-bytes.ts";
 import { Http2Attempt } from "./http2-attempt.ts";
 import type { Http2Stream, StreamUser } from "./http2-stream.ts";
 import type { RequestBlock } from "./request-block.ts";
-import type { StreamAttempt, StreamExchange } from "./stream-attempt.ts";
+import type { StreamAttempt, StreamClient, StreamExchange } from "./stream-attempt.ts";
 import { grpcCodeOf, refuseStream, trailersOf } from "./stream-refusal.ts";
 
 /**
  * Longest body that is kept for a retry. Most messages are smaller, and 10,000 of them still fit in memory.
  */
 const MAX_REPLAYED_BYTES = 64 * 1024;
+
+const NOTHING = Buffer.alloc(0);
 
 /** A request on a client's HTTP/2 stream, with all attempts. */
 export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
@@ -35,7 +37,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   readonly method: string;
   readonly host: string;
   readonly path: string;
-  readonly clientAddress: string;
+  readonly client: StreamClient;
   added: AddedHeader | undefined;
   grpcStatus: number | undefined;
   canReplay = true;
@@ -49,6 +51,11 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   readonly pace = new UploadPace();
   /** The received part of the body, while it may be needed for a retry. */
   readonly #kept = new HeldBytes();
+  #trailers: Buffer | undefined;
+  /** gRPC servers take trailers of a request for a protocol error, and some close the connection. */
+  #passesTrailers = false;
+  /** 0 unless the request is a gRPC call with a deadline. */
+  #arrivedAtMs = 0;
   /** Bytes of the body that the current attempt has sent, and those for which the client's window was reopened. */
   #sentBytes = 0;
   #creditedBytes = 0;
@@ -58,7 +65,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     stream: Http2Stream,
     request: RequestBlock,
     { host, path }: RequestTarget,
-    clientAddress: string,
+    client: StreamClient,
   ) {
     this.#pools = pools;
     this.stream = stream;
@@ -67,10 +74,19 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     this.#bodyLeft = request.contentLength;
     this.host = host;
     this.path = path;
-    this.clientAddress = clientAddress;
+    this.client = client;
     this.traffic = request.isGrpc ? "grpc" : "http";
     // Only the caller can tell a call that hangs from a stream that waits for its first event.
     if (request.isGrpc) this.timeoutMs = request.timeoutMs;
+    if (Number.isFinite(this.timeoutMs)) this.#arrivedAtMs = performance.now();
+  }
+
+  get clientAddress(): string {
+    return this.client.address;
+  }
+
+  get elapsedMs(): number {
+    return this.#arrivedAtMs === 0 ? 0 : performance.now() - this.#arrivedAtMs;
   }
 
   get traceparent(): string {
@@ -97,6 +113,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
       return;
     }
     this.#sentBytes = 0;
+    this.#passesTrailers = target.protocol !== "grpc";
     if (speaksHttp2(target)) {
       const attempt = new Http2Attempt(this, this.#pools.http2.poolFor(target), limits, listener);
       this.#attempt = attempt;
@@ -117,15 +134,16 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
 
   reject(status: number, reason: ReasonFlag, message: string, seenAs?: SeenFailure): void {
     this.grpcStatus = grpcCodeOf(status);
-    if (seenAs === undefined) refuseStream(this.stream, this.request, { status, reason, message });
-    else this.stream.reset(seenAs === "not-sent" ? REFUSED_STREAM : INTERNAL_ERROR);
+    if (seenAs === "not-sent") this.stream.reset(REFUSED_STREAM);
+    // A reset would make a call INTERNAL, while a broken connection makes it UNAVAILABLE.
+    else if (seenAs === "broken" && !this.request.isGrpc) this.stream.reset(INTERNAL_ERROR);
+    else refuseStream(this.stream, this.request, { status, reason, message });
   }
 
-  /** Ends a partial response with an error, so that the client does not take it for a complete one. */
-  breakOff(status: number, message: string): void {
+  breakOff(status: number, message: string, code: number): void {
     this.grpcStatus = grpcCodeOf(status);
     if (this.request.isGrpc) this.stream.headers(trailersOf(grpcCodeOf(status), message), true);
-    else this.stream.reset(INTERNAL_ERROR);
+    else this.stream.reset(code);
   }
 
   /** Whether the client has sent the complete body. */
@@ -133,16 +151,17 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     return this.stream.hasPeerEnded;
   }
 
-  /** Sends the received part of the body. Later parts follow as they arrive. */
-  uploadTo(stream: Pick<Http2Stream, "data">): void {
-    if (!this.hasKept) return;
-    const { bytes, from, to } = this.#kept;
-    stream.data(bytes, from, to, this.isUploaded);
-    this.#forgetLong();
+  get hasBody(): boolean {
+    return !this.isUploaded || this.#kept.length > 0 || this.#trailers !== undefined;
   }
 
-  get hasKept(): boolean {
-    return this.#kept.length > 0;
+  replay(): void {
+    if (!this.hasBody) return;
+    if (this.#kept.length > 0) {
+      for (const piece of this.#kept.pieces()) this.#attempt?.upload(piece, 0, piece.length, false);
+    }
+    if (this.isUploaded) this.#endUpload();
+    this.#forgetLong();
   }
 
   /** Drops the kept bytes, because there will be no retry. */
@@ -153,6 +172,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
 
   /** An endpoint has accepted this many bytes of the body. */
   uploaded(byteCount: number): void {
+    this.pace.bytes += byteCount;
     this.#sentBytes += byteCount;
     const more = this.#sentBytes - this.#creditedBytes;
     if (more <= 0) return;
@@ -168,14 +188,23 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
       attempt?.clientLeft("the body is not as long as its Content-Length says");
       return;
     }
-    this.pace.bytes += to - from;
     if (this.canReplay && to > from) this.#kept.add(bytes, from, to);
     attempt?.upload(bytes, from, to, isEnd);
-    if (attempt?.isSending === true) this.#forgetLong();
+    this.#forgetLong();
+  }
+
+  /** The client has ended its body with trailers. @param block self-contained; may be empty. */
+  trailers(block: Buffer): void {
+    if (block.length === 0 || isMismatch(this.#bodyLeft, true)) {
+      this.data(NOTHING, 0, 0, true);
+      return;
+    }
+    this.#trailers = block;
+    this.#endUpload();
   }
 
   reset(code: number): void {
-    this.#attempt?.clientLeft(code === CANCEL ? "it cancelled the request" : `error ${code}`);
+    this.#attempt?.clientLeft(code === CANCEL ? "it cancelled the request" : errorName(code));
   }
 
   lost(detail: string): void {
@@ -193,7 +222,15 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     this.#attempt?.overdue();
   }
 
+  #endUpload(): void {
+    const trailers = this.#passesTrailers ? this.#trailers : undefined;
+    if (trailers === undefined) this.#attempt?.upload(NOTHING, 0, 0, true);
+    else this.#attempt?.uploadTrailers(trailers);
+  }
+
+  /** Until an endpoint is connected, the client's window limits the kept bytes. */
   #forgetLong(): void {
-    if (this.#kept.length > MAX_REPLAYED_BYTES) this.forgetBody();
+    if (this.#kept.length > MAX_REPLAYED_BYTES && this.#attempt?.isSending === true)
+      this.forgetBody();
   }
 }

@@ -2,12 +2,13 @@ import { expect, test } from "vitest";
 import { FakeCarrier, FakeUser } from "../../../../test/support/fake-carrier.ts";
 import { MAX_FRAME_BYTES } from "./frames.ts";
 import { Http2Stream } from "./http2-stream.ts";
+import { WindowBudget } from "./window-budget.ts";
 
 const TRAILERS = Buffer.from("trailers");
 
 function streamOf({ window = 100, connectionWindow = 1_000, answers = false } = {}) {
   const carrier = new FakeCarrier(connectionWindow, answers);
-  const stream = new Http2Stream(1, carrier, window);
+  const stream = new Http2Stream(1, carrier, window, new WindowBudget(0));
   const user = new FakeUser();
   stream.user = user;
   const say = (text: string, isEnd = false) => {

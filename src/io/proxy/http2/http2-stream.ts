@@ -2,15 +2,17 @@ import type { FrameOutput } from "./frame-output.ts";
 import {
   CANCEL,
   DATA,
-  DEFAULT_WINDOW,
   END_STREAM,
   MAX_FRAME_BYTES,
   NO_ERROR,
+  PROTOCOL_ERROR,
   RST_STREAM,
   WINDOW_UPDATE,
 } from "./frames.ts";
 import { HeldBytes } from "./held-bytes.ts";
+import { type Link, ReceiveWindow } from "./receive-window.ts";
 import { ticker } from "./ticker.ts";
+import type { WindowBudget } from "./window-budget.ts";
 
 /** Receives the events of a stream. */
 export interface StreamUser {
@@ -18,7 +20,7 @@ export interface StreamUser {
   data(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
   /** The peer has reset the stream. */
   reset(code: number): void;
-  /** The connection is lost. @param isRefused the peer has not processed the stream. */
+  /** The stream or its connection is lost. @param isRefused the peer has not processed the stream. */
   lost(detail: string, isRefused: boolean): void;
   /** This many bytes of data were sent, so their source may send as many. */
   sent(byteCount: number): void;
@@ -29,6 +31,7 @@ export interface StreamUser {
 /** A stream's connection, as the stream uses it. */
 export interface StreamCarrier {
   readonly output: FrameOutput;
+  readonly link: Link;
   /** The peer's flow-control window for all streams together. */
   sendWindow: number;
   /** Streams whose data waits only for the connection, and not for their own windows. */
@@ -39,12 +42,11 @@ export interface StreamCarrier {
   readonly answers: boolean;
   /** Removes a stream that both sides have ended, or that was reset. */
   forget(stream: Http2Stream): void;
+  /** This side has reset a stream. */
+  resetSent(id: number): void;
   /** A stream was given data. Not called for each frame, since a peer could multiply these with tiny windows. */
   carried(): void;
 }
-
-/** Window updates are sent for half a window at a time. */
-const CREDIT_STEP = Math.floor(DEFAULT_WINDOW / 2);
 
 /** How long the rest of a response waits for a peer that does not read. Source: Envoy's default for idle streams. */
 const MAX_UNREAD_MS = 300_000;
@@ -65,29 +67,28 @@ export class Http2Stream {
   isAnswered = false;
   /** The tick at which `overdue` is called. */
   dueTick = Number.POSITIVE_INFINITY;
+  /** The request is malformed, so a reset follows its response. Source: RFC 9113, 8.1.1. */
+  isMalformed = false;
   readonly #carrier: StreamCarrier;
-  #receiveWindow = DEFAULT_WINDOW;
-  #uncredited = 0;
+  readonly #window: ReceiveWindow;
   /** Waiting data. Limited by the window of the stream that it came from. */
-  readonly #held = new HeldBytes();
+  readonly #held: HeldBytes;
   /** Ends the stream after all data: trailers, or an empty buffer. `undefined` until the end is known. */
   #last: Buffer | undefined;
   #hasEnded = false;
 
-  constructor(id: number, carrier: StreamCarrier, sendWindow: number) {
+  /** @param budget of the client whose request the stream carries. */
+  constructor(id: number, carrier: StreamCarrier, sendWindow: number, budget: WindowBudget) {
     this.id = id;
     this.#carrier = carrier;
     this.sendWindow = sendWindow;
+    this.#window = new ReceiveWindow(carrier.link, budget);
+    this.#held = new HeldBytes(budget);
   }
 
   /** Whether data waits, because the peer does not read. */
   get isHolding(): boolean {
     return this.#held.length > 0;
-  }
-
-  /** Whether this side has not ended the stream yet. */
-  get isSending(): boolean {
-    return !this.#hasEnded && !this.isClosed;
   }
 
   headers(block: Buffer, isEnd: boolean): void {
@@ -138,17 +139,17 @@ export class Http2Stream {
     const carrier = this.#carrier;
     const held = this.#held;
     while (held.length > 0) {
-      const size = Math.min(held.length, MAX_FRAME_BYTES, this.sendWindow, carrier.sendWindow);
-      if (size <= 0 || carrier.output.isBlocked) {
+      const room = Math.min(MAX_FRAME_BYTES, this.sendWindow, carrier.sendWindow);
+      if (room <= 0 || carrier.output.isBlocked) {
         this.#wait();
         return;
       }
-      const isEnd = size === held.length && this.#last?.length === 0;
+      const piece = held.take(room);
+      const size = piece.length;
+      const isEnd = held.length === 0 && this.#last?.length === 0;
       this.sendWindow -= size;
       carrier.sendWindow -= size;
-      const { bytes, from } = held;
-      carrier.output.frame(DATA, isEnd ? END_STREAM : 0, this.id, bytes, from, from + size);
-      held.drop(size);
+      carrier.output.frame(DATA, isEnd ? END_STREAM : 0, this.id, piece, 0, size);
       carrier.heldBytes -= size;
       this.user?.sent(size);
       if (isEnd) this.#ended();
@@ -168,17 +169,17 @@ export class Http2Stream {
 
   /** Counts received data. @returns `false` if the peer has exceeded its window. */
   takes(byteCount: number): boolean {
-    this.#receiveWindow -= byteCount;
-    return this.#receiveWindow >= 0;
+    return this.#window.take(byteCount);
+  }
+
+  /** Offers the peer the window that earlier streams needed. Called after the request's head. */
+  openWindow(): void {
+    this.#grant(this.#window.open());
   }
 
   /** Received data was forwarded, so the peer may send as much again. */
   credit(byteCount: number): void {
-    this.#uncredited += byteCount;
-    if (this.#uncredited < CREDIT_STEP || this.hasPeerEnded || this.isClosed) return;
-    this.#receiveWindow += this.#uncredited;
-    this.#carrier.output.number(WINDOW_UPDATE, this.id, this.#uncredited);
-    this.#uncredited = 0;
+    if (!this.hasPeerEnded && !this.isClosed) this.#grant(this.#window.credit(byteCount));
   }
 
   /** Closes the stream if both sides have ended it. */
@@ -190,7 +191,14 @@ export class Http2Stream {
   reset(code: number): void {
     if (this.isClosed) return;
     this.#carrier.output.number(RST_STREAM, this.id, code);
+    this.#carrier.resetSent(this.id);
     this.close();
+  }
+
+  /** Ends a stream to an endpoint that is no longer needed. @param code applies unless the response is complete. */
+  abandon(code: number): void {
+    if (!this.hasPeerEnded) this.reset(code);
+    else if (!this.#hasEnded) this.reset(NO_ERROR);
   }
 
   /** Drops waiting data, and reports no further events. */
@@ -200,8 +208,13 @@ export class Http2Stream {
     this.user = undefined;
     this.#carrier.heldBytes -= this.#held.length;
     this.#held.clear();
+    this.#window.close();
     this.#carrier.blocked.delete(this);
     this.#carrier.forget(this);
+  }
+
+  #grant(increment: number): void {
+    if (increment > 0) this.#carrier.output.number(WINDOW_UPDATE, this.id, increment);
   }
 
   #hold(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
@@ -222,7 +235,8 @@ export class Http2Stream {
 
   #ended(): void {
     this.#hasEnded = true;
-    if (this.hasPeerEnded) this.close();
+    if (this.isMalformed) this.reset(PROTOCOL_ERROR);
+    else if (this.hasPeerEnded) this.close();
     // The rest of the request is not needed after the response. Source: RFC 9113, 8.1.
     else if (this.#carrier.answers) this.reset(NO_ERROR);
   }

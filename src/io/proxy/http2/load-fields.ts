@@ -14,7 +14,7 @@ export function reportIn({ loadReport, grpcReport }: ResponseBlock): LoadReport 
 
 /**
  * The block for the client: with the endpoint's report if it asked for one, or with that of the agent beside the endpoint.
- * @param isEnd gRPC calls report in their trailers, and whether or not the client asks: none does.
+ * @param isEnd gRPC calls report in their trailers, whether or not the client asks: none does, but some read the report.
  * @param status of the response so far, as for `attemptEnded`
  */
 export function withReport(
@@ -31,7 +31,7 @@ export function withReport(
     const isHead = reportWish !== "" && block.status >= 200;
     return isHead ? withField(bytes, REPORT_HEADER, orcaReport(ownReport(status))) : bytes;
   }
-  if (reportWish === "") return bytes;
+  if (reportWish === "") return isGrpc ? withField(bytes, GRPC_REPORT, grpcReport) : bytes;
   return withField(withField(bytes, REPORT_HEADER, loadReport), GRPC_REPORT, grpcReport);
 }
 

@@ -153,6 +153,9 @@ test.each<{ what: string; fields: readonly Field[]; because: string; status?: nu
     fields: [...HEAD, ["transfer-encoding", "chunked"]],
     because: "transfer-encoding",
   },
+  { what: "an empty name", fields: [...HEAD, ["", "b"]], because: "name is invalid" },
+  { what: "a name in upper case", fields: [...HEAD, ["A", "b"]], because: "lower case" },
+  { what: "a name with a colon", fields: [...HEAD, ["a:a", "b"]], because: "name is invalid" },
   { what: "a control character", fields: [...HEAD, ["a", "b\r\nc"]], because: "control" },
   {
     what: "a CONNECT",
@@ -165,7 +168,7 @@ test.each<{ what: string; fields: readonly Field[]; because: string; status?: nu
   },
   {
     what: "headers above the limit",
-    fields: [...HEAD, ["a", "b".repeat(40_000)]],
+    fields: [...HEAD, ["a", "b".repeat(66_000)]],
     because: "too large",
     status: 431,
   },

@@ -4,8 +4,10 @@ import type { RoutedPath } from "../../../ports/exchange.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import type { HeadFault } from "../../http1/request-head.ts";
 import type { AdmittedHead } from "../http1/admission.ts";
-import { builder, literalField } from "./block-builder.ts";
+import { builder, literalField, TOO_LARGE } from "./block-builder.ts";
+import { fieldsIn } from "./block-fields.ts";
 import { contentLength, UNKNOWN_LENGTH, WRONG_LENGTH } from "./body-length.ts";
+import { INVALID_NAME } from "./field-names.ts";
 import { grpcTimeoutMs } from "./grpc-timeout.ts";
 import { HeaderReader } from "./header-reader.ts";
 import type { RequestOrigin } from "./request-origin.ts";
@@ -22,7 +24,8 @@ const METHOD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
 
 const SCHEME = /^[A-Za-z][A-Za-z0-9+\-.]*$/;
 
-const GRPC = /^application\/grpc(?:$|[+;])/i;
+/** The content type of gRPC calls, without gRPC-Web. */
+export const GRPC_TYPE = /^application\/grpc(?:$|[+;])/i;
 
 /** A request's header block: the fields that the relay uses, and the block for endpoints. */
 export class RequestBlock implements AdmittedHead {
@@ -99,10 +102,8 @@ export class RequestBlock implements AdmittedHead {
   }
 
   /** All fields that are sent to endpoints. */
-  *fields(): Generator<readonly [name: string, value: string]> {
-    const reader = new HeaderReader();
-    reader.begin(this.bytes, 0, this.bytes.length);
-    while (reader.next()) yield [reader.name.text, reader.value];
+  fields(): Generator<readonly [name: string, value: string]> {
+    return fieldsIn(this.bytes);
   }
 
   /** Joined by commas if there are several, which makes it invalid; `""` without one. Read only when a trace needs it. */
@@ -162,7 +163,7 @@ export class RequestBlock implements AdmittedHead {
         if (Number.isNaN(this.contentLength)) this.#refuse(WRONG_LENGTH);
         return true;
       case "content-type":
-        this.isGrpc = GRPC.test(reader.value);
+        this.isGrpc = GRPC_TYPE.test(reader.value);
         return true;
       case "grpc-timeout":
         this.timeoutMs = grpcTimeoutMs(reader.value);
@@ -180,6 +181,9 @@ export class RequestBlock implements AdmittedHead {
         return false;
       case "proxy-authorization":
         this.proxyAuthorization = reader.value;
+        return false;
+      case "invalid":
+        this.#refuse(INVALID_NAME);
         return false;
       case "hop":
         this.#refuse(`the header ${reader.name.text} does not exist in HTTP/2`);
@@ -260,7 +264,7 @@ export class RequestBlock implements AdmittedHead {
     if (!PATH.test(this.target)) {
       this.#refuse("the path is missing, or holds a space, a control character or a #");
     }
-    if (builder.isOverfull) return { status: 431, message: "its headers are too large" };
+    if (builder.isOverfull) return { status: 431, message: TOO_LARGE };
     return this.fault;
   }
 

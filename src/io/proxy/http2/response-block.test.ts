@@ -58,6 +58,7 @@ test.each<{ what: string; fields: readonly Field[]; because: string }>([
   { what: "a status after a header", fields: [["a", "b"], OK], because: "follows a header" },
   { what: "a pseudo-header of requests", fields: [OK, [":path", "/"]], because: ":path" },
   { what: "an unknown pseudo-header", fields: [OK, [":a", "b"]], because: ":a" },
+  { what: "a name in upper case", fields: [OK, ["A", "b"]], because: "lower case" },
   { what: "a control character", fields: [OK, ["a", "b\nc"]], because: "control character" },
   {
     what: "two lengths",
@@ -71,7 +72,7 @@ test.each<{ what: string; fields: readonly Field[]; because: string }>([
   },
   {
     what: "headers above the limit",
-    fields: [OK, ["a", "b".repeat(40_000)]],
+    fields: [OK, ["a", "b".repeat(66_000)]],
     because: "too large",
   },
 ])("a response with $what is not forwarded", ({ fields, because }) => {

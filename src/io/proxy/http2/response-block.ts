@@ -1,5 +1,6 @@
-import { builder, literalField } from "./block-builder.ts";
+import { builder, literalField, TOO_LARGE } from "./block-builder.ts";
 import { contentLength, UNKNOWN_LENGTH, WRONG_LENGTH } from "./body-length.ts";
+import { INVALID_NAME } from "./field-names.ts";
 import type { HeaderReader } from "./header-reader.ts";
 
 const NOTHING = Buffer.alloc(0);
@@ -43,7 +44,7 @@ export class ResponseBlock {
     if (reader.fault !== "") return undefined;
     builder.finishCopy(reader);
     if (reader.hasControls) block.fault = "a header holds a control character";
-    if (builder.isOverfull) block.fault = "its headers are too large";
+    if (builder.isOverfull) block.fault = TOO_LARGE;
     block.bytes = builder.finish();
     return block;
   }
@@ -69,6 +70,9 @@ export class ResponseBlock {
         return false;
       case "endpoint-load-metrics-bin":
         this.grpcReport = reader.value;
+        return false;
+      case "invalid":
+        this.fault = INVALID_NAME;
         return false;
       case "x-weir-reason":
       case "proxy":

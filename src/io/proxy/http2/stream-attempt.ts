@@ -2,7 +2,17 @@ import type { Traffic } from "../../../core/routing/port-choice.ts";
 import type { AddedHeader } from "../../../ports/exchange.ts";
 import type { UploadPace } from "../upload-pace.ts";
 import type { Http2Stream } from "./http2-stream.ts";
+import type { ClientKeepalive } from "./liveness.ts";
 import type { RequestBlock } from "./request-block.ts";
+import type { WindowBudget } from "./window-budget.ts";
+
+/** A client's connection, as its exchanges use it. */
+export interface StreamClient {
+  /** The peer's IP address; `""` on a unix socket. */
+  readonly address: string;
+  readonly budget: WindowBudget;
+  readonly keepalive: ClientKeepalive;
+}
 
 /** Shared by all attempts of one client's stream. */
 export interface StreamExchange {
@@ -10,25 +20,31 @@ export interface StreamExchange {
   readonly method: string;
   readonly host: string;
   readonly path: string;
+  readonly client: StreamClient;
   /** The client's stream. */
   readonly stream: Http2Stream;
   readonly request: RequestBlock;
   readonly added: AddedHeader | undefined;
   /** The code that ended a gRPC call. */
   grpcStatus: number | undefined;
+  /** Time since a gRPC call with a deadline arrived; 0 for all other requests. */
+  readonly elapsedMs: number;
   readonly pace: UploadPace;
   /** Whether the client has sent the complete body. */
   readonly isUploaded: boolean;
-  /** Whether a part of the body is kept. */
-  readonly hasKept: boolean;
-  /** Sends the received part of the body. Later parts follow as they arrive. */
-  uploadTo(stream: Pick<Http2Stream, "data">): void;
+  /** Whether anything follows the head, or may follow it. */
+  readonly hasBody: boolean;
+  /** Sends the received part of the body to the current attempt. Later parts follow as they arrive. */
+  replay(): void;
   /** An endpoint has accepted this many bytes of the body. */
   uploaded(byteCount: number): void;
   /** Drops the kept bytes, because there will be no retry. */
   forgetBody(): void;
-  /** Ends a partial response with an error, so that the client does not take it for a complete one. */
-  breakOff(status: number, message: string): void;
+  /**
+   * Ends a partial response with an error, so that the client does not take it for a complete one.
+   * @param code resets the stream of a request that is no gRPC call.
+   */
+  breakOff(status: number, message: string, code: number): void;
 }
 
 /** One attempt to get a response for a client's stream, over any version of HTTP. */
@@ -37,6 +53,8 @@ export interface StreamAttempt {
   readonly isSending: boolean;
   /** The client has sent more of its body. @param bytes are borrowed: copy what you keep. */
   upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
+  /** The client has ended its body with trailers. */
+  uploadTrailers(block: Buffer): void;
   /** The client has read this many bytes of the response. */
   credit(byteCount: number): void;
   clientLeft(detail: string): void;

@@ -1,10 +1,16 @@
 import {
+  GRPC_CANCELLED,
   GRPC_DEADLINE_EXCEEDED,
+  GRPC_INTERNAL,
   GRPC_INVALID_ARGUMENT,
+  GRPC_PERMISSION_DENIED,
+  GRPC_RESOURCE_EXHAUSTED,
   GRPC_UNAUTHENTICATED,
   GRPC_UNAVAILABLE,
 } from "../../../core/resilience/grpc-status.ts";
+import type { ReasonFlag } from "../../../ports/exchange.ts";
 import type { Refusal } from "../../http1/refusal.ts";
+import { CANCEL, ENHANCE_YOUR_CALM, INADEQUATE_SECURITY } from "./frames.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import { responseBlock } from "./response-block.ts";
 
@@ -18,12 +24,29 @@ export function grpcCodeOf(status: number): number {
   return status === 400 || status === 431 ? GRPC_INVALID_ARGUMENT : GRPC_UNAVAILABLE;
 }
 
+/** The gRPC code for a stream that its server has reset. Source: gRPC over HTTP/2, Errors. */
+export function grpcCodeOfReset(code: number): number {
+  if (code === CANCEL) return GRPC_CANCELLED;
+  if (code === ENHANCE_YOUR_CALM) return GRPC_RESOURCE_EXHAUSTED;
+  return code === INADEQUATE_SECURITY ? GRPC_PERMISSION_DENIED : GRPC_INTERNAL;
+}
+
 /** Trailers that end a gRPC call. */
 export function trailersOf(code: number, message: string): Buffer {
   return responseBlock([
     ["grpc-status", String(code)],
     ["grpc-message", percentEncoded(message)],
   ]);
+}
+
+/** The whole response of a gRPC call that ends before its first message. */
+export function trailersOnly(code: number, reason: ReasonFlag, message: string): Buffer {
+  const head = responseBlock([
+    [":status", "200"],
+    ["content-type", "application/grpc"],
+    ["x-weir-reason", reason],
+  ]);
+  return Buffer.concat([head, trailersOf(code, message)]);
 }
 
 /** The properties of a request that determine the form of its error response. */
@@ -36,12 +59,7 @@ interface Asked {
 export function refuseStream(stream: Http2Stream, asked: Asked, refusal: Refusal): void {
   const { status, reason, message } = refusal;
   if (asked.isGrpc) {
-    const head = responseBlock([
-      [":status", "200"],
-      ["content-type", "application/grpc"],
-      ["x-weir-reason", reason],
-    ]);
-    stream.headers(Buffer.concat([head, trailersOf(grpcCodeOf(status), message)]), true);
+    stream.headers(trailersOnly(grpcCodeOf(status), reason, message), true);
     return;
   }
   const body = Buffer.from(`${message.slice(0, MAX_MESSAGE_LENGTH)}\n`);

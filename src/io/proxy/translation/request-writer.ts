@@ -1,5 +1,6 @@
 import { BodyFraming, LENGTH } from "../../http1/body-framing.ts";
 import { literalField } from "../http2/block-builder.ts";
+import { GRPC_TYPE } from "../http2/request-block.ts";
 import { fieldsOf } from "./answer-reader.ts";
 
 /** An HTTP/1.1 request in the form of HTTP/2. */
@@ -8,7 +9,12 @@ export interface TranslatedRequest {
   readonly block: Buffer;
   /** Finds the end of its body. */
   readonly body: BodyFraming;
+  readonly isGrpc: boolean;
+  /** Set if the request opens a WebSocket, which is a CONNECT in HTTP/2. Source: RFC 8441. */
+  readonly webSocketKey: string | undefined;
 }
+
+const WEB_SOCKET_KEY = "sec-websocket-key";
 
 /** @param head for an HTTP/1.1 endpoint, with its empty line. */
 export function translateRequest(head: string): TranslatedRequest {
@@ -16,20 +22,29 @@ export function translateRequest(head: string): TranslatedRequest {
   const [method = "", path = ""] = head.slice(0, lineEnd).split(" ");
   const lines = head.slice(lineEnd + 2, -2);
   const fields = fieldsOf(lines);
-  const host = fields.find(([name]) => name === "host")?.[1] ?? "";
-  const length = fields.find(([name]) => name === "content-length")?.[1] ?? "";
-  const isChunked = /^transfer-encoding:/im.test(lines);
+  const field = (wanted: string): string => fields.find(([name]) => name === wanted)?.[1] ?? "";
+  const isWebSocket = /^upgrade: websocket\r$/im.test(lines);
   const blocks = [
-    literalField(":method", method),
+    literalField(":method", isWebSocket ? "CONNECT" : method),
     literalField(":scheme", "http"),
     literalField(":path", path),
-    literalField(":authority", host),
+    literalField(":authority", field("host")),
   ];
+  if (isWebSocket) blocks.push(literalField(":protocol", "websocket"));
   for (const [name, value] of fields) {
-    if (name !== "host") blocks.push(literalField(name, value));
+    const isHandshake = isWebSocket && (name === WEB_SOCKET_KEY || name === "content-length");
+    if (name !== "host" && !isHandshake) blocks.push(literalField(name, value));
   }
-  const body = isChunked
-    ? new BodyFraming("chunked")
-    : new BodyFraming("length", LENGTH.test(length) ? Number(length) : 0);
-  return { method, block: Buffer.concat(blocks), body };
+  return {
+    method,
+    block: Buffer.concat(blocks),
+    body: isWebSocket ? new BodyFraming("until-close") : bodyOf(lines, field("content-length")),
+    isGrpc: GRPC_TYPE.test(field("content-type")),
+    webSocketKey: isWebSocket ? field(WEB_SOCKET_KEY) : undefined,
+  };
+}
+
+function bodyOf(lines: string, length: string): BodyFraming {
+  if (/^transfer-encoding:/im.test(lines)) return new BodyFraming("chunked");
+  return new BodyFraming("length", LENGTH.test(length) ? Number(length) : 0);
 }

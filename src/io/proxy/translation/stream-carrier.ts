@@ -1,18 +1,27 @@
-import { REPORT_HEADER } from "../../../core/balancing/orca-report.ts";
-import { STATUS_CODES } from "../../node-http.ts";
 import {
   type ConnectionUser,
   NotBegun,
   type RequestCarrier,
 } from "../endpoint/endpoint-connection.ts";
 import { AnswerOrder } from "../http2/answer-order.ts";
-import { UNKNOWN_LENGTH } from "../http2/body-length.ts";
 import type { AnswerUser, Http2EndpointConnection } from "../http2/endpoint-connection.ts";
-import { CANCEL, ENHANCE_YOUR_CALM, REFUSED_STREAM } from "../http2/frames.ts";
-import { HeaderReader } from "../http2/header-reader.ts";
+import { CANCEL, ENHANCE_YOUR_CALM, errorName, REFUSED_STREAM } from "../http2/frames.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
-import type { ResponseBlock } from "../http2/response-block.ts";
+import { type ResponseBlock, responseBlock } from "../http2/response-block.ts";
+import { agentBudget } from "../http2/window-budget.ts";
+import { fieldsOf } from "./answer-reader.ts";
+import { Backlog } from "./backlog.ts";
+import { chunkOf, lastChunk } from "./http1-text.ts";
 import { type TranslatedRequest, translateRequest } from "./request-writer.ts";
+import { switchingHead, translateHead } from "./response-writer.ts";
+
+/**
+ * HTTP/2 cannot forward a half-close. A client that has left is noticed when it is written to, so the stream is
+ * cancelled only when it is silent for this long.
+ */
+const HALF_CLOSED_SILENCE_MS = 2_000;
+
+const NOTHING = Buffer.alloc(0);
 
 /**
  * Sends an HTTP/1.1 request to an HTTP/2 endpoint. To the HTTP/1.1 relay, the stream looks like a connection of the
@@ -21,43 +30,54 @@ import { type TranslatedRequest, translateRequest } from "./request-writer.ts";
 export class StreamCarrier implements RequestCarrier, AnswerUser {
   user: ConnectionUser | undefined;
   readonly answeredCount = 0;
+  /** An HTTP/1.1 connection has one stream at a time, which the largest window limits. */
+  readonly budget = agentBudget;
+  /** The HTTP/1.1 relay has timeouts of its own. */
+  readonly maxSilenceMs = Number.POSITIVE_INFINITY;
   readonly #connection: Http2EndpointConnection;
+  readonly #isGrpcPort: boolean;
   #stream: Http2Stream | undefined;
   #request: TranslatedRequest | undefined;
-  #isChunked = false;
   readonly #order = new AnswerOrder();
+  readonly #backlog = new Backlog(this.budget, {
+    write: (part) => this.#pass(this.#isChunked ? chunkOf(part) : part),
+    credit: (byteCount) => this.#stream?.credit(byteCount),
+  });
+  #isChunked = false;
+  #isWebSocket = false;
   /**
    * The last bytes of the response. They wait until the endpoint has ended the stream, because the relay stops
    * watching it after a complete response.
    */
   #lastPiece: Buffer | undefined;
   #hasEnded = false;
-  /** Bytes of the response for which the endpoint's window is still closed, because the client does not read. */
-  #uncredited = 0;
-  #isPaused = false;
+  #halfClose: NodeJS.Timeout | undefined;
 
-  constructor(connection: Http2EndpointConnection) {
+  constructor(connection: Http2EndpointConnection, isGrpcPort: boolean) {
     this.#connection = connection;
+    this.#isGrpcPort = isGrpcPort;
   }
 
   write(head: string, body: Buffer): boolean {
-    if (this.#request === undefined) {
-      this.#request = translateRequest(head);
-      const { block, body: framing } = this.#request;
-      this.#stream = this.#connection.ask(block, framing.isDone, this);
-    }
-    this.#upload(this.#request, body);
+    this.#request ??= this.#ask(translateRequest(head));
+    if (body.length > 0) this.#upload(this.#request, body);
     return this.#stream?.isHolding !== true;
   }
 
-  /** Nothing to do: the end of the body ends the stream. */
-  end(): void {}
+  end(): void {
+    if (this.#isWebSocket) {
+      this.#stream?.data(NOTHING, 0, 0, true);
+      this.#closeWebSocket();
+      return;
+    }
+    this.#halfClose ??= setTimeout(() => {
+      if (this.#backlog.isPaused) this.#halfClose?.refresh();
+      else this.user?.closed(undefined);
+    }, HALF_CLOSED_SILENCE_MS);
+  }
 
   resume(): void {
-    this.#isPaused = false;
-    const byteCount = this.#uncredited;
-    this.#uncredited = 0;
-    if (byteCount > 0) this.#stream?.credit(byteCount);
+    this.#backlog.resume();
   }
 
   doubt(): void {
@@ -66,106 +86,119 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
 
   destroy(): void {
     this.user = undefined;
-    this.#stream?.reset(CANCEL);
+    clearTimeout(this.#halfClose);
+    this.#backlog.clear();
+    this.#stream?.abandon(CANCEL);
   }
 
   answered(block: ResponseBlock, isEnd: boolean): void {
-    this.#hasEnded = isEnd;
     const isHead = !this.#order.hasHead;
-    const fault = this.#order.headers(block, isEnd, this.#request?.method ?? "");
-    if (fault !== "") {
-      this.#close(new Error(fault));
+    if (!this.#accepts(this.#order.headers(block, isEnd, this.#request?.method ?? ""), isEnd))
       return;
-    }
-    if (isHead) this.#sayHead(block);
-    else if (this.#isChunked) this.#say(`0\r\n${linesOf(block.bytes)}\r\n`);
-    if (isEnd) this.#end();
+    if (isHead) this.#passHead(block);
+    if (isEnd) this.#backlog.end(() => this.#finish(isHead ? undefined : block.bytes));
   }
 
   data(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
-    this.#hasEnded = isEnd;
-    const length = to - from;
-    const fault = this.#order.data(length, isEnd);
-    if (fault !== "") {
-      this.#close(new Error(fault));
-      return;
-    }
-    if (length > 0 && this.#isChunked) {
-      const size = Buffer.from(`${length.toString(16)}\r\n`);
-      this.#pass(Buffer.concat([size, bytes.subarray(from, to), Buffer.from("\r\n")]));
-    } else if (length > 0) this.#pass(bytes.subarray(from, to));
-    this.#uncredited += length;
-    if (isEnd && this.#isChunked) this.#say("0\r\n\r\n");
-    if (isEnd) this.#end();
-    else if (!this.#isPaused) this.resume();
+    if (!this.#accepts(this.#order.data(to - from, isEnd), isEnd)) return;
+    this.#backlog.add(bytes, from, to);
+    if (isEnd) this.#backlog.end(() => this.#finish(undefined));
   }
 
   reset(code: number): void {
     // The endpoint buffers too much for slow clients on this connection, so the next request uses another one.
     if (code === ENHANCE_YOUR_CALM) this.#connection.leave();
-    const detail = `it reset the stream with error ${code}`;
-    this.#close(code === REFUSED_STREAM ? new NotBegun(detail) : new Error(detail));
+    this.lost(`it reset the stream with ${errorName(code)}`, code === REFUSED_STREAM);
   }
 
   lost(detail: string, isRefused: boolean): void {
-    this.#close(isRefused ? new NotBegun(detail) : new Error(detail));
+    if (!this.#hasEnded) {
+      this.#close(isRefused ? new NotBegun(detail, "refused") : new Error(detail));
+      return;
+    }
+    // The response is complete, and only the rest of the request is unwanted.
+    this.user?.drained();
+    this.#closeWebSocket();
   }
 
   sent(): void {
-    if (this.#stream?.isHolding === false) this.user?.drained();
+    if (this.#stream?.isHolding !== false) return;
+    this.user?.drained();
+    // The stream closes after this call, if these were its last bytes.
+    if (this.#isWebSocket && this.#hasEnded) queueMicrotask(() => this.#closeWebSocket());
   }
 
   overdue(): void {}
 
-  #upload({ body }: TranslatedRequest, bytes: Buffer): void {
-    if (bytes.length === 0) return;
+  #ask(request: TranslatedRequest): TranslatedRequest {
+    const fault = this.#connection.headFault(request.block);
+    if (fault === "") this.#stream = this.#connection.ask(request.block, request.body.isDone, this);
+    // Like a socket, it reports no failure during a write.
+    else queueMicrotask(() => this.#close(new NotBegun(fault, "too-large")));
+    return request;
+  }
+
+  #upload({ body, isGrpc }: TranslatedRequest, bytes: Buffer): void {
     const runs: number[] = [];
     const end = body.take(bytes, 0, runs);
     if (body.kind !== "chunked") runs.push(0, end);
+    // gRPC servers take trailers of a request for a protocol error, and some close the connection.
+    const hasTrailers = body.isDone && body.trailers !== "" && !isGrpc && !this.#isGrpcPort;
+    const endsWithData = body.isDone && !hasTrailers;
     for (let i = 0; i < runs.length; i += 2) {
-      const isLast = body.isDone && i + 2 === runs.length;
+      const isLast = endsWithData && i + 2 === runs.length;
       this.#stream?.data(bytes, runs[i] ?? 0, runs[i + 1] ?? 0, isLast);
     }
-    if (body.isDone && runs.length === 0) this.#stream?.data(bytes, 0, 0, true);
+    if (endsWithData && runs.length === 0) this.#stream?.data(NOTHING, 0, 0, true);
+    if (hasTrailers) this.#stream?.headers(responseBlock(fieldsOf(body.trailers)), true);
   }
 
-  #sayHead({ status, contentLength, bytes, loadReport }: ResponseBlock): void {
-    let framing = "";
-    if (this.#order.hasHead && !this.#order.isWhole && contentLength === UNKNOWN_LENGTH) {
-      this.#isChunked = !this.#hasEnded;
-      framing = this.#isChunked ? "transfer-encoding: chunked\r\n" : "content-length: 0\r\n";
+  /** @param fault of the latest part of the response; `""` without one. */
+  #accepts(fault: string, isEnd: boolean): boolean {
+    if (fault === "") this.#hasEnded = isEnd;
+    else this.#close(new Error(fault));
+    return fault === "";
+  }
+
+  #passHead(block: ResponseBlock): void {
+    const { hasHead, isWhole } = this.#order;
+    const key = this.#request?.webSocketKey;
+    if (key !== undefined && hasHead && block.status < 300) {
+      this.#isWebSocket = true;
+      this.#pass(switchingHead(block, key));
+      return;
     }
-    const reason = STATUS_CODES[status] ?? "";
-    if (loadReport !== "") framing += `${REPORT_HEADER}: ${loadReport}\r\n`;
-    this.#say(`HTTP/1.1 ${status} ${reason}\r\n${linesOf(bytes)}${framing}\r\n`);
+    const { bytes, isChunked } = translateHead(block, hasHead && !isWhole, this.#hasEnded);
+    this.#isChunked = isChunked;
+    this.#pass(bytes);
   }
 
-  #say(text: string): void {
-    this.#pass(Buffer.from(text, "latin1"));
+  /** @returns `false` to pause. */
+  #pass(bytes: Buffer): boolean {
+    this.#halfClose?.refresh();
+    if (this.#hasEnded || !this.#order.isWhole || !this.#backlog.isEmpty)
+      return this.user?.received(bytes) ?? true;
+    this.#lastPiece = Buffer.from(bytes);
+    return true;
   }
 
-  #pass(bytes: Buffer): void {
-    if (this.#order.isWhole && !this.#hasEnded) this.#lastPiece = Buffer.from(bytes);
-    else if (this.user?.received(bytes) === false) this.#isPaused = true;
-  }
-
-  #end(): void {
+  #finish(trailers: Buffer | undefined): void {
     if (this.#lastPiece !== undefined) this.#pass(this.#lastPiece);
+    if (this.#isChunked) this.#pass(lastChunk(trailers));
     this.user?.endpointEnded();
+    // The stream closes after this call, if the client has ended its side.
+    if (this.#isWebSocket) queueMicrotask(() => this.#closeWebSocket());
   }
 
-  #close(error: Error): void {
-    this.user?.closed(error);
+  /** A WebSocket is over when both sides have ended it, and the client has all data. */
+  #closeWebSocket(): void {
+    if (this.#isWebSocket && this.#stream?.isClosed === true && this.#backlog.isEmpty)
+      this.#close(undefined);
   }
-}
 
-/** Converts fields to header lines of HTTP/1.1. */
-function linesOf(bytes: Buffer): string {
-  const reader = new HeaderReader();
-  let lines = "";
-  reader.begin(bytes, 0, bytes.length);
-  while (reader.next()) {
-    if (reader.name.kind !== ":status") lines += `${reader.name.text}: ${reader.value}\r\n`;
+  #close(error: Error | undefined): void {
+    const { user } = this;
+    this.destroy();
+    user?.closed(error);
   }
-  return lines;
 }

@@ -6,40 +6,61 @@ import type { Http2Pool, StreamWaiter } from "../http2/connection-pool.ts";
 import type { Http2EndpointConnection } from "../http2/endpoint-connection.ts";
 import { StreamCarrier } from "./stream-carrier.ts";
 
-/** Provides an HTTP/1.1 request with a stream to an HTTP/2 endpoint. */
+/** Provides one HTTP/1.1 request with a stream to an HTTP/2 endpoint. */
 export class StreamRequestPool implements RequestPool, StreamWaiter {
   readonly heads = new ResponseHeads();
   readonly #pool: Http2Pool;
-  #waiter: ConnectionWaiter | undefined;
+  readonly #fallback: (() => RequestPool) | undefined;
+  /** Set once the request uses the fallback. */
+  #http1: RequestPool | undefined;
+  #waiting: { readonly waiter: ConnectionWaiter; readonly limits: AttemptLimits } | undefined;
 
-  constructor(pool: Http2Pool) {
+  /** @param fallback for a WebSocket: HTTP/1.1 on the same port, if the endpoint accepts none as a stream. */
+  constructor(pool: Http2Pool, fallback?: () => RequestPool) {
     this.#pool = pool;
+    this.#fallback = fallback;
   }
 
   isFull(limits: AttemptLimits): boolean {
-    return this.#pool.isFull(limits);
+    return (this.#http1 ?? this.#pool).isFull(limits);
   }
 
   take(waiter: ConnectionWaiter, limits: AttemptLimits): RequestCarrier | undefined {
-    this.#waiter = waiter;
     const connection = this.#pool.take(this, limits);
-    return connection === undefined ? undefined : new StreamCarrier(connection);
+    if (connection !== undefined) return this.#carrierOn(connection, waiter, limits);
+    this.#waiting = { waiter, limits };
+    return undefined;
   }
 
-  forget(): void {
+  forget(waiter: ConnectionWaiter): void {
     this.#pool.forget(this);
+    this.#http1?.forget(waiter);
   }
 
-  /** The stream has already ended with the response. */
-  release(connection: RequestCarrier): void {
-    connection.user = undefined;
+  release(connection: RequestCarrier, keepAliveSeconds?: number): void {
+    if (this.#http1 === undefined) connection.destroy();
+    else this.#http1.release(connection, keepAliveSeconds);
   }
 
   connected(connection: Http2EndpointConnection): void {
-    this.#waiter?.connected(new StreamCarrier(connection));
+    if (this.#waiting === undefined) return;
+    const { waiter, limits } = this.#waiting;
+    const carrier = this.#carrierOn(connection, waiter, limits);
+    if (carrier !== undefined) waiter.connected(carrier);
   }
 
   connectFailed(error: Error): void {
-    this.#waiter?.connectFailed(error);
+    this.#waiting?.waiter.connectFailed(error);
+  }
+
+  #carrierOn(
+    connection: Http2EndpointConnection,
+    waiter: ConnectionWaiter,
+    limits: AttemptLimits,
+  ): RequestCarrier | undefined {
+    if (this.#fallback === undefined || connection.acceptsWebSockets)
+      return new StreamCarrier(connection, this.#pool.target.protocol === "grpc");
+    this.#http1 = this.#fallback();
+    return this.#http1.take(waiter, limits);
   }
 }

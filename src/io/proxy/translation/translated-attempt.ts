@@ -13,15 +13,19 @@ import { INTERNAL_ERROR } from "../http2/frames.ts";
 import type { StreamAttempt, StreamExchange } from "../http2/stream-attempt.ts";
 import { LazyTimer } from "../lazy-timer.ts";
 import { AnswerReader } from "./answer-reader.ts";
+import { Backlog } from "./backlog.ts";
+import { chunkOf, lastChunk } from "./http1-text.ts";
 
 const NOTHING = Buffer.alloc(0);
+
+/** Servers may refuse these without a length, even if they have no body. Source: RFC 9110, 8.6. */
+const WITH_CONTENT: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
 
 /**
  * One attempt to get a response for an HTTP/2 client from an HTTP/1.1 endpoint. To the HTTP/1.1 relay, the stream
  * looks like a client's connection.
  */
 export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
-  readonly isSending = true;
   /** Empty, because X-Forwarded-For already contains the client's address. */
   readonly address = "";
   readonly scheme = "http";
@@ -33,13 +37,20 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
   #inner: Http1Exchange | undefined;
   #answer: AnswerReader | undefined;
   #isChunked = false;
-  /** Bytes of the body for which the client's window is still closed. */
-  #uncredited = 0;
+  readonly #backlog: Backlog;
   #wasBlocked = false;
 
   constructor(exchange: StreamExchange, pools: EndpointPools) {
     this.#exchange = exchange;
     this.#pools = pools;
+    this.#backlog = new Backlog(exchange.client.budget, {
+      write: (part) => this.#send(this.#isChunked ? chunkOf(part) : part),
+      credit: (byteCount) => exchange.uploaded(byteCount),
+    });
+  }
+
+  get isSending(): boolean {
+    return this.#inner?.upload.isSending === true;
   }
 
   start(
@@ -50,9 +61,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
     listener: AttemptListener,
   ): void {
     const exchange = this.#exchange;
-    const hasBody = exchange.hasKept || !exchange.isUploaded;
-    const text = headText(exchange, hasBody);
-    const head = RequestHead.read(text);
+    const head = RequestHead.read(headText(exchange));
     if (!(head instanceof RequestHead)) {
       listener.attemptEnded("client-invalid", 0, head.message);
       return;
@@ -65,7 +74,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
     this.#inner = new Http1Exchange(this.#pools, this, head, exchange);
     const { added } = exchange;
     if (added !== undefined) this.#inner.addHeader(added.name, added.values);
-    exchange.uploadTo(this);
+    exchange.replay();
     this.#inner.attempt(target, limits, route, timeoutMs, {
       wantsReport: listener.wantsReport,
       reported: (report) => listener.reported(report),
@@ -76,28 +85,20 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
       attemptEnded: (end, status, detail) => {
         // A running timer would keep the request in memory.
         this.timer.end();
+        this.#backlog.clear();
+        this.#inner = undefined;
         listener.attemptEnded(end, status, detail);
       },
     });
   }
 
   upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
-    this.data(bytes, from, to, isEnd);
+    this.#backlog.add(bytes, from, to);
+    if (isEnd) this.#endUpload(undefined);
   }
 
-  /** Sends a part of the client's body with the framing of HTTP/1.1. */
-  data(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
-    const inner = this.#inner;
-    if (inner === undefined) return;
-    const part = bytes.subarray(from, to);
-    if (!this.#isChunked) inner.take(part, 0);
-    else if (part.length > 0) {
-      const size = Buffer.from(`${part.length.toString(16)}\r\n`);
-      inner.take(Buffer.concat([size, part, Buffer.from("\r\n")]), 0);
-    }
-    if (isEnd && this.#isChunked) inner.take(Buffer.from("0\r\n\r\n"), 0);
-    this.#uncredited += part.length;
-    if (!inner.isFull) this.resume();
+  uploadTrailers(block: Buffer): void {
+    this.#endUpload(block);
   }
 
   /** The client has read more of the response. */
@@ -140,9 +141,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
   readOn(): void {}
 
   resume(): void {
-    const byteCount = this.#uncredited;
-    this.#uncredited = 0;
-    if (byteCount > 0) this.#exchange.uploaded(byteCount);
+    this.#backlog.resume();
   }
 
   end(): void {}
@@ -152,22 +151,40 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
   cut(): void {
     if (this.#answer?.isDone !== true) this.#exchange.stream.reset(INTERNAL_ERROR);
   }
+
+  #endUpload(trailers: Buffer | undefined): void {
+    if (this.#isChunked) this.#backlog.end(() => this.#send(lastChunk(trailers)));
+  }
+
+  /** @returns `false` to pause. */
+  #send(bytes: Buffer): boolean {
+    this.#inner?.take(bytes, 0);
+    return this.#inner?.isFull !== true;
+  }
 }
 
 /** The head of the request as an HTTP/1.1 client would send it. */
-function headText({ method, path, host, request }: StreamExchange, hasBody: boolean): string {
+function headText({ method, path, host, request, hasBody }: StreamExchange): string {
   let lines = `${method} ${path} HTTP/1.1\r\nhost: ${host}\r\n`;
-  let cookies = "";
-  let hasLength = false;
+  const cookies: string[] = [];
+  let length = "";
+  let hasTrailers = false;
   for (const [name, value] of request.fields()) {
     if (name.startsWith(":") || name === "host") continue;
     // Clients may split cookies into several fields. Source: RFC 9113, 8.2.3.
-    if (name === "cookie") cookies += cookies === "" ? value : `; ${value}`;
+    if (name === "cookie") cookies.push(value);
+    else if (name === "content-length") length = value;
     else lines += `${name}: ${value}\r\n`;
-    hasLength ||= name === "content-length";
+    hasTrailers ||= name === "trailer";
   }
   if (request.reportWish !== "") lines += `${REPORT_WISH.name}: ${request.reportWish}\r\n`;
-  if (cookies !== "") lines += `cookie: ${cookies}\r\n`;
-  if (hasBody && !hasLength) lines += "transfer-encoding: chunked\r\n";
-  return `${lines}\r\n`;
+  if (cookies.length > 0) lines += `cookie: ${cookies.join("; ")}\r\n`;
+  return `${lines}${framingLine(method, hasBody && (length === "" || hasTrailers), length)}\r\n`;
+}
+
+/** @param isChunked also for a known length if trailers are announced, because only a chunked body can have them. */
+function framingLine(method: string, isChunked: boolean, length: string): string {
+  if (isChunked) return "transfer-encoding: chunked\r\n";
+  if (length !== "") return `content-length: ${length}\r\n`;
+  return WITH_CONTENT.has(method) ? "content-length: 0\r\n" : "";
 }

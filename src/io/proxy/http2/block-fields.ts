@@ -1,0 +1,34 @@
+import { literalField } from "./block-builder.ts";
+import { HeaderReader } from "./header-reader.ts";
+
+/** Counts for each field in the size of a header list. Source: RFC 9113, 6.5.2. */
+const FIELD_OVERHEAD_BYTES = 32;
+
+/** The fields of a self-contained block. */
+export function* fieldsIn(block: Buffer): Generator<readonly [name: string, value: string]> {
+  const reader = new HeaderReader();
+  reader.begin(block, 0, block.length);
+  while (reader.next()) yield [reader.name.text, reader.value];
+}
+
+/** The size that SETTINGS_MAX_HEADER_LIST_SIZE limits. */
+export function listBytes(block: Buffer): number {
+  let bytes = 0;
+  for (const [name, value] of fieldsIn(block))
+    bytes += name.length + value.length + FIELD_OVERHEAD_BYTES;
+  return bytes;
+}
+
+/** @returns a self-contained block in which the fields of this name have another value. */
+export function withValue(block: Buffer, name: string, value: string): Buffer {
+  const reader = new HeaderReader();
+  const fields: Buffer[] = [];
+  reader.begin(block, 0, block.length);
+  while (reader.next()) {
+    const isReplaced = reader.name.text === name;
+    fields.push(
+      isReplaced ? literalField(name, value) : block.subarray(reader.fieldStart, reader.fieldEnd),
+    );
+  }
+  return Buffer.concat(fields);
+}

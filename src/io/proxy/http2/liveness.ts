@@ -1,0 +1,58 @@
+/** An endpoint is probed after this much silence, for a client that uses keepalive. */
+export const KEEPALIVE_SILENCE_MS = 5_000;
+
+/** Source: the default keepalive timeout of gRPC's libraries. */
+export const PROBE_TIMEOUT_MS = 20_000;
+
+/** Tells a frozen endpoint from one whose streams are only silent. */
+export class Liveness {
+  silentMs = 0;
+  /** Value of `silentMs` when the probe was sent. */
+  #probedAtMs: number | undefined;
+
+  /** The endpoint has shown a sign of life, or none is expected. */
+  heard(): void {
+    this.silentMs = 0;
+    this.#probedAtMs = undefined;
+  }
+
+  /** Called while a stream finds the silence too long. @returns what to do. */
+  check(): "probe" | "wait" | "give-up" {
+    if (this.#probedAtMs === undefined) {
+      this.#probedAtMs = this.silentMs;
+      return "probe";
+    }
+    return this.silentMs - this.#probedAtMs < PROBE_TIMEOUT_MS ? "wait" : "give-up";
+  }
+}
+
+/** Long enough for this agent to probe its own endpoints, and to give up on them. */
+const PROBED_FOR_MS = KEEPALIVE_SILENCE_MS + PROBE_TIMEOUT_MS + 5_000;
+
+/**
+ * Whether a client uses keepalive. The agent answers its pings, so the agent must also notice a frozen endpoint for it.
+ * Other clients are more patient: they would wait for an endpoint that computes, or that stands at a breakpoint.
+ */
+export class ClientKeepalive {
+  #leftMs = 0;
+  #sentBytes = 0;
+
+  get isUsed(): boolean {
+    return this.#leftMs > 0;
+  }
+
+  /** @param sentBytes data sent to the client so far. A ping that follows data only measures the bandwidth. */
+  pinged(sentBytes: number): void {
+    if (sentBytes === this.#sentBytes) this.#leftMs = Number.POSITIVE_INFINITY;
+    this.#sentBytes = sentBytes;
+  }
+
+  /** The client is another agent, which probes on behalf of its own clients. */
+  probed(): void {
+    this.#leftMs = Math.max(this.#leftMs, PROBED_FOR_MS);
+  }
+
+  waited(elapsedMs: number): void {
+    this.#leftMs -= elapsedMs;
+  }
+}

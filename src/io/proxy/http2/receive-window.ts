@@ -1,0 +1,110 @@
+import { DEFAULT_WINDOW } from "./frames.ts";
+import { MAX_STREAM_WINDOW, type WindowBudget } from "./window-budget.ts";
+
+/** Half a window within this many round trips means that the window limits the transfer. Source: QUIC in Chromium. */
+const GROW_BELOW_ROUND_TRIPS = 2;
+
+/** Far enough from the threshold above that a steady transfer keeps its window. */
+const SHRINK_ABOVE_ROUND_TRIPS = 16;
+
+/** On loopback, a turn of the event loop takes longer than the network. */
+const MIN_ROUND_TRIP_MS = 1;
+
+/** For each stream that needed less. After about thirty small ones, new streams start with the default again. */
+const INITIAL_WINDOW_DECAY = 7 / 8;
+
+/** What the streams of one connection have learned about the path to their peer. */
+export class Link {
+  /** 0 until it is measured. */
+  roundTripMs = 0;
+  /** The window that recent streams needed. New ones start with it, which saves the round trips of growing. */
+  initialWindow = DEFAULT_WINDOW;
+  readonly #createdAtMs = this.nowMs();
+
+  nowMs(): number {
+    return performance.now();
+  }
+
+  /** The peer has acknowledged settings. The first time, these were sent when the connection began. */
+  acknowledged(): void {
+    this.roundTripMs ||= Math.max(MIN_ROUND_TRIP_MS, this.nowMs() - this.#createdAtMs);
+  }
+}
+
+/**
+ * How much a peer may send on one stream. The window follows the bandwidth-delay product of the data that was
+ * forwarded, so it grows only while the other side reads.
+ */
+export class ReceiveWindow {
+  size = DEFAULT_WINDOW;
+  readonly #link: Link;
+  readonly #budget: WindowBudget;
+  /** Bytes that the peer may send now. */
+  #left = DEFAULT_WINDOW;
+  #receivedBytes = 0;
+  /** Bytes that were forwarded since the last update, and when that was. */
+  #uncredited = 0;
+  #sinceMs = 0;
+
+  constructor(link: Link, budget: WindowBudget) {
+    this.#link = link;
+    this.#budget = budget;
+  }
+
+  /** Called when the stream opens. @returns the increment for the peer; 0 for none. */
+  open(): number {
+    const { initialWindow } = this.#link;
+    if (initialWindow === DEFAULT_WINDOW) return 0;
+    const increment = this.#resize(initialWindow);
+    this.#left += increment;
+    return increment;
+  }
+
+  /** Counts received data. @returns `false` if the peer has exceeded its window. */
+  take(byteCount: number): boolean {
+    if (this.#receivedBytes === 0) this.#sinceMs = this.#link.nowMs();
+    this.#receivedBytes += byteCount;
+    this.#left -= byteCount;
+    return this.#left >= 0;
+  }
+
+  /** Counts forwarded data. @returns the increment for the peer, for half a window at a time; 0 for none. */
+  credit(byteCount: number): number {
+    this.#uncredited += byteCount;
+    const forwarded = this.#uncredited;
+    if (forwarded < this.size >> 1) return 0;
+    const nowMs = this.#link.nowMs();
+    const increment = forwarded + this.#resize(this.#nextSize(nowMs - this.#sinceMs));
+    this.#uncredited = 0;
+    this.#sinceMs = nowMs;
+    this.#left += increment;
+    return increment;
+  }
+
+  /** Called once, when the stream closes. */
+  close(): void {
+    const link = this.#link;
+    if (this.size === DEFAULT_WINDOW && link.initialWindow === DEFAULT_WINDOW) return;
+    const needed = Math.min(this.size, this.#receivedBytes);
+    const decayed = Math.floor(link.initialWindow * INITIAL_WINDOW_DECAY);
+    link.initialWindow = Math.max(DEFAULT_WINDOW, needed, decayed);
+    this.#resize(DEFAULT_WINDOW);
+  }
+
+  #nextSize(elapsedMs: number): number {
+    const { roundTripMs } = this.#link;
+    if (elapsedMs < roundTripMs * GROW_BELOW_ROUND_TRIPS) return this.size * 2;
+    if (elapsedMs <= roundTripMs * SHRINK_ABOVE_ROUND_TRIPS) return this.size;
+    // Credit cannot be taken back, only withheld.
+    return Math.max(DEFAULT_WINDOW, this.size - (this.size >> 1));
+  }
+
+  /** Takes at most half of the free budget, so that later streams get a share. @returns the change. */
+  #resize(wanted: number): number {
+    const size = Math.min(wanted, MAX_STREAM_WINDOW, this.size + (this.#budget.freeBytes >> 1));
+    const change = size - this.size;
+    this.#budget.resized(this.size, size);
+    this.size = size;
+    return change;
+  }
+}

@@ -1,0 +1,29 @@
+import { isForbiddenTrailer } from "../../http1/chunk-scanner.ts";
+import { builder } from "./block-builder.ts";
+import type { HeaderReader } from "./header-reader.ts";
+
+/**
+ * Reads the trailers of a request, to their end even if they are invalid. Fields that could change the length or the
+ * target of the request are dropped.
+ *
+ * @returns the self-contained block for endpoints; `undefined` if it is invalid, or if `reader.fault` is set.
+ */
+export function readTrailers(
+  reader: HeaderReader,
+  source: Buffer,
+  from: number,
+  to: number,
+): Buffer | undefined {
+  let isValid = true;
+  builder.begin(source);
+  reader.begin(source, from, to);
+  while (reader.next()) {
+    const { kind, text } = reader.name;
+    if (kind === "invalid" || kind.startsWith(":")) isValid = false;
+    if (kind === "hop" || isForbiddenTrailer(text, true)) builder.drop(reader);
+    else builder.keep(reader);
+  }
+  if (reader.fault !== "") return undefined;
+  builder.finishCopy(reader);
+  return isValid && !reader.hasControls && !builder.isOverfull ? builder.finish() : undefined;
+}

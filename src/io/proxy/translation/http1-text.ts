@@ -1,0 +1,22 @@
+import { fieldsIn } from "../http2/block-fields.ts";
+
+const LINE_END = Buffer.from("\r\n");
+
+/** The fields of a self-contained block as header lines. @param without names a field to omit. */
+export function linesOf(block: Buffer, without = ""): string {
+  let lines = "";
+  for (const [name, value] of fieldsIn(block)) {
+    if (name !== ":status" && name !== without) lines += `${name}: ${value}\r\n`;
+  }
+  return lines;
+}
+
+/** @param part must not be empty. */
+export function chunkOf(part: Buffer): Buffer {
+  return Buffer.concat([Buffer.from(`${part.length.toString(16)}\r\n`), part, LINE_END]);
+}
+
+/** The end of a chunked body. @param trailers a self-contained block. */
+export function lastChunk(trailers?: Buffer): Buffer {
+  return Buffer.from(`0\r\n${trailers === undefined ? "" : linesOf(trailers)}\r\n`, "latin1");
+}

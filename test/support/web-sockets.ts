@@ -1,0 +1,72 @@
+import { createServer as createHttp1Server, type IncomingMessage } from "node:http";
+import { createServer as createHttp2Server } from "node:http2";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { Duplex } from "node:stream";
+import { onTestFinished } from "vitest";
+import { WebSocket, WebSocketServer } from "ws";
+import type { TestProxy } from "./proxy.ts";
+
+/** What a port speaks: HTTP/1.1; HTTP/2 with WebSockets as streams; both versions, without those; HTTP/2 without them. */
+export type Upgrades = "http1" | "streams" | "both" | "none";
+
+/** Runs an instance that echoes WebSocket messages until the test ends. @returns its port. */
+export async function webSocketInstance(upgrades: Upgrades): Promise<number> {
+  const http1 = createHttp1Server();
+  const echoing = new WebSocketServer({ server: http1 });
+  echoing.on("connection", (socket) => socket.on("message", (data) => socket.send(data)));
+  const http2 = createHttp2Server({ settings: { enableConnectProtocol: upgrades === "streams" } });
+  http2.on("sessionError", () => {});
+  http2.on("stream", (stream, headers) => {
+    stream.on("error", () => {});
+    const isValid = headers[":protocol"] === "websocket" && !("sec-websocket-key" in headers);
+    stream.respond({ ":status": isValid ? 200 : 400 });
+    // `ws` knows only the handshake of HTTP/1.1, so it gets one, and its response is dropped.
+    const write = stream.write;
+    stream.write = () => Boolean(Object.assign(stream, { write }));
+    const key = { upgrade: "websocket", "sec-websocket-key": Buffer.alloc(16).toString("base64") };
+    const request = { method: "GET", url: "/", headers: { ...headers, ...key } };
+    echoing.handleUpgrade(
+      request as unknown as IncomingMessage,
+      stream,
+      Buffer.alloc(0),
+      (socket) => echoing.emit("connection", socket),
+    );
+  });
+  const sockets = new Set<Socket>();
+  const server = createServer((socket) => {
+    sockets.add(socket.on("error", () => {}));
+    if (upgrades !== "both") {
+      (upgrades === "http1" ? http1 : http2).emit("connection", socket);
+      return;
+    }
+    socket.once("data", (first: Buffer) => {
+      socket.pause().unshift(first);
+      const isHttp2 = first.toString("latin1").startsWith("PRI ");
+      // Node's HTTP/2 server would read the socket's handle, and miss the first bytes.
+      if (isHttp2) http2.emit("connection", Duplex.from({ readable: socket, writable: socket }));
+      else http1.emit("connection", socket.resume());
+    });
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  return (server.address() as AddressInfo).port;
+}
+
+/** Sends one message, and closes after the reply. @returns the reply, or the body of a refusal. */
+export function echoOnce({ address }: TestProxy, text: string): Promise<string> {
+  const socket = new WebSocket(`ws://${address}/`, { headers: { host: "orders.weir" } });
+  onTestFinished(() => socket.terminate());
+  return new Promise((resolve, reject) => {
+    socket.on("error", reject).on("open", () => socket.send(text));
+    socket.on("unexpected-response", (_, response) => {
+      response.toArray().then((pieces) => resolve(pieces.join("")), reject);
+    });
+    socket.on("message", (data) => {
+      socket.on("close", (code) => resolve(code === 1_000 ? String(data) : `closed: ${code}`));
+      socket.close(1_000);
+    });
+  });
+}
