@@ -2,7 +2,7 @@ import type { Endpoint } from "./endpoint.ts";
 import { isThisMachine } from "./loopback.ts";
 
 /**
- * A loopback address that nobody asked for is valid on one machine only, so its registration id ends in a tag of that machine.
+ * A loopback address that is only a default is valid on one machine only, so its registration id ends in a tag of that machine.
  * The id carries it, because replicas and files of every release keep the id unchanged, and it is no data of the user's.
  */
 const MARK = "@machine-";

@@ -4,6 +4,7 @@ import type { Refusal } from "../../http1/refusal.ts";
 import { HeaderReader } from "./header-reader.ts";
 import { Http2Stream } from "./http2-stream.ts";
 import { refuseStream, trailersOf } from "./stream-refusal.ts";
+import { WindowBudget } from "./window-budget.ts";
 
 function fieldsOf(block: Buffer): Record<string, string> {
   const reader = new HeaderReader();
@@ -33,7 +34,7 @@ test("a long message is truncated and stays valid", () => {
 /** @returns the content of a stream: header blocks as fields, and data unchanged. */
 function refuse(asked: { readonly method: string; readonly isGrpc: boolean }, status: number) {
   const carrier = new FakeCarrier(1_000, true);
-  const stream = new Http2Stream(1, carrier, 1_000);
+  const stream = new Http2Stream(1, carrier, 1_000, new WindowBudget(0));
   stream.hasPeerEnded = true;
   const blocks: Buffer[] = [];
   carrier.output.headers = (_flags, _id, block) => void blocks.push(block);
