@@ -11,6 +11,9 @@ import { broken, record, type SnapshotName } from "./snapshot.ts";
 /** Until a leader is elected, traffic is reported and the alarm is raised. */
 const WARM_UP_MS = 15_000;
 
+/** Some fields appear only after later probes have changed the mesh, or after an alarm was raised. */
+const ROUNDS = 45;
+
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
 async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
@@ -18,13 +21,19 @@ async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
   const seen = { json: new Set<string>(), metrics: new Set<string>() };
   try {
     await delay(WARM_UP_MS);
-    for (const probe of PROBES) {
-      const lines = await linesOf(probe, mesh).catch((error: unknown) => {
-        say(`no answer from ${probe.name}: ${error}`);
-        process.exitCode = 1;
-        return [];
-      });
-      for (const line of lines) seen[probe.snapshot].add(line);
+    let open = PROBES;
+    for (let round = 0; round < ROUNDS && open.length > 0; round++) {
+      if (round > 0) await delay(1_000);
+      for (const probe of open) {
+        const lines = await linesOf(probe, mesh).catch((error: unknown) => {
+          say(`no answer from ${probe.name}: ${error}`);
+          process.exitCode = 1;
+          return [];
+        });
+        for (const line of lines) seen[probe.snapshot].add(line);
+      }
+      const missing = [...broken("json", seen.json), ...broken("metrics", seen.metrics)];
+      open = PROBES.filter(({ name }) => missing.some((line) => line.startsWith(`${name} | `)));
     }
     return seen;
   } finally {

@@ -116,8 +116,10 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     await waitUntil("it is ready", LIMIT_MS, async () =>
       /\[\+\]synced ok\n.*\n\[\+\]bus ok\n/.test(await page(one, "/readyz?verbose")),
     );
-    const well = await weirCheck("--server", here);
-    expect(well.ids).toEqual(["nothing-registered"]);
+    // Each replica settles by its own clock.
+    await expect
+      .poll(async () => (await weirCheck("--server", here)).ids, { timeout: LIMIT_MS })
+      .toEqual(["nothing-registered"]);
     const members = new WeirProcess(["members", "--server", here, "-o", "json"]);
     expect(await members.exited).toBe(0);
     expect(JSON.parse(members.stdout)).toMatchObject({

@@ -25,7 +25,7 @@ test("a program that the agent started is not ended by systemd before its drain 
 test.each([
   { unit: "weir-server", starts: /^ExecStart=\/usr\/bin\/env weir server$/m },
   { unit: "weir-agent", starts: /^ExecStart=\/usr\/bin\/env weir agent --config \S+$/m },
-])("$unit.service is a unit that systemd accepts, without rights", ({ unit, starts }) => {
+])("$unit is a unit that systemd accepts, without rights", ({ unit, starts }) => {
   const path = fileURLToPath(new URL(`../../packaging/systemd/${unit}.service`, import.meta.url));
   const text = readFileSync(path, "utf8");
   expect(text).toMatch(starts);

@@ -179,5 +179,7 @@ function send(pid: number, name: NodeJS.Signals): void {
 }
 
 function cannotStart(program: string, error: Error): MeshError {
-  return new MeshError("INTERNAL", `cannot start ${program}: ${error.message}`, { cause: error });
+  const isMissing = "code" in error && error.code === "ENOENT";
+  const why = isMissing ? "there is no such program; check its name and PATH" : error.message;
+  return new MeshError("INTERNAL", `cannot start ${program}: ${why}`, { cause: error });
 }
