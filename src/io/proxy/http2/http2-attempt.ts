@@ -126,7 +126,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
 
   credit(byteCount: number): void {
     this.#stream?.credit(byteCount);
-    if (this.#phase === "relaying") this.#moved();
+    if (this.#phase === "relaying" && this.#exchange.stream.isHolding) this.#moved();
   }
 
   answered(block: ResponseBlock, isEnd: boolean): void {

@@ -13,6 +13,9 @@ const MIN_ROUND_TRIP_MS = 1;
 /** For each stream that needed less. After about thirty small ones, new streams start with the default again. */
 const INITIAL_WINDOW_DECAY = 7 / 8;
 
+/** A stream is timed from this size on, so that small messages do not read the clock. */
+const SMALL_BYTES = 8 * 1024;
+
 /** What the streams of one connection have learned about the path to their peer. */
 export class Link {
   /** 0 until it is measured. */
@@ -62,8 +65,9 @@ export class ReceiveWindow {
 
   /** Counts received data. @returns `false` if the peer has exceeded its window. */
   take(byteCount: number): boolean {
-    if (this.#receivedBytes === 0) this.#sinceMs = this.#link.nowMs();
+    const wasSmall = this.#receivedBytes < SMALL_BYTES;
     this.#receivedBytes += byteCount;
+    if (wasSmall && this.#receivedBytes >= SMALL_BYTES) this.#sinceMs = this.#link.nowMs();
     this.#left -= byteCount;
     return this.#left >= 0;
   }
