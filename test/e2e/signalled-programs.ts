@@ -15,6 +15,7 @@ export interface SignalledProgram {
 
 export type ProgramMaker = (folder: string, port: number) => Promise<SignalledProgram>;
 
+/** nginx and gunicorn run without keep-alive, as docs/joining.md advises: their reloads close idle connections unannounced. */
 export const SIGNALLED_PROGRAMS: readonly ProgramMaker[] = [nginx, gunicorn, node];
 
 /** With a master and two workers, as in its image. */
@@ -31,6 +32,7 @@ pid nginx.pid;
 events {}
 http {
   access_log off;
+  keepalive_timeout 0;
   ${temps.map((kind) => `${kind}_temp_path temp/${kind};`).join(" ")}
   server {
     listen 127.0.0.1:${port};
@@ -55,7 +57,7 @@ async function gunicorn(folder: string, port: number): Promise<SignalledProgram>
     reload: "SIGHUP",
     stop: "SIGTERM",
     command: [...(await gunicornCommand(port)), "--config", path],
-    configure: (name) => writeFile(path, `raw_env = ["NAME=${name}"]\n`),
+    configure: (name) => writeFile(path, `keepalive = 0\nraw_env = ["NAME=${name}"]\n`),
   };
 }
 
