@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { request as httpRequest, type IncomingMessage } from "node:http";
+import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { MAX_HEAD_BYTES } from "../../src/io/http1/request-head.ts";
 import { ask, echo } from "../support/http-client.ts";
@@ -185,4 +186,19 @@ test("a service that speaks another version than it was registered with is told 
   expect(headers["grpc-message"]).toContain("it speaks HTTP/1.1 on this port, and no HTTP/2");
   const { port } = await startHttp2Server(echoHttp2);
   expect((await ask(await proxyTo(port, "http1"))).body).toContain("with protocol: grpc, or http2");
+});
+
+test("HTTP/1.1 to HTTP/2: a response before the end of its request keeps the connection", async () => {
+  const proxy = await oldToNew(({ url }, response) => void response.end(`got ${url}`));
+  const socket = connect(proxy.port, "127.0.0.1");
+  onTestFinished(() => void socket.destroy());
+  let received = "";
+  socket.on("data", (piece: Buffer) => {
+    received += piece;
+  });
+  socket.write("POST /a HTTP/1.1\r\nhost: orders.weir\r\ncontent-length: 1\r\n\r\n");
+  await waitUntil("the first is answered", PATIENCE_MS, () => received.endsWith("0\r\n\r\n"));
+  socket.write("xGET /b HTTP/1.1\r\nhost: orders.weir\r\n\r\n");
+  await waitUntil("the second is answered", PATIENCE_MS, () => received.includes("got /b"));
+  expect(received.match(/200 OK/g)).toHaveLength(2);
 });

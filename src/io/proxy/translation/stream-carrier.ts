@@ -185,9 +185,11 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
   #finish(trailers: Buffer | undefined): void {
     if (this.#lastPiece !== undefined) this.#pass(this.#lastPiece);
     if (this.#isChunked) this.#pass(lastChunk(trailers));
+    // A response has its own end, and the client's connection stays usable while the rest of its request arrives.
+    if (!this.#isWebSocket) return;
     this.user?.endpointEnded();
     // The stream closes after this call, if the client has ended its side.
-    if (this.#isWebSocket) queueMicrotask(() => this.#closeWebSocket());
+    queueMicrotask(() => this.#closeWebSocket());
   }
 
   /** A WebSocket is over when both sides have ended it, and the client has all data. */
