@@ -17,6 +17,7 @@ import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import { HealthRegistry } from "../../src/io/grpc/health.ts";
 import type { GrpcService } from "../../src/io/grpc/server.ts";
 import { weirServices } from "../../src/io/grpc/weir-services.ts";
+import { xdsServices } from "../../src/io/grpc/xds-server.ts";
 import { startAdmin } from "../../src/io/http/admin-listener.ts";
 import { startRegistryHttp } from "../../src/io/http/registry/registry-listener.ts";
 import type { Verb } from "../../src/ports/authorizer.ts";
@@ -159,7 +160,11 @@ beforeEach(async () => {
   };
   plane = aControlPlane(new FakeClock(), { authorizer: { refusal } });
   plane.replica.register(anInput({ id: "a" }));
-  services = weirServices({ ...plane.access, health: new HealthRegistry() });
+  services = weirServices({
+    ...plane.access,
+    health: new HealthRegistry(),
+    others: xdsServices(plane.access.xds),
+  });
   address = await serveForTest(services);
 });
 

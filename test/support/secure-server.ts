@@ -4,6 +4,7 @@ import { FinishedCalls } from "../../src/io/grpc/finished-calls.ts";
 import { HealthRegistry } from "../../src/io/grpc/health.ts";
 import { type RunningGrpcServer, startGrpcServer } from "../../src/io/grpc/server.ts";
 import { weirServices } from "../../src/io/grpc/weir-services.ts";
+import { xdsServices } from "../../src/io/grpc/xds-server.ts";
 import {
   type ListenerSecuritySettings,
   type OpenListenerSecurity,
@@ -37,7 +38,11 @@ export async function aSecureServer(
       },
     },
   });
-  const services = weirServices({ ...plane.access, health: new HealthRegistry() });
+  const services = weirServices({
+    ...plane.access,
+    health: new HealthRegistry(),
+    others: xdsServices(plane.access.xds),
+  });
   const finished = new FinishedCalls();
   const server = await startGrpcServer("127.0.0.1:0", services, security, finished);
   onTestFinished(async () => {

@@ -12,6 +12,7 @@ import { FinishedCalls } from "../../io/grpc/finished-calls.ts";
 import { HealthRegistry } from "../../io/grpc/health.ts";
 import { startGrpcServer } from "../../io/grpc/server.ts";
 import { weirServices } from "../../io/grpc/weir-services.ts";
+import { xdsServices } from "../../io/grpc/xds-server.ts";
 import { systemNameResolver } from "../../io/host-lookup.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
 import { dashboardFiles } from "../../io/http/dashboard-files.ts";
@@ -199,7 +200,11 @@ async function startServer(
   /** Those that are open so far, for when another one cannot be opened. */
   const open: { stop(): Promise<void> }[] = [];
   try {
-    const services = weirServices({ ...plane.access, health });
+    const services = weirServices({
+      ...plane.access,
+      health,
+      others: xdsServices(plane.access.xds),
+    });
     const changes = adminChanges(plane.access);
     const files = dashboardFiles();
     const admin = await startAdmin(config.admin, pages, { security, changes, files });

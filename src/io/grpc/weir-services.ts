@@ -4,7 +4,6 @@ import type { PolicyService } from "../../ports/policy-service.ts";
 import type { AdminService, RegistryService } from "../../ports/registry-service.ts";
 import type { TrafficService } from "../../ports/traffic-service.ts";
 import type { WatchService } from "../../ports/watch-service.ts";
-import type { XdsService } from "../../ports/xds-service.ts";
 import { adminHandlers } from "./admin-server.ts";
 import { discoveryDefinition, discoveryHandlers } from "./discovery-server.ts";
 import type { HealthRegistry } from "./health.ts";
@@ -13,13 +12,13 @@ import { reflectionServices } from "./reflection.ts";
 import { registryDefinition } from "./registry-definition.ts";
 import { registryHandlers } from "./registry-server.ts";
 import type { GrpcService } from "./server.ts";
-import { xdsServices } from "./xds-server.ts";
 
 /** Everything that a control plane answers on its gRPC port. */
 export function weirServices(options: {
   readonly registry: RegistryService;
   readonly watches: WatchService;
-  readonly xds: XdsService;
+  /** Services of features that bring their own protocol. */
+  readonly others?: readonly GrpcService[];
   readonly admin: AdminService;
   readonly traffic: TrafficService;
   readonly policies: PolicyService;
@@ -32,7 +31,7 @@ export function weirServices(options: {
     { definition: AdminServiceService, handlers: adminHandlers(admin, registry, traffic) },
     { definition: PolicyServiceService, handlers: policyHandlers(policies) },
     health.service(),
-    ...xdsServices(options.xds),
+    ...(options.others ?? []),
     ...reflectionServices(),
   ];
 }
