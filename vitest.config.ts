@@ -46,7 +46,7 @@ export default defineConfig({
       provider: "v8",
       reporter: ["text-summary"],
       reportsDirectory: "node_modules/.cache/coverage",
-      include: ["src/core/**"],
+      include: ["src/core/**", "src/apps/**/core/**"],
       exclude: ["**/*.test.ts"],
       thresholds: { lines: 95, functions: 95, branches: 90 },
     },

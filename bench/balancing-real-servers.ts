@@ -1,7 +1,7 @@
 /** Ten HTTP servers with a few slots each, two of them slow. Sends their ports when they listen. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { reportLoadOf } from "../src/io/http/report-load.ts";
+import { reportLoadOf } from "../src/apps/library/io/http/report-load.ts";
 import { systemClock } from "../src/io/system-clock.ts";
 import { DEMAND } from "./balancing-real-protocol.ts";
 

@@ -1,7 +1,7 @@
 /** Registers the servers of the library bench. */
 import { NO_LOCALITY, NO_METADATA, type Protocol } from "../src/core/model/instance.ts";
 import type { InstanceId, RegistrationId } from "../src/core/model/names.ts";
-import { connectApi } from "../src/io/grpc/api-client.ts";
+import { connectApi } from "../src/io/grpc/client/api-client.ts";
 
 /** The longest lease that a server grants, which outlasts a run. */
 const LEASE_MS = 300_000;

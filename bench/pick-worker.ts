@@ -10,7 +10,7 @@ import { POLICY_NAMES, type PolicyName } from "../src/core/balancing/policy.ts";
 import type { Endpoint } from "../src/core/model/endpoint.ts";
 import { newFastRandom } from "../src/core/model/fast-random.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../src/core/model/names.ts";
-import { UpstreamService } from "../src/data-plane/upstream-service.ts";
+import { UpstreamService } from "../src/data-plane/upstream/upstream-service.ts";
 import { median } from "./median.ts";
 import type { PickFigures, PickWeights } from "./pick-protocol.ts";
 

@@ -1,9 +1,9 @@
 /** Watches the changes. For Weir it uses the same client as agents and the library. */
 import { Client, credentials } from "@grpc/grpc-js";
 import { Etcd3 } from "etcd3";
-import { EndpointWatch } from "../src/data-plane/endpoint-watch.ts";
-import { ReplicaList } from "../src/data-plane/replica-list.ts";
-import { grpcWatchSource } from "../src/io/grpc/watch-client.ts";
+import { EndpointWatch } from "../src/client/endpoint-watch.ts";
+import { ReplicaList } from "../src/client/replica-list.ts";
+import { grpcWatchSource } from "../src/io/grpc/client/watch-client.ts";
 import { systemClock } from "../src/io/system-clock.ts";
 import {
   ETCD_PREFIX,

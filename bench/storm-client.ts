@@ -1,12 +1,12 @@
 /** Thousands of watchers, each like an agent's, with its own list of replicas, connection and backoff. */
 import { subscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
+import type { ConnectionNews } from "../src/client/connection-loop.ts";
+import { EndpointWatch, type WatchedServices } from "../src/client/endpoint-watch.ts";
+import { ReplicaList } from "../src/client/replica-list.ts";
 import type { EndpointsUpdate } from "../src/core/discovery/update.ts";
 import { digestsEqual } from "../src/core/model/digest.ts";
-import type { ConnectionNews } from "../src/data-plane/connection-loop.ts";
-import { EndpointWatch, type WatchedServices } from "../src/data-plane/endpoint-watch.ts";
-import { ReplicaList } from "../src/data-plane/replica-list.ts";
-import { grpcWatchSource } from "../src/io/grpc/watch-client.ts";
+import { grpcWatchSource } from "../src/io/grpc/client/watch-client.ts";
 import { systemClock } from "../src/io/system-clock.ts";
 import type { Clock } from "../src/ports/clock.ts";
 import { serveRemote } from "./remote.ts";

@@ -1,8 +1,8 @@
 /** Agents that watch three services each and, once told so, tell every second what they sent. */
 import { NO_LOCALITY } from "../src/core/model/instance.ts";
 import type { RegistrationId } from "../src/core/model/names.ts";
-import { connectApi } from "../src/io/grpc/api-client.ts";
-import { grpcWatchSource } from "../src/io/grpc/watch-client.ts";
+import { connectApi } from "../src/io/grpc/client/api-client.ts";
+import { grpcWatchSource } from "../src/io/grpc/client/watch-client.ts";
 import type { WatchStream } from "../src/ports/watch-source.ts";
 import { anInstance } from "../test/support/builders.ts";
 import { trafficOf } from "./telemetry-traffic.ts";

@@ -1,10 +1,11 @@
 /** An agent's table of services, with a callback for each update. */
+
+import type { WatchedServices } from "../src/client/endpoint-watch.ts";
 import type { ApplyResult } from "../src/core/discovery/apply-result.ts";
 import type { EndpointsUpdate } from "../src/core/discovery/update.ts";
 import type { ServiceKey } from "../src/core/model/names.ts";
-import type { WatchedServices } from "../src/data-plane/endpoint-watch.ts";
-import { ServiceTable } from "../src/data-plane/service-table.ts";
-import type { ServiceSettings } from "../src/data-plane/upstream-service.ts";
+import { ServiceTable } from "../src/data-plane/upstream/service-table.ts";
+import type { ServiceSettings } from "../src/data-plane/upstream/upstream-service.ts";
 import { systemClock } from "../src/io/system-clock.ts";
 import type { Log } from "../src/ports/log.ts";
 

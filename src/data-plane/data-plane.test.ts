@@ -3,12 +3,12 @@ import { dataPlaneConfig } from "../../test/support/data-plane-config.ts";
 import { endpoint, snapshot } from "../../test/support/endpoint-updates.ts";
 import { FakeClock } from "../../test/support/fake-clock.ts";
 import { FakeAttachSource, FakeLog, FakeWatchSource } from "../../test/support/fake-streams.ts";
+import { SAVE_DELAY_MS } from "../client/state-saver.ts";
 import { NO_LOCALITY } from "../core/model/instance.ts";
 import type { Knowledge, SavedKnowledge } from "../ports/last-known-good.ts";
 import { DataPlane } from "./data-plane.ts";
 import { localInstances } from "./local-instances.ts";
 import { instanceSchema } from "./settings-schema.ts";
-import { SAVE_DELAY_MS } from "./state-saver.ts";
 
 const EARLIER = { replicaId: "r1", epoch: 1, sequence: 10 };
 const LATER = { replicaId: "r2", epoch: 1, sequence: 20 };

@@ -1,4 +1,7 @@
 import { isIP } from "node:net";
+import type { ProbePlan } from "../client/health-monitor.ts";
+import type { LocalInstance } from "../client/local-instance.ts";
+import { AUTO, LOOPBACK } from "../client/own-address.ts";
 import type { SettingViolation } from "../config/parse-settings.ts";
 import type { Address, Locality, Port, ServiceDefaults } from "../core/model/instance.ts";
 import { NO_METADATA } from "../core/model/instance.ts";
@@ -6,9 +9,6 @@ import type { InstanceId, RegistrationId } from "../core/model/names.ts";
 import { instanceViolations } from "../core/model/validate-instance.ts";
 import { MESH_DOMAIN } from "../core/routing/match.ts";
 import type { ProbeTarget } from "../ports/prober.ts";
-import type { ProbePlan } from "./health-monitor.ts";
-import type { LocalInstance } from "./local-instance.ts";
-import { AUTO, LOOPBACK } from "./own-address.ts";
 import type { InstanceSettings } from "./settings-schema.ts";
 
 /** An instance that needs more than 1 s for a probe counts as failing. */

@@ -3,7 +3,7 @@ import { invariant } from "../core/model/invariant.ts";
 import { type ServiceKey, serviceKey } from "../core/model/names.ts";
 import { DEFAULT_RETRY_BUDGET } from "../core/resilience/retry-budget.ts";
 import type { DataPlaneSettings } from "./settings-schema.ts";
-import type { ServiceSettings } from "./upstream-service.ts";
+import type { ServiceSettings } from "./upstream/upstream-service.ts";
 
 /** The services that are watched from the start, and settings of individual services. */
 export interface WatchPlan {

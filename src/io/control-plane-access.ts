@@ -2,8 +2,8 @@ import { MeshError } from "../core/model/mesh-error.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ControlPlaneAccessSettings } from "../ports/control-plane-access.ts";
 import type { Log } from "../ports/log.ts";
-import { ACCESS_NAMES } from "./grpc/access-names.ts";
-import { type ChannelAccess, channelAccess } from "./grpc/channel-access.ts";
+import { ACCESS_NAMES } from "./grpc/client/access-names.ts";
+import { type ChannelAccess, channelAccess } from "./grpc/client/channel-access.ts";
 import { ClientCertificateFiles, SYSTEM_CA } from "./tls/client-certificates.ts";
 import { tokenSource } from "./tls/token-files.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { startControlPlane } from "../e2e/control-plane.ts";
 import { javaProgram } from "../e2e/java-program.ts";
 import type { Stage } from "../e2e/stage.ts";

@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { agentSchema } from "../../src/apps/agent/config-schema.ts";
+import { schema as alarmsSchema } from "../../src/apps/control-plane/alarms/settings.ts";
 import { schema as serverSchema } from "../../src/apps/control-plane/config.ts";
 import { devConfigFrom } from "../../src/apps/dev/config.ts";
-import { schema as alarmsSchema } from "../../src/config/alarm-settings.ts";
 import { schema as policySchema } from "../../src/config/policy-document.ts";
 import { sourceLiterals } from "./source-literals.ts";
 

@@ -1,12 +1,13 @@
 /** A process of watchers: each is a shipped watch client on connections of its own, without the request path. */
+
+import { EndpointWatch } from "../../src/client/endpoint-watch.ts";
+import { ReplicaList } from "../../src/client/replica-list.ts";
 import type { Endpoint } from "../../src/core/model/endpoint.ts";
 import { NO_LOCALITY } from "../../src/core/model/instance.ts";
 import { splitServiceKey } from "../../src/core/model/names.ts";
-import { EndpointWatch } from "../../src/data-plane/endpoint-watch.ts";
-import { ReplicaList } from "../../src/data-plane/replica-list.ts";
-import { type ServiceEntry, ServiceTable } from "../../src/data-plane/service-table.ts";
-import type { ServiceSettings } from "../../src/data-plane/upstream-service.ts";
-import { grpcWatchSource } from "../../src/io/grpc/watch-client.ts";
+import { type ServiceEntry, ServiceTable } from "../../src/data-plane/upstream/service-table.ts";
+import type { ServiceSettings } from "../../src/data-plane/upstream/upstream-service.ts";
+import { grpcWatchSource } from "../../src/io/grpc/client/watch-client.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import { quietLog } from "../support/control-plane.ts";
 import { seededRandom } from "../support/seeded-random.ts";

@@ -1,12 +1,12 @@
 /** The fleet's process: every instance is an HTTP server on a port of its own; few clients keep all of them registered. */
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import type { LocalInstance } from "../../src/client/local-instance.ts";
+import { RegistrationClient } from "../../src/client/registration-client.ts";
+import { ReplicaList } from "../../src/client/replica-list.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../src/core/model/instance.ts";
 import type { InstanceId } from "../../src/core/model/names.ts";
-import type { LocalInstance } from "../../src/data-plane/local-instance.ts";
-import { RegistrationClient } from "../../src/data-plane/registration-client.ts";
-import { ReplicaList } from "../../src/data-plane/replica-list.ts";
-import { grpcAttachSource } from "../../src/io/grpc/attach-client.ts";
+import { grpcAttachSource } from "../../src/io/grpc/client/attach-client.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import { quietLog } from "../support/control-plane.ts";
 import { seededRandom } from "../support/seeded-random.ts";

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { Agent, request } from "undici";
 import { Mesh } from "../../src/apps/library/main.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { anInstance } from "../support/builders.ts";
 import { startAgent } from "./agents.ts";
 import { applyPolicy } from "./apply-policy.ts";

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { listedProcesses } from "../../src/apps/cli/process-tree.ts";
+import { listedProcesses } from "../../src/apps/cli/programs/process-tree.ts";
 import { freePort } from "../support/free-port.ts";
 import { RunningProcess } from "../support/running-process.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";

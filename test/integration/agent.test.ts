@@ -5,7 +5,7 @@ import { agentConfigFrom } from "../../src/apps/agent/config.ts";
 import { runAgent } from "../../src/apps/agent/main.ts";
 import { serverConfigFrom } from "../../src/apps/control-plane/config.ts";
 import { runServer } from "../../src/apps/control-plane/main.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { freePort } from "../support/free-port.ts";
 import { ask } from "../support/http-client.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";

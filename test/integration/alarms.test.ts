@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { ALARM_RULES } from "../../src/core/alarms/alarm-rules.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { ALARM_RULES } from "../../src/apps/control-plane/alarms/core/alarm-rules.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../support/mesh.ts";
 import { natsServer } from "../support/nats-bus.ts";
 import { findNatsServer } from "../support/nats-server.ts";

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { serverConfigFrom } from "../../src/apps/control-plane/config.ts";
 import { runServer } from "../../src/apps/control-plane/main.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { anInstance } from "../support/builders.ts";
 import { MAIN, WeirProcess } from "../support/weir-process.ts";
 

@@ -15,7 +15,7 @@ import {
   type OutgoingStream,
   type StreamListener,
   unary,
-} from "../../src/io/grpc/handler.ts";
+} from "../../src/io/grpc/server/handler.ts";
 import { fromServiceError } from "../../src/io/grpc/status.ts";
 import { connectForTest, serveForTest } from "../support/grpc-test-server.ts";
 

@@ -1,9 +1,9 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { haproxyAt } from "../../src/apps/haproxy/io/runtime-api.ts";
+import { askHaproxy } from "../../src/apps/haproxy/io/stats-socket.ts";
 import { type HaproxySettings, runHaproxy } from "../../src/apps/haproxy/main.ts";
-import { haproxyAt } from "../../src/io/haproxy/runtime-api.ts";
-import { askHaproxy } from "../../src/io/haproxy/stats-socket.ts";
 import { freePort } from "../support/free-port.ts";
 import { findHaproxy, haproxyConfig } from "../support/haproxy.ts";
 import { aControlPlaneServer, registered } from "../support/mesh.ts";

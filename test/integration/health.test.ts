@@ -8,7 +8,7 @@ import {
   type HealthListResponse,
   HealthCheckResponse_ServingStatus as Status,
 } from "../../src/gen/grpc/health/v1/health.ts";
-import { HealthRegistry } from "../../src/io/grpc/health.ts";
+import { HealthRegistry } from "../../src/io/grpc/server/health.ts";
 import { fromServiceError } from "../../src/io/grpc/status.ts";
 import { connectForTest, serveForTest } from "../support/grpc-test-server.ts";
 

@@ -29,6 +29,8 @@ const INNOCENT: Record<string, string> = {
   "src/apps/agent/main.ts":
     'import { listener } from "../../io/http/listener.ts";\nexport const runAgent = listener;\n',
   "src/apps/agent/start.ts": "export const start = 1;\n",
+  "src/apps/agent/io/socket.ts": "export const socket = 1;\n",
+  "src/apps/agent/core/plan.ts": "export const plan = 1;\n",
   "src/apps/cli/verb.ts": 'export const verb = (): unknown => import("../agent/main.ts");\n',
 };
 
@@ -115,6 +117,15 @@ test.each([
   },
   { rule: "io-technologies-are-siblings", file: "src/io/http/bad.ts", imports: "../wire/wire.ts" },
   { rule: "io-shares-wire-only", file: "src/io/grpc/bad.ts", imports: "../http/listener.ts" },
+  { rule: "core-stays-pure", file: "src/apps/agent/core/bad.ts", imports: "../start.ts" },
+  { rule: "only-main-wires-io", file: "src/apps/agent/bad.ts", imports: "./io/socket.ts" },
+  { rule: "feature-io-implements-ports", file: "src/apps/agent/io/bad.ts", imports: "../start.ts" },
+  { rule: "client-knows-no-consumer", file: "src/client/bad.ts", imports: "../data-plane/path.ts" },
+  {
+    rule: "shared-layers-know-no-feature",
+    file: "src/core/health/bad.ts",
+    imports: "../../apps/agent/core/plan.ts",
+  },
   { rule: "gen-only-through-wire", file: "src/io/http/bad.ts", imports: "../../gen/gen.ts" },
 ])("$rule: $file may not import $imports", async ({ rule, file, imports }) => {
   await plant({ [file]: `import * as bad from "${imports}";\nexport const used = bad;\n` });

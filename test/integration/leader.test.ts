@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../src/apps/control-plane/config.ts";
 import { type RunningServer, runServer } from "../../src/apps/control-plane/main.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { natsLeaseCell } from "../../src/io/nats/lease-cell.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import type { ControlPlaneApi } from "../../src/ports/control-plane-api.ts";

@@ -6,7 +6,7 @@ import { WebSocket as UndiciWebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import type { Protocol } from "../../src/core/model/instance.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { anAgent } from "../support/agent.ts";
 import { anInstance } from "../support/builders.ts";
 import { aControlPlane, anInput, TestAgent } from "../support/control-plane.ts";

@@ -14,9 +14,9 @@ import {
   HealthService,
 } from "../../src/gen/grpc/health/v1/health.ts";
 import { type RegisterRequest, RegistryServiceClient } from "../../src/gen/weir/v1/registry.ts";
-import { FinishedCalls } from "../../src/io/grpc/finished-calls.ts";
-import { unary } from "../../src/io/grpc/handler.ts";
-import { startGrpcServer } from "../../src/io/grpc/server.ts";
+import { FinishedCalls } from "../../src/io/grpc/server/finished-calls.ts";
+import { unary } from "../../src/io/grpc/server/handler.ts";
+import { startGrpcServer } from "../../src/io/grpc/server/server.ts";
 import { instanceToWire } from "../../src/io/wire/instance.ts";
 import { anInstance } from "../support/builders.ts";
 import { TestCa } from "../support/certificates.ts";

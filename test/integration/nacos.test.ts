@@ -5,7 +5,7 @@ import {
   type Payload,
   RequestClient,
 } from "../../src/gen/nacos/nacos_grpc_service.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../support/mesh.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
 import { waitUntil } from "../support/wait-until.ts";

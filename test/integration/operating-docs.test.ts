@@ -4,7 +4,7 @@ import { connect, nkeys } from "nats";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../src/apps/control-plane/config.ts";
 import { type RunningServer, runServer } from "../../src/apps/control-plane/main.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { TestCa } from "../support/certificates.ts";
 import { freePort } from "../support/free-port.ts";
 import { natsCredentials } from "../support/nats-credentials.ts";

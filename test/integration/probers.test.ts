@@ -13,7 +13,7 @@ import {
   HealthCheckResponse_ServingStatus,
   HealthService,
 } from "../../src/gen/grpc/health/v1/health.ts";
-import { grpcProber } from "../../src/io/grpc/grpc-prober.ts";
+import { grpcProber } from "../../src/io/grpc/client/grpc-prober.ts";
 import { httpProber } from "../../src/io/probe/http-prober.ts";
 import { tcpProber } from "../../src/io/probe/tcp-prober.ts";
 import type { ProbeResult } from "../../src/ports/prober.ts";

@@ -7,7 +7,7 @@ import { agentConfigFrom } from "../../src/apps/agent/config.ts";
 import { runAgent } from "../../src/apps/agent/main.ts";
 import { withMachineTag } from "../../src/core/model/machine-tag.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { systemNetwork } from "../../src/io/local-network.ts";
 import { anInstance } from "../support/builders.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../support/mesh.ts";

@@ -6,7 +6,7 @@ import { runAgent } from "../../src/apps/agent/main.ts";
 import { serverConfigFrom } from "../../src/apps/control-plane/config.ts";
 import { type RunningServer, runServer } from "../../src/apps/control-plane/main.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import type { ControlPlaneApi } from "../../src/ports/control-plane-api.ts";
 import { anInstance } from "../support/builders.ts";
 import { dashboardsIn, type Variable } from "../support/grafana-dashboards.ts";

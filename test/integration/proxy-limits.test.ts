@@ -1,6 +1,6 @@
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import type { ServiceSettings } from "../../src/data-plane/upstream-service.ts";
+import type { ServiceSettings } from "../../src/data-plane/upstream/upstream-service.ts";
 import { ask } from "../support/http-client.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../support/proxy.ts";
 

@@ -7,8 +7,8 @@ import {
   ServerReflectionClient as V1,
 } from "../../src/gen/grpc/reflection/v1/reflection.ts";
 import { ServerReflectionClient as V1Alpha } from "../../src/gen/grpc/reflection/v1alpha/reflection.ts";
-import { HealthRegistry } from "../../src/io/grpc/health.ts";
 import { reflectionServices } from "../../src/io/grpc/reflection.ts";
+import { HealthRegistry } from "../../src/io/grpc/server/health.ts";
 import { connectForTest, serveForTest } from "../support/grpc-test-server.ts";
 
 async function bufCurl(args: readonly string[]): Promise<string> {

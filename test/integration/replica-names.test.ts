@@ -1,12 +1,12 @@
 import { createServer, type Socket } from "node:net";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { CONNECT_WATCHDOG_MS } from "../../src/client/connection-loop.ts";
+import { EndpointWatch } from "../../src/client/endpoint-watch.ts";
+import { ReplicaList } from "../../src/client/replica-list.ts";
 import { NO_LOCALITY } from "../../src/core/model/instance.ts";
-import { CONNECT_WATCHDOG_MS } from "../../src/data-plane/connection-loop.ts";
-import { EndpointWatch } from "../../src/data-plane/endpoint-watch.ts";
-import { ReplicaList } from "../../src/data-plane/replica-list.ts";
 import { controlPlaneAccess } from "../../src/io/control-plane-access.ts";
-import type { ChannelAccess } from "../../src/io/grpc/channel-access.ts";
-import { grpcWatchSource } from "../../src/io/grpc/watch-client.ts";
+import type { ChannelAccess } from "../../src/io/grpc/client/channel-access.ts";
+import { grpcWatchSource } from "../../src/io/grpc/client/watch-client.ts";
 import { systemNameResolver } from "../../src/io/host-lookup.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import type { NameResolver } from "../../src/ports/name-resolver.ts";

@@ -2,7 +2,7 @@ import { Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { beforeEach, expect, test } from "vitest";
 import { HealthClient, HealthService } from "../../src/gen/grpc/health/v1/health.ts";
 import { ServerReflectionClient } from "../../src/gen/grpc/reflection/v1/reflection.ts";
-import { MAX_SMALL_BYTES } from "../../src/io/grpc/small-calls.ts";
+import { MAX_SMALL_BYTES } from "../../src/io/grpc/server/small-calls.ts";
 import { connectForTest } from "../support/grpc-test-server.ts";
 import { aSecureServer } from "../support/secure-server.ts";
 

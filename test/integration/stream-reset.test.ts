@@ -5,8 +5,8 @@ import {
   ServerReflectionClient,
   ServerReflectionService,
 } from "../../src/gen/grpc/reflection/v1/reflection.ts";
-import { startGrpcServer } from "../../src/io/grpc/server.ts";
-import { http2StreamOf } from "../../src/io/grpc/unread-answers.ts";
+import { startGrpcServer } from "../../src/io/grpc/server/server.ts";
+import { http2StreamOf } from "../../src/io/grpc/server/unread-answers.ts";
 import { TokenList } from "../../src/io/tls/token-list.ts";
 import { connectForTest } from "../support/grpc-test-server.ts";
 

@@ -16,7 +16,7 @@ import {
   RegistryServiceService,
 } from "../../src/gen/weir/v1/registry.ts";
 import { controlPlaneAccess } from "../../src/io/control-plane-access.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { fromServiceError } from "../../src/io/grpc/status.ts";
 import { startAdmin } from "../../src/io/http/admin-listener.ts";
 import { systemClock } from "../../src/io/system-clock.ts";

@@ -1,8 +1,8 @@
+import type { LocalInstance } from "../../src/client/local-instance.ts";
+import type { RegistrationView } from "../../src/client/local-registration.ts";
 import { DEFAULT_WEIGHT, NO_LOCALITY } from "../../src/core/model/instance.ts";
 import { type InstanceId, serviceKey } from "../../src/core/model/names.ts";
 import { DataPlane } from "../../src/data-plane/data-plane.ts";
-import type { LocalInstance } from "../../src/data-plane/local-instance.ts";
-import type { RegistrationView } from "../../src/data-plane/local-registration.ts";
 import { quietLog } from "../support/control-plane.ts";
 import { dataPlaneConfig } from "../support/data-plane-config.ts";
 import { simAttachSource } from "./attach-link.ts";

@@ -1,5 +1,5 @@
 import { Client, credentials } from "@grpc/grpc-js";
-import { registerGrpcMesh } from "../../src/io/grpc/mesh-scheme.ts";
+import { registerGrpcMesh } from "../../src/apps/library/io/grpc/mesh-scheme.ts";
 import { ChannelMesh, endpointOf } from "./channel-mesh.ts";
 import { ECHO_METHODS } from "./echo-server.ts";
 

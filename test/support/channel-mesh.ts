@@ -1,11 +1,14 @@
 import { onTestFinished } from "vitest";
+import {
+  type GrpcMeshOptions,
+  registerGrpcMesh,
+} from "../../src/apps/library/io/grpc/mesh-scheme.ts";
 import type { PolicyName } from "../../src/core/balancing/policy.ts";
 import type { Endpoint } from "../../src/core/model/endpoint.ts";
 import { serviceKey } from "../../src/core/model/names.ts";
-import { ChannelBalancer } from "../../src/data-plane/channel-balancer.ts";
-import { ServiceTable } from "../../src/data-plane/service-table.ts";
-import type { UpstreamService } from "../../src/data-plane/upstream-service.ts";
-import { type GrpcMeshOptions, registerGrpcMesh } from "../../src/io/grpc/mesh-scheme.ts";
+import { ChannelBalancer } from "../../src/data-plane/upstream/channel-balancer.ts";
+import { ServiceTable } from "../../src/data-plane/upstream/service-table.ts";
+import type { UpstreamService } from "../../src/data-plane/upstream/upstream-service.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import type { EchoServer } from "./echo-server.ts";

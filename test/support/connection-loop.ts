@@ -1,6 +1,6 @@
+import { type ConnectionEvents, ConnectionLoop } from "../../src/client/connection-loop.ts";
+import { ReplicaList } from "../../src/client/replica-list.ts";
 import type { Random } from "../../src/core/model/random.ts";
-import { type ConnectionEvents, ConnectionLoop } from "../../src/data-plane/connection-loop.ts";
-import { ReplicaList } from "../../src/data-plane/replica-list.ts";
 import type { NameResolver } from "../../src/ports/name-resolver.ts";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeLog } from "./fake-streams.ts";

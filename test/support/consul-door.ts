@@ -1,7 +1,7 @@
 import {
   type ConsulDoor,
   openConsulDoor,
-} from "../../src/apps/control-plane/consul/consul-door.ts";
+} from "../../src/apps/control-plane/compat/consul/consul-door.ts";
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import { failed } from "../../src/io/http/http-caller.ts";
 import type { Principal } from "../../src/ports/authorizer.ts";

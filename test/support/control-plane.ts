@@ -1,5 +1,6 @@
 import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
+import { xdsEncoder } from "../../src/apps/control-plane/xds/io/encoder.ts";
 import type { EndpointsUpdate, Update } from "../../src/core/discovery/update.ts";
 import { NO_LOCALITY, type ServiceDefaults } from "../../src/core/model/instance.ts";
 import type { MeshError } from "../../src/core/model/mesh-error.ts";
@@ -7,7 +8,6 @@ import type { OriginPosition } from "../../src/core/model/version-vector.ts";
 import type { RegisterInput } from "../../src/core/registry/admission.ts";
 import { memoryPolicyStore } from "../../src/io/local-policy-store.ts";
 import { noRegistryStore } from "../../src/io/no-registry-store.ts";
-import { xdsEncoder } from "../../src/io/wire/xds/encoder.ts";
 import type { Log } from "../../src/ports/log.ts";
 import type { ServerHost } from "../../src/ports/server-host.ts";
 import type { WatchSession, WatchSink } from "../../src/ports/watch-service.ts";

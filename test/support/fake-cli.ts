@@ -1,14 +1,14 @@
+import type { CallEnd, MethodCall } from "../../src/apps/cli/call/ports/method-caller.ts";
 import type { CliContext } from "../../src/apps/cli/context.ts";
-import { runCli } from "../../src/apps/cli/program.ts";
-import type { Configured, Flags, Programs } from "../../src/apps/cli/programs.ts";
+import { runCli } from "../../src/apps/cli/programs/program.ts";
+import type { Configured, Flags, Programs } from "../../src/apps/cli/programs/programs.ts";
 import { VERBS } from "../../src/apps/cli/verbs.ts";
+import type { SendResult } from "../../src/apps/control-plane/alarms/ports/alarm-channel.ts";
 import type { MigrationConfig, MirrorConfig } from "../../src/apps/mirror/config.ts";
 import type { MigrationPlan } from "../../src/apps/mirror/main.ts";
 import type { StopSignal } from "../../src/core/model/signals.ts";
 import type { ServicePolicy } from "../../src/core/policies/service-policy.ts";
-import type { SendResult } from "../../src/ports/alarm-channel.ts";
 import type { ControlPlaneAccessSettings } from "../../src/ports/control-plane-access.ts";
-import type { CallEnd, MethodCall } from "../../src/ports/method-caller.ts";
 import { FakeCheckProbe } from "./fake-check-probe.ts";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeControlPlaneApi } from "./fake-control-plane-api.ts";

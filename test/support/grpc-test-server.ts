@@ -5,7 +5,7 @@ import {
   credentials,
 } from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
-import { type GrpcService, startGrpcServer } from "../../src/io/grpc/server.ts";
+import { type GrpcService, startGrpcServer } from "../../src/io/grpc/server/server.ts";
 
 /** Runs a real server on a free port until the test ends. @returns its address. */
 export async function serveForTest(services: readonly GrpcService[]): Promise<string> {

@@ -1,7 +1,7 @@
 import { onTestFinished } from "vitest";
 import type { Protocol } from "../../src/core/model/instance.ts";
-import { AccessLog } from "../../src/data-plane/access-log.ts";
-import { InboundPath } from "../../src/data-plane/inbound-path.ts";
+import { InboundPath } from "../../src/data-plane/request/inbound-path.ts";
+import { AccessLog } from "../../src/data-plane/telemetry/access-log.ts";
 import { EndpointPools } from "../../src/io/proxy/endpoint-pools.ts";
 import { InboundListeners } from "../../src/io/proxy/inbound-listeners.ts";
 import { systemClock } from "../../src/io/system-clock.ts";

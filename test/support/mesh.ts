@@ -7,7 +7,7 @@ import { type ConnectOptions, Mesh } from "../../src/apps/library/main.ts";
 import type { DoorAddresses } from "../../src/core/model/door.ts";
 import type { Protocol, ServiceDefaults } from "../../src/core/model/instance.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
-import { connectApi } from "../../src/io/grpc/api-client.ts";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import type { ControlPlaneApi } from "../../src/ports/control-plane-api.ts";
 import { anInstance } from "./builders.ts";
 import { quietLog } from "./control-plane.ts";

@@ -9,13 +9,16 @@ import {
 } from "../../src/core/model/instance.ts";
 import { type InstanceId, type RegistrationId, serviceKey } from "../../src/core/model/names.ts";
 import { type PathRoute, routeTable } from "../../src/core/routing/match.ts";
-import { AccessLog } from "../../src/data-plane/access-log.ts";
-import { AllowedSockets } from "../../src/data-plane/allowed-sockets.ts";
-import { poolKey } from "../../src/data-plane/attempt-target.ts";
-import { Ejections } from "../../src/data-plane/ejections.ts";
-import { RequestPath, type ServiceLookup } from "../../src/data-plane/request-path.ts";
-import { Sessions } from "../../src/data-plane/sessions.ts";
-import { type ServiceSettings, UpstreamService } from "../../src/data-plane/upstream-service.ts";
+import { RequestPath, type ServiceLookup } from "../../src/data-plane/request/request-path.ts";
+import { Sessions } from "../../src/data-plane/request/sessions.ts";
+import { AccessLog } from "../../src/data-plane/telemetry/access-log.ts";
+import { AllowedSockets } from "../../src/data-plane/upstream/allowed-sockets.ts";
+import { poolKey } from "../../src/data-plane/upstream/attempt-target.ts";
+import { Ejections } from "../../src/data-plane/upstream/ejections.ts";
+import {
+  type ServiceSettings,
+  UpstreamService,
+} from "../../src/data-plane/upstream/upstream-service.ts";
 import { tcpProber } from "../../src/io/probe/tcp-prober.ts";
 import { EndpointPools } from "../../src/io/proxy/endpoint-pools.ts";
 import { ProxyListener, type ProxyListenerOptions } from "../../src/io/proxy/proxy-listener.ts";

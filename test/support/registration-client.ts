@@ -1,6 +1,6 @@
-import type { LocalInstance } from "../../src/data-plane/local-instance.ts";
-import { RegistrationClient } from "../../src/data-plane/registration-client.ts";
-import { ReplicaList } from "../../src/data-plane/replica-list.ts";
+import type { LocalInstance } from "../../src/client/local-instance.ts";
+import { RegistrationClient } from "../../src/client/registration-client.ts";
+import { ReplicaList } from "../../src/client/replica-list.ts";
 import { anInstance } from "./builders.ts";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeAttachSource, FakeLog } from "./fake-streams.ts";

@@ -1,10 +1,10 @@
 import { writeFileSync } from "node:fs";
 import { onTestFinished } from "vitest";
-import { FinishedCalls } from "../../src/io/grpc/finished-calls.ts";
-import { HealthRegistry } from "../../src/io/grpc/health.ts";
-import { type RunningGrpcServer, startGrpcServer } from "../../src/io/grpc/server.ts";
-import { weirServices } from "../../src/io/grpc/weir-services.ts";
-import { xdsServices } from "../../src/io/grpc/xds-server.ts";
+import { xdsServices } from "../../src/apps/control-plane/xds/io/xds-server.ts";
+import { FinishedCalls } from "../../src/io/grpc/server/finished-calls.ts";
+import { HealthRegistry } from "../../src/io/grpc/server/health.ts";
+import { type RunningGrpcServer, startGrpcServer } from "../../src/io/grpc/server/server.ts";
+import { weirServices } from "../../src/io/grpc/services/weir-services.ts";
 import {
   type ListenerSecuritySettings,
   type OpenListenerSecurity,

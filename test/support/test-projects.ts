@@ -16,7 +16,7 @@ const FULL = [
 ];
 
 /** A simulation beside its source. Under the coverage of unit tests it takes many times as long. */
-const UNCOVERED = ["src/data-plane/explained-picks.test.ts"];
+const UNCOVERED = ["src/data-plane/upstream/explained-picks.test.ts"];
 
 /** Integration tests that need a process in which no mesh has ever been open. */
 const PRISTINE = ["test/integration/grpc-mesh-open-close.test.ts"];

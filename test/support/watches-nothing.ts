@@ -1,4 +1,4 @@
-import type { WatchedServices } from "../../src/data-plane/endpoint-watch.ts";
+import type { WatchedServices } from "../../src/client/endpoint-watch.ts";
 
 /** No subscriptions, for tests of the connection alone. */
 export const WATCHES_NOTHING: WatchedServices = {

@@ -1,8 +1,11 @@
+import { EndpointWatch } from "../../src/client/endpoint-watch.ts";
+import { ReplicaList } from "../../src/client/replica-list.ts";
 import { NO_LOCALITY } from "../../src/core/model/instance.ts";
-import { EndpointWatch } from "../../src/data-plane/endpoint-watch.ts";
-import { ReplicaList } from "../../src/data-plane/replica-list.ts";
-import { ServiceTable } from "../../src/data-plane/service-table.ts";
-import type { ServiceSettings, UpstreamService } from "../../src/data-plane/upstream-service.ts";
+import { ServiceTable } from "../../src/data-plane/upstream/service-table.ts";
+import type {
+  ServiceSettings,
+  UpstreamService,
+} from "../../src/data-plane/upstream/upstream-service.ts";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeLog, FakeWatchSource } from "./fake-streams.ts";
 

@@ -1,8 +1,14 @@
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
+import type { XdsType } from "../../src/apps/control-plane/xds/core/resource.ts";
+import { typeOfUrl } from "../../src/apps/control-plane/xds/io/types.ts";
+import type {
+  XdsRequest,
+  XdsSession,
+  XdsSink,
+} from "../../src/apps/control-plane/xds/ports/xds-service.ts";
 import { NO_LOCALITY } from "../../src/core/model/instance.ts";
 import type { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
-import type { XdsType } from "../../src/core/xds/resource.ts";
 import { Cluster } from "../../src/gen/envoy/config/cluster/v3/cluster.ts";
 import { TypedExtensionConfig } from "../../src/gen/envoy/config/core/v3/base.ts";
 import {
@@ -16,8 +22,6 @@ import {
   DeltaDiscoveryResponse,
   DiscoveryResponse,
 } from "../../src/gen/envoy/service/discovery/v3/discovery.ts";
-import { typeOfUrl } from "../../src/io/wire/xds/types.ts";
-import type { XdsRequest, XdsSession, XdsSink } from "../../src/ports/xds-service.ts";
 import { anInput } from "./control-plane.ts";
 
 export interface ReceivedAnswer {

@@ -1,6 +1,6 @@
+import type { LocalInstance } from "../../client/local-instance.ts";
+import { AUTO, LOOPBACK } from "../../client/own-address.ts";
 import type { SettingViolation } from "../../config/parse-settings.ts";
-import type { LocalInstance } from "../../data-plane/local-instance.ts";
-import { AUTO, LOOPBACK } from "../../data-plane/own-address.ts";
 import type { AgentInstanceSettings } from "./config-schema.ts";
 
 /** A local instance, and where the agent takes the requests for it. */

@@ -1,13 +1,13 @@
 import { z } from "zod";
+import { AUTO } from "../../client/own-address.ts";
 import { address, duration, flag, words } from "../../config/fields.ts";
 import { logShape } from "../../config/log-fields.ts";
 import { filePath, securityShape } from "../../config/security-fields.ts";
 import { idField, oneOf, serviceField } from "../../config/word-fields.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../core/model/signals.ts";
-import { ACCESS_LOG_MODES } from "../../data-plane/access-log.ts";
-import { isNetwork } from "../../data-plane/client-address.ts";
-import { AUTO } from "../../data-plane/own-address.ts";
+import { isNetwork } from "../../data-plane/request/client-address.ts";
 import { dataPlaneShape, instanceSchema } from "../../data-plane/settings-schema.ts";
+import { ACCESS_LOG_MODES } from "../../data-plane/telemetry/access-log.ts";
 import { tracesShape } from "./config-traces.ts";
 
 /** Networks, as a list or separated by commas. */

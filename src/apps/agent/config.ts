@@ -1,3 +1,4 @@
+import { AUTO, LOOPBACK } from "../../client/own-address.ts";
 import {
   parseSettings,
   type SettingSource,
@@ -9,7 +10,6 @@ import { withoutSecrets } from "../../config/without-secrets.ts";
 import { isLoopback } from "../../core/model/loopback.ts";
 import type { PathRoute } from "../../core/routing/match.ts";
 import { localInstances } from "../../data-plane/local-instances.ts";
-import { AUTO, LOOPBACK } from "../../data-plane/own-address.ts";
 import { splitServiceName, type WatchPlan, watchPlan } from "../../data-plane/settings.ts";
 import {
   type AgentInstance,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { A, B, EPOCH, snapshot } from "../../../test/support/endpoint-updates.ts";
 import { upstreamOf, watching } from "../../../test/support/watching.ts";
-import { RequestTap } from "../../data-plane/request-tap.ts";
+import { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
 import { adminPages } from "./admin.ts";
 import { agentMetrics } from "./metrics.ts";
 

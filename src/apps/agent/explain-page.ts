@@ -1,13 +1,13 @@
+import type { ConnectionState } from "../../client/connection-loop.ts";
 import type { Ejection, EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { type ExplainedEndpoint, explain } from "../../core/balancing/explain.ts";
 import type { Reason } from "../../core/balancing/reason.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import { formatAddress } from "../../core/model/instance.ts";
 import { invalidArgument } from "../../core/model/violations.ts";
-import type { ConnectionState } from "../../data-plane/connection-loop.ts";
-import type { ServiceEntry } from "../../data-plane/service-table.ts";
-import type { UpstreamService } from "../../data-plane/upstream-service.ts";
-import { whyForbidden } from "../../data-plane/why-empty.ts";
+import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
+import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
+import { whyForbidden } from "../../data-plane/upstream/why-empty.ts";
 import type {
   EndpointExplanation,
   ListSource,

@@ -1,6 +1,6 @@
+import { AUTO, ownAddress } from "../../client/own-address.ts";
 import type { Address } from "../../core/model/instance.ts";
 import { isThisMachine } from "../../core/model/loopback.ts";
-import { AUTO, ownAddress } from "../../data-plane/own-address.ts";
 import type { LocalNetwork } from "../../ports/local-network.ts";
 import type { AgentConfig } from "./config.ts";
 import type { AgentInstance } from "./config-inbound.ts";

@@ -1,6 +1,6 @@
+import type { LocalInstance } from "../../client/local-instance.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
-import { InboundPath, type InboundPathOptions } from "../../data-plane/inbound-path.ts";
-import type { LocalInstance } from "../../data-plane/local-instance.ts";
+import { InboundPath, type InboundPathOptions } from "../../data-plane/request/inbound-path.ts";
 import type { ExchangeHandler } from "../../ports/exchange.ts";
 import type { AgentConfig } from "./config.ts";
 import { registeredAt } from "./config-inbound.ts";

@@ -1,6 +1,6 @@
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { invalidArgument } from "../../core/model/violations.ts";
-import type { ServiceEntry } from "../../data-plane/service-table.ts";
+import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
 
 /**
  * The service that an admin page is asked for.

@@ -1,8 +1,8 @@
+import type { ConnectionState } from "../../client/connection-loop.ts";
 import { MetricsText, type Sample } from "../../core/model/metrics-text.ts";
 import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
-import type { ConnectionState } from "../../data-plane/connection-loop.ts";
-import type { AttemptStats } from "../../data-plane/service-stats.ts";
-import type { ServiceEntry } from "../../data-plane/service-table.ts";
+import type { AttemptStats } from "../../data-plane/telemetry/service-stats.ts";
+import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
 
 /** Figures of the process, from the operating system. */
 export interface ProcessFigures {

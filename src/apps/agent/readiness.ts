@@ -1,11 +1,11 @@
+import type { ConnectionState } from "../../client/connection-loop.ts";
+import type { RegistrationView } from "../../client/local-registration.ts";
 import {
   degradedBy,
   type ReadinessCheck,
   readinessCheck,
 } from "../../core/model/readiness-check.ts";
-import type { ConnectionState } from "../../data-plane/connection-loop.ts";
-import type { RegistrationView } from "../../data-plane/local-registration.ts";
-import type { ServiceEntry } from "../../data-plane/service-table.ts";
+import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
 
 interface ReadinessInput {
   readonly services: () => Iterable<ServiceEntry>;

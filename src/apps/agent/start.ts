@@ -1,10 +1,10 @@
+import { type DrainWorld, drainInstance } from "../../client/drain-instance.ts";
+import type { LocalInstance } from "../../client/local-instance.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
-import { AccessLog } from "../../data-plane/access-log.ts";
 import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
-import { type DrainWorld, drainInstance } from "../../data-plane/drain-instance.ts";
-import type { LocalInstance } from "../../data-plane/local-instance.ts";
-import { RequestTap } from "../../data-plane/request-tap.ts";
-import { Tracing } from "../../data-plane/request-trace.ts";
+import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
+import { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
+import { Tracing } from "../../data-plane/telemetry/request-trace.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { ExchangeHandler } from "../../ports/exchange.ts";
 import type { SpanWriter } from "../../ports/span-writer.ts";

@@ -1,8 +1,8 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
-import type { AttemptStats } from "../../data-plane/service-stats.ts";
-import type { ServiceEntry } from "../../data-plane/service-table.ts";
-import type { UpstreamService } from "../../data-plane/upstream-service.ts";
+import type { AttemptStats } from "../../data-plane/telemetry/service-stats.ts";
+import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
+import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
 import type {
   AttemptCounters,
   EndpointCounters,

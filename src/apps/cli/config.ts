@@ -1,14 +1,14 @@
 import { type Command, Option } from "commander";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
-import { withAgentFlags, withServerFlags } from "./program-flags.ts";
+import { withAgentFlags, withServerFlags } from "./programs/program-flags.ts";
 import {
   type Configured,
   type Flags,
   type Programs,
   readSettings,
   type Setting,
-} from "./programs.ts";
+} from "./programs/programs.ts";
 import { type Column, table } from "./table.ts";
 import type { Verdict } from "./verdict.ts";
 

@@ -1,12 +1,12 @@
 import type { StopSignal } from "../../core/model/signals.ts";
 import type { ServicePolicy } from "../../core/policies/service-policy.ts";
-import type { SendResult } from "../../ports/alarm-channel.ts";
 import type { CheckProbe } from "../../ports/check-probe.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import type { LocalNetwork } from "../../ports/local-network.ts";
-import type { MethodCaller } from "../../ports/method-caller.ts";
+import type { SendResult } from "../control-plane/alarms/ports/alarm-channel.ts";
+import type { MethodCaller } from "./call/ports/method-caller.ts";
 
 /**
  * Everything that a verb needs from outside. Only main.ts creates a real one; tests run every verb

@@ -5,8 +5,8 @@ import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./co
 import type { CliContext } from "./context.ts";
 import { formatDuration } from "./duration.ts";
 import { collectPair, formatPairs } from "./filters.ts";
-import { operatorPolicies } from "./operator-policies.ts";
 import { printJson } from "./output.ts";
+import { operatorPolicies } from "./policy/operator-policies.ts";
 import { type Column, table } from "./table.ts";
 import { whenHealthy } from "./when-healthy.ts";
 

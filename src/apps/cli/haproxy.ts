@@ -11,8 +11,8 @@ import {
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
-import { withLogFlags } from "./program-flags.ts";
-import { type Programs, runProgram } from "./programs.ts";
+import { withLogFlags } from "./programs/program-flags.ts";
+import { type Programs, runProgram } from "./programs/programs.ts";
 import type { Verdict } from "./verdict.ts";
 
 /** What HAProxy allows in the name of a backend. */

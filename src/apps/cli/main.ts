@@ -12,10 +12,10 @@ import { systemClock } from "../../io/system-clock.ts";
 import { hasTerminal, isInForeground, isTerminalGone } from "../../io/terminal.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
-import type { MethodCaller } from "../../ports/method-caller.ts";
+import type { MethodCaller } from "./call/ports/method-caller.ts";
 import type { CliContext } from "./context.ts";
-import { loadablePrograms } from "./loadable-programs.ts";
-import { runCli } from "./program.ts";
+import { loadablePrograms } from "./programs/loadable-programs.ts";
+import { runCli } from "./programs/program.ts";
 
 /** After this time, only a connection that does not close can still keep the process alive. */
 const LINGER_MS = 1_000;
@@ -49,7 +49,7 @@ async function connect(
   settings: ControlPlaneAccessSettings,
 ): Promise<ControlPlaneApi> {
   const [{ connectApi }, { controlPlaneAccess }] = await Promise.all([
-    import("../../io/grpc/api-client.ts"),
+    import("../../io/grpc/client/api-client.ts"),
     import("../../io/control-plane-access.ts"),
   ]);
   return connectApi(address, controlPlaneAccess(settings, systemClock, await log()));
@@ -63,7 +63,7 @@ async function openMethods(
 ): Promise<MethodCaller> {
   const [{ Mesh }, { GrpcMethodCaller }] = await Promise.all([
     import("../library/main.ts"),
-    import("../../io/grpc/method-caller.ts"),
+    import("./call/io/method-caller.ts"),
   ]);
   const name = `${namespace}/${service}`;
   const mesh = await Mesh.connect({
@@ -142,7 +142,10 @@ const context: CliContext = {
   checkProbe: async () => (await import("../../io/probe/check-probe.ts")).socketCheckProbe,
   network: async () => (await import("../../io/local-network.ts")).systemNetwork,
   testAlarms: async (path) =>
-    (await import("../../io/alarm-channels.ts")).testAlarms({ path, text: await readText(path) }),
+    (await import("../control-plane/alarms/io/alarm-channels.ts")).testAlarms({
+      path,
+      text: await readText(path),
+    }),
   readText,
   readPolicies: async (path) =>
     (await import("../../io/file/policy-store.ts")).readPolicyFile(path),

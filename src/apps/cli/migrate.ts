@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import type { ServicePlan } from "../../core/mirror/service-move.ts";
 import { DEFAULT_NAMESPACE } from "../../core/model/names.ts";
 import type { FormerRegistry, MigrationConfig } from "../mirror/config.ts";
+import type { ServicePlan } from "../mirror/core/service-move.ts";
 import type { MigrationPlan } from "../mirror/main.ts";
 import {
   accessOf,
@@ -13,8 +13,8 @@ import {
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { printJson } from "./output.ts";
-import { withLogFlags } from "./program-flags.ts";
-import { type Programs, runProgram } from "./programs.ts";
+import { withLogFlags } from "./programs/program-flags.ts";
+import { type Programs, runProgram } from "./programs/programs.ts";
 import { type Column, table } from "./table.ts";
 import type { Verdict } from "./verdict.ts";
 

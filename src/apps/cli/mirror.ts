@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { ENTRY_FORMATS, type EntryFormatName } from "../../core/mirror/entry-formats.ts";
 import { isName } from "../../core/model/names.ts";
 import type { MirrorConfig, MirroredPair, StoreConfig } from "../mirror/config.ts";
+import { ENTRY_FORMATS, type EntryFormatName } from "../mirror/core/entry-formats.ts";
 import {
   accessOf,
   type ConnectionOptions,
@@ -12,8 +12,8 @@ import {
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
-import { withLogFlags } from "./program-flags.ts";
-import { type Programs, runProgram } from "./programs.ts";
+import { withLogFlags } from "./programs/program-flags.ts";
+import { type Programs, runProgram } from "./programs/programs.ts";
 import type { Verdict } from "./verdict.ts";
 
 interface MirrorOptions extends ConnectionOptions {

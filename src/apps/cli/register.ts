@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { AUTO, ownAddress } from "../../client/own-address.ts";
 import { readBalancing } from "../../core/balancing/balancing.ts";
 import { POLICY_NAMES } from "../../core/balancing/policy.ts";
 import {
@@ -12,7 +13,6 @@ import {
 import { isLoopback, isThisMachine } from "../../core/model/loopback.ts";
 import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
 import { DEFAULT_LEASE_MS } from "../../core/model/validate-instance.ts";
-import { AUTO, ownAddress } from "../../data-plane/own-address.ts";
 import type { ControlPlaneApi, Registration } from "../../ports/control-plane-api.ts";
 import {
   type ConnectionOptions,

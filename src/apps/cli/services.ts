@@ -2,8 +2,8 @@ import type { Command } from "commander";
 import type { ControlPlaneApi, ServiceSummary } from "../../ports/control-plane-api.ts";
 import { type ConnectionOptions, namespaceOf, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
-import { operatorPolicies } from "./operator-policies.ts";
 import { NO_SERVICES, printJson } from "./output.ts";
+import { operatorPolicies } from "./policy/operator-policies.ts";
 import { type Column, table } from "./table.ts";
 
 /** A service with the policy that an operator set for it, or `null`. */

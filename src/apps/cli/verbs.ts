@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { CliContext } from "./context.ts";
-import type { Programs } from "./programs.ts";
+import type { Programs } from "./programs/programs.ts";
 import type { Verdict } from "./verdict.ts";
 
 /** Gives a command its arguments, its options and its action. */
@@ -25,22 +25,22 @@ export const VERBS: readonly Verb[] = [
   {
     name: "server",
     description: "run the control plane",
-    load: async () => (await import("./programs.ts")).defineServer,
+    load: async () => (await import("./programs/programs.ts")).defineServer,
   },
   {
     name: "agent",
     description: "run the data plane beside an application",
-    load: async () => (await import("./programs.ts")).defineAgent,
+    load: async () => (await import("./programs/programs.ts")).defineAgent,
   },
   {
     name: "dev",
     description: "run control plane and agent in one process",
-    load: async () => (await import("./programs.ts")).defineDev,
+    load: async () => (await import("./programs/programs.ts")).defineDev,
   },
   {
     name: "demo",
     description: "watch load, a crash and a deploy in one minute",
-    load: async () => (await import("./programs.ts")).defineDemo,
+    load: async () => (await import("./programs/programs.ts")).defineDemo,
   },
   {
     name: "config",
@@ -65,17 +65,17 @@ export const VERBS: readonly Verb[] = [
   {
     name: "stat",
     description: "show how requests go in the whole mesh, by service, instance and caller",
-    load: async () => (await import("./stat.ts")).defineStat,
+    load: async () => (await import("./traffic/stat.ts")).defineStat,
   },
   {
     name: "top",
     description: "show the requests to each endpoint as an agent sends them, every second",
-    load: async () => (await import("./top.ts")).defineTop,
+    load: async () => (await import("./traffic/top.ts")).defineTop,
   },
   {
     name: "tap",
     description: "print the requests to a service as they pass an agent",
-    load: async () => (await import("./tap.ts")).defineTap,
+    load: async () => (await import("./traffic/tap.ts")).defineTap,
   },
   {
     name: "watch",
@@ -85,7 +85,7 @@ export const VERBS: readonly Verb[] = [
   {
     name: "call",
     description: "call a gRPC method of a service, balanced like any other call",
-    load: async () => (await import("./call.ts")).defineCall,
+    load: async () => (await import("./call/call.ts")).defineCall,
   },
   {
     name: "register",
@@ -110,7 +110,7 @@ export const VERBS: readonly Verb[] = [
   {
     name: "policy",
     description: "set how agents balance a service, whatever its instances ask for",
-    load: async () => (await import("./policy.ts")).definePolicy,
+    load: async () => (await import("./policy/policy.ts")).definePolicy,
   },
   {
     name: "agents",
@@ -120,7 +120,7 @@ export const VERBS: readonly Verb[] = [
   {
     name: "xds",
     description: "let gRPC programs and Envoy balance by themselves, without an agent",
-    load: async () => (await import("./xds.ts")).defineXds,
+    load: async () => (await import("./xds/xds.ts")).defineXds,
   },
   {
     name: "haproxy",

@@ -12,7 +12,6 @@ import type { PolicyStore } from "../../ports/policy-store.ts";
 import type { RegistryStore } from "../../ports/registry-store.ts";
 import type { ServerHost } from "../../ports/server-host.ts";
 import type { UpdateEncoder } from "../../ports/update-encoder.ts";
-import type { XdsEncoder } from "../../ports/xds-service.ts";
 import { Discovery } from "./discovery/discovery.ts";
 import { DrainWaits } from "./drains/drain-waits.ts";
 import { OperatorDrains } from "./drains/operator-drains.ts";
@@ -30,6 +29,7 @@ import { StreamTurnover } from "./stream-turnover.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
 import type { WhenCaughtUp } from "./watch/deferred-subscriptions.ts";
 import { WatchSessions } from "./watch/watch-sessions.ts";
+import type { XdsEncoder } from "./xds/ports/xds-service.ts";
 import { XdsSessions } from "./xds/xds-sessions.ts";
 
 export interface ControlPlaneOptions {

@@ -3,10 +3,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { quietLog } from "../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../test/support/fake-clock.ts";
 import { LOST_AGENT_MS } from "../../core/drains/drain-barrier.ts";
-import type { HaproxyServer, PresentServer } from "../../core/haproxy/server.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import type { Haproxy } from "../../ports/haproxy.ts";
 import { BackendKeeper } from "./backend-keeper.ts";
+import type { HaproxyServer, PresentServer } from "./core/server.ts";
+import type { Haproxy } from "./ports/haproxy.ts";
 
 const A: HaproxyServer = { name: "weir:a", address: "10.0.0.1", port: 80, weight: 100 };
 const B: HaproxyServer = { ...A, name: "weir:b", address: "10.0.0.2" };

@@ -1,9 +1,9 @@
 import { LOST_AGENT_MS } from "../../core/drains/drain-barrier.ts";
-import { planChanges, type ServerChange } from "../../core/haproxy/plan-changes.ts";
-import { type HaproxyServer, isOwnServer, type PresentServer } from "../../core/haproxy/server.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { Haproxy } from "../../ports/haproxy.ts";
 import type { Log } from "../../ports/log.ts";
+import { planChanges, type ServerChange } from "./core/plan-changes.ts";
+import { type HaproxyServer, isOwnServer, type PresentServer } from "./core/server.ts";
+import type { Haproxy } from "./ports/haproxy.ts";
 
 /** How often a backend is looked at: a HAProxy that has restarted is without servers for as long. */
 const LOOK_MS = 100;

@@ -1,12 +1,12 @@
-import type { HaproxyServer } from "../../core/haproxy/server.ts";
-import { serverName } from "../../core/haproxy/server.ts";
-import type { ServingEndpoint } from "../../core/haproxy/serving-endpoints.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { Address } from "../../core/model/instance.ts";
 import { isForeignLoopback } from "../../core/model/machine-tag.ts";
 import { choosePort } from "../../core/routing/port-choice.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { NameResolver } from "../../ports/name-resolver.ts";
+import type { HaproxyServer } from "./core/server.ts";
+import { serverName } from "./core/server.ts";
+import type { ServingEndpoint } from "./core/serving-endpoints.ts";
 
 /** A name server that is slower must not hold up the other servers; a later look has its answer. */
 const LOOKUP_MS = 200;

@@ -4,15 +4,15 @@ import { isLoopback } from "../../core/model/loopback.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { controlPlaneAccess } from "../../io/control-plane-access.ts";
-import { grpcWatchSource } from "../../io/grpc/watch-client.ts";
-import { haproxyAt } from "../../io/haproxy/runtime-api.ts";
+import { grpcWatchSource } from "../../io/grpc/client/watch-client.ts";
 import { systemNameResolver } from "../../io/host-lookup.ts";
 import { systemNetwork } from "../../io/local-network.ts";
 import { programLog } from "../../io/program-log.ts";
 import { systemClock } from "../../io/system-clock.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
-import type { Haproxy } from "../../ports/haproxy.ts";
 import type { Log } from "../../ports/log.ts";
+import { haproxyAt } from "./io/runtime-api.ts";
+import type { Haproxy } from "./ports/haproxy.ts";
 import { followServices, type HaproxyOptions } from "./start.ts";
 
 export interface HaproxySettings extends HaproxyOptions {

@@ -1,13 +1,13 @@
 import type { ApplyResult } from "../../core/discovery/apply-result.ts";
 import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
 import type { EndpointsUpdate } from "../../core/discovery/update.ts";
-import { serverName } from "../../core/haproxy/server.ts";
-import { servingEndpoints } from "../../core/haproxy/serving-endpoints.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
-import type { Haproxy } from "../../ports/haproxy.ts";
 import type { Log } from "../../ports/log.ts";
 import { BackendKeeper, type WantedServers } from "./backend-keeper.ts";
+import { serverName } from "./core/server.ts";
+import { servingEndpoints } from "./core/serving-endpoints.ts";
 import { type ServerWorld, serverOf, whyNoServer } from "./endpoint-server.ts";
+import type { Haproxy } from "./ports/haproxy.ts";
 
 /** A service, and the backend that gets its instances as servers. */
 export interface ServedBackend {

@@ -1,7 +1,7 @@
+import { EndpointWatch } from "../../client/endpoint-watch.ts";
+import { ReplicaList } from "../../client/replica-list.ts";
 import { NO_LOCALITY } from "../../core/model/instance.ts";
 import type { Random } from "../../core/model/random.ts";
-import { EndpointWatch } from "../../data-plane/endpoint-watch.ts";
-import { ReplicaList } from "../../data-plane/replica-list.ts";
 import type { WatchSource } from "../../ports/watch-source.ts";
 import { acknowledgingLate } from "./late-acknowledgements.ts";
 import { type ServedBackend, ServedService, type ServedServiceWorld } from "./served-service.ts";

@@ -1,8 +1,8 @@
+import type { WatchedServices } from "../../client/endpoint-watch.ts";
 import type { ApplyResult } from "../../core/discovery/apply-result.ts";
 import type { Update } from "../../core/discovery/update.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
-import type { WatchedServices } from "../../data-plane/endpoint-watch.ts";
 import type { ServiceSubscription } from "../../ports/watch-source.ts";
 import type { ServedService } from "./served-service.ts";
 

@@ -1,12 +1,12 @@
 import { EventEmitter } from "node:events";
 import type { Dispatcher } from "undici";
+import type { ConnectionNews } from "../../client/connection-loop.ts";
+import type { DrainWorld } from "../../client/drain-instance.ts";
+import type { RegistrationView } from "../../client/local-registration.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import type { ConnectionNews } from "../../data-plane/connection-loop.ts";
 import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
-import type { DrainWorld } from "../../data-plane/drain-instance.ts";
-import type { RegistrationView } from "../../data-plane/local-registration.ts";
-import type { ServiceTable } from "../../data-plane/service-table.ts";
 import { splitServiceName } from "../../data-plane/settings.ts";
+import type { ServiceTable } from "../../data-plane/upstream/service-table.ts";
 import type { ExchangeHandler } from "../../ports/exchange.ts";
 import { type InstanceOptions, localInstanceFrom, type MeshConfig } from "./options.ts";
 import type { Pick } from "./pick.ts";

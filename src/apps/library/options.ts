@@ -1,11 +1,11 @@
 import { z } from "zod";
+import type { LocalInstance } from "../../client/local-instance.ts";
 import { flag } from "../../config/fields.ts";
 import { parseSettings, settingsError } from "../../config/parse-settings.ts";
 import { filePath } from "../../config/security-fields.ts";
 import { idField, nameField } from "../../config/word-fields.ts";
 import type { Locality } from "../../core/model/instance.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import type { LocalInstance } from "../../data-plane/local-instance.ts";
 import { localInstances } from "../../data-plane/local-instances.ts";
 import { type DataPlaneConfig, watchPlan } from "../../data-plane/settings.ts";
 import { dataPlaneShape, instanceSchema } from "../../data-plane/settings-schema.ts";

@@ -1,7 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { formatAddress, type Metadata } from "../../core/model/instance.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
-import type { UpstreamService } from "../../data-plane/upstream-service.ts";
+import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
 

@@ -1,5 +1,5 @@
+import type { ConnectionNews } from "../../client/connection-loop.ts";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
-import type { ConnectionNews } from "../../data-plane/connection-loop.ts";
 import type { DataPlane } from "../../data-plane/data-plane.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { MeshConfig } from "./options.ts";

@@ -1,6 +1,6 @@
+import type { LocalInstance } from "../../client/local-instance.ts";
+import type { RegistrationStatus, RegistrationView } from "../../client/local-registration.ts";
 import type { DataPlane } from "../../data-plane/data-plane.ts";
-import type { LocalInstance } from "../../data-plane/local-instance.ts";
-import type { RegistrationStatus, RegistrationView } from "../../data-plane/local-registration.ts";
 import type { DrainReport } from "../../ports/control-plane-api.ts";
 
 /** How long `close` waits until no agent sends requests to the instance any more. */

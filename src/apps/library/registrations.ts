@@ -1,8 +1,8 @@
+import { type DrainWorld, drainInstance } from "../../client/drain-instance.ts";
+import type { LocalInstance } from "../../client/local-instance.ts";
+import type { RegistrationView } from "../../client/local-registration.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { DataPlane } from "../../data-plane/data-plane.ts";
-import { type DrainWorld, drainInstance } from "../../data-plane/drain-instance.ts";
-import type { LocalInstance } from "../../data-plane/local-instance.ts";
-import type { RegistrationView } from "../../data-plane/local-registration.ts";
 import type { DrainReport } from "../../ports/control-plane-api.ts";
 import { Registration } from "./registration.ts";
 import { abortable } from "./waiting.ts";

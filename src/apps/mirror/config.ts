@@ -1,5 +1,5 @@
-import type { EntryFormat } from "../../core/mirror/stored-instance.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
+import type { EntryFormat } from "./core/stored-instance.ts";
 import type { Direction } from "./service-mirror.ts";
 
 /** A service, and the folder that lists the same instances. */

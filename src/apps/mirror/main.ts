@@ -3,17 +3,17 @@ import { readFileSync } from "node:fs";
 import { newFastRandom } from "../../core/model/fast-random.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { controlPlaneAccess } from "../../io/control-plane-access.ts";
-import { connectApi } from "../../io/grpc/api-client.ts";
-import { etcdStore } from "../../io/grpc/etcd-store.ts";
-import { grpcWatchSource } from "../../io/grpc/watch-client.ts";
+import { connectApi } from "../../io/grpc/client/api-client.ts";
+import { grpcWatchSource } from "../../io/grpc/client/watch-client.ts";
 import { systemNameResolver } from "../../io/host-lookup.ts";
 import { programLog } from "../../io/program-log.ts";
 import { systemClock } from "../../io/system-clock.ts";
 import { ClientCertificateFiles } from "../../io/tls/client-certificates.ts";
-import type { EntryStore, ServiceRegistry } from "../../ports/entry-store.ts";
 import type { Log } from "../../ports/log.ts";
 import type { FormerRegistry, MigrationConfig, MirrorConfig, StoreConfig } from "./config.ts";
+import { etcdStore } from "./io/etcd/etcd-store.ts";
 import { Migration, type MigrationPlan, planMigration, REGISTRY_NAMES } from "./migration.ts";
+import type { EntryStore, ServiceRegistry } from "./ports/entry-store.ts";
 import { Mirror, type MirrorWorld } from "./start.ts";
 
 export type { MigrationPlan };
@@ -85,16 +85,16 @@ async function openFormer(from: FormerRegistry, log: Log): Promise<ServiceRegist
     : undefined;
   const access = { name: REGISTRY_NAMES[kind], url, certificates, headers };
   if (kind === "eureka") {
-    const { eurekaStore } = await import("../../io/registries/eureka-store.ts");
+    const { eurekaStore } = await import("./io/registries/eureka-store.ts");
     return eurekaStore(access, systemClock);
   }
-  const { consulStore } = await import("../../io/registries/consul-store.ts");
+  const { consulStore } = await import("./io/registries/consul-store.ts");
   return consulStore(access, systemClock);
 }
 
 async function openStore({ kind, servers, tls, user }: StoreConfig, log: Log): Promise<EntryStore> {
   if (kind === "zookeeper") {
-    const { zookeeperStore } = await import("../../io/zookeeper/zookeeper-store.ts");
+    const { zookeeperStore } = await import("./io/zookeeper/zookeeper-store.ts");
     return zookeeperStore(servers, systemClock);
   }
   const access = controlPlaneAccess({ ...tls, program: "mirror" }, systemClock, log);

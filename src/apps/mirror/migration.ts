@@ -1,14 +1,14 @@
 import { serviceNameOf } from "../../core/consul/names.ts";
-import { consulNameOf } from "../../core/mirror/consul-format.ts";
-import { ENTRY_FORMATS } from "../../core/mirror/entry-formats.ts";
-import { eurekaNameOf } from "../../core/mirror/eureka-format.ts";
-import { planOf, progressText, type ServicePlan } from "../../core/mirror/service-move.ts";
-import { pairServices, type ServicePair } from "../../core/mirror/service-pairs.ts";
 import { type Instance, NO_METADATA } from "../../core/model/instance.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
-import type { ServiceRegistry, StoreFolder } from "../../ports/entry-store.ts";
 import type { MigrationConfig, MirrorTask } from "./config.ts";
+import { consulNameOf } from "./core/consul-format.ts";
+import { ENTRY_FORMATS } from "./core/entry-formats.ts";
+import { eurekaNameOf } from "./core/eureka-format.ts";
+import { planOf, progressText, type ServicePlan } from "./core/service-move.ts";
+import { pairServices, type ServicePair } from "./core/service-pairs.ts";
+import type { ServiceRegistry, StoreFolder } from "./ports/entry-store.ts";
 import { Mirror, type MirrorWorld, mirroredServices } from "./start.ts";
 
 /** How often both registries are asked for new services. */

@@ -1,6 +1,6 @@
-import type { Listing, OneWayMirror, Wanted } from "../../core/mirror/one-way.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
+import type { Listing, OneWayMirror, Wanted } from "./core/one-way.ts";
 
 /** Calls under way at once: enough to write thousands of entries in seconds, too few to burden a registry. */
 const MAX_CALLS = 64;

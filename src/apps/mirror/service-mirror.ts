@@ -1,3 +1,10 @@
+import type { Endpoint } from "../../core/model/endpoint.ts";
+import type { Instance } from "../../core/model/instance.ts";
+import { MeshError } from "../../core/model/mesh-error.ts";
+import { serviceKey } from "../../core/model/names.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
+import type { Log } from "../../ports/log.ts";
 import {
   contentOf,
   endpointsFromStore,
@@ -6,18 +13,11 @@ import {
   instancesForWeir,
   type MirroredService,
   type StoredEntries,
-} from "../../core/mirror/mirrored-service.ts";
-import { OneWayMirror, type Wanted } from "../../core/mirror/one-way.ts";
-import { moveOf, type ServiceMove } from "../../core/mirror/service-move.ts";
-import type { Endpoint } from "../../core/model/endpoint.ts";
-import type { Instance } from "../../core/model/instance.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import { serviceKey } from "../../core/model/names.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
-import type { StoreSession } from "../../ports/entry-store.ts";
-import type { Log } from "../../ports/log.ts";
+} from "./core/mirrored-service.ts";
+import { OneWayMirror, type Wanted } from "./core/one-way.ts";
+import { moveOf, type ServiceMove } from "./core/service-move.ts";
 import { OneWayCopy } from "./one-way-copy.ts";
+import type { StoreSession } from "./ports/entry-store.ts";
 
 /** Renewals under way at once: thousands of leases take seconds, and the control plane has time for others. */
 const MAX_RENEWALS = 64;

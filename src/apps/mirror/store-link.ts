@@ -1,13 +1,8 @@
 import type { Random } from "../../core/model/random.ts";
 import { fullJitterMs } from "../../core/resilience/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type {
-  EntryStore,
-  StoreFolder,
-  StoreListener,
-  StoreSession,
-} from "../../ports/entry-store.ts";
 import type { Log } from "../../ports/log.ts";
+import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "./ports/entry-store.ts";
 
 /** Instances that leave meanwhile are listed for as long. */
 const BACKOFF = { baseMs: 200, capMs: 3_000 };

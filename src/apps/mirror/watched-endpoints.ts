@@ -1,10 +1,10 @@
+import type { WatchedServices } from "../../client/endpoint-watch.ts";
 import type { ApplyResult } from "../../core/discovery/apply-result.ts";
 import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
 import type { Update } from "../../core/discovery/update.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import { invariant } from "../../core/model/invariant.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../core/model/names.ts";
-import type { WatchedServices } from "../../data-plane/endpoint-watch.ts";
 import type { ServiceSubscription } from "../../ports/watch-source.ts";
 
 interface Watched {

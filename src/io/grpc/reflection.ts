@@ -8,9 +8,9 @@ import {
 } from "../../gen/grpc/reflection/v1/reflection.ts";
 import { ServerReflectionService as V1Alpha } from "../../gen/grpc/reflection/v1alpha/reflection.ts";
 import { DescriptorIndex } from "./descriptor-index.ts";
-import { duplex, type UnexpectedError } from "./handler.ts";
-import type { GrpcService } from "./server.ts";
-import { MAX_SMALL_MS, tooSlow } from "./small-calls.ts";
+import { duplex, type UnexpectedError } from "./server/handler.ts";
+import type { GrpcService } from "./server/server.ts";
+import { MAX_SMALL_MS, tooSlow } from "./server/small-calls.ts";
 
 /** This server's descriptors, so that `grpcurl` and `buf curl` work without `.proto` files. */
 const DESCRIPTORS = new URL("../../gen/weir.binpb", import.meta.url);

@@ -5,7 +5,10 @@ import type { Endpoint } from "../../../src/core/model/endpoint.ts";
 import type { ServiceKey } from "../../../src/core/model/names.ts";
 import type { Outcome } from "../../../src/core/model/outcome.ts";
 import type { Random } from "../../../src/core/model/random.ts";
-import { type ServiceSettings, UpstreamService } from "../../../src/data-plane/upstream-service.ts";
+import {
+  type ServiceSettings,
+  UpstreamService,
+} from "../../../src/data-plane/upstream/upstream-service.ts";
 import type { SimHost } from "./sim-host.ts";
 
 /** Ends a request at its client. */

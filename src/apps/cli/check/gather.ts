@@ -9,7 +9,7 @@ import type {
 } from "../../../ports/control-plane-api.ts";
 import { clusterOf } from "../cluster-of.ts";
 import type { CliContext } from "../context.ts";
-import { operatorPolicies } from "../operator-policies.ts";
+import { operatorPolicies } from "../policy/operator-policies.ts";
 import { hostOf, portOf } from "./connection-rules.ts";
 import type {
   AdminPortFacts,

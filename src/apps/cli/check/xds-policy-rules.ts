@@ -1,8 +1,8 @@
 import { serviceKey } from "../../../core/model/names.ts";
-import { departuresOf } from "../../../core/xds/client-balancing.ts";
-import { clientKindOf } from "../../../core/xds/client-kind.ts";
 import { parseResourceName } from "../../../core/xds/resource-name.ts";
 import type { AgentSummary } from "../../../ports/control-plane-api.ts";
+import { departuresOf } from "../../control-plane/xds/core/client-balancing.ts";
+import { clientKindOf } from "../../control-plane/xds/core/client-kind.ts";
 import type { ServiceFacts } from "./facts.ts";
 import { type Found, type Rule, someOf } from "./rule.ts";
 import { nameOf } from "./service-rules.ts";

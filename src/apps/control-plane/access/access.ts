@@ -5,13 +5,14 @@ import type { PolicyService } from "../../../ports/policy-service.ts";
 import type { AdminService, RegistryService } from "../../../ports/registry-service.ts";
 import type { TrafficService } from "../../../ports/traffic-service.ts";
 import type { WatchService } from "../../../ports/watch-service.ts";
-import type { XdsService } from "../../../ports/xds-service.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Policies } from "../policies/policies.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
+import type { XdsService } from "../xds/ports/xds-service.ts";
+import { XdsAccess } from "../xds/xds-access.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import { AdminAccess } from "./admin-access.ts";
 import { Guard } from "./guard.ts";
@@ -19,7 +20,6 @@ import { PolicyAccess } from "./policy-access.ts";
 import { RegistryAccess } from "./registry-access.ts";
 import { TrafficAccess } from "./traffic-access.ts";
 import { WatchAccess } from "./watch-access.ts";
-import { XdsAccess } from "./xds-access.ts";
 
 /** What protocols may use of a control plane. Each call first checks its caller's rights. */
 export interface GuardedPorts {

@@ -1,11 +1,3 @@
-import type {
-  AgentFacts,
-  AlarmFacts,
-  MemberFacts,
-  NatsFacts,
-  ServiceFacts,
-} from "../../../core/alarms/alarm-facts.ts";
-import type { MissingAgent, SeenAgent } from "../../../core/alarms/missing-agents.ts";
 import { DEFAULT_NAMESPACE, type ServiceKey } from "../../../core/model/names.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
 import type { TrafficFigures } from "../../../core/telemetry/recent-traffic.ts";
@@ -15,6 +7,14 @@ import type { ClusterMember } from "../../../ports/cluster-view.ts";
 import type { AgentView } from "../../../ports/registry-service.ts";
 import { diskProblems } from "../admin/disk-problems.ts";
 import type { ControlPlane } from "../start.ts";
+import type {
+  AgentFacts,
+  AlarmFacts,
+  MemberFacts,
+  NatsFacts,
+  ServiceFacts,
+} from "./core/alarm-facts.ts";
+import type { MissingAgent, SeenAgent } from "./core/missing-agents.ts";
 
 /** A drain takes seconds. One that was forgotten must not silence a service for ever. */
 const DRAIN_MUTES_MS = 3_600_000;

@@ -1,6 +1,6 @@
-import { ALARM_RULES } from "../../../core/alarms/alarm-rules.ts";
 import { MetricsText } from "../../../core/model/metrics-text.ts";
 import type { Alarms } from "./alarms.ts";
+import { ALARM_RULES } from "./core/alarm-rules.ts";
 
 /** What operators see of the alarms. */
 export type AlarmViews = Pick<Alarms, "alarms" | "channels" | "isSending">;

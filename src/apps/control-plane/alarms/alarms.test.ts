@@ -9,14 +9,14 @@ import {
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
 import { scratchFolder } from "../../../../test/support/scratch-folder.ts";
-import type { AlarmNotice } from "../../../core/alarms/alarm.ts";
 import type { Health } from "../../../core/model/instance.ts";
 import { ALARMS_FILE } from "../../../io/file/formats.ts";
 import { savedBodyFile } from "../../../io/file/saved-body-file.ts";
-import type { AlarmChannel, SendResult } from "../../../ports/alarm-channel.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ControlPlane } from "../start.ts";
 import { Alarms, type AlarmsOptions } from "./alarms.ts";
+import type { AlarmNotice } from "./core/alarm.ts";
+import type { AlarmChannel, SendResult } from "./ports/alarm-channel.ts";
 
 /** Keeps what people are told, or fails as often as a test asks. */
 class TestChannel implements AlarmChannel {

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type Alarm, alarmKey, type Problem } from "../../../core/alarms/alarm.ts";
+import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
 
 /** Keeps a message far below the limits of NATS; what is left out may be told twice after a change of leader. */
 const MAX_ITEMS = 200;

@@ -1,7 +1,7 @@
-import { type Alarm, type AlarmNotice, alarmKey } from "../../../core/alarms/alarm.ts";
-import type { AlarmChannel, SendResult } from "../../../ports/alarm-channel.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
+import { type Alarm, type AlarmNotice, alarmKey } from "./core/alarm.ts";
+import type { AlarmChannel, SendResult } from "./ports/alarm-channel.ts";
 
 /** The wait after the first failure; it doubles with each further one. */
 const FIRST_RETRY_MS = 5_000;

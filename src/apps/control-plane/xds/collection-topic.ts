@@ -1,10 +1,10 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
-import type { GroupMember } from "../../../core/xds/assignment.ts";
-import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
-import { memberName } from "../../../core/xds/collection-name.ts";
-import { type MemberChanges, MemberLog } from "../../../core/xds/member-log.ts";
-import type { XdsResource } from "../../../core/xds/resource.ts";
+import type { GroupMember } from "./core/assignment.ts";
+import type { XdsClientKind } from "./core/client-kind.ts";
+import { memberName } from "./core/collection-name.ts";
+import { type MemberChanges, MemberLog } from "./core/member-log.ts";
+import type { XdsResource } from "./core/resource.ts";
 import type { Answering, Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
 
 /** The members of a collection as they are now. */

@@ -1,5 +1,5 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
-import type { XdsLoad } from "../../../ports/xds-service.ts";
+import type { XdsLoad } from "./ports/xds-service.ts";
 
 /** Reports are small, and drains wait for the second one. */
 export const LOAD_INTERVAL_MS = 2_000;

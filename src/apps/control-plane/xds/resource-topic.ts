@@ -1,7 +1,7 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
-import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
-import type { XdsResource, XdsType } from "../../../core/xds/resource.ts";
+import type { XdsClientKind } from "./core/client-kind.ts";
+import type { XdsResource, XdsType } from "./core/resource.ts";
 import type { Answering, Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
 
 /** A resource as it is now, for one kind of client. */

@@ -1,5 +1,5 @@
-import type { XdsResource, XdsType } from "../../../core/xds/resource.ts";
-import type { XdsEncoder, XdsVariant } from "../../../ports/xds-service.ts";
+import type { XdsResource, XdsType } from "./core/resource.ts";
+import type { XdsEncoder, XdsVariant } from "./ports/xds-service.ts";
 import type { XdsAnswer, XdsForm } from "./topic.ts";
 
 /** What an answer tells. */

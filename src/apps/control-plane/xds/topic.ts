@@ -1,8 +1,8 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
-import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
-import type { XdsResource, XdsType } from "../../../core/xds/resource.ts";
-import type { XdsVariant } from "../../../ports/xds-service.ts";
+import type { XdsClientKind } from "./core/client-kind.ts";
+import type { XdsResource, XdsType } from "./core/resource.ts";
+import type { XdsVariant } from "./ports/xds-service.ts";
 
 /** Streams of one form get the same bytes. */
 export interface XdsForm {

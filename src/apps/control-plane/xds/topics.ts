@@ -3,6 +3,9 @@ import { hash64 } from "../../../core/model/hash.ts";
 import type { Address, Protocol } from "../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
+import { clusterName, type NamedPort, parseResourceName } from "../../../core/xds/resource-name.ts";
+import type { FollowedServices } from "../../../ports/follower.ts";
+import { type CollectionContent, CollectionTopic } from "./collection-topic.ts";
 import {
   type Assignment,
   assignmentOf,
@@ -10,18 +13,15 @@ import {
   type GroupMember,
   hasSpare,
   NOWHERE,
-} from "../../../core/xds/assignment.ts";
-import { balancingFor } from "../../../core/xds/client-balancing.ts";
-import { isEnvoy, type XdsClientKind } from "../../../core/xds/client-kind.ts";
-import { clusterProtocol } from "../../../core/xds/cluster-protocol.ts";
-import { collectionName, groupId, parseCollectionName } from "../../../core/xds/collection-name.ts";
-import type { XdsContent, XdsResource, XdsType } from "../../../core/xds/resource.ts";
-import { clusterName, type NamedPort, parseResourceName } from "../../../core/xds/resource-name.ts";
-import type { FollowedServices } from "../../../ports/follower.ts";
-import type { XdsEncoder } from "../../../ports/xds-service.ts";
-import { type CollectionContent, CollectionTopic } from "./collection-topic.ts";
+} from "./core/assignment.ts";
+import { balancingFor } from "./core/client-balancing.ts";
+import { isEnvoy, type XdsClientKind } from "./core/client-kind.ts";
+import { clusterProtocol } from "./core/cluster-protocol.ts";
+import { collectionName, groupId, parseCollectionName } from "./core/collection-name.ts";
+import type { XdsContent, XdsResource, XdsType } from "./core/resource.ts";
 import type { DrainingSessions } from "./draining-sessions.ts";
 import type { HostAddresses } from "./host-addresses.ts";
+import type { XdsEncoder } from "./ports/xds-service.ts";
 import { ResourceTopic, type TopicContent } from "./resource-topic.ts";
 import type { SharedLists } from "./shared-lists.ts";
 import type { XdsSubscription } from "./subscription.ts";

@@ -1,13 +1,13 @@
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
-import { collectionOfMember } from "../../../core/xds/collection-name.ts";
-import type { XdsType } from "../../../core/xds/resource.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices } from "../../../ports/follower.ts";
-import type { XdsNode, XdsRequest, XdsVariant } from "../../../ports/xds-service.ts";
+import { collectionOfMember } from "./core/collection-name.ts";
+import type { XdsType } from "./core/resource.ts";
 import type { LoadReports } from "./load-reports.ts";
 import type { LostClients } from "./lost-clients.ts";
+import type { XdsNode, XdsRequest, XdsVariant } from "./ports/xds-service.ts";
 import type { SharedLists } from "./shared-lists.ts";
 import { type SubscriptionOwner, XdsSubscription } from "./subscription.ts";
 import type { Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";

@@ -7,13 +7,6 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";
 import type { NameResolver } from "../../../ports/name-resolver.ts";
 import type { AgentView } from "../../../ports/registry-service.ts";
-import type {
-  XdsEncoder,
-  XdsLoad,
-  XdsLoadSession,
-  XdsSession,
-  XdsSink,
-} from "../../../ports/xds-service.ts";
 import { inSlices } from "../in-slices.ts";
 import type { StreamTurnover } from "../stream-turnover.ts";
 import { clientViews } from "./client-views.ts";
@@ -22,6 +15,13 @@ import { HostAddresses } from "./host-addresses.ts";
 import { LoadReports, type ReportedRequests } from "./load-reports.ts";
 import { LostClients } from "./lost-clients.ts";
 import { type ConnectionStream, MovableConnections } from "./movable-connections.ts";
+import type {
+  XdsEncoder,
+  XdsLoad,
+  XdsLoadSession,
+  XdsSession,
+  XdsSink,
+} from "./ports/xds-service.ts";
 import { SharedLists } from "./shared-lists.ts";
 import type { XdsSubscription } from "./subscription.ts";
 import type { Topic } from "./topic.ts";

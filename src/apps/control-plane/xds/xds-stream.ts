@@ -1,7 +1,7 @@
 import { agentRun } from "../../../core/drains/agent-run.ts";
-import { clientKindOf } from "../../../core/xds/client-kind.ts";
-import type { XdsType } from "../../../core/xds/resource.ts";
-import type { XdsRequest, XdsSession, XdsSink } from "../../../ports/xds-service.ts";
+import { clientKindOf } from "./core/client-kind.ts";
+import type { XdsType } from "./core/resource.ts";
+import type { XdsRequest, XdsSession, XdsSink } from "./ports/xds-service.ts";
 import type { XdsForm } from "./topic.ts";
 import { type CarryingStream, TypeStream, type XdsClient, type XdsContext } from "./type-stream.ts";
 

@@ -1,0 +1,110 @@
+import { type Command, InvalidArgumentError } from "commander";
+import { NO_METADATA } from "../../../core/model/instance.ts";
+import {
+  accessOf,
+  type ConnectionOptions,
+  serverOf,
+  serviceOf,
+  withApi,
+  withConnection,
+} from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { parseDuration } from "../duration.ts";
+import { EXIT } from "../exit-code.ts";
+import { printable } from "../table.ts";
+import type { Verdict } from "../verdict.ts";
+import type { CallEnd, MethodCall } from "./ports/method-caller.ts";
+
+type Header = readonly [name: string, value: string];
+
+interface CallOptions extends ConnectionOptions {
+  readonly header?: readonly Header[];
+  readonly proto?: readonly string[];
+  readonly timeout?: number;
+}
+
+/** Exit codes by gRPC status: the same as for the matching failure of a control plane. */
+const EXITS: Readonly<Record<string, number>> = {
+  OK: EXIT.ok,
+  INVALID_ARGUMENT: EXIT.usage,
+  NOT_FOUND: EXIT.notFound,
+  UNAVAILABLE: EXIT.unreachable,
+  PERMISSION_DENIED: EXIT.denied,
+  UNAUTHENTICATED: EXIT.denied,
+  ABORTED: EXIT.conflict,
+  ALREADY_EXISTS: EXIT.conflict,
+  DEADLINE_EXCEEDED: EXIT.timeout,
+};
+
+/** `weir call SERVICE METHOD [JSON]`: calls a service as its clients do. */
+export function defineCall(command: Command, context: CliContext, verdict: Verdict): void {
+  withConnection(command)
+    .argument("<service>", "its name, or NAMESPACE/NAME")
+    .argument("<method>", "Get, OrderService/Get or orders.v1.OrderService/Get")
+    .argument("[json]", "the request; use - to read it from standard input", "{}")
+    .option("-H, --header <name:value>", "metadata to send; repeatable", collectHeader)
+    .option("--timeout <duration>", "deadline of the call (default: none)", parseTimeout)
+    .option(
+      "--proto <file>",
+      "protobuf file that describes the service, if the service has no reflection; repeatable",
+      (file: string, former: readonly string[] = []) => [...former, file],
+    )
+    .action(async (text: string, method: string, json: string, options: CallOptions) => {
+      const { namespace, service } = serviceOf(context, options, text);
+      // Fails early, with the messages of every other verb, when the server or the service does not exist.
+      await withApi(context, options, (api) => api.listInstances(namespace, service, NO_METADATA));
+      const end = await callOnce(
+        context,
+        options,
+        { namespace, service },
+        {
+          method,
+          message: json === "-" ? await context.readText("/dev/stdin") : json,
+          protoFiles: options.proto ?? [],
+          metadata: options.header ?? [],
+          timeoutMs: options.timeout,
+        },
+      );
+      verdict.exitCode = end === undefined ? EXIT.interrupted : (EXITS[end.status] ?? EXIT.failed);
+      if (end === undefined || end.status === "OK") return;
+      context.terminal.say(printable(`weir: ${end.message} (${end.status})`));
+    });
+}
+
+/** @returns `undefined` when a signal came first. */
+async function callOnce(
+  context: CliContext,
+  options: CallOptions,
+  service: { readonly namespace: string; readonly service: string },
+  call: Omit<MethodCall, "signal">,
+): Promise<CallEnd | undefined> {
+  const stopping = new AbortController();
+  void context.signals.stop().then(() => stopping.abort());
+  const { signal } = stopping;
+  const indent = options.output === "json" ? undefined : 2;
+  const access = accessOf(context, options);
+  const caller = await context.openMethods(serverOf(context, options), access, service);
+  try {
+    const end = await caller.call({ ...call, signal }, (answer) =>
+      context.terminal.out(`${JSON.stringify(answer, undefined, indent)}\n`),
+    );
+    return signal.aborted ? undefined : end;
+  } finally {
+    await caller.close();
+  }
+}
+
+/** In the format of curl. */
+function collectHeader(text: string, former: readonly Header[] = []): readonly Header[] {
+  const [, name, value] = /^([^:\s]+):\s*(.*)$/s.exec(text) ?? [];
+  if (name === undefined || value === undefined) {
+    throw new InvalidArgumentError('Write it as "NAME: VALUE", for example "tenant: shop".');
+  }
+  return [...former, [name, value]];
+}
+
+function parseTimeout(text: string): number {
+  const ms = parseDuration(text);
+  if (!ms) throw new InvalidArgumentError("Write a duration with its unit, like 500ms.");
+  return ms;
+}

@@ -1,0 +1,30 @@
+import { departuresOf, ENVOY_HASHES_SINCE } from "../../control-plane/xds/core/client-balancing.ts";
+import type { XdsClientKind } from "../../control-plane/xds/core/client-kind.ts";
+
+const LIBRARIES: readonly (readonly [XdsClientKind, string])[] = [
+  ["c-core", "Python, C++"],
+  ["grpc", "Go"],
+  ["java", "Java"],
+  ["node", "Node"],
+];
+
+/** What clients of xDS cannot do of a policy, one line each. It names all kinds of clients: any may connect later. */
+export function departureNotes(balancing: string): string[] {
+  const textsOf = (kind: XdsClientKind, minor?: number): string[] =>
+    departuresOf(kind, balancing, minor).map(({ text }) => text);
+  const languages = new Map<string, string[]>();
+  for (const [kind, name] of LIBRARIES) {
+    for (const text of textsOf(kind)) languages.set(text, [...(languages.get(text) ?? []), name]);
+  }
+  const envoy = textsOf("envoy");
+  const older = textsOf("envoy", ENVOY_HASHES_SINCE - 1).filter((text) => !envoy.includes(text));
+  return [
+    ...[...languages].map(([text, names]) =>
+      names.length === LIBRARIES.length
+        ? `in gRPC's libraries, ${text}`
+        : `in gRPC for ${names.join(", ")}, ${text}`,
+    ),
+    ...envoy.map((text) => `in Envoy, ${text}`),
+    ...older.map((text) => `in Envoy before 1.${ENVOY_HASHES_SINCE}, ${text}`),
+  ];
+}

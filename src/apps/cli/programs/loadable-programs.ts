@@ -1,0 +1,208 @@
+import type { SettingSource } from "../../../config/parse-settings.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { AgentConfig } from "../../agent/config.ts";
+import type { HaproxySettings } from "../../haproxy/main.ts";
+import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
+import type { CliContext } from "../context.ts";
+import { EXIT } from "../exit-code.ts";
+import {
+  agentLines,
+  demoLines,
+  devLines,
+  haproxyLines,
+  migrationLines,
+  mirrorLines,
+  serverLines,
+} from "./program-lines.ts";
+import type { Configured, Flags, Programs, Setting } from "./programs.ts";
+import { type OwnProcess, withCommand } from "./run-command.ts";
+
+/** What `loadablePrograms` needs. */
+export interface ProgramOptions {
+  readonly context: CliContext;
+  /** @throws Error as `node:fs` does. */
+  readonly readText: (path: string) => string;
+  readonly own: OwnProcess;
+}
+
+type Input = {
+  readonly flags: Flags;
+  readonly env: CliContext["env"];
+  readonly file?: { readonly path: string; readonly text: string };
+};
+
+/**
+ * The programs that `weir` can run. Each is loaded only when it is started, because its packages would
+ * slow down every other verb.
+ */
+export function loadablePrograms(options: ProgramOptions): Programs {
+  const { context, readText } = options;
+  const inputOf = ({ config, ...flags }: Flags): Input => {
+    const { env } = context;
+    const path = config ?? env["WEIR_CONFIG"];
+    if (typeof path !== "string" || path === "") return { flags, env };
+    return { flags, env, file: { path, text: readSettings(readText, path) } };
+  };
+  return {
+    async server(flags) {
+      const { serverConfigFrom } = await import("../../control-plane/config.ts");
+      const { settings, sources } = serverConfigFrom({ flags, env: context.env });
+      return configured(sources, context.env, async () => {
+        const { runServer } = await import("../../control-plane/main.ts");
+        const { ownCheck } = await import("../check/own-check.ts");
+        const server = await runServer(settings, context.version, ownCheck(context, settings));
+        return {
+          lines: serverLines(server),
+          stop: () => server.stop(),
+          ended: server.ended,
+          reload: async () => server.reload(),
+        };
+      });
+    },
+    async agent(flags, command) {
+      const { agentConfigFrom } = await import("../../agent/config.ts");
+      const { flags: typed, env, file } = inputOf(flags);
+      const config = agentConfigFrom({
+        flags: typed,
+        env,
+        fileText: file?.text,
+        filePath: file?.path,
+      });
+      return loadableAgent(config, command, options);
+    },
+    async dev(flags) {
+      const { devConfigFrom } = await import("../../dev/config.ts");
+      const config = devConfigFrom(inputOf(flags));
+      return configured(config.sources, context.env, async () => {
+        const { runDev } = await import("../../dev/main.ts");
+        const { ownCheck } = await import("../check/own-check.ts");
+        const dev = await runDev(config, context.version, ownCheck(context, config.server));
+        return {
+          lines: devLines(dev),
+          stop: () => dev.stop(),
+          reload: async () => dev.reload(),
+        };
+      });
+    },
+    async demo() {
+      return configured([], {}, async () => {
+        const { runDemo } = await import("../../demo/main.ts");
+        const demo = await runDemo(context.version, context.terminal.out);
+        return {
+          lines: demoLines(),
+          stop: () => demo.stop(),
+          ended: demo.ended.then((failed) => (failed === 0 ? EXIT.ok : EXIT.failed)),
+        };
+      });
+    },
+    haproxy: (settings) => loadableHaproxy(settings, context),
+    mirror: (config) => loadableMirror(config, context),
+    migrate: (config) => loadableMigration(config, context),
+    planMigration: async (config) => (await import("../../mirror/main.ts")).planOfMigration(config),
+  };
+}
+
+function loadableAgent(
+  config: AgentConfig,
+  command: readonly string[],
+  { context, own }: ProgramOptions,
+): Configured {
+  const hasCommand = command.length > 0;
+  const startAgent = async () => {
+    const { runAgent } = await import("../../agent/main.ts");
+    const movable = movablePorts(config.sources, hasCommand);
+    const agent = await runAgent(config, context.version, { movable, hasCommand });
+    const unused = hasCommand ? [] : config.sources.filter(isForCommand).map(({ name }) => name);
+    if (unused.length > 0)
+      agent.log.warn({ unused }, "these settings apply only to a command: weir agent -- COMMAND");
+    const running = {
+      lines: agentLines(agent, config, hasCommand),
+      stop: () => agent.stop(),
+      reload: async () => agent.reload(),
+    };
+    return { agent, running };
+  };
+  const alone = configured(config.sources, context.env, async () => (await startAgent()).running);
+  if (!hasCommand) return alone;
+  return { ...alone, ...withCommand({ context, own, config, command, startAgent }) };
+}
+
+function isForCommand({ name, source }: SettingSource): boolean {
+  const names = ["stopTimeout", "stopSignals", "forwardSighup", "shareTerminal"];
+  return source !== "default" && names.includes(name);
+}
+
+async function loadableHaproxy(
+  settings: HaproxySettings,
+  { env, version }: CliContext,
+): Promise<Configured> {
+  return configured([], env, async () => {
+    const { runHaproxy } = await import("../../haproxy/main.ts");
+    const stop = await runHaproxy(settings, version);
+    return { lines: haproxyLines(settings), stop: async () => stop() };
+  });
+}
+
+async function loadableMirror(config: MirrorConfig, { version }: CliContext): Promise<Configured> {
+  return configured([], {}, async () => {
+    const { runMirror } = await import("../../mirror/main.ts");
+    const mirror = await runMirror(config, version);
+    const running = { lines: mirrorLines(config), stop: () => mirror.stop() };
+    if (!config.isRemoval) return running;
+    return { ...running, ended: mirror.removed().then(() => EXIT.ok) };
+  });
+}
+
+async function loadableMigration(
+  config: MigrationConfig,
+  { version }: CliContext,
+): Promise<Configured> {
+  return configured([], {}, async () => {
+    const { runMigration } = await import("../../mirror/main.ts");
+    const migration = await runMigration(config, version);
+    const running = { lines: migrationLines(config), stop: () => migration.stop() };
+    if (!config.isRemoval) return running;
+    return { ...running, ended: migration.removed().then(() => EXIT.ok) };
+  });
+}
+
+/**
+ * The ports that an agent may replace by free ones when they are in use. Ports from a flag or a file are fixed, because
+ * other programs rely on them. Defaults are not, and neither are `WEIR_*` variables for an agent with a command: they
+ * often apply to a whole machine, and the command finds its agent through its own environment.
+ */
+function movablePorts(sources: readonly SettingSource[], hasCommand: boolean) {
+  const isFree = ({ source }: SettingSource): boolean =>
+    source === "default" || (hasCommand && source.startsWith("WEIR_"));
+  const free = new Set(sources.filter(isFree).map(({ name }) => name));
+  return new Set((["listen", "admin"] as const).filter((name) => free.has(name)));
+}
+
+function configured(
+  sources: readonly SettingSource[],
+  env: CliContext["env"],
+  start: Configured["start"],
+): Configured {
+  return { settings: [...sources.map(settingOf), ...tokenOf(env)], start };
+}
+
+/** The token is a secret: `weir config` shows that it is set, but never its value. */
+function tokenOf(env: CliContext["env"]): Setting[] {
+  const isSet = env["WEIR_TOKEN"] !== undefined && env["WEIR_TOKEN"] !== "";
+  return isSet ? [{ name: "token", value: "(set, not shown)", source: "WEIR_TOKEN" }] : [];
+}
+
+function settingOf({ name, value, source }: SettingSource): Setting {
+  const text = typeof value === "string" ? value : (JSON.stringify(value) ?? "");
+  return { name, value: text, source };
+}
+
+/** @throws MeshError INVALID_ARGUMENT that names the file. */
+function readSettings(readText: ProgramOptions["readText"], path: string): string {
+  try {
+    return readText(path);
+  } catch (error) {
+    const why = error instanceof Error ? error.message : String(error);
+    throw new MeshError("INVALID_ARGUMENT", `cannot read the settings file ${path}: ${why}`);
+  }
+}

@@ -1,0 +1,154 @@
+/** What a program prints once it is up: its addresses, and what to try next. */
+import type { DoorAddresses } from "../../../core/model/door.ts";
+import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
+
+export interface ServerAddresses {
+  readonly grpcAddress: string;
+  readonly adminAddress: string;
+  readonly doors: DoorAddresses;
+  readonly isTls: boolean;
+}
+
+export interface AgentAddresses {
+  readonly listenAddress: string;
+  readonly adminAddress: string;
+  readonly isTls: boolean;
+}
+
+/** The URL scheme of a port. */
+export function scheme({ isTls }: { readonly isTls: boolean }): "http" | "https" {
+  return isTls ? "https" : "http";
+}
+
+/** For `weir server`. */
+export function serverLines(addresses: ServerAddresses): string[] {
+  const { grpcAddress, adminAddress, isTls } = addresses;
+  const ca = isTls ? " --ca CA_FILE" : "";
+  const server = `${serverFlag(grpcAddress)}${ca}`;
+  const agentCa = isTls ? " --control-plane-tls-ca CA_FILE" : "";
+  return [
+    `gRPC API          ${grpcAddress}`,
+    `health, metrics   ${scheme(addresses)}://${adminAddress}`,
+    `dashboard         ${scheme(addresses)}://${adminAddress}/`,
+    ...doorLines(addresses).map(([title, url]) => `${title.padEnd(18)}${url}`),
+    "",
+    "Try next, in another terminal:",
+    `  npx weir agent${grpcAddress === DEFAULT_GRPC ? "" : ` --control-plane ${grpcAddress}`}${agentCa}`,
+    `  npx weir register hello 127.0.0.1:8081${server}`,
+    `  npx weir watch --all${server}`,
+  ];
+}
+
+/**
+ * For `weir agent`.
+ * @param wanted the configured addresses; a port that was in use has been replaced by a free one
+ * @param hasCommand whether the agent starts a program; then nothing else is suggested
+ */
+export function agentLines(
+  addresses: AgentAddresses,
+  wanted: { readonly listen: string; readonly admin: string },
+  hasCommand: boolean,
+): string[] {
+  const portOf = (address: string): string => address.slice(address.lastIndexOf(":"));
+  const moved = (from: string, to: string): string =>
+    portOf(from) === portOf(to) || portOf(from) === ":0" ? "" : `   (another program uses ${from})`;
+  const listen = `${scheme(addresses)}://${addresses.listenAddress}`;
+  const admin = `${scheme(addresses)}://${addresses.adminAddress}`;
+  const curl = addresses.isTls ? "curl --cacert CA_FILE" : "curl";
+  const ports = [
+    `requests to services   ${listen}${moved(wanted.listen, addresses.listenAddress)}`,
+    `readiness, metrics     ${admin}${moved(wanted.admin, addresses.adminAddress)}`,
+  ];
+  if (hasCommand) return ports;
+  return [
+    ...ports,
+    "",
+    "Try next, in another terminal:",
+    `  ${curl} -H 'Host: SERVICE.weir' ${listen}/`,
+    `  ${curl} ${admin}/ready`,
+  ];
+}
+
+/** For `weir haproxy`. */
+export function haproxyLines(settings: {
+  readonly backends: readonly { readonly service: string; readonly backend: string }[];
+  readonly sockets: readonly string[];
+}): string[] {
+  const { backends, sockets } = settings;
+  return backends.map(
+    ({ service, backend }) =>
+      `${service}: its instances are servers of backend ${backend} at ${sockets.join(", ")}`,
+  );
+}
+
+/** For `weir demo`, before the demonstration. */
+export function demoLines(): string[] {
+  return [
+    "Starting a control plane and an agent on free ports. The demo takes a minute; Ctrl-C ends it.",
+  ];
+}
+
+/** For `weir dev`: commands that lead to a balanced request by copy and paste. */
+export function devLines(dev: {
+  readonly server: ServerAddresses;
+  readonly agent: AgentAddresses;
+}): string[] {
+  const { server, agent } = dev;
+  const { grpcAddress } = server;
+  const plane = grpcAddress === DEFAULT_GRPC ? "" : ` --control-plane ${grpcAddress}`;
+  const flag = serverFlag(grpcAddress);
+  return [
+    "Weir is up.",
+    `  control plane   ${grpcAddress} (gRPC), ${scheme(server)}://${server.adminAddress} (dashboard, health, metrics)`,
+    ...doorLines(server).map(([title, url]) => `  ${title.padEnd(16)}${url}`),
+    `  agent           ${scheme(agent)}://${agent.listenAddress} (requests), ${scheme(agent)}://${agent.adminAddress} (readiness, metrics)`,
+    "",
+    "Try next, in another terminal, in this folder:",
+    `  npx weir agent --service hello --port 8081${plane} -- \\`,
+    '    node -e \'require("http").createServer((_, r) => r.end("hello from 8081\\n")).listen(8081)\' &',
+    `  npx weir endpoints hello --wait 1${flag}`,
+    `  curl -H 'Host: hello.weir' ${scheme(agent)}://${agent.listenAddress}/`,
+  ];
+}
+
+/** What programs that were written for another registry are given. */
+function doorLines(server: ServerAddresses): (readonly [title: string, url: string])[] {
+  const { dns, consul, eureka, nacos } = server.doors;
+  const url = (address: string) => `${scheme(server)}://${address}`;
+  return [
+    ...(dns === undefined ? [] : [["DNS", dns] as const]),
+    ...(consul === undefined ? [] : [["Consul API", url(consul)] as const]),
+    ...(eureka === undefined ? [] : [["Eureka clients", `${url(eureka)}/eureka/`] as const]),
+    ...(nacos === undefined ? [] : [["Nacos clients", nacosServer(nacos)] as const]),
+  ];
+}
+
+/** Clients of Nacos connect to the port that is higher by 1000 than the one they are given. */
+function nacosServer(address: string): string {
+  const colon = address.lastIndexOf(":");
+  return `${address.slice(0, colon)}:${Number(address.slice(colon + 1)) - 1_000}`;
+}
+
+const DEFAULT_GRPC = "127.0.0.1:7400";
+
+/** The flag by which other verbs find a server that does not listen on the default address. */
+function serverFlag(grpcAddress: string): string {
+  return grpcAddress === DEFAULT_GRPC ? "" : ` --server ${grpcAddress}`;
+}
+
+/** For `weir mirror`: which list follows which. */
+export function mirrorLines({ pairs, direction, registry }: MirrorConfig): string[] {
+  const arrow = { to: "->", from: "<-", both: "<->" }[direction];
+  return pairs.map(
+    ({ namespace, service, path }) => `${namespace}/${service} ${arrow} ${registry} ${path}`,
+  );
+}
+
+/** For `weir migrate ... --run` and `--remove`. */
+export function migrationLines({ server, from, isRemoval }: MigrationConfig): string[] {
+  if (isRemoval) return [`removing what was copied between ${from.url} and ${server}`];
+  return [
+    `the services of ${from.url} and ${server} are kept alike until Ctrl-C`,
+    "Programs may register with either, and find all.",
+  ];
+}

@@ -1,0 +1,72 @@
+import { Command, CommanderError } from "commander";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { CliContext } from "../context.ts";
+import { EXIT, exitCodeOf } from "../exit-code.ts";
+import { printable } from "../table.ts";
+import { VERBS, verbsFor } from "../verbs.ts";
+import type { Verdict } from "../verdict.ts";
+import type { Programs } from "./programs.ts";
+
+/**
+ * Runs one command line.
+ * @param args without the program's name.
+ * @returns the exit code.
+ */
+export async function runCli(
+  args: readonly string[],
+  context: CliContext,
+  programs: Programs,
+): Promise<number> {
+  const verdict: Verdict = { exitCode: EXIT.ok };
+  const program = newProgram(context);
+  try {
+    for (const { name, load } of verbsFor(args)) {
+      const command = program.commands.find((one) => one.name() === name);
+      if (command !== undefined) (await load())(command, context, verdict, programs);
+    }
+    await program.parseAsync(args, { from: "user" });
+    return verdict.exitCode;
+  } catch (error) {
+    if (error instanceof CommanderError) return commanderExit(context, error);
+    context.terminal.say(`weir: ${inWords(error)}`);
+    return exitCodeOf(error);
+  }
+}
+
+/** The program with the names of all verbs; their options are defined only when they are needed. */
+function newProgram({ version, terminal }: CliContext): Command {
+  const program = new Command("weir")
+    .description("a service mesh that one person can run and read")
+    .configureOutput({
+      writeOut: (text) => terminal.out(text),
+      writeErr: (text) => terminal.say(text.trimEnd()),
+      getOutHasColors: () => terminal.hasColours,
+      getErrHasColors: () => false,
+    })
+    .showHelpAfterError("(run with --help for usage)")
+    .exitOverride();
+  for (const { name, description } of VERBS) {
+    program.command(name, { hidden: description === "" }).description(description);
+  }
+  program.option("-V, --version", "print the version");
+  program.on("option:version", () => {
+    terminal.out(`${version}\n`);
+    throw new CommanderError(EXIT.ok, "commander.version", version);
+  });
+  return program;
+}
+
+/** The parser has already printed its own errors, but not those that an action threw. */
+function commanderExit({ terminal }: CliContext, error: CommanderError): number {
+  if (error.exitCode === EXIT.ok) return EXIT.ok;
+  if (error.code === "commander.invalidArgument" && !error.message.startsWith("error:")) {
+    terminal.say(`weir: ${error.message}`);
+  }
+  return EXIT.usage;
+}
+
+function inWords(error: unknown): string {
+  const text = error instanceof Error ? error.message : String(error);
+  const code = error instanceof MeshError ? ` (${error.code})` : "";
+  return `${printable(text)}${code}`;
+}

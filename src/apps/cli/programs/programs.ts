@@ -1,0 +1,152 @@
+import type { Command } from "commander";
+import type { StopSignal } from "../../../core/model/signals.ts";
+import type { HaproxySettings } from "../../haproxy/main.ts";
+import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
+import type { MigrationPlan } from "../../mirror/main.ts";
+import type { CliContext } from "../context.ts";
+import { EXIT } from "../exit-code.ts";
+import { printable } from "../table.ts";
+import type { Verdict } from "../verdict.ts";
+import { withAgentFlags, withDevFlags, withServerFlags } from "./program-flags.ts";
+
+/** The options of a program that were given on the command line. */
+export type Flags = Readonly<Record<string, string | boolean>>;
+
+/** One setting of a program, and where its value comes from. */
+export interface Setting {
+  readonly name: string;
+  readonly value: string;
+  /** For example `flag`, `WEIR_LISTEN`, `agent.yaml` or `default`. */
+  readonly source: string;
+}
+
+/** A program with valid settings, ready to start. */
+export interface Configured {
+  readonly settings: readonly Setting[];
+  /** Default: `STOP_SIGNALS`. */
+  readonly stopSignals?: readonly StopSignal[];
+  /** @param stopped resolves at a stop signal, for a start that waits. */
+  start(stopped: Promise<StopSignal>): Promise<RunningProgram>;
+}
+
+export interface RunningProgram {
+  /** Its addresses, and what to try next. */
+  readonly lines: readonly string[];
+  /** Drains the program and stops it. @param signal that asked for it. @returns the exit code, if the stop decides it. */
+  stop(signal?: StopSignal): Promise<void> | Promise<number>;
+  /** Reads certificates and tokens again, on SIGHUP; left out when the program has nothing to reload. */
+  readonly reload?: () => Promise<void>;
+  /** The exit code of a program that can end by itself, such as an agent with a command. */
+  readonly ended?: Promise<number>;
+}
+
+/** The programs that `weir` can run. Each method rejects when the settings are wrong. */
+export interface Programs {
+  server(flags: Flags): Promise<Configured>;
+  /** @param command program and arguments to start once the agent is ready; empty for none. */
+  agent(flags: Flags, command: readonly string[]): Promise<Configured>;
+  dev(flags: Flags): Promise<Configured>;
+  haproxy(settings: HaproxySettings): Promise<Configured>;
+  /** Demonstrates a mesh of its own, then ends. */
+  demo(): Promise<Configured>;
+  mirror(config: MirrorConfig): Promise<Configured>;
+  migrate(config: MigrationConfig): Promise<Configured>;
+  /** Changes nothing. */
+  planMigration(config: MigrationConfig): Promise<MigrationPlan>;
+}
+
+/** `weir server`. */
+export function defineServer(
+  command: Command,
+  context: CliContext,
+  verdict: Verdict,
+  programs: Programs,
+): void {
+  withServerFlags(command).action((flags: Flags) =>
+    runProgram(context, verdict, () => programs.server(flags)),
+  );
+}
+
+/** `weir agent`, with or without a command to start. */
+export function defineAgent(
+  command: Command,
+  context: CliContext,
+  verdict: Verdict,
+  programs: Programs,
+): void {
+  withAgentFlags(command)
+    .argument("[command...]", "program to start once the agent is ready")
+    .action((words: readonly string[], flags: Flags) =>
+      runProgram(context, verdict, () => programs.agent(flags, words)),
+    );
+}
+
+/** `weir dev`. */
+export function defineDev(
+  command: Command,
+  context: CliContext,
+  verdict: Verdict,
+  programs: Programs,
+): void {
+  withDevFlags(command).action((flags: Flags) =>
+    runProgram(context, verdict, () => programs.dev(flags)),
+  );
+}
+
+/** `weir demo`. */
+export function defineDemo(
+  command: Command,
+  context: CliContext,
+  verdict: Verdict,
+  programs: Programs,
+): void {
+  command.action(() => runProgram(context, verdict, () => programs.demo()));
+}
+
+/** Starts a program, and stops it at a signal. */
+export async function runProgram(
+  context: CliContext,
+  verdict: Verdict,
+  configure: () => Promise<Configured>,
+): Promise<void> {
+  const configured = await readSettings(context, verdict, configure);
+  if (configured === undefined) return;
+  // Installed before the start: a user or script may send a signal as soon as it sees the addresses.
+  const stopped = context.signals.stop(configured.stopSignals);
+  let running: RunningProgram | undefined;
+  context.signals.onHangup(() => running && reload(context, running));
+  running = await configured.start(stopped);
+  context.terminal.out(`${running.lines.join("\n")}\n`);
+  const end = await Promise.race([stopped, running.ended ?? stopped]);
+  const [signal, exitCode] = typeof end === "number" ? [undefined, end] : [end, EXIT.ok];
+  verdict.exitCode = (await running.stop(signal)) ?? exitCode;
+}
+
+/** Reads the settings of a program. @returns `undefined` when they are wrong, after printing why and setting the exit code. */
+export async function readSettings(
+  { terminal }: CliContext,
+  verdict: Verdict,
+  configure: () => Promise<Configured>,
+): Promise<Configured | undefined> {
+  try {
+    return await configure();
+  } catch (error) {
+    const text = error instanceof Error ? error.message : String(error);
+    // One line for each problem, so that the user can correct all of them at once.
+    terminal.say(`weir: ${text.split("\n").map(printable).join("\n")}`);
+    verdict.exitCode = EXIT.config;
+    return undefined;
+  }
+}
+
+function reload({ terminal }: CliContext, running: RunningProgram): void {
+  if (running.reload === undefined) {
+    terminal.say("SIGHUP: nothing to reload; settings are read only at the start");
+    return;
+  }
+  running.reload().then(
+    () => terminal.say("SIGHUP: reloaded"),
+    (error: Error) =>
+      terminal.say(`SIGHUP: not reloaded, the previous files stay in use: ${error.message}`),
+  );
+}

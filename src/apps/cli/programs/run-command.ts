@@ -1,0 +1,99 @@
+import type { StopSignal } from "../../../core/model/signals.ts";
+import type { AgentConfig } from "../../agent/config.ts";
+import type { RunningAgent } from "../../agent/main.ts";
+import type { CliContext } from "../context.ts";
+import { commandEnvironment } from "./command-environment.ts";
+import { CommandSignals, stopSignalsOf, type TerminalUse } from "./command-signals.ts";
+import type { Configured, RunningProgram } from "./programs.ts";
+import { StartedCommand } from "./started-command.ts";
+
+/** How often the readiness of a starting agent is checked. */
+const READY_POLL_MS = 100;
+
+/** After this time, a message explains why nothing happens. */
+const SAY_WAITING_AFTER_MS = 5_000;
+
+/** What an agent with a command needs to know of its own process. */
+export interface OwnProcess {
+  hasTerminal(): boolean;
+  /** Whether its input is a terminal, and it is the foreground job there. */
+  isInteractive(): boolean;
+  /** Does not return in process 1, which starts again below an init. @returns whether orphans are reaped. */
+  ensureReaper(): boolean;
+}
+
+export interface RunCommandOptions {
+  readonly context: CliContext;
+  readonly own: OwnProcess;
+  readonly config: AgentConfig;
+  readonly command: readonly string[];
+  startAgent(): Promise<{ readonly agent: RunningAgent; readonly running: RunningProgram }>;
+}
+
+/**
+ * Starts the command of `weir agent -- CMD` once the agent is ready. The two stop together: the agent
+ * first takes the program out of the mesh, then ends it, and stops last with the program's exit code.
+ * The program can use its agent until its own end.
+ */
+export function withCommand(options: RunCommandOptions): Omit<Configured, "settings"> {
+  const { context, own, config, command } = options;
+  const terminal = terminalUse(config, own);
+  const stopSignals = stopSignalsOf(config.stopSignals, terminal);
+  const start = async (stopped: Promise<StopSignal>): Promise<RunningProgram> => {
+    const isReaped = own.ensureReaper();
+    const signals = new CommandSignals(stopSignals, terminal);
+    const { agent, running } = await options.startAgent();
+    const { log } = agent;
+    if (!isReaped) log.warn({}, NO_REAPER);
+    if (!(await untilReady(context, agent, stopped))) return running;
+    const env = commandEnvironment(context.env, agent, agent.needsToken);
+    const sharesTerminal = terminal === "shared";
+    const started = new StartedCommand({ command, env, sharesTerminal, context, log });
+    signals.forwardTo(started);
+    return {
+      lines: running.lines,
+      ended: started.ended,
+      async reload() {
+        if (config.forwardSighup) started.signal("SIGHUP");
+        await running.reload?.();
+      },
+      async stop(signal = "SIGTERM") {
+        await agent.leave(started.hasEnded ? 0 : undefined);
+        const exitCode = await started.stop(signal, config.stopTimeout);
+        await running.stop();
+        return exitCode;
+      },
+    };
+  };
+  return { stopSignals, start };
+}
+
+const NO_REAPER =
+  "the agent is process 1 and finds no /bin/sh, so orphans of the program stay zombies: " +
+  "start it below an init, for example with docker run --init or tini";
+
+/** An agent without instances has nothing to drain, so by default its program gets Ctrl-C directly. */
+function terminalUse({ shareTerminal, instances }: AgentConfig, own: OwnProcess): TerminalUse {
+  if (!own.hasTerminal()) return "none";
+  return (shareTerminal ?? (instances.length === 0 && own.isInteractive())) ? "shared" : "agent";
+}
+
+/** @returns `false` when the agent is stopped first. */
+async function untilReady(
+  { clock, terminal }: CliContext,
+  agent: RunningAgent,
+  stopped: Promise<unknown>,
+): Promise<boolean> {
+  const startedAtMs = clock.nowMs();
+  let hasSaid = false;
+  for (let pauseMs = 0; ; pauseMs = READY_POLL_MS) {
+    const paused = new Promise<void>((wake) => clock.after(pauseMs, wake));
+    if (await Promise.race([stopped, paused])) return false;
+    const { isReady, text } = agent.readiness();
+    if (isReady) return true;
+    if (!hasSaid && clock.nowMs() - startedAtMs > SAY_WAITING_AFTER_MS) {
+      hasSaid = true;
+      terminal.say(`the command starts when the agent is ready; still waiting: ${text.trim()}`);
+    }
+  }
+}

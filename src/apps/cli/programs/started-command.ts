@@ -1,0 +1,185 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import { constants } from "node:os";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { StopSignal } from "../../../core/model/signals.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { CliContext } from "../context.ts";
+import { formatDuration } from "../duration.ts";
+import {
+  COMMAND_MARK,
+  childrenOfShells,
+  type Process,
+  processesOf,
+  topsOf,
+} from "./process-tree.ts";
+
+/** Pause between looks at the processes: short compared with a shutdown, long compared with one look. */
+const LOOK_MS = 50;
+
+/** A shell that still runs after this time, or after half the stop timeout, has probably not forwarded the signal. */
+const PASS_SHELLS_AFTER_MS = 10_000;
+
+/** What still runs so long after SIGKILL cannot be killed, because it belongs to another user. */
+const GIVE_UP_AFTER_MS = 2_000;
+
+/** Each round finds processes that were forked during the previous one. */
+const KILL_ROUNDS = 5;
+
+export interface StartedCommandOptions {
+  /** Program and arguments. */
+  readonly command: readonly string[];
+  readonly env: CliContext["env"];
+  /** Whether it stays in the agent's process group. Otherwise it gets a session, so that Ctrl-C reaches only the agent. */
+  readonly sharesTerminal: boolean;
+  readonly context: CliContext;
+  readonly log: Log;
+}
+
+/** The command of `weir agent -- CMD`, with all processes that it starts. */
+export class StartedCommand {
+  /** The exit code; 128 plus the signal's number after a signal. Rejects when the command cannot be started. */
+  readonly ended: Promise<number>;
+  readonly #options: StartedCommandOptions;
+  readonly #child: ChildProcess;
+  readonly #mark: string;
+  readonly #kill = (): void => this.#killAll("the agent exits at once, so the program is killed");
+
+  constructor(options: StartedCommandOptions) {
+    const { command, env, sharesTerminal, context } = options;
+    const [program = "", ...args] = command;
+    this.#options = options;
+    this.#mark = context.newId();
+    this.#child = spawn(program, args, {
+      stdio: "inherit",
+      env: { ...env, [COMMAND_MARK]: this.#mark },
+      detached: !sharesTerminal,
+    });
+    // A second signal ends this process at once; the command must not keep running without its agent.
+    process.once("exit", this.#kill);
+    const { pid } = this.#child;
+    if (pid !== undefined) killOnCrash(sharesTerminal ? pid : -pid);
+    this.ended = new Promise((resolve, reject) => {
+      this.#child.on("error", (error) => reject(cannotStart(program, error)));
+      this.#child.on("exit", (code, signal) => {
+        resolve(code ?? (signal === null ? 1 : 128 + constants.signals[signal]));
+      });
+    });
+  }
+
+  get hasEnded(): boolean {
+    const { pid, exitCode, signalCode } = this.#child;
+    return pid === undefined || exitCode !== null || signalCode !== null;
+  }
+
+  /** Signals the program itself, and none of its children. */
+  signal(name: NodeJS.Signals): void {
+    const { pid } = this.#child;
+    if (pid !== undefined && !this.hasEnded) send(pid, name);
+  }
+
+  signalAll(name: NodeJS.Signals): void {
+    for (const { pid } of this.#processes()) send(pid, name);
+  }
+
+  /**
+   * Ends the command and everything that it started. Each process gets one signal, and only after its parent has ended:
+   * npm, gunicorn and others forward signals, and a second one would interrupt the shutdown of their children.
+   *
+   * @returns the exit code; 1 when the program cannot be ended.
+   */
+  async stop(signal: StopSignal, timeoutMs: number): Promise<number> {
+    const { log } = this.#options;
+    // A shell that gets SIGINT waits for its child, because Ctrl-C would have reached both.
+    const passShellsMs = signal === "SIGINT" ? 0 : Math.min(PASS_SHELLS_AFTER_MS, timeoutMs / 2);
+    const asked = new Set<number>();
+    // What a shell starts later is part of its shutdown.
+    const earlier = new Set(this.#processes().map(({ pid }) => pid));
+    const left = await this.#whileRunning(timeoutMs, (running, waitedMs) => {
+      const behindShells = waitedMs < passShellsMs ? [] : childrenOfShells(running);
+      const due = [...topsOf(running), ...behindShells.filter(({ pid }) => earlier.has(pid))];
+      for (const one of due) {
+        if (!asked.has(one.pid)) send(one.pid, this.#signalFor(one, signal));
+        asked.add(one.pid);
+      }
+    });
+    if (left.length > 0) {
+      const within = `${formatDuration(timeoutMs)} of ${signal}`;
+      this.#killAll(
+        `the program did not end within ${within}, so it is killed; --stop-timeout allows more time`,
+      );
+    }
+    const pids = (await this.#whileRunning(GIVE_UP_AFTER_MS)).map(({ pid }) => pid);
+    process.off("exit", this.#kill);
+    if (pids.length > 0) log.error({ pids }, "could not kill these processes; end them yourself");
+    const isStuck = pids.includes(this.#child.pid ?? 0);
+    if (isStuck) this.#child.unref();
+    return isStuck ? 1 : this.ended;
+  }
+
+  /** Shells start background jobs with SIGINT and SIGQUIT ignored. */
+  #signalFor({ pid, ignored }: Process, signal: StopSignal): StopSignal {
+    if (pid === this.#child.pid) return signal;
+    const isIgnored = ((ignored >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n;
+    return isIgnored ? "SIGTERM" : signal;
+  }
+
+  /** @returns the processes that still run after `limitMs`. */
+  async #whileRunning(
+    limitMs: number,
+    look: (running: readonly Process[], waitedMs: number) => void = () => undefined,
+  ): Promise<readonly Process[]> {
+    const { clock } = this.#options.context;
+    const startedAtMs = clock.nowMs();
+    for (;;) {
+      const running = this.#processes();
+      const waitedMs = clock.nowMs() - startedAtMs;
+      if (running.length === 0 || waitedMs > limitMs) return running;
+      look(running, waitedMs);
+      await new Promise<void>((wake) => clock.after(LOOK_MS, wake));
+    }
+  }
+
+  #processes(): Process[] {
+    const { pid } = this.#child;
+    return pid === undefined ? [] : processesOf(pid, this.#mark, !this.hasEnded);
+  }
+
+  #killAll(why: string): void {
+    for (let round = 0; round < KILL_ROUNDS; round++) {
+      const pids = this.#processes().map(({ pid }) => pid);
+      if (pids.length === 0) return;
+      for (const pid of pids) send(pid, "SIGKILL");
+      if (round === 0) this.#options.log.error({ pids }, why);
+    }
+  }
+}
+
+/**
+ * If this process is killed with SIGKILL, a small shell kills the command: it notices the end of its input.
+ * @param target a process id; negative for its group.
+ */
+function killOnCrash(target: number): void {
+  const script = `read _; kill -s KILL -- ${target}`;
+  const watcher = spawn("sh", ["-c", script], {
+    stdio: ["pipe", "ignore", "ignore"],
+    detached: true,
+  });
+  // Without a shell, the command keeps running in that case.
+  watcher.on("error", () => undefined);
+  watcher.stdin.on("error", () => undefined);
+  watcher.unref();
+}
+
+function send(pid: number, name: NodeJS.Signals): void {
+  try {
+    process.kill(pid, name);
+  } catch {
+    // The process has ended, or belongs to another user.
+  }
+}
+
+function cannotStart(program: string, error: Error): MeshError {
+  const isMissing = "code" in error && error.code === "ENOENT";
+  const why = isMissing ? "there is no such program; check its name and PATH" : error.message;
+  return new MeshError("INTERNAL", `cannot start ${program}: ${why}`, { cause: error });
+}

@@ -1,0 +1,99 @@
+import { beforeEach, expect, test } from "vitest";
+import { FakeCli } from "../../../../test/support/fake-cli.ts";
+import type { ServiceMeshDetail, TrafficRates } from "../../../ports/traffic-rates.ts";
+
+let cli: FakeCli;
+
+beforeEach(() => {
+  cli = new FakeCli();
+});
+
+function rates(requestsPerSecond: number, successRate: number | null = 1): TrafficRates {
+  const latency = successRate === null ? null : 4;
+  const latencies = { p50Ms: latency, p95Ms: latency, p99Ms: latency };
+  return { requestsPerSecond, successRate, ...latencies, inFlight: 0.25 };
+}
+
+function service(
+  name: string,
+  serving: number,
+  of: TrafficRates,
+  retriesPerSecond = 0,
+): ServiceMeshDetail {
+  const counts = { servingCount: serving, instanceCount: 2, retriesPerSecond };
+  return { service: `default/${name}`, ...counts, ...of, instances: [], callers: [] };
+}
+
+const ORDERS: ServiceMeshDetail = {
+  ...service("orders", 1, rates(30, 0.9), 2),
+  instances: [
+    { id: "o-1", state: "unhealthy", ejectedBy: 2.1, ...rates(0, null) },
+    { id: "o-2", state: "healthy", ejectedBy: 0, ...rates(30) },
+  ],
+  callers: [
+    { source: "", retriesPerSecond: 0, ...rates(10) },
+    { source: "default/web", retriesPerSecond: 0, ...rates(20) },
+  ],
+};
+
+test("services with trouble come first, then those with the most requests", async () => {
+  const others = [service("idle", 2, rates(0, null)), service("busy", 2, rates(99, 0.995))];
+  cli.api.measured = [...others, service("down", 0, rates(0, null)), ORDERS];
+  expect(await cli.run("stat")).toBe(0);
+  expect(cli.api.calls).toEqual(["traffic "]);
+  expect(cli.out.trimEnd().split("\n")).toEqual([
+    "SERVICE         INSTANCES  REQ/S  SUCCESS  P50  P95  P99  IN FLIGHT  RETRIES/S",
+    "default/orders        1/2     30     90 %  4ms  4ms  4ms        0.3          2",
+    "default/down          0/2      0        -    -    -    -        0.3          0",
+    "default/busy          2/2     99   99.5 %  4ms  4ms  4ms        0.3          0",
+    "default/idle          2/2      0        -    -    -    -        0.3          0",
+  ]);
+});
+
+test("one service is shown by instance and by caller", async () => {
+  cli.api.measured = [ORDERS];
+  expect(await cli.run("stat orders")).toBe(0);
+  expect(cli.api.calls).toEqual(["traffic default/orders"]);
+  const columns = "REQ/S  SUCCESS  P50  P95  P99  IN FLIGHT  RETRIES/S";
+  expect(cli.out.trimEnd().split("\n")).toEqual([
+    `SERVICE         INSTANCES  ${columns}  EJECTED BY`,
+    "default/orders        1/2     30     90 %  4ms  4ms  4ms        0.3          2  -",
+    "  o-2             healthy     30    100 %  4ms  4ms  4ms        0.3          -  -",
+    "  o-1           unhealthy      0        -    -    -    -        0.3          -  2 agents",
+    "",
+    `CALLER       ${columns}`,
+    "default/web     20    100 %  4ms  4ms  4ms        0.3          0",
+    "others          10    100 %  4ms  4ms  4ms        0.3          0",
+  ]);
+});
+
+test("programs get all of it", async () => {
+  cli.api.measured = [ORDERS];
+  await cli.run("stat -n default -o json");
+  expect(cli.api.calls).toEqual(["traffic default"]);
+  expect(JSON.parse(cli.out)).toEqual({ apiVersion: "weir/v1", services: [ORDERS] });
+});
+
+test("--watch refreshes the table in its place, until Ctrl-C", async () => {
+  cli.terminalSize = { rows: 24, columns: 80 };
+  cli.api.measured = [ORDERS];
+  let seconds = 0;
+  const exit = await cli.runToEnd("stat --watch", () => {
+    if (++seconds === 4) cli.press("SIGINT");
+  });
+  expect(exit).toBe(130);
+  expect(cli.out.split("\u001b[2A\r\u001b[J").length).toBeGreaterThan(1);
+  expect(cli.api.isClosed).toBe(true);
+});
+
+test.each(["stat --watch", "stat --watch -o json"])("`%s` needs a terminal", async (line) => {
+  if (line.endsWith("json")) cli.terminalSize = { rows: 24, columns: 80 };
+  expect(await cli.run(line)).toBe(2);
+  expect(cli.said).toContain("--watch");
+});
+
+test("an empty mesh and an unknown service say what to do", async () => {
+  expect(await cli.run("stat")).toBe(0);
+  expect(cli.said).toContain("weir register");
+  expect(await cli.run("stat orders")).toBe(3);
+});

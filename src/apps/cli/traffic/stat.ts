@@ -1,0 +1,97 @@
+import type { Command } from "commander";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ServiceMeshDetail, ServiceMeshRates } from "../../../ports/traffic-rates.ts";
+import {
+  type ConnectionOptions,
+  namespaceOf,
+  serviceOf,
+  withApi,
+  withConnection,
+} from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { UsageError } from "../exit-code.ts";
+import { LiveText } from "../live-text.ts";
+import { NO_SERVICES, printJson } from "../output.ts";
+import { untilStopped } from "../until-stopped.ts";
+import type { Verdict } from "../verdict.ts";
+import { detailText, servicesText } from "./stat-table.ts";
+import { busiestFirst } from "./traffic-rates.ts";
+
+/** Agents report once a second. */
+const REFRESH_MS = 1_000;
+
+/** From here on, failures are more than the odd bad request. */
+const SOME_FAIL = 0.01;
+
+interface StatOptions extends ConnectionOptions {
+  readonly watch?: boolean;
+}
+
+type Stat = { readonly services: readonly ServiceMeshRates[] } | ServiceMeshDetail;
+
+/** `weir stat [SERVICE]`: the traffic of the whole mesh, as the control plane knows it. */
+export function defineStat(command: Command, context: CliContext, verdict: Verdict): void {
+  withConnection(command)
+    .argument("[service]", "its name, or NAMESPACE/NAME: by instance and by caller")
+    .option("-w, --watch", "refresh the figures every second, until Ctrl-C")
+    .action(async (text: string | undefined, options: StatOptions) => {
+      const { terminal } = context;
+      const isLive = options.watch === true;
+      if (isLive && (options.output === "json" || terminal.size() === undefined)) {
+        throw new UsageError("--watch is for tables in a terminal; a program runs it repeatedly");
+      }
+      await withApi(context, options, async (api) => {
+        const ask = () => read(api, context, options, text);
+        if (!isLive) {
+          print(context, options, await ask());
+          return;
+        }
+        const view = new LiveText(terminal);
+        verdict.exitCode = await untilStopped(context, REFRESH_MS, async () => {
+          view.show(textOf(await ask(), false) || NO_SERVICES);
+        });
+      });
+    });
+}
+
+async function read(
+  api: ControlPlaneApi,
+  context: CliContext,
+  options: StatOptions,
+  text: string | undefined,
+): Promise<Stat> {
+  if (text === undefined) {
+    const services = await api.traffic.list(namespaceOf(context, options) ?? "");
+    return { services: services.sort(troubledFirst) };
+  }
+  const { namespace, service } = serviceOf(context, options, text);
+  const detail = await api.traffic.detail(namespace, service);
+  return {
+    ...detail,
+    instances: detail.instances.toSorted(busiestFirst),
+    callers: detail.callers.toSorted(busiestFirst),
+  };
+}
+
+function print(context: CliContext, { output }: StatOptions, stat: Stat): void {
+  const { terminal } = context;
+  const text = textOf(stat, terminal.hasColours);
+  if (output === "json") printJson(context, stat);
+  else if (text === "") terminal.say(NO_SERVICES);
+  else terminal.out(text);
+}
+
+/** @returns `""` when there are no services. */
+function textOf(stat: Stat, hasColours: boolean): string {
+  if (!("services" in stat)) return detailText(stat, hasColours);
+  return stat.services.length === 0 ? "" : servicesText(stat.services, hasColours);
+}
+
+function troubledFirst(a: ServiceMeshRates, b: ServiceMeshRates): number {
+  return Number(hasTrouble(b)) - Number(hasTrouble(a)) || busiestFirst(a, b);
+}
+
+function hasTrouble({ instanceCount, servingCount, successRate }: ServiceMeshRates): boolean {
+  const isDown = instanceCount > 0 && servingCount === 0;
+  return isDown || (successRate !== null && 1 - successRate >= SOME_FAIL);
+}

@@ -1,0 +1,91 @@
+import { beforeEach, expect, test } from "vitest";
+import { FakeCli } from "../../../../test/support/fake-cli.ts";
+import type { TrafficCounters } from "../../../ports/traffic-counters.ts";
+
+let cli: FakeCli;
+
+beforeEach(() => {
+  cli = new FakeCli();
+});
+
+/** Ten requests each second to `o-1`, and five to `o-2`. */
+function countersAt(second: number): TrafficCounters {
+  const counts = (each: number) => ({
+    inFlight: 1,
+    begun: each * second,
+    succeeded: each * second,
+    failed: 0,
+    latencyCounts: [each * second],
+  });
+  const endpoint = (id: string, each: number) => ({
+    id,
+    registrationId: "1",
+    weight: 100,
+    ejected: "",
+    ...counts(each),
+  });
+  const endpoints = [endpoint("o-2", 5), endpoint("o-1", 10)];
+  const service = { service: "default/orders", ejections: 2, ...counts(15), endpoints };
+  return { atMs: second * 1_000, latencyBoundsMs: [1], services: [service] };
+}
+
+function answerEachSecond(): string[] {
+  const asked: string[] = [];
+  cli.agentAnswer = (path) => {
+    asked.push(path);
+    return { status: 200, body: JSON.stringify(countersAt(asked.length)) };
+  };
+  return asked;
+}
+
+const TABLE = [
+  "SERVICE         REQ/S  SUCCESS  P50  P95  P99  IN FLIGHT  WEIGHT  EJECTED",
+  "default/orders     15    100 %  1ms  1ms  1ms          1       -  2 since the agent's start",
+  "  o-1              10    100 %  1ms  1ms  1ms          1     100  -",
+  "  o-2               5    100 %  1ms  1ms  1ms          1     100  -",
+];
+
+test("without a terminal one table is printed, of the next second", async () => {
+  const asked = answerEachSecond();
+  expect(await cli.runToEnd("top orders")).toBe(0);
+  expect(cli.out.trimEnd().split("\n")).toEqual(TABLE);
+  expect(asked).toEqual(Array(2).fill("/traffic?service=default%2Forders"));
+  expect(cli.connected).toEqual(["127.0.0.1:15000", "127.0.0.1:15000"]);
+});
+
+test.each(["top --once", "top -o json"])("`%s` ends in a terminal, too", async (line) => {
+  cli.terminalSize = { rows: 24, columns: 80 };
+  answerEachSecond();
+  expect(await cli.runToEnd(line)).toBe(0);
+  expect(cli.out).toContain("default/orders");
+  expect(cli.out).not.toContain("\u001b");
+});
+
+test("in a terminal the table is replaced each second, fits, and stays after Ctrl-C", async () => {
+  cli.terminalSize = { rows: 4, columns: 40 };
+  answerEachSecond();
+  let seconds = 0;
+  const exit = await cli.runToEnd("top", () => {
+    if (++seconds === 4) cli.press("SIGINT");
+  });
+  expect(exit).toBe(130);
+  const [first = "", ...others] = cli.out.split("\u001b[3A\r\u001b[J");
+  expect(others.length).toBeGreaterThan(0);
+  expect(first.split("\n")).toEqual([...TABLE.slice(0, 3).map((line) => line.slice(0, 40)), ""]);
+});
+
+test("an agent without services says so", async () => {
+  const services: [] = [];
+  let atMs = 0;
+  cli.agentAnswer = () => {
+    atMs += 1_000;
+    return { status: 200, body: JSON.stringify({ ...countersAt(0), atMs, services }) };
+  };
+  expect(await cli.runToEnd("top")).toBe(0);
+  expect(cli.said).toContain("knows no service yet");
+});
+
+test("an agent that does not know the service ends it with 3", async () => {
+  cli.agentAnswer = () => ({ status: 404, body: "this agent knows no service default/x" });
+  expect(await cli.run("top x")).toBe(3);
+});

@@ -1,0 +1,51 @@
+import { expect, test } from "vitest";
+import type { EndpointCounters, TrafficCounters } from "../../../ports/traffic-counters.ts";
+import { trafficBetween } from "./traffic-rates.ts";
+
+const IDLE = { inFlight: 0, begun: 0, succeeded: 0, failed: 0, latencyCounts: [] };
+
+function endpoint(id: string, more: Partial<EndpointCounters> = {}): EndpointCounters {
+  return { id, registrationId: "1", weight: 100, ejected: "", ...IDLE, ...more };
+}
+
+function look(atMs: number, ...endpoints: readonly EndpointCounters[]): TrafficCounters {
+  const service = { service: "default/orders", ejections: 0, ...IDLE, endpoints };
+  return { atMs, latencyBoundsMs: [1, 2, 4], services: [service] };
+}
+
+test("rates, successes and latencies are those of the time between", () => {
+  const before = endpoint("a", {
+    begun: 100,
+    succeeded: 90,
+    failed: 10,
+    latencyCounts: [0, 0, 99],
+  });
+  const counts = { begun: 120, succeeded: 107, failed: 11, latencyCounts: [9, 8, 99, 1] };
+  const after = endpoint("a", { ...counts, inFlight: 2 });
+  const [service] = trafficBetween(look(1_000, before), look(3_000, after));
+  expect(service?.endpoints[0]).toEqual({
+    id: "a",
+    weight: 100,
+    ejected: "",
+    requestsPerSecond: 10,
+    successRate: 17 / 18,
+    p50Ms: 1,
+    p95Ms: 4,
+    p99Ms: 4,
+    inFlight: 2,
+  });
+});
+
+test("the busiest endpoint comes first, and one without requests has no latency", () => {
+  const endpoints = [endpoint("a"), endpoint("b", { begun: 7 })];
+  const [service] = trafficBetween(look(0), look(1_000, ...endpoints));
+  expect(service?.endpoints.map(({ id }) => id)).toEqual(["b", "a"]);
+  expect(service?.endpoints[1]).toMatchObject({ successRate: null, p99Ms: null });
+});
+
+test("a new process of an endpoint counts from 0", () => {
+  const before = endpoint("a", { begun: 500 });
+  const after = endpoint("a", { begun: 3, registrationId: "2" });
+  const [service] = trafficBetween(look(0, before), look(1_000, after));
+  expect(service?.endpoints[0]?.requestsPerSecond).toBe(3);
+});

@@ -1,0 +1,60 @@
+import type { TrafficRates } from "../../../ports/traffic-rates.ts";
+import { formatDuration } from "../duration.ts";
+import { type Column, table } from "../table.ts";
+import type { ServiceRates } from "./traffic-rates.ts";
+
+interface Row extends TrafficRates {
+  readonly name: string;
+  readonly weight: string;
+  readonly ejected: string;
+}
+
+/** The figures of a service, an instance or a caller. */
+export const RATES: readonly Column<TrafficRates>[] = [
+  { title: "REQ/S", text: ({ requestsPerSecond: rate }) => rateText(rate), isFigure: true },
+  { title: "SUCCESS", text: ({ successRate }) => successText(successRate), isFigure: true },
+  { title: "P50", text: ({ p50Ms }) => latencyText(p50Ms), isFigure: true },
+  { title: "P95", text: ({ p95Ms }) => latencyText(p95Ms), isFigure: true },
+  { title: "P99", text: ({ p99Ms }) => latencyText(p99Ms), isFigure: true },
+  { title: "IN FLIGHT", text: ({ inFlight }) => rateText(inFlight), isFigure: true },
+];
+
+const COLUMNS: readonly Column<Row>[] = [
+  { title: "SERVICE", text: ({ name }) => name },
+  ...RATES,
+  { title: "WEIGHT", text: ({ weight }) => weight, isFigure: true },
+  { title: "EJECTED", text: ({ ejected }) => ejected },
+];
+
+/** Each service with its endpoints below it. */
+export function trafficTable(services: readonly ServiceRates[], hasColours: boolean): string {
+  const rows = services.flatMap((service): Row[] => [
+    { ...service, name: service.service, weight: "", ejected: countText(service.ejections) },
+    ...service.endpoints.map((endpoint) => ({
+      ...endpoint,
+      name: `  ${endpoint.id}`,
+      weight: String(endpoint.weight),
+    })),
+  ]);
+  return table(COLUMNS, rows, hasColours);
+}
+
+function countText(ejections: number): string {
+  return ejections === 0 ? "" : `${ejections} since the agent's start`;
+}
+
+/** One digit after the point below 10. */
+export function rateText(rate: number): string {
+  return String(rate < 9.95 ? Number(rate.toFixed(1)) : Math.round(rate));
+}
+
+/** Never rounded up to 100 %: a failure must show. */
+function successText(rate: number | null): string {
+  return rate === null ? "" : `${Math.floor(rate * 1_000 + 1e-6) / 10} %`;
+}
+
+/** `""` when there is none. */
+export function latencyText(ms: number | null): string {
+  if (ms === null) return "";
+  return ms < 9.95 ? `${Number(ms.toFixed(1))}ms` : formatDuration(ms);
+}

@@ -1,0 +1,161 @@
+import type { ControlPlaneAccessSettings } from "../../../ports/control-plane-access.ts";
+
+/** What a client needs to reach control planes by xDS. */
+export interface XdsBootstrap {
+  /** `host:port` of each replica; clients use the first one that answers. */
+  readonly servers: readonly string[];
+  readonly access: ControlPlaneAccessSettings;
+  /** Names the client in lists, drains and refusals. */
+  readonly id: string;
+}
+
+/** Stands for the CAs of the operating system. */
+export const SYSTEM_CA = "system";
+
+/**
+ * The file that gRPC's libraries read by `GRPC_XDS_BOOTSTRAP`.
+ * Source: gRPC's doc/grpc_xds_bootstrap_format.md; gRFC A65 for TLS.
+ */
+export function grpcBootstrap({ servers, access, id }: XdsBootstrap): object {
+  return {
+    xds_servers: servers.map((server) => ({
+      server_uri: server,
+      channel_creds: [grpcCredentials(access)],
+      // Calls go on when a control plane loses what it knew.
+      server_features: ["xds_v3", "ignore_resource_deletion"],
+    })),
+    // Node's library fails every call when the locality is missing.
+    node: { id, locality: {} },
+  };
+}
+
+function grpcCredentials({ ca, cert, key }: ControlPlaneAccessSettings): object {
+  if (ca === undefined) return { type: "insecure" };
+  const config = {
+    ...(ca !== SYSTEM_CA && { ca_certificate_file: ca }),
+    ...(cert !== undefined && { certificate_file: cert, private_key_file: key }),
+  };
+  return { type: "tls", config };
+}
+
+const WEIR = "weir";
+
+/** Envoy refuses a path without a folder. */
+function withFolder(path: string): string {
+  return path.includes("/") ? path : `./${path}`;
+}
+
+/** No reason for a limit but the warning that Envoy logs without one. */
+const MAX_CONNECTIONS = 50_000;
+
+interface EnvoyBootstrap extends XdsBootstrap {
+  /** `""` for none. */
+  readonly token: string;
+  /** A file with Envoy's listeners, which it watches. */
+  readonly listeners: string | undefined;
+}
+
+/** A file for `envoy -c`: Envoy gets its clusters and endpoints from Weir, and reports its load. */
+export function envoyBootstrap(options: EnvoyBootstrap): object {
+  const { servers, access, id, token, listeners } = options;
+  const metadata = token === "" ? [] : [{ key: "authorization", value: `Bearer ${token}` }];
+  const source = {
+    transport_api_version: "V3",
+    grpc_services: [{ envoy_grpc: { cluster_name: WEIR }, initial_metadata: metadata }],
+  };
+  return {
+    node: { id, cluster: id },
+    admin: { address: socketAddress("127.0.0.1:9901") },
+    dynamic_resources: {
+      ads_config: { api_type: "DELTA_GRPC", set_node_on_first_message_only: true, ...source },
+      cds_config: { resource_api_version: "V3", ads: {} },
+      ...(listeners !== undefined && {
+        lds_config: {
+          resource_api_version: "V3",
+          path_config_source: { path: withFolder(listeners) },
+        },
+      }),
+    },
+    cluster_manager: { load_stats_config: { api_type: "GRPC", ...source } },
+    overload_manager: {
+      resource_monitors: [
+        {
+          name: "envoy.resource_monitors.global_downstream_max_connections",
+          typed_config: {
+            "@type":
+              "type.googleapis.com/envoy.extensions.resource_monitors.downstream_connections.v3.DownstreamConnectionsConfig",
+            max_active_downstream_connections: MAX_CONNECTIONS,
+          },
+        },
+      ],
+    },
+    static_resources: { clusters: [controlPlanes(servers, access)] },
+  };
+}
+
+function controlPlanes(servers: readonly string[], access: ControlPlaneAccessSettings): object {
+  return {
+    name: WEIR,
+    type: "STRICT_DNS",
+    connect_timeout: "5s",
+    typed_extension_protocol_options: {
+      "envoy.extensions.upstreams.http.v3.HttpProtocolOptions": {
+        "@type": "type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions",
+        explicit_http_config: {
+          http2_protocol_options: { connection_keepalive: { interval: "10s", timeout: "5s" } },
+        },
+      },
+    },
+    load_assignment: {
+      cluster_name: WEIR,
+      endpoints: [
+        {
+          lb_endpoints: servers.map((server) => ({ endpoint: { address: socketAddress(server) } })),
+        },
+      ],
+    },
+    ...(access.ca !== undefined && { transport_socket: envoyTls(access, servers[0] ?? "") }),
+  };
+}
+
+function envoyTls(
+  { ca, cert, key, serverName }: ControlPlaneAccessSettings,
+  server: string,
+): object {
+  const name = serverName ?? partsOf(server).host;
+  return {
+    name: "tls",
+    typed_config: {
+      "@type": "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext",
+      sni: name,
+      common_tls_context: {
+        ...(cert !== undefined && {
+          tls_certificates: [
+            { certificate_chain: { filename: cert }, private_key: { filename: key } },
+          ],
+        }),
+        validation_context: {
+          trusted_ca: { filename: ca },
+          match_typed_subject_alt_names: [
+            { san_type: isAddress(name) ? "IP_ADDRESS" : "DNS", matcher: { exact: name } },
+          ],
+        },
+      },
+    },
+  };
+}
+
+function socketAddress(server: string): object {
+  const { host, port } = partsOf(server);
+  return { socket_address: { address: host, port_value: port } };
+}
+
+function partsOf(server: string): { readonly host: string; readonly port: number } {
+  const colon = server.lastIndexOf(":");
+  const host = server.slice(0, colon).replace(/^\[|\]$/g, "");
+  return { host, port: Number(server.slice(colon + 1)) };
+}
+
+function isAddress(host: string): boolean {
+  return host.includes(":") || /^[\d.]+$/.test(host);
+}

@@ -1,0 +1,186 @@
+import type { Gateway, GatewayRoute } from "../../../config/gateway-document.ts";
+
+const TYPE = "type.googleapis.com/envoy";
+
+/**
+ * A file of listeners that Envoy watches: it takes a new one, moved to the same place, without losing a connection. Their
+ * clusters and session filters come from Weir, so a policy changes nothing in the file.
+ */
+export function envoyListeners(gateways: readonly Gateway[]): object {
+  return { resources: gateways.map(listenerOf) };
+}
+
+function listenerOf(gateway: Gateway): object {
+  const { name, address, port, certificates } = gateway;
+  return {
+    "@type": `${TYPE}.config.listener.v3.Listener`,
+    name,
+    address: { socket_address: { address, port_value: port } },
+    filter_chains: [
+      {
+        filters: [{ name: "http", typed_config: connectionManager(gateway) }],
+        ...(certificates.length > 0 && { transport_socket: tls(certificates) }),
+      },
+    ],
+  };
+}
+
+function tls(certificates: Gateway["certificates"]): object {
+  return {
+    name: "tls",
+    typed_config: {
+      "@type": `${TYPE}.extensions.transport_sockets.tls.v3.DownstreamTlsContext`,
+      common_tls_context: {
+        alpn_protocols: ["h2", "http/1.1"],
+        tls_certificates: certificates.map(({ certificate, key }) => ({
+          certificate_chain: { filename: certificate },
+          private_key: { filename: key },
+        })),
+      },
+    },
+  };
+}
+
+const UNDERSCORE_ACTIONS: Readonly<Record<Gateway["underscoresInHeaders"], string>> = {
+  reject: "REJECT_REQUEST",
+  drop: "DROP_HEADER",
+  allow: "ALLOW",
+};
+
+const ESCAPED_SLASH_ACTIONS: Readonly<Record<Gateway["escapedSlashes"], string>> = {
+  redirect: "UNESCAPE_AND_REDIRECT",
+  reject: "REJECT_REQUEST",
+  decode: "UNESCAPE_AND_FORWARD",
+  keep: "KEEP_UNCHANGED",
+};
+
+/** Settings of a proxy at the edge. Source: Envoy's "Configuring Envoy as an edge proxy". */
+function connectionManager({
+  name,
+  routes,
+  underscoresInHeaders,
+  escapedSlashes,
+}: Gateway): object {
+  const hosts = [...new Set(routes.map(({ host }) => host))];
+  return {
+    "@type": `${TYPE}.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager`,
+    stat_prefix: name,
+    use_remote_address: true,
+    normalize_path: true,
+    merge_slashes: true,
+    path_with_escaped_slashes_action: ESCAPED_SLASH_ACTIONS[escapedSlashes],
+    common_http_protocol_options: {
+      idle_timeout: "3600s",
+      headers_with_underscores_action: UNDERSCORE_ACTIONS[underscoresInHeaders],
+    },
+    request_headers_timeout: "10s",
+    strip_any_host_port: true,
+    upgrade_configs: [{ upgrade_type: "websocket" }],
+    http_filters: [
+      ...[...new Set(routes.map(({ cluster }) => cluster))].map(sessionFilter),
+      {
+        name: "router",
+        typed_config: { "@type": `${TYPE}.extensions.filters.http.router.v3.Router` },
+      },
+    ],
+    route_config: {
+      name,
+      // Clusters come later, and from elsewhere.
+      validate_clusters: false,
+      virtual_hosts: hosts.map((host) => ({
+        name: host,
+        domains: [host],
+        routes: routesFor(host, routes).flatMap(routesOf),
+      })),
+    },
+  };
+}
+
+const SESSIONS = `${TYPE}.extensions.filters.http.stateful_session.v3.StatefulSession`;
+
+/** One for each service, which only its routes turn on. */
+function sessionFilter(cluster: string): object {
+  return {
+    name: cluster,
+    disabled: true,
+    config_discovery: {
+      config_source: { resource_api_version: "V3", ads: {}, initial_fetch_timeout: "5s" },
+      type_urls: [SESSIONS],
+      // No sessions, for a control plane that is away or serves no filters.
+      default_config: { "@type": SESSIONS },
+    },
+  };
+}
+
+/** Envoy looks at one host only, the one that fits best: it needs the routes of the wider ones, too. */
+function routesFor(host: string, routes: readonly GatewayRoute[]): GatewayRoute[] {
+  const isWider = (other: string): boolean =>
+    other === "*" || (other.startsWith("*") && host.endsWith(other.slice(1)));
+  const own = routes.filter((route) => route.host === host);
+  const others = routes.filter((route) => route.host !== host && isWider(route.host));
+  return [...own, ...others].sort((a, b) => b.path.length - a.path.length);
+}
+
+/** Failures after which nothing was processed. */
+const UNPROCESSED = "connect-failure,refused-stream,reset-before-request";
+
+/** Source: RFC 9110, 9.2.2. */
+const IDEMPOTENT = {
+  name: ":method",
+  string_match: { safe_regex: { regex: "GET|HEAD|OPTIONS|TRACE|PUT|DELETE" } },
+};
+
+/** As in agents, an idempotent request is also retried when its connection breaks before the response. */
+function routesOf(route: GatewayRoute): object[] {
+  return [routeOf(route, [IDEMPOTENT], `${UNPROCESSED},reset`), routeOf(route, [], UNPROCESSED)];
+}
+
+function routeOf(
+  { path, cluster, stripsPath }: GatewayRoute,
+  headers: readonly object[],
+  retryOn: string,
+): object {
+  return {
+    match: { ...(path === "" ? { prefix: "/" } : { path_separated_prefix: path }), headers },
+    route: {
+      cluster,
+      // For services that send a client always to the same instance.
+      hash_policy: [{ connection_properties: { source_ip: true } }],
+      // Envoy would end every request and stream after 15 s.
+      timeout: "0s",
+      retry_policy: { retry_on: retryOn, ...AT_ANOTHER_INSTANCE },
+      ...(stripsPath && path !== "" && { regex_rewrite: withoutPath(path) }),
+    },
+    typed_per_filter_config: {
+      [cluster]: { "@type": `${TYPE}.config.route.v3.FilterConfig`, config: {} },
+    },
+  };
+}
+
+const AT_ANOTHER_INSTANCE = {
+  num_retries: 2,
+  retry_host_predicate: [
+    {
+      name: "previous",
+      typed_config: {
+        "@type": `${TYPE}.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate`,
+      },
+    },
+  ],
+  // Envoy picks until it finds another one, and a dead instance wins most picks: it has the fewest requests.
+  host_selection_retry_max_attempts: 200,
+  // The last attempt goes to a backup, if there is one.
+  retry_priority: {
+    name: "previous",
+    typed_config: {
+      "@type": `${TYPE}.extensions.retry.priority.previous_priorities.v3.PreviousPrioritiesConfig`,
+      update_frequency: 2,
+    },
+  },
+};
+
+/** `/orders/7` becomes `/7`, and `/orders` becomes `/`. */
+function withoutPath(path: string): object {
+  const regex = `^${path.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}/?`;
+  return { pattern: { regex }, substitution: "/" };
+}

@@ -1,0 +1,52 @@
+import { beforeEach, expect, test } from "vitest";
+import { aCluster, aMember } from "../../../../test/support/check/cluster.ts";
+import { FakeCli } from "../../../../test/support/fake-cli.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+
+let cli: FakeCli;
+
+beforeEach(() => {
+  cli = new FakeCli();
+});
+
+const printed = (): unknown => JSON.parse(cli.out);
+
+test("a bootstrap names all replicas, the one that was asked first", async () => {
+  const [self] = aCluster().members;
+  const others = ["10.0.0.2:7400", ""].map((address) => aMember({ id: address, address }));
+  cli.api.cluster = aCluster({ members: [...(self ? [self] : []), ...others] });
+  expect(await cli.run("xds bootstrap --server cp:7400 --id web")).toBe(0);
+  const credentials = { channel_creds: [{ type: "insecure" }] };
+  expect(printed()).toMatchObject({
+    xds_servers: [
+      { server_uri: "cp:7400", ...credentials },
+      { server_uri: "10.0.0.2:7400", ...credentials },
+    ],
+    node: { id: "web", locality: {} },
+  });
+});
+
+test("without a control plane that answers, it names the one that was given, and says so", async () => {
+  cli.api.failure = new MeshError("UNREACHABLE", "nothing answers there");
+  expect(await cli.run("xds bootstrap")).toBe(0);
+  expect(printed()).toMatchObject({ xds_servers: [{ server_uri: "127.0.0.1:7400" }] });
+  expect(cli.said).toContain("was not asked for other replicas: nothing answers there");
+});
+
+test("certificates are passed on; a token is, to Envoy, and gRPC's libraries cannot send one", async () => {
+  const files = "--ca ca.pem --cert me.pem --key me.key";
+  cli.env["WEIR_TOKEN"] = "secret";
+  expect(await cli.run(`xds bootstrap ${files}`)).toBe(0);
+  const config = {
+    ca_certificate_file: "ca.pem",
+    certificate_file: "me.pem",
+    private_key_file: "me.key",
+  };
+  expect(printed()).toMatchObject({ xds_servers: [{ channel_creds: [{ type: "tls", config }] }] });
+  expect(cli.said).toContain("cannot send a token");
+  expect(cli.out).not.toContain("secret");
+  cli.out = "";
+  expect(await cli.run(`xds bootstrap --envoy ${files}`)).toBe(0);
+  expect(cli.out).toContain('"value": "Bearer secret"');
+  expect(cli.out).toContain('"filename": "ca.pem"');
+});

@@ -1,0 +1,89 @@
+import type { Command } from "commander";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { clusterOf } from "../cluster-of.ts";
+import {
+  accessOf,
+  type ConnectionOptions,
+  serverOf,
+  withApi,
+  withConnection,
+} from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { UsageError } from "../exit-code.ts";
+import { envoyBootstrap, grpcBootstrap, SYSTEM_CA } from "./xds-bootstrap.ts";
+import { envoyListeners } from "./xds-listeners.ts";
+
+interface BootstrapOptions extends ConnectionOptions {
+  readonly envoy?: boolean;
+  readonly listeners?: string;
+  readonly id?: string;
+}
+
+/** `weir xds ...`: for programs that reach the mesh by xDS. */
+export function defineXds(xds: Command, context: CliContext): void {
+  withConnection(xds.command("bootstrap"))
+    .description("print the file that tells gRPC programs (GRPC_XDS_BOOTSTRAP) where the mesh is")
+    .option("--envoy", "print one for Envoy instead (envoy -c FILE)")
+    .option("--listeners <file>", "where Envoy finds what `weir xds listeners` printed")
+    .option(
+      "--id <name>",
+      "names the program in lists and drains",
+      context.env["HOSTNAME"] || "app",
+    )
+    .action(async (options: BootstrapOptions) => {
+      const { id = "" } = options;
+      const access = accessOf(context, options);
+      const bootstrap = { servers: await replicas(context, options), access, id };
+      if (options.envoy === true) {
+        if (access.ca === SYSTEM_CA) {
+          throw new UsageError(
+            "Envoy needs a file of CAs: --ca /etc/ssl/certs/ca-certificates.crt",
+          );
+        }
+        const token = await tokenOf(context, access);
+        print(context, envoyBootstrap({ ...bootstrap, token, listeners: options.listeners }));
+        return;
+      }
+      if (access.token !== undefined || access.tokenFile !== undefined) {
+        context.terminal.say(
+          "gRPC's libraries cannot send a token: give them a client certificate (--cert, --key)",
+        );
+      }
+      print(context, grpcBootstrap(bootstrap));
+    });
+  xds
+    .command("listeners")
+    .description("turn `gateway:` documents into the listeners of an Envoy front proxy")
+    .argument("<file>", "YAML or JSON with hosts, routes and certificates")
+    .action(async (file: string) => {
+      // Loaded here, because only this verb needs YAML.
+      const { parseGateways } = await import("../../../config/gateway-document.ts");
+      print(context, envoyListeners(parseGateways(file, await context.readText(file))));
+    });
+}
+
+/** Without the fields that other answers have: Envoy refuses a file with unknown ones. */
+function print({ terminal }: CliContext, bootstrap: object): void {
+  terminal.out(`${JSON.stringify(bootstrap, undefined, 2)}\n`);
+}
+
+/** The replica that was named first, and the others that it knows: clients go to them when it is away. */
+async function replicas(context: CliContext, options: ConnectionOptions): Promise<string[]> {
+  const server = serverOf(context, options);
+  try {
+    const members = (await withApi(context, options, clusterOf))?.members ?? [];
+    const others = members.filter(({ isSelf, address }) => !isSelf && address !== "");
+    return [server, ...others.map(({ address }) => address)];
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error;
+    context.terminal.say(`${server} was not asked for other replicas: ${error.message}`);
+    return [server];
+  }
+}
+
+async function tokenOf(
+  context: CliContext,
+  { token, tokenFile }: ReturnType<typeof accessOf>,
+): Promise<string> {
+  return token ?? (tokenFile === undefined ? "" : (await context.readText(tokenFile)).trim());
+}

@@ -1,0 +1,252 @@
+import { createHmac } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { SMTPServer, type SMTPServerOptions } from "smtp-server";
+import { expect, onTestFinished, test } from "vitest";
+import { TestCa } from "../../../../../test/support/certificates.ts";
+import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+import type { Alarm, AlarmNotice } from "../core/alarm.ts";
+import type { SendResult } from "../ports/alarm-channel.ts";
+import { parseAlarmSettings } from "../settings.ts";
+import { alarmChannels } from "./alarm-channels.ts";
+
+const ALARM: Alarm = {
+  rule: "service-without-endpoints",
+  subject: "orders",
+  what: 'Its only instance "a" is silent.',
+  why: "Requests to it fail.",
+  fix: "weir endpoints orders",
+  severity: "error",
+  startedAtMs: 1_700_000_000_000,
+};
+const SLOW: Alarm = { ...ALARM, rule: "service-slow", severity: "warning" };
+
+const NOTICE: AlarmNotice = {
+  cluster: "weir",
+  wallMs: 1_700_000_060_000,
+  started: [ALARM],
+  resolved: [],
+  ongoing: [SLOW],
+};
+
+/** Sends a notice over the only channel of these settings. */
+function send(settings: object, notice = NOTICE): Promise<SendResult> {
+  const file = { path: "alarms.yaml", text: JSON.stringify(settings) };
+  const [channel] = alarmChannels(parseAlarmSettings(file));
+  if (channel === undefined) throw new Error("no channel");
+  return channel.send(notice);
+}
+
+function fileWith(text: string): string {
+  const path = join(scratchFolder(), "secret");
+  writeFileSync(path, text);
+  return path;
+}
+
+interface Answer {
+  readonly status?: number;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string;
+}
+
+/** An HTTP server that keeps what it gets. */
+async function aReceiver({ status = 200, headers = {}, body = "" }: Answer = {}) {
+  const got: { request: IncomingMessage; text: string }[] = [];
+  const server = createServer(async (request, response) => {
+    const chunks = await request.toArray();
+    got.push({ request, text: Buffer.concat(chunks).toString() });
+    response.writeHead(status, headers).end(body);
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { url: `http://${host}/hook/TOKEN`, host, got };
+}
+
+test("a webhook gets what Alertmanager would send", async () => {
+  const { url, got } = await aReceiver();
+  const tokenFile = fileWith("hunter2\n");
+  expect(await send({ webhook: { url, tokenFile } })).toEqual({ isSent: true });
+  const resolved = { ...NOTICE, started: [], ongoing: [], resolved: [ALARM] };
+  await send({ webhook: { url } }, resolved);
+  const [first, second] = got;
+  expect(first?.request.headers).toMatchObject({
+    "content-type": "application/json",
+    authorization: "Bearer hunter2",
+  });
+  const [firing, ended] = [JSON.parse(first?.text ?? ""), JSON.parse(second?.text ?? "")];
+  expect(firing).toMatchObject({
+    ...{ version: "4", status: "firing", receiver: "weir", truncatedAlerts: 0 },
+    groupLabels: { cluster: "weir" },
+    alerts: [
+      {
+        status: "firing",
+        labels: { alertname: ALARM.rule, subject: "orders", severity: "error", cluster: "weir" },
+        annotations: { summary: ALARM.what },
+        startsAt: "2023-11-14T22:13:20.000Z",
+        endsAt: "0001-01-01T00:00:00Z",
+      },
+      { status: "firing", labels: { alertname: "service-slow" } },
+    ],
+  });
+  const { fingerprint } = firing.alerts[0];
+  expect(ended).toMatchObject({
+    status: "resolved",
+    alerts: [{ status: "resolved", endsAt: "2023-11-14T22:14:20.000Z", fingerprint }],
+  });
+});
+
+test.each<[string, Answer, object]>([
+  ["a redirect", { status: 302, headers: { location: "/elsewhere" } }, { problem: "redirects" }],
+  [
+    "429",
+    { status: 429, headers: { "retry-after": "7" } },
+    { problem: "answers 429", retryAfterMs: 7_000 },
+  ],
+  ["500", { status: 500 }, { problem: "answers 500" }],
+])("%s is a failure that does not tell the URL", async (_, answer, expected) => {
+  const { url, host, got } = await aReceiver(answer);
+  const result = await send({ webhook: { url } });
+  const { problem } = expected as { problem: string };
+  const text = expect.stringContaining(`${host} ${problem}`);
+  expect(result).toMatchObject({ isSent: false, ...expected, problem: text });
+  expect(JSON.stringify(result)).not.toContain("TOKEN");
+  expect(got.length).toBe(1);
+});
+
+test("a receiver that is down is named with the reason", async () => {
+  const result = await send({ webhook: { url: "http://127.0.0.1:1/" } });
+  expect(result).toMatchObject({
+    isSent: false,
+    problem: expect.stringMatching(/127.0.0.1:1 .*(REFUSED|bad port)/),
+  });
+});
+
+test("DingTalk gets a signed text, and its errors are seen behind status 200", async () => {
+  const { url, got } = await aReceiver({ body: '{"errcode":0,"errmsg":"ok"}' });
+  const secretFile = fileWith("SEC1");
+  expect(await send({ dingtalk: { url: `${url}?access_token=a`, secretFile } })).toEqual({
+    isSent: true,
+  });
+  const query = new URL(got[0]?.request.url ?? "", url).searchParams;
+  const sign = createHmac("sha256", "SEC1").update("1700000060000\nSEC1").digest("base64");
+  expect(Object.fromEntries(query)).toEqual({
+    access_token: "a",
+    timestamp: "1700000060000",
+    sign,
+  });
+  const { msgtype, text } = JSON.parse(got[0]?.text ?? "");
+  expect([msgtype, text.content]).toEqual(["text", expect.stringContaining(ALARM.what)]);
+  const refusing = await aReceiver({ body: '{"errcode":310000,"errmsg":"sign not match"}' });
+  expect(await send({ dingtalk: { url: refusing.url } })).toEqual({
+    isSent: false,
+    problem: `${refusing.host} refuses it: sign not match (310000)`,
+  });
+});
+
+test("WeCom gets at most 2,048 bytes, cut between characters", async () => {
+  const { url, got } = await aReceiver({ body: '{"errcode":0}' });
+  const started = [{ ...ALARM, what: "错".repeat(2_000) }];
+  expect(await send({ wecom: { url } }, { ...NOTICE, started })).toEqual({ isSent: true });
+  const { content } = JSON.parse(got[0]?.text ?? "").text;
+  expect(Buffer.byteLength(content)).toBeLessThanOrEqual(2_048);
+  expect(content).toMatch(/错 \.\.\.$/);
+});
+
+test("an SMS gateway gets its own format, as JSON or as a form", async () => {
+  const { url, got } = await aReceiver();
+  const secretFile = fileWith("key");
+  const body = '{"to":"+49","key":"{secret}","text":"{text}"}';
+  await send({ sms: { url, body, secretFile, authorization: "App {secret}" } });
+  expect(JSON.parse(got[0]?.text ?? "")).toEqual({
+    ...{ to: "+49", key: "key" },
+    text: `orders: ${ALARM.what}`,
+  });
+  expect(got[0]?.request.headers.authorization).toBe("App key");
+  const contentType = "application/x-www-form-urlencoded";
+  await send({ sms: { url, contentType, body: "to=1&text={text}&state={status}" } });
+  expect(Object.fromEntries(new URLSearchParams(got[1]?.text))).toEqual({
+    ...{ to: "1", state: "firing" },
+    text: `orders: ${ALARM.what}`,
+  });
+});
+
+/** A real SMTP server. @returns its address, and the mails that it took */
+async function aMailServer(options: SMTPServerOptions = {}) {
+  const mails: { to: string[]; text: string; isTls: boolean; user: unknown }[] = [];
+  const server = new SMTPServer({
+    authOptional: true,
+    onAuth({ username, password }, _session, done) {
+      if (password === "hunter2") done(null, { user: username });
+      else done(new Error("wrong password"));
+    },
+    onRcptTo({ address }, _session, done) {
+      done(address.startsWith("missing") ? new Error("no such user") : null);
+    },
+    async onData(stream, { envelope, secure: isTls, user }, done) {
+      const chunks = await stream.toArray();
+      const to = envelope.rcptTo.map(({ address }) => address);
+      mails.push({ to, text: Buffer.concat(chunks).toString(), isTls, user });
+      done();
+    },
+    ...options,
+  });
+  server.on("error", () => undefined);
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => new Promise<void>((resolve) => server.close(resolve)));
+  return { server: `127.0.0.1:${(server.server.address() as AddressInfo).port}`, mails };
+}
+
+const FROM = { from: "weir@example.com", to: "a@example.com, b@example.com" };
+
+test("a mail reaches all, and refused recipients are named", async () => {
+  const { server, mails } = await aMailServer({ disabledCommands: ["STARTTLS", "AUTH"] });
+  expect(await send({ email: { server, ...FROM } })).toEqual({ isSent: true });
+  expect(mails[0]?.to).toEqual(["a@example.com", "b@example.com"]);
+  expect(mails[0]?.text).toMatch(/^Subject: \[weir\] 1 alarm: service-without-endpoints orders/m);
+  expect(mails[0]?.text).toContain("> weir endpoints orders");
+  const to = ["a@example.com", "missing@example.com"];
+  expect(await send({ email: { server, ...FROM, to } })).toEqual({
+    isSent: true,
+    problem: `${server} refuses missing@example.com`,
+  });
+});
+
+test("a password is sent over TLS only", async () => {
+  const login = { user: "weir", passwordFile: fileWith("hunter2\n") };
+  const open = await aMailServer({ disabledCommands: ["STARTTLS"] });
+  const refused = await send({ email: { server: open.server, ...FROM, ...login } });
+  expect(refused).toMatchObject({ isSent: false });
+  expect(open.mails).toEqual([]);
+
+  const ca = new TestCa(scratchFolder());
+  const files = ca.issue({ names: "DNS:mail.example" });
+  const [cert, key] = [readFileSync(files.cert), readFileSync(files.key)];
+  const { server, mails } = await aMailServer({ cert, key });
+  const trust = { ca: ca.path, serverName: "mail.example" };
+  expect(await send({ email: { server, ...FROM, ...login } })).toMatchObject({ isSent: false });
+  expect(await send({ email: { server, ...FROM, ...login, ...trust } })).toEqual({ isSent: true });
+  expect(mails).toMatchObject([{ isTls: true, user: "weir" }]);
+});
+
+test("a wrong setting is named with its line", () => {
+  const read = (text: string) => () => parseAlarmSettings({ path: "alarms.yaml", text });
+  expect(read("webhook:\n  url: example.com/TOKEN")).toThrow(
+    "alarms.yaml:2: webhook.url: is not an address; write https://HOST/PATH",
+  );
+  expect(read("rules:\n  service-slow: { abov: 3s }")).toThrow(
+    /alarms.yaml:2.*did you mean above\?/,
+  );
+  expect(read("rules: { service-slw: off }")).toThrow(/did you mean service-slow\?/);
+  const text =
+    "rules:\n  service-slow: off\n  service-errors: { percent: 1, for: 5m, except: [a] }";
+  expect(read(text)().rules).toEqual({
+    "service-slow": { isOff: true },
+    "service-errors": { isOff: false, limit: 1, forMs: 300_000, except: ["a"] },
+  });
+});

@@ -1,0 +1,66 @@
+import type { SMTPTransportOptions } from "nodemailer";
+import { errorText } from "../../../../io/error-text.ts";
+import type { AlarmNotice } from "../core/alarm.ts";
+import { noticeText, noticeTitle } from "../core/notice-text.ts";
+import type { SendResult } from "../ports/alarm-channel.ts";
+
+const TIMEOUT_MS = 10_000;
+
+/** TLS from the start; elsewhere it begins with STARTTLS. */
+const TLS_PORT = 465;
+
+export interface MailServer {
+  /** `host:port`. */
+  readonly server: string;
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
+  /** Default: true with a password, which would else cross the network in plaintext. */
+  readonly requireTls?: boolean | undefined;
+  /** PEM of a CA. */
+  readonly ca?: string | undefined;
+  /** The name in the server's certificate; default: the host. */
+  readonly serverName?: string | undefined;
+}
+
+export interface Envelope {
+  readonly from: string;
+  readonly to: readonly string[];
+}
+
+/** Sends one mail to all. Never rejects. */
+export async function sendMail(
+  server: MailServer,
+  { from, to }: Envelope,
+  notice: AlarmNotice,
+): Promise<SendResult> {
+  // Loaded late: most control planes send no mail.
+  const { createTransport } = await import("nodemailer");
+  const transport = createTransport(transportOptions(server));
+  try {
+    const [subject, text] = [noticeTitle(notice), noticeText(notice)];
+    const { rejected } = await transport.sendMail({ from, to: [...to], subject, text });
+    if (rejected.length === 0) return { isSent: true };
+    return { isSent: true, problem: `${server.server} refuses ${rejected.join(", ")}` };
+  } catch (error) {
+    return { isSent: false, problem: `${server.server}: ${errorText(error)}` };
+  } finally {
+    transport.close();
+  }
+}
+
+function transportOptions({ server, user, password, ...more }: MailServer): SMTPTransportOptions {
+  const colon = server.lastIndexOf(":");
+  const [host, port] = [server.slice(0, colon), Number(server.slice(colon + 1))];
+  const { requireTls = password !== undefined, ca, serverName } = more;
+  return {
+    host: host.replace(/^\[|\]$/g, ""),
+    port,
+    secure: port === TLS_PORT,
+    requireTLS: requireTls,
+    ...(user !== undefined && { auth: { user, pass: password ?? "" } }),
+    tls: { ...(ca && { ca }), ...(serverName && { servername: serverName }) },
+    connectionTimeout: TIMEOUT_MS,
+    greetingTimeout: TIMEOUT_MS,
+    socketTimeout: TIMEOUT_MS,
+  };
+}

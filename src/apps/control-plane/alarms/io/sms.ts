@@ -1,0 +1,29 @@
+import type { AlarmNotice } from "../core/alarm.ts";
+import { shortText } from "../core/notice-text.ts";
+
+/** Longer texts are sent as several messages. */
+const MAX_LENGTH = 140;
+
+/** Fills in `{text}`, `{status}`, `{rule}`, `{subject}` and `{secret}`, so that the body stays valid JSON or a valid form. */
+export function smsBody(
+  template: string,
+  contentType: string,
+  notice: AlarmNotice,
+  secret: string,
+): string {
+  const [first] = [...notice.started, ...notice.resolved];
+  const values: Readonly<Record<string, string>> = {
+    text: shortText(notice).slice(0, MAX_LENGTH),
+    status: notice.started.length > 0 ? "firing" : "resolved",
+    rule: first?.rule ?? "",
+    subject: first?.subject ?? "",
+    secret,
+  };
+  const written = contentType.includes("json")
+    ? (value: string) => JSON.stringify(value).slice(1, -1)
+    : encodeURIComponent;
+  return template.replaceAll(/\{(\w+)\}/g, (whole, name: string) => {
+    const value = values[name];
+    return value === undefined ? whole : written(value);
+  });
+}

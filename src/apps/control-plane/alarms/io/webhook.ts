@@ -1,0 +1,39 @@
+import { hash64 } from "../../../../core/model/hash.ts";
+import type { Alarm, AlarmNotice } from "../core/alarm.ts";
+import { alarmKey } from "../core/alarm.ts";
+
+/** How Alertmanager writes "not ended". */
+const NOT_ENDED = "0001-01-01T00:00:00Z";
+
+/** The body of Alertmanager's webhook, version 4. Like Alertmanager, it repeats alarms that were told before. */
+export function alertmanagerBody({ cluster, wallMs, ...notice }: AlarmNotice): string {
+  const { started, resolved, ongoing } = notice;
+  const alertOf = (alarm: Alarm, endedAtMs?: number) => ({
+    status: endedAtMs === undefined ? "firing" : "resolved",
+    labels: labelsOf(alarm, cluster),
+    annotations: { summary: alarm.what, description: alarm.why, runbook: alarm.fix },
+    startsAt: new Date(alarm.startedAtMs).toISOString(),
+    endsAt: endedAtMs === undefined ? NOT_ENDED : new Date(endedAtMs).toISOString(),
+    generatorURL: "",
+    fingerprint: hash64(`${cluster} ${alarmKey(alarm)}`)
+      .toString(16)
+      .padStart(16, "0"),
+  });
+  const firing = [...started, ...ongoing].map((alarm) => alertOf(alarm));
+  return JSON.stringify({
+    version: "4",
+    groupKey: `{}:{cluster="${cluster}"}`,
+    truncatedAlerts: 0,
+    status: firing.length > 0 ? "firing" : "resolved",
+    receiver: "weir",
+    groupLabels: { cluster },
+    commonLabels: { cluster },
+    commonAnnotations: {},
+    externalURL: "",
+    alerts: [...firing, ...resolved.map((alarm) => alertOf(alarm, wallMs))],
+  });
+}
+
+function labelsOf({ rule, severity, subject }: Alarm, cluster: string) {
+  return { alertname: rule, severity, subject, cluster };
+}

@@ -1,0 +1,175 @@
+import { z } from "zod";
+import type { ProbePlan } from "../../../../client/health-monitor.ts";
+import { isLoopback } from "../../../../core/model/loopback.ts";
+import type { ProbeTarget } from "../../../../ports/prober.ts";
+import { duration, object, readJson, text } from "./consul-json.ts";
+
+/** More are a mistake; each costs a timer, and is named in every answer. */
+export const MAX_CHECKS = 16;
+
+/** Consul's own limits and defaults. Source: developer.hashicorp.com/consul/docs/reference/service/health-check. */
+const MIN_INTERVAL_MS = 1_000;
+const DEFAULT_TIMEOUT_MS = 10_000;
+const MIN_DEREGISTER_AFTER_MS = 60_000;
+
+const STATUSES = ["passing", "warning", "critical"] as const;
+
+/** `warning` still gets requests. */
+export type CheckStatus = (typeof STATUSES)[number];
+
+/** How one health check of a service works. */
+export interface CheckDefinition {
+  /** Unique among all checks of an agent; `""` for the default. */
+  readonly id: string;
+  readonly name: string;
+  readonly notes: string;
+  /** Until its first result. */
+  readonly status: CheckStatus;
+  /** Its program must report within this time. Left out when the server probes. */
+  readonly ttlMs?: number;
+  readonly plan?: ProbePlan;
+  /** Its service ends after being critical for this long. */
+  readonly deregisterAfterMs?: number;
+}
+
+/** What runs programs, or asks what Weir cannot ask. */
+const OTHER_KINDS = [
+  ...["args", "scriptargs", "script", "dockercontainerid", "udp", "h2ping", "osservice"],
+  ...["aliasservice", "aliasnode"],
+];
+
+const count = z.number().int().min(0).default(0);
+
+/** The fields of a check, on its own or inside a service. */
+const checkShape = {
+  id: text,
+  checkid: text,
+  name: text,
+  notes: text,
+  status: z.enum([...STATUSES, ""]).default(""),
+  http: text,
+  method: text,
+  header: z.record(z.string(), z.array(z.string())).default({}),
+  body: text,
+  tcp: text,
+  tcpusetls: z.boolean().default(false),
+  grpc: text,
+  grpcusetls: z.boolean().default(false),
+  tlsskipverify: z.boolean().default(false),
+  tlsservername: text,
+  ttl: duration,
+  interval: duration,
+  timeout: duration,
+  successbeforepassing: count,
+  failuresbeforecritical: count,
+  deregistercriticalserviceafter: duration,
+};
+
+type CheckFields = z.infer<z.ZodObject<typeof checkShape>>;
+
+/** Where a program runs that registers something. */
+export interface ProgramHost {
+  /** At which others reach it. */
+  readonly address: string;
+  /** On this machine. */
+  readonly isHere: boolean;
+}
+
+export function checkSchema(from: ProgramHost) {
+  return object(checkShape).transform((fields, context) => checkFrom(fields, from, context));
+}
+
+/** Reads the body of `/v1/agent/check/register`. @throws MeshError INVALID_ARGUMENT */
+export function readCheck(body: string, from: ProgramHost) {
+  const serviceid = z.string({ error: "is missing; Weir checks services, not machines" });
+  const schema = object({ ...checkShape, serviceid }).transform((fields, context) => {
+    const check = checkFrom(fields, from, context);
+    return { serviceId: fields.serviceid, check: { ...check, id: check.id || check.name } };
+  });
+  return readJson(schema, body);
+}
+
+/** Reads the body of `/v1/agent/check/update/ID`. @throws MeshError INVALID_ARGUMENT */
+export function readReport(body: string) {
+  return readJson(object({ status: z.enum(STATUSES), output: text }), body);
+}
+
+/** Reports to `context` what is wrong. */
+function checkFrom(
+  fields: CheckFields & Readonly<Record<string, unknown>>,
+  from: ProgramHost,
+  context: z.RefinementCtx,
+): CheckDefinition {
+  const refuse = (field: string, message: string): never => {
+    context.addIssue({ code: "custom", path: [field], message });
+    return z.NEVER;
+  };
+  const { id, checkid, name, notes, ttl, deregistercriticalserviceafter: after } = fields;
+  const status = fields.status || "critical";
+  const about = {
+    ...{ id: checkid || id, name, notes, status },
+    ...(after > 0 && { deregisterAfterMs: Math.max(after, MIN_DEREGISTER_AFTER_MS) }),
+  };
+  if (ttl > 0) return { ...about, ttlMs: ttl };
+  const other = OTHER_KINDS.find((kind) => fields[kind] !== undefined);
+  if (other !== undefined) {
+    return refuse(other, "Weir does not run such checks; use HTTP, TCP, GRPC or TTL");
+  }
+  if (fields.tcpusetls || fields.grpcusetls) {
+    const field = fields.tcpusetls ? "tcpusetls" : "grpcusetls";
+    return refuse(field, "Weir checks TCP and gRPC without TLS only; use HTTP (https://) or TTL");
+  }
+  const target = targetOf(fields, from);
+  if (target === undefined) {
+    return refuse("http", "give HTTP (a URL), TCP or GRPC (host:port), or TTL (a duration)");
+  }
+  if (fields.interval === 0) return refuse("interval", "say how often to check, for example 10s");
+  return {
+    ...about,
+    plan: {
+      target,
+      intervalMs: Math.max(fields.interval, MIN_INTERVAL_MS),
+      timeoutMs: fields.timeout || DEFAULT_TIMEOUT_MS,
+      thresholds: {
+        rise: Math.max(1, fields.successbeforepassing),
+        fall: Math.max(1, fields.failuresbeforecritical),
+      },
+    },
+  };
+}
+
+/** @returns `undefined` when nothing says what to probe, or not in a form that can be */
+function targetOf(fields: CheckFields, from: ProgramHost): ProbeTarget | undefined {
+  const { http, tcp, grpc } = fields;
+  if (http !== "") return httpTarget(fields, from);
+  const url = URL.parse(`tcp://${tcp || grpc}`);
+  if (url === null || url.port === "") return undefined;
+  const at = { host: hostIn(url, from), port: Number(url.port) };
+  return tcp === ""
+    ? { kind: "grpc", ...at, service: url.pathname.slice(1) }
+    : { kind: "tcp", ...at };
+}
+
+function httpTarget(fields: CheckFields, from: ProgramHost): ProbeTarget | undefined {
+  const { http, method, header, body, tlsservername, tlsskipverify } = fields;
+  const url = URL.parse(http);
+  const isSecure = url?.protocol === "https:";
+  if (url === null || !(isSecure || url.protocol === "http:")) return undefined;
+  const tls = { serverName: tlsservername || url.hostname, isTrusted: tlsskipverify };
+  return {
+    kind: "http",
+    host: hostIn(url, from),
+    port: Number(url.port || (isSecure ? 443 : 80)),
+    path: url.pathname + url.search,
+    authority: url.host,
+    ...(method !== "" && { method }),
+    ...(Object.keys(header).length > 0 && { headers: header }),
+    ...(body !== "" && { body }),
+    ...(isSecure && { tls }),
+  };
+}
+
+/** A program on another machine means itself by `localhost`, as it does when it asks an agent of its own. */
+function hostIn({ hostname }: URL, { address, isHere }: ProgramHost): string {
+  return isLoopback(`${hostname}:0`) && !isHere ? address : hostname.replace(/^\[|\]$/g, "");
+}

@@ -1,0 +1,38 @@
+import type { RegistryApi } from "../../../../ports/registry-http.ts";
+import { agentRoutes } from "./agent-routes.ts";
+import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
+import { queryRoutes } from "./query-routes.ts";
+import { unsupported } from "./unsupported.ts";
+
+/** Of a route, before the name that follows. */
+const MAX_WORDS = 3;
+
+/** Consul's HTTP API, as far as programs use it to register and to discover: docs/consul.md. */
+export function consulApi(options: ConsulApiOptions): RegistryApi {
+  const routes = new Map(Object.entries({ ...agentRoutes(options), ...queryRoutes(options) }));
+  return (request) => {
+    const { path } = request;
+    const method = request.method === "HEAD" ? "GET" : request.method;
+    const found = routeOf(routes, method, path);
+    if (found !== undefined) return found.route(request, found.name);
+    const other = ["PUT", "GET"].find((one) => routeOf(routes, one, path) !== undefined);
+    if (other === undefined) return unsupported(path);
+    return { status: 405, headers: { allow: other }, body: `use ${other} for this path\n` };
+  };
+}
+
+/** IDs may have slashes, which clients do not escape. */
+function routeOf(
+  routes: ReadonlyMap<string, ConsulRoute>,
+  method: string,
+  [version, ...path]: readonly string[],
+): { readonly route: ConsulRoute; readonly name: string } | undefined {
+  if (version !== "v1") return undefined;
+  for (let length = Math.min(path.length, MAX_WORDS); length > 0; length--) {
+    const name = path.slice(length).join("/");
+    const words = `${method} ${path.slice(0, length).join("/")}`;
+    const route = routes.get(name === "" ? words : `${words}/`);
+    if (route !== undefined) return { route, name };
+  }
+  return undefined;
+}

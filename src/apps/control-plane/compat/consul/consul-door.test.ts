@@ -1,0 +1,285 @@
+import { beforeEach, expect, test } from "vitest";
+import { TestConsul } from "../../../../../test/support/consul-door.ts";
+import { aControlPlane, anInput } from "../../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { ReplicaPair } from "../../../../../test/support/replica-pair.ts";
+import type { Verb } from "../../../../ports/authorizer.ts";
+import type { SavedBody } from "../../../../ports/saved-body.ts";
+import type { ControlPlane } from "../../start.ts";
+
+let clock: FakeClock;
+let plane: ControlPlane;
+let consul: TestConsul;
+
+beforeEach(() => {
+  clock = new FakeClock();
+  plane = aControlPlane(clock);
+  clock.advance(10);
+  consul = new TestConsul(plane, clock);
+});
+
+const REGISTER = "/v1/agent/service/register";
+const TTL = { TTL: "10s" };
+
+/** Lets probes and answers arrive. */
+async function settle(): Promise<void> {
+  for (let i = 0; i < 50; i++) await null;
+}
+
+/** `ID status` of each check of a service. */
+async function checksOf(service: string, of = consul): Promise<string[]> {
+  const { body } = await of.get(`/v1/health/checks/${service}`);
+  return body.map((check: Record<string, string>) => `${check["CheckID"]} ${check["Status"]}`);
+}
+
+async function passingIds(service: string, of = consul): Promise<string[]> {
+  const { body } = await of.get(`/v1/health/service/${service}?passing`);
+  return body.map((entry: { Service: { ID: string } }) => entry.Service.ID);
+}
+
+test("a service is passing once its probe succeeds, and critical when it fails", async () => {
+  const Check = { HTTP: "http://127.0.0.1:80/", Interval: "10s" };
+  const { result } = consul;
+  consul.result = { ok: false, detail: "refused", isRefused: true };
+  await consul.put(REGISTER, { Name: "web", Port: 80, Check });
+  await settle();
+  expect(await checksOf("web")).toEqual(["service:web critical"]);
+  consul.result = result;
+  clock.advance(1_000);
+  await settle();
+  expect(await passingIds("web")).toEqual(["web"]);
+  consul.result = { ok: false, detail: "GET / answered 500" };
+  clock.advance(10_000);
+  await settle();
+  expect(await passingIds("web")).toEqual([]);
+  const { body } = await consul.get("/v1/agent/checks");
+  expect(body["service:web"]).toMatchObject({ Status: "critical", Output: "GET / answered 500" });
+});
+
+test("a service without reports expires, and ends after it was critical for long enough", async () => {
+  const Check = { ...TTL, DeregisterCriticalServiceAfter: "1m" };
+  await consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Check });
+  await consul.put("/v1/agent/check/pass/service:a?note=fine");
+  clock.advance(9_999);
+  expect(await passingIds("web")).toEqual(["a"]);
+  clock.advance(1);
+  expect(await passingIds("web")).toEqual([]);
+  await consul.put("/v1/agent/check/update/service:a", { Status: "warning", Output: "hot" });
+  // Consul's own `passing` leaves out warnings; Weir's agents send requests there.
+  expect(await checksOf("web")).toEqual(["service:a warning"]);
+  expect(plane.discovery.views()[0]?.endpoints()).toMatchObject([{ state: "healthy" }]);
+  clock.advance(69_999);
+  await settle();
+  expect(await checksOf("web")).toEqual(["service:a critical"]);
+  clock.advance(1);
+  await settle();
+  expect((await consul.get("/v1/health/service/web")).body).toEqual([]);
+  expect((await consul.put("/v1/agent/check/pass/service:a")).status).toBe(404);
+});
+
+test("a program may register again and again: its checks go on", async () => {
+  const HTTP = { HTTP: "http://127.0.0.1:80/", Interval: "10s" };
+  const service = { ID: "a", Name: "web", Port: 80, Checks: [HTTP, { ...TTL, Status: "passing" }] };
+  for (let second = 0; second < 60; second += 3) {
+    await consul.put(REGISTER, service);
+    clock.advance(3_000);
+    await settle();
+    if (second === 30) consul.result = { ok: false, detail: "GET / answered 500" };
+    if (second === 30) expect(await passingIds("web")).toEqual(["a"]);
+  }
+  expect(await checksOf("web")).toEqual(["service:a:1 critical", "service:a:2 passing"]);
+});
+
+test("a service stays until it is deregistered, with what Weir has no field for", async () => {
+  const Tags = ["v1", "Host(`a,b`)"];
+  const service = {
+    ID: "web/1",
+    Name: "Web_Shop",
+    Port: 80,
+    Address: "10.0.0.1",
+    Meta: { a: "b" },
+  };
+  expect((await consul.put(REGISTER, { ...service, Tags })).status).toBe(200);
+  clock.advance(3_600_000);
+  const { body } = await consul.get("/v1/health/service/Web_Shop?tag=v1");
+  expect(body).toMatchObject([
+    {
+      Node: { Node: "10.0.0.1", Address: "10.0.0.1" },
+      Service: { ID: "web/1", Service: "Web_Shop", Tags, Meta: { a: "b" }, Port: 80 },
+      Checks: [{ Status: "passing" }],
+    },
+  ]);
+  expect((await consul.get("/v1/health/service/Web_Shop?tag=v2")).body).toEqual([]);
+  expect((await consul.get("/v1/catalog/services")).body).toEqual({ Web_Shop: [...Tags].sort() });
+  expect(plane.discovery.views()[0]?.key).toBe("default/web-shop");
+  expect((await consul.put("/v1/agent/service/deregister/web/1")).status).toBe(200);
+  expect((await consul.get("/v1/catalog/services")).body).toEqual({});
+  expect((await consul.put("/v1/agent/service/deregister/web/1")).status).toBe(404);
+});
+
+test("instances that came another way are there, too, and maintenance drains them", async () => {
+  plane.replica.register(anInput({ id: "a", service: "orders" }));
+  plane.replica.register(anInput({ id: "b", service: "orders", health: "unhealthy" }));
+  expect(await checksOf("orders")).toEqual(["service:a passing", "service:b critical"]);
+  await consul.put("/v1/agent/service/maintenance/a?enable=True&reason=why+not");
+  expect(await passingIds("orders")).toEqual([]);
+  expect(await checksOf("orders")).toContain("_service_maintenance:a critical");
+  await consul.put("/v1/agent/service/maintenance/a?enable=false");
+  expect(await passingIds("orders")).toEqual(["a"]);
+  expect((await consul.get("/v1/catalog/service/orders")).body).toMatchObject([
+    { ServiceID: "a", ServicePort: 8080, Address: "127.0.0.1" },
+    { ServiceID: "b" },
+  ]);
+});
+
+test("a blocking query is answered when its answer changes, and not before", async () => {
+  await consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Tags: ["v1"] });
+  const told: string[] = [];
+  const ask = async (target: string): Promise<number> => {
+    const first = await consul.get(target);
+    const next = await consul.get(`${target}&index=${first.index}&wait=5m`);
+    told.push(target);
+    return next.index - first.index;
+  };
+  const targets = ["health/service/web?tag=v1", "health/state/any?near=x", "catalog/services?dc=x"];
+  const waiting = targets.map((target) => ask(`/v1/${target}`));
+  await settle();
+  expect(told).toEqual([]);
+  await consul.put(REGISTER, { ID: "b", Name: "web", Port: 80, Tags: ["v2"] });
+  clock.advance(100);
+  await settle();
+  expect(told).toHaveLength(2);
+  clock.advance(300_000);
+  const moved = await Promise.all(waiting);
+  expect(moved.map((by) => by > 0)).toEqual([false, true, true]);
+});
+
+test("until it has settled, an empty list is no answer, and a query that can wait does", async () => {
+  plane = aControlPlane(clock, { settleAfterMs: 30_000 });
+  consul = new TestConsul(plane, clock);
+  expect(await consul.get("/v1/health/service/web")).toMatchObject({ status: 503 });
+  plane.replica.register(anInput({ service: "shop" }));
+  expect((await consul.get("/v1/health/service/shop")).body).toHaveLength(1);
+  const told: string[] = [];
+  const ask = async (target: string) => told.push((await consul.get(target)).status + target);
+  const asked = [
+    ask("/v1/health/service/web?wait=60000ms"),
+    ask("/v1/health/service/shop?index=7"),
+    ask("/v1/health/service/web?wait=10s"),
+  ];
+  await settle();
+  clock.advance(10_000);
+  await settle();
+  expect(told).toEqual(["503/v1/health/service/web?wait=10s"]);
+  clock.advance(20_000);
+  await Promise.all(asked);
+  expect(told).toHaveLength(3);
+  expect((await consul.get("/v1/health/service/web")).body).toEqual([]);
+});
+
+test("services and what their checks found survive a restart", async () => {
+  let saved: Uint8Array | undefined;
+  const memory: SavedBody = {
+    load: () => saved,
+    async save(body) {
+      saved = body;
+    },
+  };
+  consul = new TestConsul(plane, clock, memory);
+  await consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Check: TTL });
+  await consul.put("/v1/agent/check/pass/service:a");
+  await consul.door.stop();
+  plane = aControlPlane(clock);
+  clock.advance(10);
+  consul = new TestConsul(plane, clock, memory);
+  clock.advance(5_000);
+  expect(await passingIds("web")).toEqual(["a"]);
+  clock.advance(5_000);
+  expect(await passingIds("web")).toEqual([]);
+});
+
+test("a program that registers at another replica is kept there, and can leave at any", async () => {
+  const pair = new ReplicaPair();
+  const [one, two] = ["one", "two"].map((id) => new TestConsul(pair.start(id), pair.clock)) as [
+    TestConsul,
+    TestConsul,
+  ];
+  await pair.pass(1_000);
+  const service = { ID: "a", Name: "web", Port: 80, Check: TTL };
+  await one.put(REGISTER, service);
+  await pair.pass(1_000);
+  await two.put(REGISTER, service);
+  for (let second = 0; second < 20; second += 5) {
+    await two.put("/v1/agent/check/pass/service:a");
+    await pair.pass(5_000);
+  }
+  expect((await one.get("/v1/agent/services")).body).toEqual({});
+  expect(await passingIds("web", one)).toEqual(["a"]);
+  expect((await one.put("/v1/agent/service/deregister/a")).status).toBe(200);
+  await pair.pass(6_000);
+  expect((await two.get("/v1/health/service/web")).body).toEqual([]);
+  expect((await two.get("/v1/agent/services")).body).toEqual({});
+});
+
+test("each request needs the same right as over gRPC", async () => {
+  let isRefused = false;
+  const authorizer = {
+    refusal: (_caller: unknown, verb: Verb) => (isRefused ? `no right to ${verb}` : undefined),
+  };
+  plane = aControlPlane(clock, { authorizer });
+  consul = new TestConsul(plane, clock);
+  const service = { Name: "web", Port: 80, Check: TTL };
+  await consul.put(REGISTER, service);
+  isRefused = true;
+  const calls: readonly (readonly ["GET" | "PUT", string, Verb, unknown?])[] = [
+    ["PUT", REGISTER, "register", service],
+    ["PUT", "/v1/agent/check/register", "register", { ServiceID: "web", Name: "b", TTL: "9s" }],
+    ["PUT", "/v1/agent/check/pass/service:web", "register"],
+    ["PUT", "/v1/agent/check/update/service:web", "register", { Status: "passing" }],
+    ["PUT", "/v1/agent/check/deregister/service:web", "register"],
+    ["PUT", "/v1/agent/service/maintenance/web?enable=true", "drain"],
+    ["PUT", "/v1/agent/service/deregister/web", "deregister"],
+    ["GET", "/v1/agent/services", "watch"],
+    ["GET", "/v1/agent/service/web", "watch"],
+    ["GET", "/v1/health/service/web", "watch"],
+    ["GET", "/v1/catalog/services", "watch"],
+  ];
+  for (const [method, target, verb, body] of calls) {
+    const answer = await consul.ask(method, target, body);
+    expect([target, answer.status, answer.body]).toEqual([target, 403, `no right to ${verb}\n`]);
+  }
+  isRefused = false;
+  expect(await checksOf("web")).toEqual(["service:web critical"]);
+});
+
+test.each([
+  ["GET", "/v1/kv/config?recurse", 501, /Weir keeps no keys/],
+  ["PUT", "/v1/session/create", 501, /locks/],
+  ["GET", "/v1/health/connect/web", 501, /no Connect/],
+  ["GET", "/v1/health/service/web?filter=x", 400, /filter: Weir cannot/],
+  ["GET", "/v1/health/service/web?passing=maybe", 400, /passing: must be/],
+  ["GET", "/v1/health/service/web?index=x", 400, /index: must be/],
+  ["GET", "/v1/health/service/web?index=1&wait=x", 400, /wait: must be/],
+  ["GET", "/v1/agent/service/register", 404, /Unknown service ID/],
+  ["GET", "/v1/agent/check/pass/x", 405, /use PUT/],
+  ["POST", "/v1/agent/service/register", 405, /use PUT/],
+  ["PUT", "/v1/agent/check/pass/x", 404, /Unknown check ID/],
+  ["GET", "/v1/unheard", 404, /does not have this path/],
+  ["GET", "/", 404, /does not have this path/],
+] as const)("%s %s says what to do instead", async (method, target, status, message) => {
+  const answer = await consul.ask(method, target);
+  expect(answer.status).toBe(status);
+  expect(answer.body).toMatch(message);
+});
+
+test.each([
+  [{ Name: "___", Port: 1 }, /Name: is missing/],
+  [{ Name: "n".repeat(64), Port: 1 }, /Name: .*use 1 to 63/],
+  [{ Name: "a" }, /Port: 0 is outside/],
+  [{ Name: "a", Port: 1, Address: "0.0.0.0" }, /Address: .*where to listen/],
+  [{ Name: "a", Port: 1, Tags: Array(20).fill("t".repeat(250)) }, /Meta and Tags: .* bytes in all/],
+])("refuses what Weir cannot register, and names the field: %#", async (service, message) => {
+  const answer = await consul.put(REGISTER, service);
+  expect(answer.status).toBe(400);
+  expect(answer.body).toMatch(message);
+});

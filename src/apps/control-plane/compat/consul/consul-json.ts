@@ -1,0 +1,54 @@
+import { z } from "zod";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import { goDurationMs } from "./go-duration.ts";
+
+/** Reads what Consul's clients send: keys in any case, with or without underscores; null is as good as nothing. */
+
+/** `""` when left out. */
+export const text = z.string().default("");
+
+/** Milliseconds: from `10s`, or from a number of nanoseconds. 0 when left out. */
+export const duration = z
+  .union([z.string(), z.number()])
+  .transform((value, context) => {
+    if (value === "") return 0;
+    const ms = typeof value === "number" ? value / 1e6 : goDurationMs(value);
+    if (ms !== undefined && ms >= 0) return ms;
+    context.addIssue(`${value} is not a duration; write 500ms, 10s or 1m30s`);
+    return z.NEVER;
+  })
+  .default(0);
+
+/** An object with these fields, and others that stay as they are. */
+export function object<Shape extends z.core.$ZodLooseShape>(shape: Shape) {
+  return z.preprocess(plainKeys, z.looseObject(shape));
+}
+
+/** @param body no text counts as an empty object. @throws MeshError INVALID_ARGUMENT that names the fields */
+export function readJson<T>(schema: z.ZodType<T>, body: string): T {
+  const result = schema.safeParse(parsed(body));
+  if (result.success) return result.data;
+  throw invalidArgument(
+    result.error.issues.map(({ path, message }) => ({
+      field: path.length === 0 ? "body" : path.join("."),
+      description: message,
+    })),
+  );
+}
+
+function parsed(body: string): unknown {
+  try {
+    return body.trim() === "" ? {} : JSON.parse(body);
+  } catch (error) {
+    const description = `is not JSON (${error instanceof Error ? error.message : error})`;
+    throw invalidArgument([{ field: "body", description }]);
+  }
+}
+
+function plainKeys(value: unknown): unknown {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  const given = Object.entries(value).filter(([, inner]) => inner !== null);
+  return Object.fromEntries(
+    given.map(([key, inner]) => [key.toLowerCase().replaceAll("_", ""), inner]),
+  );
+}

@@ -1,0 +1,85 @@
+import { beforeEach, expect, test } from "vitest";
+import { TestConsul } from "../../../../../test/support/consul-door.ts";
+import { aControlPlane } from "../../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+
+const REGISTER = "/v1/agent/service/register";
+
+let writes: Uint8Array[];
+
+beforeEach(() => {
+  writes = [];
+});
+
+/** Starts with what is on the disk now. The former run's clock stands still, as after a crash. */
+function aRun() {
+  const clock = new FakeClock();
+  const consul = new TestConsul(aControlPlane(clock), clock, {
+    load: () => writes.at(-1),
+    async save(body) {
+      await new Promise(setImmediate);
+      writes.push(body);
+    },
+  });
+  const pass = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second++) {
+      await new Promise(setImmediate);
+      clock.advance(1_000);
+    }
+  };
+  const agent = async (list: string) => (await consul.get(`/v1/agent/${list}`)).body;
+  return { consul, pass, agent };
+}
+
+test("what was answered survives a crash, and what comes together is written together", async () => {
+  const { consul } = aRun();
+  const ids = Array.from({ length: 20 }, (_, at) => `web-${at}`);
+  await Promise.all(ids.map((ID) => consul.put(REGISTER, { ID, Name: "web", Port: 80 })));
+  expect(writes).toHaveLength(1);
+  await consul.put("/v1/agent/check/register", { ServiceID: "web-0", Name: "beat", TTL: "9s" });
+  const next = aRun();
+  await next.pass(5);
+  expect(Object.keys(await next.agent("services")).sort()).toEqual(ids.sort());
+  expect(await next.agent("checks")).toHaveProperty("beat");
+});
+
+test("a program that died meanwhile fails its check as usual, and is not taken for one that starts", async () => {
+  const first = aRun();
+  const Check = { TCP: "127.0.0.1:80", Interval: "4s", FailuresBeforeCritical: 3 };
+  await first.consul.put(REGISTER, { Name: "web", Port: 80, Check });
+  await first.pass(3);
+  const next = aRun();
+  next.consul.result = { ok: false, detail: "refused", isRefused: true };
+  await next.pass(8);
+  expect(await next.agent("checks")).toMatchObject({ "service:web": { Status: "passing" } });
+  await next.pass(4);
+  expect(await next.agent("checks")).toMatchObject({ "service:web": { Status: "critical" } });
+});
+
+test("a deregistration that was answered survives a crash", async () => {
+  const { consul } = aRun();
+  await consul.put(REGISTER, { Name: "web", Port: 80 });
+  await consul.put("/v1/agent/service/deregister/web");
+  const next = aRun();
+  await next.pass(5);
+  expect(await next.agent("services")).toEqual({});
+});
+
+test("a first failure that is tolerated leaves a check as it began", async () => {
+  const { consul, pass, agent } = aRun();
+  consul.result = { ok: false, detail: "refused", isRefused: true };
+  const Check = {
+    TCP: "127.0.0.1:80",
+    Interval: "4s",
+    FailuresBeforeCritical: 3,
+    Status: "warning",
+  };
+  await consul.put(REGISTER, { Name: "web", Port: 80, Check });
+  await pass(1);
+  expect(await agent("checks")).toMatchObject({ "service:web": { Status: "warning" } });
+  consul.result = { ok: true, detail: "connected" };
+  await pass(6);
+  expect(await agent("checks")).toMatchObject({
+    "service:web": { Status: "passing", Output: "connected" },
+  });
+});

@@ -1,0 +1,75 @@
+import type { ServiceView } from "../../../../core/discovery/service-view.ts";
+import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import { answerQuery } from "./blocking-query.ts";
+import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
+import { DATACENTER, nodeView } from "./consul-views.ts";
+import { filterIn, listsOf } from "./lists.ts";
+import { ofNothing, SharedAnswers } from "./shared-answers.ts";
+
+/** The port of Consul's servers among themselves: clients show it, and do not use it. */
+const SERVER_PORT = 8_300;
+
+/** What programs ask of the mesh. Every answer can be waited for. */
+export function queryRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
+  const { registry, agent, clock, host } = options;
+  const answers = new SharedAnswers(registry, clock);
+  const lists = listsOf((endpoint) => agent.factsOf(endpoint));
+  type Make = (views: readonly ServiceView[]) => unknown;
+
+  const constant =
+    (body: unknown): ConsulRoute =>
+    (request) => {
+      const source = { since: ofNothing, make: () => body };
+      return answerQuery(answers.of(request.path.join("/"), source), request, clock);
+    };
+  const all = (request: RegistryRequest, make: Make, isOwn = false) => {
+    filterIn(request.query);
+    const source = { since: answers.ofAll, make, isOwn };
+    return answerQuery(answers.of(request.path.join("/"), source), request, clock);
+  };
+  const one = (request: RegistryRequest, name: string, kind: "health" | "catalog" | "checks") => {
+    const filter = filterIn(request.query);
+    const make = kind === "checks" ? lists.checks : lists[kind](filter);
+    const source = { since: answers.ofService(name), make };
+    const answer = answers.of(JSON.stringify([kind, name, filter]), source);
+    return answerQuery(answer, request, clock);
+  };
+
+  const leader = `${host.includes(":") ? `[${host}]` : host}:${SERVER_PORT}`;
+  return {
+    "GET agent/self": constant(selfOf(options)),
+    "GET agent/members": constant([memberOf(options)]),
+    "GET agent/services": (request) => all(request, lists.keptServices, true),
+    "GET agent/checks": (request) => all(request, lists.keptChecks, true),
+    "GET agent/service/": (request, id) => {
+      const { definition } = agent.known(id);
+      const make: Make = (views) => lists.keptServices(views)[definition.id] ?? {};
+      const source = { since: answers.ofService(definition.name), make, isOwn: true };
+      return answerQuery(answers.of(JSON.stringify([id, definition.name]), source), request, clock);
+    },
+    "GET catalog/services": (request) => all(request, lists.services),
+    "GET catalog/nodes": (request) => all(request, lists.nodes),
+    "GET catalog/datacenters": constant([DATACENTER]),
+    "GET catalog/service/": (request, name) => one(request, name, "catalog"),
+    "GET health/service/": (request, name) => one(request, name, "health"),
+    "GET health/checks/": (request, name) => one(request, name, "checks"),
+    "GET health/node/": (request, node) => all(request, lists.checksAt(node)),
+    "GET health/state/": (request, status) => all(request, lists.checksIn(status)),
+    "GET status/leader": constant(leader),
+    "GET status/peers": constant([leader]),
+  };
+}
+
+function selfOf({ registry, host, softwareVersion, ...options }: ConsulApiOptions): object {
+  const { replicaId: NodeName } = registry;
+  return {
+    Config: { Datacenter: DATACENTER, NodeName, Server: true, Version: softwareVersion },
+    Member: memberOf({ registry, host, softwareVersion, ...options }),
+    Meta: nodeView(host).Meta,
+  };
+}
+
+function memberOf({ registry, host, softwareVersion }: ConsulApiOptions): object {
+  const Tags = { dc: DATACENTER, role: "consul", build: softwareVersion };
+  return { Name: registry.replicaId, Addr: host, Port: SERVER_PORT, Tags, Status: 1 };
+}

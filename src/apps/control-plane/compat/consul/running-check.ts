@@ -1,0 +1,105 @@
+import { HealthMonitor } from "../../../../client/health-monitor.ts";
+import { PROVEN, UNPROVEN } from "../../../../core/health/probe-state.ts";
+import type { Random } from "../../../../core/model/random.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Prober } from "../../../../ports/prober.ts";
+import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
+
+/** Consul's own limit. Source: hashicorp/consul, checks.DefaultBufSize. */
+const MAX_OUTPUT_CHARACTERS = 4_096;
+
+export interface CheckOptions {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly prober: Prober;
+  /** Its status is another one. */
+  readonly changed: () => void;
+  /** It was critical for as long as its definition allows. */
+  readonly givenUp: () => void;
+}
+
+/** What a check found last. */
+export interface CheckResult {
+  readonly status: CheckStatus;
+  readonly output: string;
+}
+
+/** A health check at work: the server probes, or waits for reports of the program. */
+export class RunningCheck {
+  readonly definition: CheckDefinition;
+  readonly #options: CheckOptions;
+  readonly #monitor: HealthMonitor;
+  #result: CheckResult;
+  #cancelStart = () => {};
+  #cancelExpiry = () => {};
+  #cancelEnd = () => {};
+
+  /** @param last what an earlier run found, which holds until there is a new result */
+  constructor(definition: CheckDefinition, last: CheckResult | undefined, options: CheckOptions) {
+    this.definition = definition;
+    this.#options = options;
+    this.#result = last ?? { status: definition.status, output: "" };
+    this.#monitor = new HealthMonitor({
+      ...options,
+      onChange: (_, health, detail) =>
+        this.#found({ status: health === "healthy" ? "passing" : "critical", output: detail }),
+    });
+  }
+
+  get result(): CheckResult {
+    return this.#result;
+  }
+
+  /** @param isRestored with many others: probes are then spread over their interval, as there are not sockets for all at once */
+  start(isRestored: boolean): void {
+    const { plan } = this.definition;
+    const { clock, random } = this.#options;
+    if (plan !== undefined) {
+      const state = this.#result.status === "critical" ? UNPROVEN : PROVEN;
+      const probe = (): void => this.#monitor.add("", plan, state);
+      if (isRestored) this.#cancelStart = clock.after(random() * plan.intervalMs, probe);
+      else probe();
+    }
+    this.expireLater();
+    this.#endLater();
+  }
+
+  /** What the program says, which holds for the TTL. */
+  report(result: CheckResult): void {
+    this.expireLater();
+    this.#found(result);
+  }
+
+  stop(): void {
+    this.#cancelStart();
+    this.#monitor.stop();
+    this.#cancelExpiry();
+    this.#cancelEnd();
+  }
+
+  #found({ status, output }: CheckResult): void {
+    const before = this.#result.status;
+    this.#result = { status, output: output.slice(0, MAX_OUTPUT_CHARACTERS) };
+    if (status === before) return;
+    this.#endLater();
+    this.#options.changed();
+  }
+
+  /** The TTL starts anew. */
+  expireLater(): void {
+    const { ttlMs } = this.definition;
+    if (ttlMs === undefined) return;
+    this.#cancelExpiry();
+    this.#cancelExpiry = this.#options.clock.after(ttlMs, () => {
+      const output = `TTL expired (last output before timeout: ${this.#result.output})`;
+      this.#found({ status: "critical", output });
+    });
+  }
+
+  #endLater(): void {
+    const { deregisterAfterMs } = this.definition;
+    this.#cancelEnd();
+    if (deregisterAfterMs === undefined || this.#result.status !== "critical") return;
+    this.#cancelEnd = this.#options.clock.after(deregisterAfterMs, this.#options.givenUp);
+  }
+}

@@ -1,0 +1,134 @@
+import type { ServiceView } from "../../../../core/discovery/service-view.ts";
+import type { Principal } from "../../../../ports/authorizer.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+
+/** Making an answer takes at most a sixth of the time while others wait for the next one. */
+const REST_FACTOR = 5;
+
+/** Without a reason, each end would cost an error with its stack. */
+const UNWANTED = "no query waits any more";
+
+/** What an answer is made of. */
+export interface AnswerState {
+  readonly views: readonly ServiceView[];
+  readonly version: number;
+  /** Whether what is not listed does not exist. */
+  readonly isComplete: boolean;
+}
+
+/** The services that an answer is about. */
+export interface AnswerSource {
+  /**
+   * At once when `version` is not the present one, else at the next change, or when `signal` aborts.
+   * @throws MeshError when the caller may not see them
+   */
+  since(caller: Principal, version: number, signal: AbortSignal): Promise<AnswerState>;
+  /** Turns them into the JSON of the answer. */
+  make(views: readonly ServiceView[]): unknown;
+  /** It is about what this agent keeps: always complete, and made anew for each query, as checks report more than a state. */
+  readonly isOwn?: boolean;
+}
+
+/** An answer to blocking queries: made once for all that wait for it, and news only when its text is another one. */
+export class SharedAnswer {
+  readonly #clock: Clock;
+  readonly #source: AnswerSource;
+  readonly #base: number;
+  readonly #waits = new Set<() => void>();
+  /** Ends the wait for the next change when no query needs it any more. */
+  #stop = AbortSignal.abort();
+  #giveUp = (): void => {};
+  #version = -1;
+  #readyAtMs = 0;
+  body = Buffer.alloc(0);
+  /** Consul's index: grows when the body changes. 0 before the first one. */
+  index = 0;
+  isComplete = false;
+
+  /** @param base larger than every index of an earlier run */
+  constructor(clock: Clock, source: AnswerSource, base: number) {
+    this.#clock = clock;
+    this.#source = source;
+    this.#base = base;
+  }
+
+  get isWaitedFor(): boolean {
+    return this.#waits.size > 0;
+  }
+
+  /** `[]` or `{}`. */
+  get isEmpty(): boolean {
+    return this.body.length === 2;
+  }
+
+  /** Whether a client can have got this index here. */
+  hasGiven(index: number): boolean {
+    return index === 0 || (index >= this.#base && index <= this.index);
+  }
+
+  /**
+   * Looks at the present services.
+   * @param known the index that the caller has; if it is the present one, `change` tells of the next one
+   * @throws MeshError when the caller may not see them
+   */
+  async refresh(caller: Principal, known: number, signal: AbortSignal): Promise<void> {
+    const state = await this.#source.since(caller, -1, signal);
+    this.isComplete = state.isComplete || this.#source.isOwn === true;
+    if (known !== this.index || known === 0) this.#update(state);
+  }
+
+  /** Resolves when `index` or `isComplete` may be another one, or `late` aborts. */
+  change(caller: Principal, late: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      this.#waits.add(resolve);
+      const leave = (): void => {
+        this.#waits.delete(resolve);
+        if (this.#waits.size === 0) this.#giveUp();
+        resolve();
+      };
+      late.addEventListener("abort", leave, { once: true });
+      if (this.#stop.aborted) void this.#follow(caller);
+    });
+  }
+
+  /** Looks at each change until one concerns the answer. */
+  async #follow(caller: Principal): Promise<void> {
+    const stop = new AbortController();
+    this.#stop = stop.signal;
+    this.#giveUp = () => stop.abort(UNWANTED);
+    const { index, isComplete } = this;
+    try {
+      while (this.index === index && this.isComplete === isComplete) {
+        await this.#source.since(caller, this.#version, stop.signal);
+        await this.#rest();
+        if (stop.signal.aborted) return;
+        const state = await this.#source.since(caller, -1, stop.signal);
+        this.isComplete = state.isComplete || this.#source.isOwn === true;
+        this.#update(state);
+      }
+    } catch {
+      // This caller may not see them any more; each of the others finds out for itself.
+    }
+    stop.abort(UNWANTED);
+    for (const resolve of this.#waits) resolve();
+    this.#waits.clear();
+  }
+
+  #update({ views, version }: AnswerState): void {
+    if (version === this.#version && !this.#source.isOwn) return;
+    const startedAtMs = this.#clock.nowMs();
+    const body = Buffer.from(JSON.stringify(this.#source.make(views)));
+    this.#version = version;
+    if (this.index === 0 || !body.equals(this.body)) {
+      this.body = body;
+      this.index = Math.max(this.index + 1, this.#base + version);
+    }
+    const nowMs = this.#clock.nowMs();
+    this.#readyAtMs = nowMs + REST_FACTOR * (nowMs - startedAtMs);
+  }
+
+  async #rest(): Promise<void> {
+    const delayMs = this.#readyAtMs - this.#clock.nowMs();
+    if (delayMs > 0) await new Promise<void>((resolve) => void this.#clock.after(delayMs, resolve));
+  }
+}

@@ -1,0 +1,93 @@
+import { serviceNameOf } from "../../../../../core/consul/names.ts";
+import {
+  DEFAULT_NAMESPACE,
+  isName,
+  type ServiceKey,
+  serviceKey,
+} from "../../../../../core/model/names.ts";
+import { MESH_DOMAIN } from "../../../../../core/routing/match.ts";
+
+/** What a name of one of our zones stands for. */
+export type DnsName =
+  | { readonly kind: "zone"; readonly zone: string }
+  /** `tag` is `""` for all instances. */
+  | {
+      readonly kind: "service";
+      readonly zone: string;
+      readonly service: ServiceKey;
+      readonly tag: string;
+    }
+  | { readonly kind: "address"; readonly zone: string; readonly ip: string }
+  | { readonly kind: "unknown"; readonly zone: string };
+
+/** For programs that were written for Consul. */
+const CONSUL_DOMAIN = "consul";
+
+/** Stands before the zone in names of instances. */
+const ADDRESS_LABEL = "addr";
+
+interface Wanted {
+  readonly service: string;
+  readonly namespace?: string | undefined;
+  readonly tag?: string;
+}
+
+/**
+ * Reads `SERVICE[.NAMESPACE].weir`, `[TAG.]SERVICE.service[.DATACENTER].consul`, both also as `_SERVICE._tcp`, and the
+ * names that `instanceName` makes.
+ *
+ * @param text in any case, without a trailing dot
+ * @returns `undefined` for a name of another zone
+ */
+export function readDnsName(text: string, isIp: (text: string) => boolean): DnsName | undefined {
+  const labels = text.toLowerCase().split(".");
+  const zone = labels.pop() ?? "";
+  if (zone !== MESH_DOMAIN && zone !== CONSUL_DOMAIN) return undefined;
+  if (labels.length === 0) return { kind: "zone", zone };
+  const ip = addressIn(labels);
+  if (ip !== undefined && isIp(ip)) return { kind: "address", zone, ip };
+  const wanted = zone === MESH_DOMAIN ? meshService(labels) : consulService(labels);
+  const { service = "", namespace = DEFAULT_NAMESPACE, tag = "" } = wanted ?? {};
+  // Clients choose this text: validate it before it becomes a key.
+  if (!isName(service) || !isName(namespace)) return { kind: "unknown", zone };
+  return { kind: "service", zone, service: serviceKey(namespace, service), tag };
+}
+
+/**
+ * A name for one instance, `10.0.0.7.8080.addr.weir`. Unique, because HAProxy takes several ports of one name for one
+ * server; and readable without a lookup, because clients ask for it later.
+ */
+export function instanceName(ip: string, port: number, zone: string): string {
+  // Host names must not begin or end with a hyphen.
+  const label = ip.replace(/^::/, "0::").replace(/::$/, "::0").replaceAll(":", "-");
+  return `${label}.${port}.${ADDRESS_LABEL}.${zone}`;
+}
+
+function addressIn(labels: readonly string[]): string | undefined {
+  if (labels.length < 3 || labels.at(-1) !== ADDRESS_LABEL) return undefined;
+  return labels.slice(0, -2).join(".").replaceAll("-", ":");
+}
+
+function meshService(labels: readonly string[]): Wanted | undefined {
+  const srv = srvForm(labels.slice(0, 2));
+  const [namespace, ...rest] = labels.slice(srv === undefined ? 1 : 2);
+  if (rest.length > 0) return undefined;
+  return { service: labels[0] ?? "", ...srv, namespace };
+}
+
+function consulService(labels: readonly string[]): Wanted | undefined {
+  const marker = labels.lastIndexOf("service");
+  const [, suffix = "dc", ...rest] = labels.slice(marker + 1);
+  // Weir has no datacenters: whichever a program was configured with is this one.
+  if (marker < 1 || suffix !== "dc" || rest.length > 0) return undefined;
+  const named = labels.slice(0, marker);
+  const wanted = srvForm(named) ?? { service: named.pop() ?? "", tag: named.join(".") };
+  return { ...wanted, service: serviceNameOf(wanted.service) };
+}
+
+/** `_orders._tcp`. Source: RFC 2782. In place of the protocol, Consul takes a tag. */
+function srvForm(labels: readonly string[]): Wanted | undefined {
+  const [service = "", tag = ""] = labels;
+  if (labels.length !== 2 || !service.startsWith("_") || !tag.startsWith("_")) return undefined;
+  return { service: service.slice(1), tag: tag === "_tcp" ? "" : tag.slice(1) };
+}

@@ -1,0 +1,109 @@
+import { isIP } from "node:net";
+import type { ServiceView } from "../../../../../core/discovery/service-view.ts";
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../../../core/model/names.ts";
+import type { Tally } from "../../../../../core/model/tally.ts";
+import type { RegistryService } from "../../../../../ports/registry-service.ts";
+import { answerTo, type DnsAnswer, type DnsCode } from "../core/dns-answer.ts";
+import { type DnsEndpoint, dnsEndpoints } from "../core/dns-endpoint.ts";
+import { type DnsQuery, readQuery } from "./dns-query.ts";
+import { type ResponseRoom, writeResponse } from "./dns-response.ts";
+
+/** What a client without EDNS takes by UDP. Source: RFC 1035, 4.2.1. */
+const PLAIN_UDP_BYTES = 512;
+
+/** HAProxy's manual advises against more, and larger answers would serve attacks on others. */
+const MAX_UDP_BYTES = 8_192;
+
+/** The length of a message by TCP has 16 bits. */
+const TCP_ROOM: ResponseRoom = { maxBytes: 65_535, asksAgain: false };
+
+/**
+ * The sizes in HAProxy's manual, the default first. By UDP it takes an answer that says that there is more for a failure, and
+ * does not ask again by TCP. Resolvers, which do, ask for other sizes.
+ */
+const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 4_096, 8_192, 65_535]);
+
+/** What DNS needs of the registry. */
+export type ListedServices = Pick<RegistryService, "resolve" | "isComplete">;
+
+interface Listed {
+  readonly version: number;
+  readonly endpoints: readonly DnsEndpoint[];
+}
+
+/** Answers messages of clients from the registry, whichever way they come. */
+export class DnsResponder {
+  readonly #registry: ListedServices;
+  readonly #answers: Tally<DnsCode>;
+  /** Of services that were asked for, at the version that was answered last. */
+  readonly #listed = new WeakMap<ServiceView, Listed>();
+
+  /** @param answers counts them by code */
+  constructor(registry: ListedServices, answers: Tally<DnsCode>) {
+    this.#registry = registry;
+    this.#answers = answers;
+  }
+
+  /**
+   * @param peer `host:port`
+   * @returns `undefined` for what is not a query
+   */
+  respond(message: Buffer, peer: string, transport: "udp" | "tcp"): Buffer | undefined {
+    const query = readQuery(message);
+    if (query === undefined) return undefined;
+    const room = transport === "tcp" ? TCP_ROOM : udpRoom(query);
+    try {
+      return this.#write(query, this.#answer(query, peer), room);
+    } catch (error) {
+      const isRefused = error instanceof MeshError;
+      if (!isRefused) {
+        const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+        process.emitWarning(`an answer by DNS failed unexpectedly: ${text}`);
+      }
+      return this.#write(query, failure(isRefused ? "REFUSED" : "SERVFAIL"), room);
+    }
+  }
+
+  #write(query: DnsQuery, answer: DnsAnswer, room: ResponseRoom): Buffer {
+    const response = writeResponse(query, answer, room);
+    this.#answers.add(answer.code);
+    return response;
+  }
+
+  #answer({ name, type, refusal }: DnsQuery, peer: string): DnsAnswer {
+    if (refusal !== undefined) return failure(refusal);
+    return answerTo(name, type, {
+      list: (service) => this.#endpointsOf(service, peer),
+      isComplete: this.#registry.isComplete,
+      isIp: (text) => isIP(text) !== 0,
+      random: Math.random,
+    });
+  }
+
+  #endpointsOf(service: ServiceKey, peer: string): readonly DnsEndpoint[] {
+    try {
+      const { view } = this.#registry.resolve({ name: "dns", peer }, service);
+      const known = this.#listed.get(view);
+      if (known?.version === view.version) return known.endpoints;
+      const endpoints = dnsEndpoints(view.endpoints());
+      this.#listed.set(view, { version: view.version, endpoints });
+      return endpoints;
+    } catch (error) {
+      if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return [];
+      throw error;
+    }
+  }
+}
+
+function udpRoom({ udpBytes }: DnsQuery): ResponseRoom {
+  const wanted = Math.max(PLAIN_UDP_BYTES, udpBytes ?? 0);
+  return {
+    maxBytes: Math.min(MAX_UDP_BYTES, wanted),
+    asksAgain: !HAPROXY_UDP_BYTES.has(udpBytes),
+  };
+}
+
+function failure(code: DnsCode): DnsAnswer {
+  return { code, zone: undefined, records: [] };
+}

@@ -1,0 +1,162 @@
+import {
+  type Answer,
+  AUTHORITATIVE_ANSWER,
+  encode,
+  type Packet,
+  RECURSION_DESIRED,
+  type SoaData,
+  TRUNCATED_RESPONSE,
+} from "dns-packet";
+import type { DnsAnswer, DnsCode, DnsRecord } from "../core/dns-answer.ts";
+import { type DnsQuery, HEADER_BYTES } from "./dns-query.ts";
+
+/** Source: RFC 1035, 4.1.1. */
+const CODES: Readonly<Record<DnsCode, number>> = {
+  NOERROR: 0,
+  FORMERR: 1,
+  SERVFAIL: 2,
+  NXDOMAIN: 3,
+  NOTIMP: 4,
+  REFUSED: 5,
+};
+
+/** Instances come and go within milliseconds, and what does not exist may exist a moment later. */
+const TTL_S = 0;
+
+/** For queries, which are short. Source: RFC 9715, 3.1. */
+const OWN_UDP_BYTES = 1_232;
+
+/** Pointers have 14 bits, and these two before them. Source: RFC 1035, 4.1.4. */
+const POINTER = 0xc000;
+const MAX_POINTER = 0x3fff;
+
+/** From the start of an SRV record that begins with a pointer to its target. Source: RFC 2782. */
+const TARGET_OFFSET = 18;
+
+/** How long an answer may be, and whether its client asks again by TCP when it hears that there is more. */
+export interface ResponseRoom {
+  readonly maxBytes: number;
+  readonly asksAgain: boolean;
+}
+
+/** Writes the answer of a query. */
+export function writeResponse(
+  query: DnsQuery,
+  { code, zone = "", records }: DnsAnswer,
+  { maxBytes, asksAgain }: ResponseRoom,
+): Buffer {
+  const opt = query.udpBytes === undefined ? [] : [optRecord()];
+  const isNegative = zone !== "" && records.length === 0 && code !== "SERVFAIL";
+  const authorities = isNegative ? [bytesOf({ name: zone, ...soa(zone) })] : [];
+  const start = HEADER_BYTES + query.question.length;
+  const { answers, additionals } = fitting(records, zone, {
+    start,
+    end: maxBytes - (opt[0]?.length ?? 0),
+  });
+  const isCut = answers.length < records.length;
+  const header = encode({
+    type: "response",
+    id: query.id,
+    flags:
+      CODES[code] |
+      (zone === "" ? 0 : AUTHORITATIVE_ANSWER) |
+      (query.wantsRecursion ? RECURSION_DESIRED : 0) |
+      (isCut && asksAgain ? TRUNCATED_RESPONSE : 0),
+  });
+  header.writeUInt16BE(query.question.length === 0 ? 0 : 1, 4);
+  header.writeUInt16BE(answers.length, 6);
+  header.writeUInt16BE(authorities.length, 8);
+  header.writeUInt16BE(additionals.length + opt.length, 10);
+  const sections = [...answers, ...authorities, ...additionals, ...opt];
+  return Buffer.concat([header, query.question, ...sections]);
+}
+
+/**
+ * As many whole records as fit: the answers first, then the addresses of their targets. The codec writes every name in
+ * full; with pointers to names that stand in the message already, twice as many fit.
+ * @param room where the answers begin in the message, and where it has to end
+ */
+function fitting(
+  records: readonly DnsRecord[],
+  zone: string,
+  room: { readonly start: number; readonly end: number },
+) {
+  const answers: Buffer[] = [];
+  const additionals: Buffer[] = [];
+  const targets: { readonly ip: string; readonly at: number }[] = [];
+  const { end } = room;
+  let offset = room.start;
+  for (const record of records) {
+    const bytes = pointingTo(HEADER_BYTES, contentOf(record, zone));
+    if (offset + bytes.length > end) break;
+    if (record.type === "SRV" && record.ip !== undefined) {
+      targets.push({ ip: record.ip, at: offset + TARGET_OFFSET });
+    }
+    answers.push(bytes);
+    offset += bytes.length;
+  }
+  for (const { ip, at } of targets) {
+    const bytes = pointingTo(at, addressOf(ip));
+    // Clients look up the rest by name.
+    if (offset + bytes.length > end || at > MAX_POINTER) break;
+    additionals.push(bytes);
+    offset += bytes.length;
+  }
+  return { answers, additionals };
+}
+
+type Content = Answer extends infer Kind
+  ? Kind extends Answer
+    ? Omit<Kind, "name">
+    : never
+  : never;
+
+function contentOf(record: DnsRecord, zone: string): Content {
+  switch (record.type) {
+    case "A":
+    case "AAAA":
+      return addressOf(record.ip);
+    case "CNAME":
+      return { type: "CNAME", ttl: TTL_S, data: record.target };
+    case "SRV": {
+      const { priority, weight, port, target } = record;
+      return { type: "SRV", ttl: TTL_S, data: { priority, weight, port, target } };
+    }
+    case "NS":
+      return { type: "NS", ttl: TTL_S, data: zone };
+    case "SOA":
+      return soa(zone);
+  }
+}
+
+function addressOf(ip: string): Content {
+  if (!ip.includes(":")) return { type: "A", ttl: TTL_S, data: ip };
+  // The codec loses a group of an address in which `::` stands for a single one: a URL writes that one as 0.
+  const data = new URL(`http://[${ip}]`).hostname.slice(1, -1);
+  return { type: "AAAA", ttl: TTL_S, data };
+}
+
+/** Only `minimum` matters, the time for which clients remember that a name does not exist: the rest is for copies of a zone. */
+function soa(zone: string) {
+  const times = { serial: 1, refresh: 3_600, retry: 600, expire: 86_400, minimum: TTL_S };
+  const data: SoaData = { mname: zone, rname: `hostmaster.${zone}`, ...times };
+  return { type: "SOA" as const, ttl: TTL_S, data };
+}
+
+function optRecord(): Buffer {
+  const none = { extendedRcode: 0, ednsVersion: 0, flags: 0, flag_do: false, options: [] };
+  return bytesOf({ type: "OPT", name: ".", udpPayloadSize: OWN_UDP_BYTES, ...none });
+}
+
+/** A record whose name stands at `offset` of the message. */
+function pointingTo(offset: number, content: Content): Buffer {
+  const pointer = Buffer.alloc(2);
+  pointer.writeUInt16BE(POINTER | (offset & MAX_POINTER));
+  // The root's name is one byte.
+  return Buffer.concat([pointer, bytesOf({ name: ".", ...content } as Answer).subarray(1)]);
+}
+
+function bytesOf(record: Answer): Buffer {
+  const packet: Packet = { answers: [record] };
+  return encode(packet).subarray(HEADER_BYTES);
+}

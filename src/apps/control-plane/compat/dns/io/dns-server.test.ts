@@ -1,0 +1,200 @@
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { type DecodedPacket, decode, encode, type RecordType } from "dns-packet";
+import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { aControlPlane, anInput } from "../../../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../../../test/support/fake-clock.ts";
+import { seededRandom } from "../../../../../../test/support/seeded-random.ts";
+import { Tally } from "../../../../../core/model/tally.ts";
+import type { DnsCode } from "../core/dns-answer.ts";
+import { startDns } from "./dns-server.ts";
+
+/** More than fit into any datagram. */
+const INSTANCES = 600;
+
+const FIRST_ID = 7;
+
+let port: number;
+let answers: Tally<DnsCode>;
+
+beforeEach(async () => {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock);
+  for (let i = 0; i < INSTANCES; i++) {
+    const value = `10.0.${i >> 8}.${i & 255}`;
+    plane.replica.register(anInput({ id: `i${i}`, address: { kind: "ip", value } }));
+  }
+  plane.replica.register(anInput({ service: "small" }));
+  const six = { kind: "ip", value: "::2:3:4:5:6:7:8" } as const;
+  plane.replica.register(anInput({ service: "six", address: six }));
+  // Changes that come together are told together.
+  clock.advance(100);
+  answers = new Tally<DnsCode>([]);
+  const server = await startDns("127.0.0.1:0", plane.access.registry, answers);
+  onTestFinished(() => server.stop());
+  port = Number(server.address.split(":").at(-1));
+});
+
+/** @param udpPayloadSize by EDNS; left out without it */
+function query(name: string, type: RecordType = "A", udpPayloadSize?: number): Buffer {
+  const none = { extendedRcode: 0, ednsVersion: 0, flags: 0, flag_do: false, options: [] };
+  const opt = { type: "OPT" as const, name: ".", ...none };
+  const additionals = udpPayloadSize === undefined ? [] : [{ ...opt, udpPayloadSize }];
+  return encode({ id: FIRST_ID, questions: [{ name, type }], additionals });
+}
+
+/** Sends datagrams. @returns the answer to the last one */
+async function askUdp(...messages: Buffer[]): Promise<Buffer> {
+  const socket = createSocket("udp4");
+  try {
+    const last = messages.at(-1)?.readUInt16BE(0);
+    const answered = new Promise<Buffer>((resolve) => {
+      socket.on("message", (answer) => {
+        if (answer.readUInt16BE(0) === last) resolve(answer);
+      });
+    });
+    for (const message of messages) {
+      await new Promise((sent) => socket.send(message, port, "127.0.0.1", sent));
+    }
+    return await answered;
+  } finally {
+    socket.close();
+  }
+}
+
+/** @returns all that comes until the server hangs up, or until `count` answers are there */
+async function askTcp(bytes: Buffer, count: number): Promise<DecodedPacket[]> {
+  const socket = connect(port, "127.0.0.1");
+  onTestFinished(() => void socket.destroy());
+  // In two pieces, of which the first one ends within a length.
+  socket.write(bytes.subarray(0, 1));
+  socket.end(bytes.subarray(1));
+  const found: DecodedPacket[] = [];
+  let rest = Buffer.alloc(0);
+  for await (const chunk of socket) {
+    rest = Buffer.concat([rest, chunk]);
+    while (rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE(0)) {
+      const end = 2 + rest.readUInt16BE(0);
+      found.push(decode(rest.subarray(2, end)));
+      rest = rest.subarray(end);
+    }
+    if (found.length === count) break;
+  }
+  return found;
+}
+
+function framed(message: Buffer): Buffer {
+  return Buffer.concat([Buffer.from([message.length >> 8, message.length & 255]), message]);
+}
+
+describe("of an answer that is too long, a client gets", () => {
+  test.each([
+    ["512 bytes without EDNS, and hears of more", undefined, 512, true],
+    ["what it takes, and hears of more", 1_232, 1_232, true],
+    ["at most 8 kB", 65_000, 8_192, true],
+    ["what HAProxy takes by default, which ignores an answer that tells of more", 512, 512, false],
+    ["what HAProxy takes at most", 65_535, 8_192, false],
+  ])("%s", async (_what, udpBytes, maxBytes, isCut) => {
+    for (const type of ["A", "SRV"] as const) {
+      const answer = await askUdp(query("orders.weir", type, udpBytes));
+      expect(answer.length).toBeLessThanOrEqual(maxBytes);
+      expect(answer.length).toBeGreaterThan(maxBytes - 50);
+      expect(decode(answer).flag_tc).toBe(isCut);
+    }
+  });
+});
+
+test("by TCP a client gets all records, and several answers on one connection", async () => {
+  const messages = [query("orders.weir"), query("orders.weir", "SRV"), query("none.weir")];
+  const [addresses, services, none] = await askTcp(Buffer.concat(messages.map(framed)), 3);
+  expect(new Set(addresses?.answers?.map((record) => "data" in record && record.data)).size).toBe(
+    INSTANCES,
+  );
+  expect(services?.answers).toHaveLength(INSTANCES);
+  expect(services?.flag_tc).toBe(false);
+  expect(none).toMatchObject({ rcode: "NXDOMAIN", authorities: [{ type: "SOA", name: "weir" }] });
+});
+
+test("clients that reset their connection while they are answered harm no other one", async () => {
+  const question = framed(query("orders.weir", "SRV"));
+  for (let i = 0; i < 20; i++) {
+    const socket = connect(port, "127.0.0.1");
+    socket.write(Buffer.concat(Array.from({ length: 50 }, () => question)));
+    await once(socket, "data");
+    socket.resetAndDestroy();
+  }
+  expect(await askTcp(question, 1)).toHaveLength(1);
+});
+
+test("a question comes back byte by byte", async () => {
+  const asked = query("sMaLl.SeRvIcE.cOnSuL", "SRV");
+  const answer = await askUdp(asked);
+  expect(answer.subarray(12, asked.length)).toEqual(asked.subarray(12));
+  expect(decode(answer)).toMatchObject({
+    answers: [
+      { name: "sMaLl.SeRvIcE.cOnSuL", data: { port: 8080, target: "127.0.0.1.8080.addr.consul" } },
+    ],
+    additionals: [{ name: "127.0.0.1.8080.addr.consul", type: "A", data: "127.0.0.1" }],
+  });
+});
+
+describe("bytes that are no query", () => {
+  const valid = query("small.weir", "SRV", 1_232);
+  const random = seededRandom(3);
+  const byte = () => Math.floor(random() * 256);
+
+  /** Cut at every length, with random bytes in it, and nothing but random bytes. */
+  function broken(): Buffer[] {
+    const cut = Array.from(valid, (_, length) => valid.subarray(0, length));
+    const changed = Array.from({ length: 1_000 }, () => {
+      const copy = Buffer.from(valid);
+      for (let i = 0; i < 3; i++) copy[Math.floor(random() * copy.length)] = byte();
+      return copy;
+    });
+    const noise = Array.from({ length: 500 }, () =>
+      Buffer.from(Array.from({ length: byte() }, byte)),
+    );
+    return [...cut, ...changed, ...noise];
+  }
+
+  test("do not keep the next client from its answer by UDP", async () => {
+    const last = Buffer.from(valid);
+    last.writeUInt16BE(60_000, 0);
+    const messages = broken().filter(
+      (bytes) => bytes.length < 2 || bytes.readUInt16BE(0) !== 60_000,
+    );
+    // Few at a time: the system drops what a socket has no room for.
+    for (let i = 0; i < messages.length; i += 50) {
+      const answer = await askUdp(...messages.slice(i, i + 50), last);
+      expect(decode(answer).answers).toHaveLength(1);
+    }
+    expect(answers.counts.get("FORMERR")).toBeGreaterThan(0);
+  });
+
+  test("end their connection by TCP, and no other one", async () => {
+    for (const bytes of broken().filter((_, i) => i % 50 === 0)) {
+      const socket = connect(port, "127.0.0.1");
+      socket.on("error", () => undefined).resume();
+      socket.end(Buffer.concat([framed(bytes), bytes]));
+      await once(socket, "close");
+    }
+    expect(await askTcp(Buffer.from([255, 255, 0]), 1)).toEqual([]);
+    expect(await askTcp(framed(valid), 1)).toMatchObject([{ rcode: "NOERROR" }]);
+  });
+
+  test("are not answered when they are an answer", async () => {
+    const reply = encode({
+      type: "response",
+      id: 1,
+      questions: [{ name: "small.weir", type: "A" }],
+    });
+    await askUdp(reply, valid);
+    expect([...answers.counts]).toEqual([["NOERROR", 1]]);
+  });
+});
+
+test("an IPv6 address is complete, however it was written", async () => {
+  const { answers } = decode(await askUdp(query("six.weir", "AAAA")));
+  expect(answers).toMatchObject([{ data: "0:2:3:4:5:6:7:8" }]);
+});

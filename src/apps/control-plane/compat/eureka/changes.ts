@@ -1,0 +1,99 @@
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import type { LeaseKey, LeaseResult } from "../../../../core/registry/registry.ts";
+import type { HttpAnswer } from "../../../../ports/http-answer.ts";
+import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import type { RegistryService } from "../../../../ports/registry-service.ts";
+import { statusOf } from "./entry.ts";
+import { STATUSES, statusIn } from "./fields.ts";
+import { instanceIdOf, serviceOf } from "./names.ts";
+import { registrationOf } from "./registration.ts";
+
+const DONE: HttpAnswer = { status: 200, body: "" };
+
+/** eureka-js-client takes any other status as a failure. */
+const REGISTERED: HttpAnswer = { status: 204, body: "" };
+
+/** Clients register when they read this. */
+const REGISTER_AGAIN: HttpAnswer = {
+  status: 404,
+  body: "this instance is not registered, or with another status: register it\n",
+};
+
+/**
+ * Registers, renews and removes instances.
+ * @param names the path after the prefix: `apps`, the application, the instance, and `status` for an operator's decision
+ * @returns `undefined` for a call that Eureka does not have
+ */
+export function changeOf(
+  registry: RegistryService,
+  request: RegistryRequest,
+  [resource, application, id, part, ...more]: readonly string[],
+): HttpAnswer | Promise<HttpAnswer> | undefined {
+  if (resource !== "apps" || application === undefined || more.length > 0) return undefined;
+  const { method, caller, body } = request;
+  if (id === undefined) {
+    if (method !== "POST") return undefined;
+    registry.register(caller, () => registrationOf(application, body));
+    return REGISTERED;
+  }
+  const lease: LeaseKey = {
+    service: serviceOf(application),
+    instanceId: instanceIdOf(id),
+    registrationId: "",
+  };
+  const call = part === undefined ? method : `${method} ${part}`;
+  return Object.hasOwn(CALLS, call) ? CALLS[call]?.(registry, request, lease) : undefined;
+}
+
+type Call = (
+  registry: RegistryService,
+  request: RegistryRequest,
+  lease: LeaseKey,
+) => HttpAnswer | Promise<HttpAnswer>;
+
+const CALLS: Readonly<Record<string, Call>> = {
+  PUT: heartbeat,
+  async DELETE(registry, { caller }, lease) {
+    await registry.deregister(caller, lease);
+    return DONE;
+  },
+  /** An operator takes an instance out of service, or back. Whether agents have let go of it, `weir drain` tells. */
+  async "PUT status"(registry, { caller, query, signal }, lease) {
+    const status = STATUSES.find((known) => known === query.get("value")?.toUpperCase());
+    if (status === undefined) {
+      const description = `must be one of ${STATUSES.join(", ")}`;
+      throw invalidArgument([{ field: "value", description }]);
+    }
+    if (status !== "UP" && status !== "UNKNOWN") await registry.drain(caller, lease, 0, signal);
+    else await registry.undrain(caller, lease);
+    return DONE;
+  },
+  "PUT metadata": () => ({
+    status: 501,
+    body: "metadata cannot be changed alone: register the instance again with its new metadata\n",
+  }),
+  async "DELETE status"(registry, { caller }, lease) {
+    await registry.undrain(caller, lease);
+    return DONE;
+  },
+};
+
+/**
+ * Renews the lease. A client whose last registration was lost, for example by a crash of this program, tells another status
+ * than is known here, and has to register again.
+ */
+function heartbeat(
+  registry: RegistryService,
+  { caller, query }: RegistryRequest,
+  lease: LeaseKey,
+): HttpAnswer | Promise<HttpAnswer> {
+  const answerTo = ([result]: readonly LeaseResult[]): HttpAnswer => {
+    if (result !== "renewed") return REGISTER_AGAIN;
+    const status = query.get("status");
+    const record = status === null ? undefined : registry.find(caller, lease);
+    if (status === null || record === undefined || record.isDraining) return DONE;
+    return statusOf(record.endpoint) === statusIn(status) ? DONE : REGISTER_AGAIN;
+  };
+  const results = registry.renew(caller, [lease]);
+  return results instanceof Promise ? results.then(answerTo) : answerTo(results);
+}

@@ -1,0 +1,30 @@
+import type { RegistryApi } from "../../../../ports/registry-http.ts";
+import type { RegistryService } from "../../../../ports/registry-service.ts";
+import { changeOf } from "./changes.ts";
+import { readsOf } from "./reads.ts";
+
+/**
+ * The REST API of Netflix' Eureka at `http://HOST:PORT/eureka/`, so that its clients work without a change.
+ * Source: github.com/Netflix/eureka/wiki/Eureka-REST-operations.
+ */
+export function eurekaApi(registry: RegistryService): RegistryApi {
+  const read = readsOf(registry);
+  return (request) => {
+    const { method, path } = request;
+    const names = path.slice(prefixLength(path));
+    const isRead = method === "GET" || method === "HEAD";
+    const answer = isRead ? read(request, names) : changeOf(registry, request, names);
+    return answer ?? NO_SUCH_CALL;
+  };
+}
+
+const NO_SUCH_CALL = {
+  status: 404,
+  body: "this port speaks to Eureka's clients: give them http://HOST:PORT/eureka/ as the server's URL; the dashboard is on the admin port\n",
+};
+
+/** Clients were written for `eureka/`, `eureka/v2/` or `v2/`. */
+function prefixLength([first, second]: readonly string[]): number {
+  const start = first === "eureka" ? 1 : 0;
+  return [first, second][start] === "v2" ? start + 1 : start;
+}

@@ -1,0 +1,70 @@
+import { z } from "zod";
+import { partsOfMetadata } from "../../../../core/eureka/joined-metadata.ts";
+import type { Metadata } from "../../../../core/model/instance.ts";
+import { type Fields, fieldsSchema } from "./fields.ts";
+
+const keptSchema = z.compile(fieldsSchema);
+
+/**
+ * What a client said, and the instance's own fields do not say already; the others are `undefined`. Field by field, because
+ * a loop over their names took a sixth of a registration's time.
+ */
+export function keptOf(
+  said: Fields,
+  application: string,
+  own: Fields,
+): Record<Exclude<keyof Fields, "metadata">, unknown> {
+  const { dataCenterInfo: center, leaseInfo: lease, status } = said;
+  const isOwnCenter = center?.name === own.dataCenterInfo?.name && center?.metadata === undefined;
+  const isOwnLease =
+    lease?.durationInSecs === own.leaseInfo?.durationInSecs &&
+    lease?.renewalIntervalInSecs === own.leaseInfo?.renewalIntervalInSecs;
+  return {
+    instanceId: unlessOwn(said.instanceId, own.instanceId),
+    app: unlessOwn(application.toUpperCase(), own.app),
+    appGroupName: said.appGroupName,
+    asgName: said.asgName,
+    hostName: unlessOwn(said.hostName, own.hostName),
+    ipAddr: unlessOwn(said.ipAddr, own.ipAddr),
+    port: unlessOwnPort(said.port, own.port),
+    securePort: unlessOwnPort(said.securePort, own.securePort),
+    vipAddress: unlessOwn(said.vipAddress, own.vipAddress),
+    secureVipAddress: unlessOwn(said.secureVipAddress, own.secureVipAddress),
+    homePageUrl: said.homePageUrl,
+    statusPageUrl: said.statusPageUrl,
+    healthCheckUrl: said.healthCheckUrl,
+    secureHealthCheckUrl: said.secureHealthCheckUrl,
+    countryId: unlessOwn(said.countryId, own.countryId),
+    dataCenterInfo: isOwnCenter ? undefined : center,
+    leaseInfo: isOwnLease ? undefined : lease,
+    status: status === "UP" || status === "DOWN" ? undefined : status,
+  };
+}
+
+function unlessOwn<Value>(said: Value, own: Value): Value | undefined {
+  return said === own ? undefined : said;
+}
+
+function unlessOwnPort(said: Fields["port"], own: Fields["port"]): Fields["port"] {
+  return said?.$ === own?.$ && said?.["@enabled"] === own?.["@enabled"] ? undefined : said;
+}
+
+/** The reverse of `joinMetadata`, for the metadata of any instance. */
+export function splitMetadata(metadata: Metadata): {
+  readonly pairs: Readonly<Record<string, string>>;
+  readonly kept: Omit<Fields, "metadata">;
+} {
+  const { pairs, text } = partsOfMetadata(metadata);
+  const { metadata: others, ...kept } = fieldsIn(text);
+  return { pairs: { ...pairs, ...others }, kept };
+}
+
+/** Any client of Weir can write such pairs, so they are read like a request. */
+function fieldsIn(text: string): Fields {
+  if (text === "") return {};
+  try {
+    return keptSchema.parse(JSON.parse(text));
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,114 @@
+import { isIP } from "node:net";
+import { z } from "zod";
+import { joinMetadata } from "../../../../core/eureka/joined-metadata.ts";
+import {
+  type Address,
+  DEFAULT_WEIGHT,
+  type Instance,
+  type Locality,
+  NO_LOCALITY,
+  type Port,
+} from "../../../../core/model/instance.ts";
+import { DEFAULT_NAMESPACE, type RegistrationId } from "../../../../core/model/names.ts";
+import { checkAddress } from "../../../../core/model/validate-address.ts";
+import {
+  checkLocality,
+  instanceViolations,
+  MAX_LEASE_MS,
+  MIN_LEASE_MS,
+  type ValidInstance,
+} from "../../../../core/model/validate-instance.ts";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import type { RegisterInput } from "../../../../core/registry/admission.ts";
+import { ownFields, SECURE_PORT } from "./entry.ts";
+import { type Fields, fieldsSchema } from "./fields.ts";
+import { keptOf } from "./kept-fields.ts";
+import { instanceIdOf, serviceNameOf } from "./names.ts";
+
+const bodySchema = z.compile(z.object({ instance: fieldsSchema }));
+
+/** How long Eureka waits for a client that does not say it. */
+const USUAL_LEASE_S = 90;
+
+/**
+ * Reads `{"instance": {...}}`, as clients register.
+ * @param application its name in the path, which heartbeats repeat
+ * @throws MeshError INVALID_ARGUMENT that names the fields
+ */
+export function registrationOf(application: string, body: string): RegisterInput {
+  const fields = fieldsIn(body);
+  const { hostName = "", ipAddr = "", leaseInfo, metadata = {}, status = "UP" } = fields;
+  const leaseMs = 1_000 * (leaseInfo?.durationInSecs ?? USUAL_LEASE_S);
+  const service = serviceNameOf(application);
+  const id = instanceIdOf(fields.instanceId ?? hostName);
+  const address = addressOf(hostName, ipAddr);
+  const ports = portsOf(fields);
+  const kept = keptOf(fields, application, ownFields(service, { id, address, ports }));
+  const instance: Instance = {
+    namespace: DEFAULT_NAMESPACE,
+    service,
+    id,
+    address,
+    ports,
+    weight: DEFAULT_WEIGHT,
+    priority: 0,
+    locality: localityOf(metadata["zone"]),
+    metadata: joinMetadata(metadata, kept),
+    health: status === "UP" ? "healthy" : "unhealthy",
+    // The registry derives them, as for every client that has none: a restarted process is taken at once.
+    registrationId: "" as RegistrationId,
+    generation: 0,
+    leaseMs: Math.min(Math.max(leaseMs, MIN_LEASE_MS), MAX_LEASE_MS),
+  };
+  const violations = instanceViolations(instance, "instance", isIp);
+  if (violations !== undefined) throw invalidArgument(violations);
+  return { instance: instance as ValidInstance, defaults: undefined };
+}
+
+function fieldsIn(body: string): Fields {
+  let sent: unknown;
+  try {
+    // Some clients write null for what they leave out. Looking at each value takes as long as all the rest.
+    sent = /null/.test(body)
+      ? JSON.parse(body, (_key, value) => value ?? undefined)
+      : JSON.parse(body);
+  } catch {
+    const description = 'is not JSON; send {"instance": {...}}, as clients do by default';
+    throw invalidArgument([{ field: "body", description }]);
+  }
+  const { data, error } = bodySchema.safeParse(sent);
+  if (data !== undefined) return data.instance;
+  throw invalidArgument(
+    error.issues.map(({ path, message }) => ({ field: path.join("."), description: message })),
+  );
+}
+
+function isIp(text: string): boolean {
+  return isIP(text) !== 0;
+}
+
+/** The one that Eureka's clients connect to, which is the host name; some have names that no other machine knows. */
+function addressOf(hostName: string, ipAddr: string): Address {
+  const address: Address = { kind: isIp(hostName) ? "ip" : "hostname", value: hostName };
+  if (address.kind === "ip" && hostName === ipAddr) return address;
+  const isUsable = checkAddress(undefined, "", address, isIp) === undefined;
+  return isUsable || ipAddr === "" ? address : { kind: "ip", value: ipAddr };
+}
+
+function portsOf({ port, securePort }: Fields): Port[] {
+  const ports: Port[] = [];
+  if (port?.["@enabled"] === "true") {
+    ports.push({ name: "http", port: port.$, protocol: "http1" });
+  }
+  if (securePort?.["@enabled"] === "true") {
+    ports.push({ name: SECURE_PORT, port: securePort.$, protocol: "tcp" });
+  }
+  return ports;
+}
+
+/** Spring's clients say their zone in their metadata. */
+function localityOf(zone = ""): Locality {
+  if (zone === "") return NO_LOCALITY;
+  const locality = { ...NO_LOCALITY, zone };
+  return checkLocality(undefined, "", locality) === undefined ? locality : NO_LOCALITY;
+}

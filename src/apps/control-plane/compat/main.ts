@@ -1,0 +1,92 @@
+import { join } from "node:path";
+import { proberByKind } from "../../../client/prober-by-kind.ts";
+import { DOOR_NAMES, type DoorAddresses, type DoorName } from "../../../core/model/door.ts";
+import type { Tally } from "../../../core/model/tally.ts";
+import { CONSUL_FILE } from "../../../io/file/formats.ts";
+import { savedBodyFile } from "../../../io/file/saved-body-file.ts";
+import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
+import { startGrpcServer } from "../../../io/grpc/server/server.ts";
+import { startRegistryHttp } from "../../../io/http/registry/registry-listener.ts";
+import { httpProber } from "../../../io/probe/http-prober.ts";
+import { tcpProber } from "../../../io/probe/tcp-prober.ts";
+import { systemClock } from "../../../io/system-clock.ts";
+import type { ListenerSecurity } from "../../../ports/listener-security.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { RegistryService } from "../../../ports/registry-service.ts";
+import type { ServerConfig } from "../config.ts";
+import { openConsulDoor } from "./consul/consul-door.ts";
+import type { DnsCode } from "./dns/core/dns-answer.ts";
+import { startDns } from "./dns/io/dns-server.ts";
+import { eurekaApi } from "./eureka/eureka-api.ts";
+import { nacosServices } from "./nacos/io/nacos-server.ts";
+import { nacosApi } from "./nacos/nacos-api.ts";
+
+/** A port for programs that were written for another registry. */
+interface OpenDoor {
+  /** `host:port` as bound. */
+  readonly address: string;
+  stop(): Promise<void>;
+}
+
+interface DoorsWorld {
+  readonly registry: RegistryService;
+  readonly security: ListenerSecurity;
+  readonly log: Log;
+  readonly softwareVersion: string;
+  /** Counts answers by DNS. */
+  readonly dnsAnswers: Tally<DnsCode>;
+}
+
+type OpenOne = (listen: string, world: DoorsWorld, config: ServerConfig) => Promise<OpenDoor>;
+
+/** By their settings. */
+const DOORS: Readonly<Record<DoorName, OpenOne>> = {
+  dns: (listen, { registry, dnsAnswers }) => startDns(listen, registry, dnsAnswers),
+  async consul(listen, { registry, security, log, softwareVersion }, { stateDir, advertise }) {
+    const prober = proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber });
+    const around = { clock: systemClock, random: Math.random, prober, log };
+    const memory =
+      stateDir === undefined
+        ? undefined
+        : savedBodyFile(join(stateDir, "consul"), CONSUL_FILE, log);
+    const door = openConsulDoor({ ...around, registry, memory, softwareVersion, advertise });
+    const port = { name: "the Consul API", flag: "--consul", security };
+    const http = await startRegistryHttp(listen, door.api, port).catch(async (error: unknown) => {
+      await door.stop();
+      throw error;
+    });
+    return { address: http.address, stop: () => http.stop().then(() => door.stop()) };
+  },
+  eureka: (listen, { registry, security }) => {
+    const port = { name: "the Eureka API", flag: "--eureka", security };
+    return startRegistryHttp(listen, eurekaApi(registry), port);
+  },
+  nacos(listen, { registry, security: { certificates } }) {
+    const services = nacosServices(nacosApi(registry, systemClock));
+    return startGrpcServer(listen, services, { certificates }, undefined, "--nacos");
+  },
+};
+
+export interface OpenDoors {
+  readonly addresses: DoorAddresses;
+  stop(): Promise<void>;
+}
+
+/** Opens the doors that the settings name. @throws MeshError LISTEN_FAILED */
+export async function openDoors(config: ServerConfig, world: DoorsWorld): Promise<OpenDoors> {
+  const open = new Map<string, OpenDoor>();
+  const stop = async (): Promise<void> => {
+    for (const door of open.values()) await door.stop();
+  };
+  try {
+    for (const name of DOOR_NAMES) {
+      const listen = config[name];
+      if (listen !== undefined) open.set(name, await DOORS[name](listen, world, config));
+    }
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  const addresses = Object.fromEntries(Array.from(open, ([name, { address }]) => [name, address]));
+  return { addresses, stop };
+}

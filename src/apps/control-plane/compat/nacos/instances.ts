@@ -1,0 +1,109 @@
+import { isIP } from "node:net";
+import { instanceIdOf } from "../../../../core/consul/names.ts";
+import type { ServiceView } from "../../../../core/discovery/service-view.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import {
+  type Address,
+  DEFAULT_WEIGHT,
+  formatAddress,
+  type Instance,
+  NO_LOCALITY,
+} from "../../../../core/model/instance.ts";
+import {
+  type InstanceId,
+  type RegistrationId,
+  type ServiceKey,
+  splitServiceKey,
+} from "../../../../core/model/names.ts";
+import {
+  DEFAULT_LEASE_MS,
+  instanceViolations,
+  MAX_WEIGHT,
+  type ValidInstance,
+} from "../../../../core/model/validate-instance.ts";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import type { RegisterInput } from "../../../../core/registry/admission.ts";
+import type { NacosName } from "./names.ts";
+import type { NacosInstance } from "./requests.ts";
+
+/** What Nacos calls the cluster of an instance that names none. */
+const DEFAULT_CLUSTER = "DEFAULT";
+
+export function idOf({ ip, port }: Pick<NacosInstance, "ip" | "port">): InstanceId {
+  return instanceIdOf(formatAddress({ kind: "ip", value: ip }, port));
+}
+
+/** @throws MeshError INVALID_ARGUMENT that names the fields */
+export function registrationOf(
+  service: ServiceKey,
+  registrationId: RegistrationId,
+  sent: NacosInstance,
+): RegisterInput {
+  const { ip, port, weight, healthy, enabled, clusterName, metadata } = sent;
+  const address: Address = { kind: isIP(ip) === 0 ? "hostname" : "ip", value: ip };
+  const instance: Instance = {
+    ...splitServiceKey(service),
+    id: idOf(sent),
+    address,
+    ports: [{ name: "http", port, protocol: "http1" }],
+    weight: enabled ? Math.min(Math.round(weight * DEFAULT_WEIGHT), MAX_WEIGHT) : 0,
+    priority: 0,
+    // Clients of Nacos prefer instances of their own cluster, as agents do those of their zone.
+    locality: { ...NO_LOCALITY, zone: clusterName === DEFAULT_CLUSTER ? "" : clusterName },
+    metadata,
+    health: healthy ? "healthy" : "unhealthy",
+    registrationId,
+    generation: 0,
+    leaseMs: DEFAULT_LEASE_MS,
+  };
+  const violations = instanceViolations(instance, "instance", (text) => isIP(text) !== 0);
+  if (violations !== undefined) throw invalidArgument(violations);
+  return { instance: instance as ValidInstance, defaults: undefined };
+}
+
+/** Which instances a client wants to know. */
+export interface Wanted extends NacosName {
+  /** Separated by commas; empty for all. */
+  readonly clusters: string;
+  readonly isHealthyOnly?: boolean;
+}
+
+/**
+ * Nacos' `ServiceInfo`. Instances that take no requests are left out, as Nacos does with disabled ones.
+ * @param view `undefined` for a service that does not exist
+ * @param nowMs since 1970; clients ignore an answer that is not newer than the last one
+ */
+export function serviceInfoOf(wanted: Wanted, view: ServiceView | undefined, nowMs: number) {
+  const { serviceName: name, groupName, clusters, isHealthyOnly = false } = wanted;
+  const names = clusters.split(",").filter(Boolean);
+  const hosts = (view?.endpoints() ?? [])
+    .filter(({ address, state, weight }) => {
+      return address.kind !== "unix" && state !== "draining" && weight > 0;
+    })
+    .map((endpoint) => hostOf(endpoint, `${groupName}@@${name}`))
+    .filter(({ clusterName }) => names.length === 0 || names.includes(clusterName))
+    .filter(({ healthy }) => healthy || !isHealthyOnly);
+  const usual = {
+    cacheMillis: 10_000,
+    checksum: "",
+    allIPs: false,
+    reachProtectionThreshold: false,
+  };
+  return { name, groupName, clusters, hosts, lastRefTime: nowMs, ...usual };
+}
+
+function hostOf(endpoint: Endpoint, serviceName: string) {
+  const { id, address, ports, weight, locality, state, metadata } = endpoint;
+  return {
+    instanceId: id,
+    ip: address.value,
+    port: ports[0]?.port ?? 0,
+    weight: weight / DEFAULT_WEIGHT,
+    healthy: state !== "unhealthy",
+    enabled: true,
+    ephemeral: true,
+    clusterName: locality.zone || DEFAULT_CLUSTER,
+    serviceName,
+    metadata: Object.fromEntries(metadata),
+  };
+}

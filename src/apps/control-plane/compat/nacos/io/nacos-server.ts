@@ -1,0 +1,85 @@
+import { invalidArgument } from "../../../../../core/model/violations.ts";
+import {
+  type BiRequestStreamServer,
+  BiRequestStreamService,
+  type Payload,
+  type RequestServer,
+  RequestService,
+} from "../../../../../gen/nacos/nacos_grpc_service.ts";
+import {
+  type CallContext,
+  duplex,
+  type OutgoingStream,
+  type StreamListener,
+  unary,
+} from "../../../../../io/grpc/server/handler.ts";
+import type { PeerEnd } from "../../../../../io/grpc/server/peer-end.ts";
+import type { GrpcService } from "../../../../../io/grpc/server/server.ts";
+import type { NacosApi, NacosConnection, NacosMessage, NacosSink } from "../ports/nacos-api.ts";
+
+/** What Nacos' clients call: one method for their requests, and one for those of the server. */
+export function nacosServices(api: NacosApi): GrpcService[] {
+  const requests: RequestServer = {
+    request: unary(async (payload, { principal }) =>
+      toPayload(await api.request(principal, fromPayload(payload))),
+    ),
+  };
+  const streams: BiRequestStreamServer = {
+    requestBiStream: duplex((stream, context) => new NacosStream(stream, context, api)),
+  };
+  return [
+    { definition: RequestService, handlers: requests },
+    { definition: BiRequestStreamService, handlers: streams },
+  ];
+}
+
+class NacosStream implements NacosSink, StreamListener<Payload> {
+  readonly #call: OutgoingStream<Payload>;
+  readonly #peerEnd: PeerEnd;
+  readonly #connection: NacosConnection;
+  #waits: (() => void)[] = [];
+  #isEndedHere = false;
+
+  constructor(call: OutgoingStream<Payload>, context: CallContext, api: NacosApi) {
+    this.#call = call;
+    this.#peerEnd = context.peerEnd();
+    this.#connection = api.connect(context.principal, this);
+  }
+
+  message(): void {
+    this.#connection.message();
+  }
+
+  writable(): void {
+    for (const resolve of this.#waits.splice(0)) resolve();
+  }
+
+  closed(): void {
+    this.writable();
+    this.#connection.closed(!this.#isEndedHere && this.#peerEnd.isDeliberate);
+  }
+
+  async send(message: NacosMessage): Promise<void> {
+    if (this.#call.write(toPayload(message))) return;
+    await new Promise<void>((resolve) => this.#waits.push(resolve));
+  }
+
+  fail(error: unknown): void {
+    this.#isEndedHere = true;
+    this.#call.fail(error);
+  }
+}
+
+function fromPayload({ metadata, body }: Payload): NacosMessage {
+  const type = metadata?.type ?? "";
+  try {
+    return { type, body: JSON.parse(Buffer.from(body?.value ?? []).toString()) };
+  } catch {
+    throw invalidArgument([{ field: "body", description: `is not JSON, as ${type} should be` }]);
+  }
+}
+
+function toPayload({ type, body }: NacosMessage): Payload {
+  const value = Buffer.from(JSON.stringify(body));
+  return { metadata: { type }, body: { typeUrl: "", value } };
+}

@@ -1,0 +1,193 @@
+import { beforeEach, expect, test } from "vitest";
+import { aControlPlane, anInput } from "../../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import type { ControlPlane } from "../../start.ts";
+import { nacosApi } from "./nacos-api.ts";
+import type { NacosApi, NacosConnection, NacosMessage } from "./ports/nacos-api.ts";
+
+const CALLER = { name: "anonymous", peer: "10.0.0.7:40000" };
+
+let clock: FakeClock;
+let plane: ControlPlane;
+let api: NacosApi;
+let connection: NacosConnection;
+let pushed: NacosMessage[];
+let failures: unknown[];
+
+beforeEach(() => start());
+
+function start(more: Parameters<typeof aControlPlane>[1] = {}): void {
+  clock = new FakeClock();
+  plane = aControlPlane(clock, more);
+  clock.advance(1_000);
+  api = nacosApi(plane.access.registry, clock);
+  [pushed, failures] = [[], []];
+  connection = connect(CALLER);
+}
+
+function connect(caller: typeof CALLER): NacosConnection {
+  return api.connect(caller, {
+    send: async (message) => void pushed.push(message),
+    fail: (error) => void failures.push(error),
+  });
+}
+
+async function ask(type: string, body: object = {}, caller = CALLER) {
+  const answer = await api.request(caller, { type, body });
+  const fields: Record<string, unknown> = { ...(answer.body as object) };
+  return { ...fields, type: answer.type, serviceInfo: fields["serviceInfo"] };
+}
+
+/** As nacos-client for Java sends it. */
+function ofOrders(of: object = {}) {
+  const instance = { instanceId: null, ip: "10.0.0.7", port: 5000, weight: 1, healthy: true };
+  const rest = { enabled: true, ephemeral: true, clusterName: "DEFAULT", metadata: {}, ...of };
+  const name = { namespace: "public", serviceName: "orders", groupName: "DEFAULT_GROUP" };
+  return { ...name, type: "registerInstance", instance: { ...instance, ...rest } };
+}
+
+function endpoints(service = "orders", namespace = "default") {
+  plane.discovery.commit();
+  return plane.discovery.find(serviceKey(namespace, service))?.endpoints() ?? [];
+}
+
+async function hosts(more: object = {}): Promise<Record<string, unknown>[]> {
+  const { serviceInfo } = await ask("ServiceQueryRequest", { ...ofOrders(), ...more });
+  return (serviceInfo as { hosts: Record<string, unknown>[] }).hosts;
+}
+
+test.each([
+  [{}, { weight: 100, state: "healthy" }, { weight: 1, healthy: true, clusterName: "DEFAULT" }],
+  [{ weight: 0.5 }, { weight: 50 }, { weight: 0.5 }],
+  [{ weight: 10_000 }, { weight: 10_000 }, { weight: 100 }],
+  [{ healthy: false }, { state: "unhealthy" }, { healthy: false }],
+  [{ enabled: false }, { weight: 0 }, undefined],
+  [{ clusterName: "HZ" }, { locality: { zone: "HZ" } }, { clusterName: "HZ" }],
+  [{ ip: "::1" }, { address: { kind: "ip", value: "::1" } }, { ip: "::1", port: 5000 }],
+  [
+    { metadata: { v: "2", secure: null, gray: true } },
+    {
+      metadata: new Map([
+        ["v", "2"],
+        ["gray", "true"],
+      ]),
+    },
+    { metadata: { v: "2", gray: "true" } },
+  ],
+])("an instance with %j keeps its meaning, there and back", async (sent, endpoint, host) => {
+  expect(await ask("InstanceRequest", ofOrders(sent))).toMatchObject({ resultCode: 200 });
+  expect(endpoints()).toMatchObject([endpoint]);
+  expect(await hosts()).toMatchObject(host === undefined ? [] : [host]);
+});
+
+test.each([
+  [{ serviceName: "Order_Service" }, "order-service", "default"],
+  [{ groupName: "SHOP" }, "shop-orders", "default"],
+  [{ namespace: "" }, "orders", "default"],
+  [{ namespace: "staging" }, "orders", "staging"],
+])("%j is %s in the namespace %s", async (name, service, namespace) => {
+  await ask("InstanceRequest", { ...ofOrders(), ...name });
+  expect(endpoints(service, namespace)).toHaveLength(1);
+  expect(await hosts(name)).toHaveLength(1);
+});
+
+test("a group's services are listed by their own names, in pages", async () => {
+  for (const id of ["a", "b", "c"]) plane.replica.register(anInput({ service: `shop-${id}`, id }));
+  plane.replica.register(anInput({ service: "orders", id: "d" }));
+  plane.replica.publish();
+  const page = { groupName: "SHOP", pageNo: 2, pageSize: 2 };
+  const answer = await ask("ServiceListRequest", page);
+  expect(answer).toMatchObject({ count: 3, serviceNames: ["c"] });
+});
+
+test("a client's new set of instances replaces its last one", async () => {
+  await ask("InstanceRequest", ofOrders());
+  const [{ instance: one }, { instance: two }] = [ofOrders({ port: 1 }), ofOrders({ port: 2 })];
+  await ask("BatchInstanceRequest", { ...ofOrders(), instances: [one, two] });
+  expect(endpoints().map(({ id }) => id)).toEqual(["10.0.0.7:1", "10.0.0.7:2"]);
+  await ask("BatchInstanceRequest", { ...ofOrders(), instances: [two] });
+  await ask("BatchInstanceRequest", { ...ofOrders(), instances: [one, two] });
+  expect(endpoints()).toHaveLength(2);
+  await ask("InstanceRequest", { ...ofOrders(), type: "deregisterInstance" });
+  expect(endpoints()).toEqual([]);
+});
+
+test("instances end when their client leaves, and outlive a broken connection", async () => {
+  await ask("InstanceRequest", ofOrders());
+  connection.closed(false);
+  expect(endpoints()).toHaveLength(1);
+  const later = { ...CALLER, peer: "10.0.0.7:40001" };
+  const second = connect(later);
+  await ask("InstanceRequest", ofOrders(), later);
+  second.closed(true);
+  await expect.poll(() => endpoints()).toEqual([]);
+});
+
+test("a server that stops sends its clients away", () => {
+  plane.replica.startDraining(0);
+  expect(failures).toMatchObject([{ code: "DRAINING" }]);
+});
+
+test("a client that was silent for too long is back with its next word", async () => {
+  for (const id of ["a", "b", "c"]) {
+    plane.replica.register(anInput({ service: "orders", id, leaseMs: 300_000 }));
+  }
+  await ask("InstanceRequest", ofOrders());
+  const isListed = () => endpoints().some(({ id }) => id === "10.0.0.7:5000");
+  for (let second = 0; second < 40; second++) clock.advance(1_000);
+  expect(isListed()).toBe(false);
+  await ask("HealthCheckRequest");
+  clock.advance(1_000);
+  expect(isListed()).toBe(true);
+});
+
+test("subscribers hear of each change, in lists that are newer each time", async () => {
+  const wanted = { ...ofOrders(), subscribe: true, clusters: "" };
+  expect(await ask("SubscribeServiceRequest", wanted)).toMatchObject({
+    serviceInfo: { hosts: [] },
+  });
+  await expect.poll(() => pushed).toHaveLength(1);
+  await ask("InstanceRequest", ofOrders());
+  clock.advance(1_000);
+  await expect.poll(() => pushed).toHaveLength(2);
+  const lists = pushed.map(({ body }) => (body as { serviceInfo: object }).serviceInfo);
+  expect(lists).toMatchObject([{ hosts: [] }, { hosts: [{ ip: "10.0.0.7", port: 5000 }] }]);
+  const [first, second] = lists as { lastRefTime: number }[];
+  expect(second?.lastRefTime).toBeGreaterThan(first?.lastRefTime ?? 0);
+  await ask("SubscribeServiceRequest", { ...wanted, subscribe: false });
+  await ask("InstanceRequest", { ...ofOrders(), type: "deregisterInstance" });
+  clock.advance(1_000);
+  expect(pushed).toHaveLength(2);
+});
+
+test("a server that has just started pushes no list before it has heard from all", async () => {
+  start({ settleAfterMs: 30_000 });
+  await ask("SubscribeServiceRequest", { ...ofOrders(), subscribe: true, clusters: "" });
+  clock.advance(20_000);
+  expect(pushed).toEqual([]);
+  clock.advance(20_000);
+  await expect.poll(() => pushed.length).toBeGreaterThan(0);
+});
+
+test.each([
+  ["ConfigQueryRequest", {}, "ErrorResponse", /keeps no configuration/],
+  ["PersistentInstanceRequest", {}, "ErrorResponse", /ephemeral=true/],
+  ["QueryPromptRequest", {}, "ErrorResponse", /does not know QueryPromptRequest/],
+  ["InstanceRequest", {}, "InstanceResponse", /^type: .*instance: /],
+  ["InstanceRequest", ofOrders({ port: 0 }), "InstanceResponse", /port/],
+  ["InstanceRequest", { ...ofOrders(), serviceName: "??" }, "InstanceResponse", /^serviceName/],
+  ["ServiceListRequest", { namespace: "A/b" }, "ServiceListResponse", /^namespace/],
+])("%s with %j is refused with a reason", async (type, body, answer, message) => {
+  const refusal = { type: answer, resultCode: 500, message: expect.stringMatching(message) };
+  expect(await ask(type, body)).toMatchObject(refusal);
+});
+
+test("a request without a stream tells its client to connect again", async () => {
+  expect(await ask("ServerCheckRequest", {}, { ...CALLER, peer: "x" })).toMatchObject({
+    resultCode: 200,
+  });
+  expect(await ask("InstanceRequest", ofOrders(), { ...CALLER, peer: "x" })).toMatchObject({
+    errorCode: 301,
+  });
+});

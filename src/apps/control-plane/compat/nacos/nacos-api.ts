@@ -1,0 +1,99 @@
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { Principal } from "../../../../ports/authorizer.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { RegistryService } from "../../../../ports/registry-service.ts";
+import { ANSWERS, type NacosClient } from "./answers.ts";
+import type { NacosApi, NacosConnection, NacosSink } from "./ports/nacos-api.ts";
+import { Registrations } from "./registrations.ts";
+import { Subscriptions } from "./subscriptions.ts";
+
+/** Clients connect again when they read it. Source: nacos-client 3.2.1, NacosException.UN_REGISTER. */
+const NOT_CONNECTED = 301;
+
+/** Source: the same, NacosException.NO_HANDLER. */
+const NO_HANDLER = 302;
+
+/** The registry of Nacos' gRPC protocol, so that its clients work without a change. */
+export function nacosApi(registry: RegistryService, clock: Clock): NacosApi {
+  /** By their address, which tells to which stream a request belongs. */
+  const clients = new Map<string, NacosClient>();
+  return {
+    async request(caller, { type, body }) {
+      if (type === "ServerCheckRequest") {
+        const answer = { ...OK, connectionId: caller.peer, supportAbilityNegotiation: false };
+        return { type: "ServerCheckResponse", body: answer };
+      }
+      const client = clients.get(caller.peer);
+      if (client === undefined) return refusal(NOT_CONNECTED, "this connection has no stream");
+      client.registrations.beat();
+      const known = ANSWERS.get(type);
+      if (known === undefined) return refusal(NO_HANDLER, adviceFor(type));
+      try {
+        return { type: known.type, body: { ...OK, ...(await known.answer(client, body)) } };
+      } catch (error) {
+        if (!(error instanceof MeshError)) throw error;
+        // Of its own type: clients take an ErrorResponse for a fault of the connection, and ask three times.
+        return { type: known.type, body: { ...failure(500, error.message), ...known.nothing } };
+      }
+    },
+    connect(caller, sink) {
+      const { peer } = caller;
+      const { client, connection } = connect(registry, clock, caller, sink);
+      clients.set(peer, client);
+      return {
+        message: connection.message,
+        closed(hasLeft) {
+          // The port may have a new owner by now.
+          if (clients.get(peer) === client) clients.delete(peer);
+          connection.closed(hasLeft);
+        },
+      };
+    },
+  };
+}
+
+function connect(
+  registry: RegistryService,
+  clock: Clock,
+  caller: Principal,
+  sink: NacosSink,
+): { readonly client: NacosClient; readonly connection: NacosConnection } {
+  const sendAway = () =>
+    sink.fail(new MeshError("DRAINING", "this replica sends its clients to others; connect again"));
+  const session = registry.attach(caller, "nacos", {
+    notice: (lease, kind) => registrations.noticed(lease, kind),
+    drain: sendAway,
+    end: sendAway,
+  });
+  const registrations = new Registrations(session);
+  const subscriptions = new Subscriptions(registry, clock, caller, sink);
+  const connection: NacosConnection = {
+    message: () => registrations.beat(),
+    closed(hasLeft) {
+      subscriptions.closed();
+      // What cannot be removed now expires.
+      registrations.closed(hasLeft).catch(() => undefined);
+    },
+  };
+  return { client: { registry, caller, registrations, subscriptions }, connection };
+}
+
+const OK = { resultCode: 200, errorCode: 0, success: true };
+
+function failure(errorCode: number, message: string) {
+  return { resultCode: 500, errorCode, success: false, message };
+}
+
+function refusal(errorCode: number, message: string) {
+  return { type: "ErrorResponse", body: failure(errorCode, message) };
+}
+
+function adviceFor(type: string): string {
+  if (type.startsWith("Config")) {
+    return "Weir keeps no configuration: give the configuration client the address of a Nacos server (spring.cloud.nacos.config.server-addr)";
+  }
+  if (type === "PersistentInstanceRequest") {
+    return "Weir keeps instances while their programs run: register with ephemeral=true, or use `weir register`";
+  }
+  return `Weir does not know ${type.slice(0, 100)}: it registers and finds instances; use a Nacos server for the rest`;
+}

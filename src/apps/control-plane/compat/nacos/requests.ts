@@ -1,0 +1,68 @@
+import { z } from "zod";
+import type { MeshError } from "../../../../core/model/mesh-error.ts";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import { DEFAULT_GROUP } from "./names.ts";
+
+/** Java writes null for what was not set. */
+function or<Schema extends z.ZodType<unknown>>(schema: Schema, otherwise: z.output<Schema>) {
+  return schema.nullish().transform((value) => value ?? otherwise);
+}
+
+const text = or(z.string(), "");
+
+/** Some frameworks add pairs without a value. */
+const metadata = or(z.record(z.string(), z.unknown()), {}).transform(
+  (pairs) =>
+    new Map(
+      Object.entries(pairs).flatMap(([key, value]) =>
+        value === null ? [] : [[key, String(value)]],
+      ),
+    ),
+);
+
+const instance = z.object({
+  ip: z.string(),
+  port: z.number(),
+  weight: or(z.number(), 1),
+  healthy: or(z.boolean(), true),
+  enabled: or(z.boolean(), true),
+  clusterName: text,
+  metadata,
+});
+
+export type NacosInstance = z.infer<typeof instance>;
+
+const name = { namespace: text, groupName: or(z.string(), DEFAULT_GROUP), serviceName: text };
+
+/** The fields that are used. Source: nacos-client 3.2.1, com.alibaba.nacos.api.naming.remote.request. */
+export const instanceRequest = z.object({ ...name, type: z.string(), instance });
+
+export const batchRequest = z.object({ ...name, instances: or(z.array(instance), []) });
+
+/** @param clusters separated by commas; empty for all */
+export const subscribeRequest = z.object({ ...name, subscribe: z.boolean(), clusters: text });
+
+export const queryRequest = z.object({
+  ...name,
+  cluster: text,
+  healthyOnly: or(z.boolean(), false),
+});
+
+export const listRequest = z.object({
+  ...name,
+  pageNo: or(z.number(), 1),
+  pageSize: or(z.number(), 10),
+});
+
+/** @throws MeshError INVALID_ARGUMENT that names the fields */
+export function read<Schema extends z.ZodType>(schema: Schema, body: unknown): z.output<Schema> {
+  const { data, error } = schema.safeParse(body);
+  if (error === undefined) return data;
+  throw refusal(error);
+}
+
+function refusal({ issues }: z.ZodError): MeshError {
+  return invalidArgument(
+    issues.map(({ path, message }) => ({ field: path.join("."), description: message })),
+  );
+}

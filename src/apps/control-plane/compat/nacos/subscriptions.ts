@@ -1,0 +1,106 @@
+import type { ServiceView } from "../../../../core/discovery/service-view.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { Principal } from "../../../../ports/authorizer.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { RegistryService } from "../../../../ports/registry-service.ts";
+import { newestVersion } from "../../discovery/change-waits.ts";
+import { serviceInfoOf, type Wanted } from "./instances.ts";
+import { serviceOf } from "./names.ts";
+import type { NacosSink } from "./ports/nacos-api.ts";
+
+/** A program that calls more services than this should be several. */
+const MAX_SUBSCRIPTIONS = 1_000;
+
+interface Known {
+  /** `undefined` for a service that does not exist. */
+  readonly view: ServiceView | undefined;
+  readonly version: number;
+  readonly isComplete: boolean;
+}
+
+/** What one client is told of services. */
+export class Subscriptions {
+  readonly #registry: RegistryService;
+  readonly #clock: Clock;
+  readonly #caller: Principal;
+  readonly #sink: NacosSink;
+  readonly #open = new Map<string, AbortController>();
+  #lastMs = 0;
+  #pushes = 0;
+
+  constructor(registry: RegistryService, clock: Clock, caller: Principal, sink: NacosSink) {
+    this.#registry = registry;
+    this.#clock = clock;
+    this.#caller = caller;
+    this.#sink = sink;
+  }
+
+  /** The instances as they are now. */
+  async query(wanted: Wanted) {
+    const { view } = await this.#since(wanted, -1, new AbortController().signal);
+    return this.#infoOf(wanted, view);
+  }
+
+  /** Pushes the list at once, too: a client that comes back ignores the answer to its request. */
+  async subscribe(wanted: Wanted) {
+    const key = keyOf(wanted);
+    if (this.#open.size >= MAX_SUBSCRIPTIONS && !this.#open.has(key)) {
+      const description = `${MAX_SUBSCRIPTIONS} services a client`;
+      const message = `a client may subscribe to ${MAX_SUBSCRIPTIONS} services`;
+      throw new MeshError("LIMIT_REACHED", message, {
+        quota: { subject: "subscriptions", description },
+      });
+    }
+    const info = await this.query(wanted);
+    if (!this.#open.has(key)) {
+      const controller = new AbortController();
+      this.#open.set(key, controller);
+      this.#follow(wanted, controller.signal).catch((error: unknown) => this.#sink.fail(error));
+    }
+    return info;
+  }
+
+  unsubscribe(wanted: Wanted): void {
+    this.#open.get(keyOf(wanted))?.abort();
+    this.#open.delete(keyOf(wanted));
+  }
+
+  closed(): void {
+    for (const controller of this.#open.values()) controller.abort();
+  }
+
+  async #follow(wanted: Wanted, signal: AbortSignal): Promise<void> {
+    const { namespace, serviceName, groupName } = wanted;
+    for (let version = -1; ; ) {
+      const known = await this.#since(wanted, version, signal);
+      if (signal.aborted) return;
+      version = known.version;
+      // Until this replica has heard from all instances, clients keep the list that they have.
+      if (!known.isComplete) continue;
+      const serviceInfo = this.#infoOf(wanted, known.view);
+      const requestId = String(++this.#pushes);
+      const body = { requestId, module: "naming", namespace, serviceName, groupName, serviceInfo };
+      await this.#sink.send({ type: "NotifySubscriberRequest", body });
+    }
+  }
+
+  async #since(wanted: Wanted, version: number, signal: AbortSignal): Promise<Known> {
+    try {
+      const service = serviceOf(wanted);
+      const state = await this.#registry.changedSince(this.#caller, service, version, signal);
+      return { ...state, version: newestVersion(state.view) };
+    } catch (error) {
+      if (!(error instanceof MeshError) || error.code !== "SERVICE_NOT_FOUND") throw error;
+      return { view: undefined, version: 0, isComplete: this.#registry.isComplete };
+    }
+  }
+
+  #infoOf(wanted: Wanted, view: ServiceView | undefined) {
+    this.#lastMs = Math.max(Math.floor(this.#clock.wallMs()), this.#lastMs + 1);
+    return serviceInfoOf(wanted, view, this.#lastMs);
+  }
+}
+
+function keyOf({ namespace, groupName, serviceName, clusters }: Wanted): string {
+  return JSON.stringify([namespace, groupName, serviceName, clusters]);
+}

@@ -1,0 +1,152 @@
+import {
+  DRAINING,
+  endpointClass,
+  ORDINARY,
+  UNUSABLE,
+} from "../../../../core/balancing/endpoint-class.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import type { Address, Locality } from "../../../../core/model/instance.ts";
+import type { InstanceId, RegistrationId } from "../../../../core/model/names.ts";
+import { choosePort, type Traffic } from "../../../../core/routing/port-choice.ts";
+
+/** Endpoints that clients treat alike. */
+export interface EndpointGroup {
+  /** Without gaps: clients refuse a list with gaps. */
+  readonly priority: number;
+  /** Unique: some clients drop a priority whose localities occur in another one too. */
+  readonly locality: Locality;
+  /** At least 1: clients of gRPC skip a locality without a weight. */
+  readonly weight: number;
+  readonly members: readonly GroupMember[];
+}
+
+export interface GroupMember {
+  readonly id: InstanceId;
+  /** Never a host name: most clients refuse the whole list. */
+  readonly address: Address;
+  readonly port: number;
+  /** At least 1. */
+  readonly weight: number;
+  /** It gets only the requests of sessions that it has already. */
+  readonly isForSessions?: boolean;
+}
+
+export interface AssignmentRules {
+  readonly traffic: Traffic;
+  /** The port's name; `undefined` leaves it to the traffic. */
+  readonly port: string | undefined;
+  /**
+   * Clients that know only round robin ignore the weights of endpoints, and honour those of localities: then endpoints
+   * of one weight form a locality.
+   */
+  readonly weighsLocalities: boolean;
+  /** Whether sessions stay at an endpoint that gets no new requests. Default: the client keeps no sessions. */
+  readonly keepsSessions?: ((endpoint: Endpoint) => boolean) | undefined;
+  /** The address to connect to; `undefined` for one that this client cannot use, or that is not known yet. */
+  addressOf(address: Address): Address | undefined;
+}
+
+/** Whether clients know two endpoints of one priority. gRPC's libraries fail calls rather than use an ejected one. */
+export function hasSpare(endpoints: readonly Endpoint[]): boolean {
+  const priorities = endpoints
+    .filter((one) => endpointClass(one) === ORDINARY)
+    .map(({ priority }) => priority);
+  return new Set(priorities).size < priorities.length;
+}
+
+export interface Assignment {
+  readonly groups: readonly EndpointGroup[];
+  /** Nothing but draining endpoints is left, so clients go on calling them. */
+  readonly keepsDraining: boolean;
+  /** Processes that drain, and are listed for their sessions. */
+  readonly sessionsAt: readonly RegistrationId[];
+}
+
+/**
+ * The endpoints that clients should use, in the form that all of them accept: only those of the best class, because clients
+ * of gRPC choose among all that they are given, and no address twice. Others are listed only for their sessions.
+ */
+export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRules): Assignment {
+  const usable = endpoints.flatMap((endpoint) => {
+    const member = memberOf(endpoint, rules);
+    return member === undefined ? [] : [{ endpoint, member, rank: endpointClass(endpoint) }];
+  });
+  const best = usable.reduce((least, { rank }) => Math.min(least, rank), UNUSABLE);
+  const seen = new Set<string>();
+  const groups = new Map<string, EndpointGroup & { weight: number; members: GroupMember[] }>();
+  const serving = usable.filter(({ rank }) => rank === best && rank < UNUSABLE);
+  const staying = usable
+    .filter(
+      ({ endpoint, rank }) => rank > best && rank < UNUSABLE && rules.keepsSessions?.(endpoint),
+    )
+    .map((one) => ({ ...one, member: { ...one.member, isForSessions: true } }));
+  // A doubled address counts where it serves first.
+  for (const { endpoint, member } of [...serving.sort(byPriority), ...staying]) {
+    const place = `${member.address.value}:${member.port}`;
+    if (seen.has(place)) continue;
+    seen.add(place);
+    const locality = localityOf(endpoint, member, rules);
+    const key = `${locality.region}/${locality.zone}/${locality.subZone}`;
+    const group = groups.get(key) ?? {
+      priority: endpoint.priority,
+      locality,
+      weight: rules.weighsLocalities ? 0 : 1,
+      members: [],
+    };
+    group.members.push(member);
+    // Those for sessions come last, and add no weight to a group that has one.
+    if (member.isForSessions) group.weight ||= 1;
+    else if (rules.weighsLocalities) group.weight += member.weight;
+    groups.set(key, group);
+  }
+  const keepsDraining = best >= DRAINING && best < UNUSABLE;
+  const sessionsAt = staying.flatMap(({ endpoint, rank }) =>
+    rank >= DRAINING ? [endpoint.registrationId] : [],
+  );
+  return { groups: withoutGaps([...groups.values()]), keepsDraining, sessionsAt };
+}
+
+function byPriority(a: { endpoint: Endpoint }, b: { endpoint: Endpoint }): number {
+  return a.endpoint.priority - b.endpoint.priority;
+}
+
+function memberOf(endpoint: Endpoint, rules: AssignmentRules): GroupMember | undefined {
+  const port = choosePort(endpoint.ports, rules.traffic, rules.port);
+  const address = rules.addressOf(endpoint.address);
+  if (port === undefined || address === undefined) return undefined;
+  return { id: endpoint.id, address, port: port.port, weight: Math.max(1, endpoint.weight) };
+}
+
+/** Named by the registered priority and not by its place, so that clients keep their connections when another one is empty. */
+function localityOf(
+  { locality, priority }: Endpoint,
+  { weight }: GroupMember,
+  { weighsLocalities }: AssignmentRules,
+): Locality {
+  const parts = [
+    locality.subZone,
+    `priority-${priority}`,
+    weighsLocalities ? `weight-${weight}` : "",
+  ];
+  return { ...locality, subZone: parts.filter((part) => part !== "").join(" ") };
+}
+
+function withoutGaps(groups: readonly EndpointGroup[]): EndpointGroup[] {
+  const used = [...new Set(groups.map(({ priority }) => priority))].sort((a, b) => a - b);
+  return groups.map((group) => ({ ...group, priority: used.indexOf(group.priority) }));
+}
+
+/**
+ * Stands for "no endpoint" where a client ignores an empty list: connections to this port of its own machine are refused
+ * at once.
+ */
+export const NOWHERE: readonly EndpointGroup[] = [
+  {
+    priority: 0,
+    locality: { region: "", zone: "", subZone: "none" },
+    weight: 1,
+    members: [
+      { id: "none" as InstanceId, address: { kind: "ip", value: "127.0.0.1" }, port: 1, weight: 1 },
+    ],
+  },
+];

@@ -1,0 +1,140 @@
+import type { Balancing } from "../../../../core/balancing/balancing.ts";
+import type { Protocol } from "../../../../core/model/instance.ts";
+import {
+  Cluster,
+  Cluster_DiscoveryType as DiscoveryType,
+  Cluster_LbPolicy as LbPolicy,
+  type LoadBalancingPolicy,
+} from "../../../../gen/envoy/config/cluster/v3/cluster.ts";
+import { HealthStatus } from "../../../../gen/envoy/config/core/v3/health_check.ts";
+import { WrrLocality } from "../../../../gen/envoy/extensions/load_balancing_policies/wrr_locality/v3/wrr_locality.ts";
+import { HttpProtocolOptions } from "../../../../gen/envoy/extensions/upstreams/http/v3/http_protocol_options.ts";
+import type { Any } from "../../../../gen/google/protobuf/any.ts";
+import { detectsOutliers } from "../core/client-balancing.ts";
+import { isEnvoy } from "../core/client-kind.ts";
+import type { XdsContent } from "../core/resource.ts";
+import { any } from "./any.ts";
+import { THIS_SERVER, THIS_STREAM } from "./config-source.ts";
+import { hashPolicies } from "./hash-policy.ts";
+import { CIRCUIT_BREAKERS, ENVOY_OUTLIERS, GRPC_OUTLIERS } from "./resilience.ts";
+
+const CONNECT_TIMEOUT = { seconds: 5n, nanos: 0 };
+
+type ClusterContent = Extract<XdsContent, { type: "cluster" }>;
+
+/** `envoy.config.cluster.v3.Cluster`. */
+export function encodeCluster(content: ClusterContent): Uint8Array {
+  const { name, protocol, balancing, client } = content;
+  const { policy } = balancing;
+  const isProxy = isEnvoy(client);
+  const lbPolicy = isProxy ? envoyPolicy(policy) : grpcPolicy(policy);
+  return Cluster.encode({
+    name,
+    clusterDiscoveryType: { $case: "type", value: DiscoveryType.EDS },
+    edsClusterConfig: { edsConfig: THIS_STREAM, serviceName: name },
+    connectTimeout: CONNECT_TIMEOUT,
+    lbPolicy,
+    lbConfig: lbPolicy === LbPolicy.LEAST_REQUEST ? BY_WEIGHT : undefined,
+    loadBalancingPolicy: isProxy || policy === "source_hash" ? undefined : grpcBalancing(policy),
+    circuitBreakers: CIRCUIT_BREAKERS,
+    outlierDetection: outliersOf(content),
+    commonLbConfig: commonConfig(balancing),
+    // gRPC's libraries always speak HTTP/2.
+    typedExtensionProtocolOptions: isProxy
+      ? new Map([[HTTP_OPTIONS, httpOptions(protocol, balancing)]])
+      : new Map(),
+    lrsServer: isProxy || client === "node" ? undefined : THIS_SERVER,
+  }).finish();
+}
+
+function outliersOf({ client, hasSpare }: ClusterContent): Cluster["outlierDetection"] {
+  if (isEnvoy(client)) return ENVOY_OUTLIERS;
+  if (!detectsOutliers(client)) return undefined;
+  // Turned off rather than left out: Node's library does not notice an update that only adds fields.
+  return hasSpare ? GRPC_OUTLIERS : { ...GRPC_OUTLIERS, enforcingFailurePercentage: 0 };
+}
+
+/** Unhealthy endpoints are never listed, so `UNHEALTHY` means ejected: one user's errors move no other user's session. */
+const SESSIONS_STAY = {
+  statuses: [
+    HealthStatus.UNKNOWN,
+    HealthStatus.HEALTHY,
+    HealthStatus.UNHEALTHY,
+    HealthStatus.DRAINING,
+  ],
+};
+
+function commonConfig({ maxLoad, session }: Balancing): Cluster["commonLbConfig"] {
+  return {
+    // In percent: Envoy uses ejected endpoints only when no other is left.
+    healthyPanicThreshold: { value: 1 },
+    consistentHashingLbConfig:
+      maxLoad === undefined ? undefined : { hashBalanceFactor: Math.round(maxLoad * 100) },
+    overrideHostStatus: session === undefined ? undefined : SESSIONS_STAY,
+  };
+}
+
+/** Where weights differ, Envoy would otherwise send too little to the endpoints with the larger ones. */
+const BY_WEIGHT: Cluster["lbConfig"] = {
+  $case: "leastRequestLbConfig",
+  value: { activeRequestBias: { defaultValue: 0, runtimeKey: "weir.active_request_bias" } },
+};
+
+/** In turn, by weight: Envoy's random choice knows no weights. */
+const IN_TURN = ["random", "round_robin", "weighted_round_robin"];
+
+function envoyPolicy(policy: string): LbPolicy {
+  if (policy === "source_hash") return LbPolicy.MAGLEV;
+  return IN_TURN.includes(policy) ? LbPolicy.ROUND_ROBIN : LbPolicy.LEAST_REQUEST;
+}
+
+function grpcPolicy(policy: string): LbPolicy {
+  return policy === "source_hash" ? LbPolicy.RING_HASH : LbPolicy.ROUND_ROBIN;
+}
+
+const BY_LOAD = any(
+  "extensions.load_balancing_policies.client_side_weighted_round_robin.v3.ClientSideWeightedRoundRobin",
+);
+
+const ROUND_ROBIN = any("extensions.load_balancing_policies.round_robin.v3.RoundRobin");
+
+/** Each client takes the first policy that it knows. Some refuse least requests when that stands alone. */
+function grpcBalancing(policy: string): LoadBalancingPolicy {
+  const endpointPickingPolicy = IN_TURN.includes(policy)
+    ? policies(ROUND_ROBIN)
+    : policies(BY_LOAD, ROUND_ROBIN);
+  return policies(
+    any(
+      "extensions.load_balancing_policies.wrr_locality.v3.WrrLocality",
+      WrrLocality.encode({ endpointPickingPolicy }),
+    ),
+  );
+}
+
+function policies(...configs: readonly Any[]): LoadBalancingPolicy {
+  return {
+    policies: configs.map((typedConfig) => ({
+      typedExtensionConfig: {
+        name: typedConfig.typeUrl.slice(typedConfig.typeUrl.lastIndexOf(".") + 1),
+        typedConfig,
+      },
+    })),
+  };
+}
+
+const HTTP_OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
+
+function httpOptions(protocol: Protocol, { hashOn = "ip" }: Balancing): Any {
+  const isHttp2 = protocol === "grpc" || protocol === "http2";
+  const protocolConfig = isHttp2
+    ? { $case: "http2ProtocolOptions" as const, value: {} }
+    : { $case: "httpProtocolOptions" as const, value: {} };
+  return any(
+    "extensions.upstreams.http.v3.HttpProtocolOptions",
+    HttpProtocolOptions.encode({
+      upstreamProtocolOptions: { $case: "explicitHttpConfig", value: { protocolConfig } },
+      // It overrides that of the route, which is in a file that no policy changes.
+      hashPolicy: hashOn === "ip" ? [] : hashPolicies(hashOn, "address"),
+    }),
+  );
+}

@@ -1,0 +1,15 @@
+import {
+  ApiVersion,
+  type ConfigSource,
+} from "../../../../gen/envoy/config/core/v3/config_source.ts";
+
+/** The same stream as this answer. */
+export const THIS_STREAM: ConfigSource = {
+  configSourceSpecifier: { $case: "ads", value: {} },
+  resourceApiVersion: ApiVersion.V3,
+};
+
+export const THIS_SERVER: ConfigSource = {
+  configSourceSpecifier: { $case: "self", value: { transportApiVersion: ApiVersion.V3 } },
+  resourceApiVersion: ApiVersion.V3,
+};

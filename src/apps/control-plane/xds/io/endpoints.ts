@@ -1,0 +1,54 @@
+import { HealthStatus } from "../../../../gen/envoy/config/core/v3/health_check.ts";
+import {
+  ClusterLoadAssignment,
+  LbEndpoint,
+  type LocalityLbEndpoints,
+} from "../../../../gen/envoy/config/endpoint/v3/endpoint.ts";
+import type { EndpointGroup, GroupMember } from "../core/assignment.ts";
+import { THIS_STREAM } from "./config-source.ts";
+
+/**
+ * `envoy.config.endpoint.v3.ClusterLoadAssignment`.
+ * @param collectionOf names the collection with a group's members; without it the list has them itself
+ */
+export function encodeEndpoints(
+  clusterName: string,
+  groups: readonly EndpointGroup[],
+  collectionOf?: (group: EndpointGroup) => string,
+): Uint8Array {
+  const endpoints = groups.map((group): LocalityLbEndpoints => {
+    const { priority, locality, weight, members } = group;
+    const common = { priority, locality, loadBalancingWeight: weight };
+    if (collectionOf === undefined) {
+      return { ...common, lbEndpoints: members.map(memberToWire), lbConfig: undefined };
+    }
+    const value = { ledsConfig: THIS_STREAM, ledsCollectionName: collectionOf(group) };
+    return { ...common, lbEndpoints: [], lbConfig: { $case: "ledsClusterLocalityConfig", value } };
+  });
+  return ClusterLoadAssignment.encode({ clusterName, endpoints }).finish();
+}
+
+/** `envoy.config.endpoint.v3.LbEndpoint`. */
+export function encodeMember(member: GroupMember): Uint8Array {
+  return LbEndpoint.encode(memberToWire(member)).finish();
+}
+
+function memberToWire({
+  address: { kind, value },
+  port,
+  weight,
+  isForSessions,
+}: GroupMember): LbEndpoint {
+  const address =
+    kind === "unix"
+      ? { $case: "pipe" as const, value: { path: value } }
+      : {
+          $case: "socketAddress" as const,
+          value: { address: value, portSpecifier: { $case: "portValue" as const, value: port } },
+        };
+  return {
+    hostIdentifier: { $case: "endpoint", value: { address: { address } } },
+    healthStatus: isForSessions ? HealthStatus.DRAINING : HealthStatus.UNKNOWN,
+    loadBalancingWeight: weight,
+  };
+}

@@ -1,0 +1,38 @@
+import { serviceCookie } from "../../../../core/routing/session-cookie.ts";
+import { TypedExtensionConfig } from "../../../../gen/envoy/config/core/v3/base.ts";
+import { StatefulSession } from "../../../../gen/envoy/extensions/filters/http/stateful_session/v3/stateful_session.ts";
+import { CookieBasedSessionState } from "../../../../gen/envoy/extensions/http/stateful_session/cookie/v3/cookie.ts";
+import { HeaderBasedSessionState } from "../../../../gen/envoy/extensions/http/stateful_session/header/v3/header.ts";
+import type { Any } from "../../../../gen/google/protobuf/any.ts";
+import type { ServiceSession } from "../core/resource.ts";
+import { any } from "./any.ts";
+
+/** `envoy.config.core.v3.TypedExtensionConfig` with the filter below. */
+export function encodeSessionFilter(name: string, session: ServiceSession | undefined): Uint8Array {
+  return TypedExtensionConfig.encode({ name, typedConfig: sessionFilter(session) }).finish();
+}
+
+/** The HTTP filter that keeps sessions. Without a session it does nothing. */
+export function sessionFilter(session: ServiceSession | undefined): Any {
+  return any(
+    "extensions.filters.http.stateful_session.v3.StatefulSession",
+    StatefulSession.encode({ sessionState: session && stateOf(session) }),
+  );
+}
+
+function stateOf({ service, field }: ServiceSession): TypedExtensionConfig {
+  const [kind, name = ""] = field.split(":", 2);
+  // Not the cookie of agents, whose tokens these clients cannot read: each would overwrite the other's.
+  const cookie = { name: `${serviceCookie(name, service)}.xds`, path: "/" };
+  const typedConfig =
+    kind === "header"
+      ? any(
+          "extensions.http.stateful_session.header.v3.HeaderBasedSessionState",
+          HeaderBasedSessionState.encode({ name: name.toLowerCase() }),
+        )
+      : any(
+          "extensions.http.stateful_session.cookie.v3.CookieBasedSessionState",
+          CookieBasedSessionState.encode({ cookie }),
+        );
+  return { name: `envoy.http.stateful_session.${kind}`, typedConfig };
+}

@@ -1,0 +1,52 @@
+import { expect, test } from "vitest";
+import type { Endpoint, EndpointState } from "../../../core/model/endpoint.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../../core/model/instance.ts";
+import type { InstanceId, RegistrationId } from "../../../core/model/names.ts";
+import { isOwnServer, serverName } from "./server.ts";
+import { servingEndpoints } from "./serving-endpoints.ts";
+
+/** `ID[*WEIGHT][=STATE]` */
+function endpoint(text: string): Endpoint {
+  const [, id = "", weight = "100", state = "healthy"] =
+    /^(\w+)(?:\*(\d+))?(?:=(\w+))?$/.exec(text) ?? [];
+  return {
+    id: id as InstanceId,
+    registrationId: id as RegistrationId,
+    address: { kind: "ip", value: "10.0.0.1" },
+    ports: [{ name: "main", port: 80, protocol: "http1" }],
+    weight: Number(weight),
+    priority: 0,
+    locality: NO_LOCALITY,
+    state: state as EndpointState,
+    metadata: NO_METADATA,
+    hash: 0n,
+    operatorRevision: 0,
+  };
+}
+
+test.each([
+  ["a b*50", "a*100 b*50", "weights that HAProxy knows stay"],
+  ["a*10000 b*100 c*1", "a*256 b*3 c*1", "larger ones keep their ratio, and none becomes 0"],
+  ["a b=unhealthy c=suspect", "a*100 c*100", "unhealthy ones get nothing"],
+  ["a b=draining c*0", "a*100", "nor do those that leave, and weight 0"],
+  ["a=unhealthy b=draining", "b*100", "but for the last one"],
+  ["b=draining c*0", "c*1", "weight 0 comes before a drain"],
+  ["a=unhealthy", "", "all unhealthy: none"],
+  ["", "", "none at all"],
+])("of %j, HAProxy gets %j: %s", (endpoints, servers) => {
+  const words = endpoints.split(" ").filter((word) => word !== "");
+  const serving = servingEndpoints(words.map(endpoint));
+  expect(serving.map((one) => `${one.endpoint.id}*${one.weight}`).join(" ")).toBe(servers);
+});
+
+test("each id has a server name of its own, of characters that HAProxy allows", () => {
+  const ids = ["a", "a:80", "A.b_c-1", "a@1", "a_40_1", "_a_40_1", "a@@1", "é", "a b;c"];
+  const names = ids.flatMap((id) =>
+    [0, 1].map((priority) => serverName({ id: id as InstanceId, priority })),
+  );
+  expect(names.slice(0, 4)).toEqual(["weir:a", "weir-backup:a", "weir:a:80", "weir-backup:a:80"]);
+  expect(new Set(names).size).toBe(names.length);
+  for (const name of names) expect(name).toMatch(/^[-\w.:]+$/);
+  expect(names.every(isOwnServer)).toBe(true);
+  expect(["web1", "weir", "weird:a"].some(isOwnServer)).toBe(false);
+});

@@ -1,0 +1,104 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ServerChange } from "../core/plan-changes.ts";
+import { isBackup } from "../core/server.ts";
+import type { Haproxy } from "../ports/haproxy.ts";
+import { readServers } from "./server-list.ts";
+import { askHaproxy } from "./stats-socket.ts";
+
+/** No instance's server has this name. */
+const TRIAL = "weir:-";
+
+/** What HAProxy says when it has done something, or when another `weir haproxy` was faster; to most it says nothing. */
+const DONE =
+  /^(New server registered\.|Server deleted\.|Already exists .*|No such server\.|.* by 'stats socket command')?$/;
+
+/**
+ * The runtime API behind a `stats socket`. Source: HAProxy management guide, "Unix Socket commands".
+ *
+ * @param socket a path, or `host:port`
+ * @param serverOptions what each added server gets, as on a `server` line: those of `default-server` do not apply to it
+ */
+export function haproxyAt(socket: string, serverOptions: string): Haproxy {
+  const ask = async (commands: string): Promise<string | undefined> => {
+    const answer = await askHaproxy(socket, commands);
+    return DONE.test(answer) ? undefined : answer;
+  };
+  return {
+    name: socket,
+    async check(backend) {
+      const server = `${backend}/${TRIAL}`;
+      const added = await ask(`add server ${server} 127.0.0.1:1 ${serverOptions}`);
+      if (added !== undefined) throw refusal(socket, backend, added);
+      await ask(`del server ${server}`);
+    },
+    async servers(backend) {
+      const answer = await askHaproxy(
+        socket,
+        `show servers state ${backend}; show stat ${backend} 4 -1`,
+      );
+      if (!answer.includes("# be_id")) throw refusal(socket, backend, answer);
+      return readServers(answer);
+    },
+    async change(backend, change) {
+      const refused = await ask(commandOf(backend, change, serverOptions));
+      if (refused === undefined || change.action !== "add") return refused;
+      return refusal(socket, backend, refused).message;
+    },
+  };
+}
+
+function commandOf(
+  backend: string,
+  { action, server }: ServerChange,
+  serverOptions: string,
+): string {
+  const { name, address = "", port, weight } = server;
+  const path = `${backend}/${name}`;
+  switch (action) {
+    case "add": {
+      const host = address.includes(":") ? `[${address}]` : address;
+      const backup = isBackup(name) ? " backup" : "";
+      const add = `add server ${path} ${host}:${port} weight ${weight}${backup} ${serverOptions}`;
+      // HAProxy does not begin to check it by itself.
+      return / check( |$)/.test(add) ? `${add}; enable health ${path}` : add;
+    }
+    case "move":
+      return `set server ${path} addr ${address} port ${port}`;
+    case "weigh":
+      return `set server ${path} weight ${weight}`;
+    case "delete":
+      return `del server ${path}`;
+    default:
+      return `set server ${path} state ${action}`;
+  }
+}
+
+/** HAProxy's words, and the line of haproxy.cfg that has to change. */
+function refusal(socket: string, backend: string, answer: string): MeshError {
+  const fix = FIXES.find(([said]) => said.test(answer))?.[1](socket, backend);
+  const words = answer.split("\n")[0]?.replace(/\.$/, "");
+  const why = `HAProxy at ${socket} refuses to change backend ${backend}: ${words}`;
+  return new MeshError("INVALID_ARGUMENT", fix === undefined ? why : `${why}; ${fix}`);
+}
+
+/** By what HAProxy says. */
+const FIXES: readonly [RegExp, (socket: string, backend: string) => string][] = [
+  [
+    /^Permission denied/,
+    (socket) => `write \`stats socket ${socket} mode 660 level admin\` in haproxy.cfg`,
+  ],
+  [
+    /^(No such backend|Can't find backend)/,
+    (_, backend) =>
+      `add \`backend ${backend}\` to haproxy.cfg, or name another one: SERVICE=BACKEND`,
+  ],
+  [
+    /dynamic load balancing/,
+    () =>
+      `write \`balance roundrobin\` or \`balance leastconn\` there in haproxy.cfg, or add \`hash-type consistent\``,
+  ],
+  [
+    /^(Unknown command|This command is restricted)/,
+    () => "it takes HAProxy 2.5 or newer, and the socket of `stats socket`, not that of `-S`",
+  ],
+];

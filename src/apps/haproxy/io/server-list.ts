@@ -1,0 +1,47 @@
+import type { PresentServer } from "../core/server.ts";
+
+/** Bits of `srv_admin_state` that keep a server from requests. Source: HAProxy management guide, "show servers state". */
+const MAINTENANCE = 0x01 | 0x02 | 0x04 | 0x20;
+const DRAIN = 0x08 | 0x10;
+
+/** `srv_op_state` of a server whose checks fail. */
+const STOPPED = 0;
+
+type Row = (column: string) => string;
+
+/** Reads the answers to `show servers state BACKEND; show stat BACKEND 4 -1`. */
+export function readServers(answer: string): PresentServer[] {
+  const [states = "", statistics = ""] = answer.split("\n\n");
+  const figures = new Map(rowsOf(statistics, ",").map((row) => [row("svname"), row]));
+  return rowsOf(states, " ").map((row) => {
+    const name = row("srv_name");
+    const of = (column: string): number => Number(figures.get(name)?.(column) ?? 0);
+    return {
+      name,
+      address: row("srv_addr"),
+      port: Number(row("srv_port")),
+      weight: Number(row("srv_uweight")),
+      state: stateOf(Number(row("srv_admin_state"))),
+      isUp: Number(row("srv_op_state")) !== STOPPED,
+      requests: of("scur") + of("qcur"),
+      sinceSeconds: Number(row("srv_time_since_last_change")),
+    };
+  });
+}
+
+function stateOf(admin: number): PresentServer["state"] {
+  if ((admin & MAINTENANCE) !== 0) return "maint";
+  return (admin & DRAIN) === 0 ? "ready" : "drain";
+}
+
+/** The rows below the line with the names of the columns, which begins with `# `. Newer versions add columns. */
+function rowsOf(text: string, separator: string): Row[] {
+  const lines = text.split("\n");
+  const head = lines.findIndex((line) => line.startsWith("# "));
+  const columns = (lines[head] ?? "").slice(2).split(separator);
+  return lines.slice(head + 1).map((line) => {
+    // Only later columns than those that are read here may hold quoted separators.
+    const cells = line.split(separator);
+    return (column) => cells[columns.indexOf(column)] ?? "";
+  });
+}

@@ -1,0 +1,51 @@
+import { connect } from "node:net";
+import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
+
+/** HAProxy answers within milliseconds; a process that takes this long hangs. */
+const ANSWER_TIMEOUT_MS = 5_000;
+
+/** Far above the figures of the largest backend (1 kB a server). */
+const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
+
+/**
+ * Sends commands, separated by semicolons, to a `stats socket` and returns the answers. Each call has a connection of its
+ * own: after a reload, the former process would go on answering on an old one.
+ *
+ * @param socket a path, or `host:port`
+ * @throws MeshError UNREACHABLE, TIMEOUT or PERMISSION_DENIED
+ */
+export function askHaproxy(socket: string, commands: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const connection = connect(placeOf(socket));
+    const fail = (code: MeshErrorCode, why: string): void => {
+      connection.destroy();
+      reject(new MeshError(code, `HAProxy at ${socket}: ${why}`));
+    };
+    let answer = "";
+    connection.setEncoding("utf8");
+    connection.setTimeout(ANSWER_TIMEOUT_MS, () =>
+      fail("TIMEOUT", `no answer within ${ANSWER_TIMEOUT_MS / 1_000} s`),
+    );
+    connection.on("error", (error: NodeJS.ErrnoException) => {
+      if (error.code !== "EACCES") fail("UNREACHABLE", error.message);
+      else
+        fail(
+          "PERMISSION_DENIED",
+          "this user may not open the socket; add it to the socket's group",
+        );
+    });
+    connection.on("data", (text: string) => {
+      answer += text;
+      if (answer.length > MAX_ANSWER_BYTES) fail("PROTOCOL_VIOLATION", "its answer has no end");
+    });
+    connection.on("end", () => resolve(answer.trim()));
+    connection.write(`${commands}\n`);
+  });
+}
+
+function placeOf(socket: string) {
+  if (socket.includes("/")) return { path: socket };
+  const colon = socket.lastIndexOf(":");
+  const host = socket.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
+  return { host, port: Number(socket.slice(colon + 1)) };
+}

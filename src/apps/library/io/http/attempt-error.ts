@@ -1,0 +1,74 @@
+import type { AttemptEnd } from "../../../../core/resilience/outcome.ts";
+import { errorParts } from "../../../../io/error-text.ts";
+import { NOT_SENT, NOT_SENT_DETAIL } from "../../../../io/not-sent.ts";
+
+/** A failure between the proxy and an endpoint, classified for the request path. */
+export interface AttemptFailure {
+  readonly end: AttemptEnd;
+  readonly detail: string;
+}
+
+/** Ends an attempt that got no further than the agent beside the endpoint. */
+export const UNSENT = new Error(NOT_SENT_DETAIL);
+
+/** @param headers of a response */
+export function isNotSent({ connection }: Readonly<Record<string, string | string[] | undefined>>) {
+  return connection?.includes(NOT_SENT) === true;
+}
+
+/**
+ * @param wasSent whether any byte of the request may have been sent.
+ * @param wasRelayed whether the client has seen a part of the response.
+ */
+export function attemptFailure(
+  error: unknown,
+  wasSent: boolean,
+  wasRelayed: boolean,
+): AttemptFailure {
+  if (error === UNSENT) return { end: "connect-failed", detail: NOT_SENT_DETAIL };
+  const { code, message } = errorParts(error);
+  const detail = code === "" ? message : `${message} (${code})`;
+  if (wasRelayed) return { end: "truncated", detail };
+  if (!wasSent) return { end: "connect-failed", detail };
+  if (isUnprocessed(error, message)) return { end: "refused", detail };
+  switch (code) {
+    case "UND_ERR_HEADERS_TIMEOUT":
+    case "UND_ERR_BODY_TIMEOUT":
+      return { end: "timed-out", detail };
+    case "UND_ERR_HEADERS_OVERFLOW":
+    case "ERR_HTTP2_ERROR":
+    case "ERR_INVALID_CHAR":
+    case "ERR_HTTP_INVALID_STATUS_CODE":
+      return { end: "protocol-error", detail };
+    default:
+      return { end: isParserError(error, code) ? "protocol-error" : "reset", detail };
+  }
+}
+
+const REFUSED_STREAM = 7;
+
+/** undici has no codes for a stream above the last id of a GOAWAY, and for one whose HEADERS were never sent. */
+const UNPROCESSED = /^HTTP\/2: "(GOAWAY" frame received|frameError" received - type 1,)/;
+
+/** Whether HTTP/2 guarantees that the endpoint has not processed the request. Source: RFC 9113, 8.7. */
+function isUnprocessed(error: unknown, message: string): boolean {
+  const { http2ErrorCode } = Object(error) as { http2ErrorCode?: number };
+  return http2ErrorCode === REFUSED_STREAM || UNPROCESSED.test(message);
+}
+
+/** Node's parser errors have a code; undici's may lack one and are known by their name. */
+function isParserError(error: unknown, code: string): boolean {
+  return code.startsWith("HPE_") || (error instanceof Error && error.name === "HTTPParserError");
+}
+
+/** Requests that undici refuses to send: an invalid header, `Expect`, or a body that contradicts its length. */
+const PROGRAM_FAULTS: ReadonlySet<string> = new Set([
+  "UND_ERR_INVALID_ARG",
+  "UND_ERR_NOT_SUPPORTED",
+  "UND_ERR_REQ_CONTENT_LENGTH_MISMATCH",
+]);
+
+/** Whether the program's request caused the error, and not the endpoint. */
+export function isProgramFault(error: unknown): boolean {
+  return PROGRAM_FAULTS.has(errorParts(error).code);
+}

@@ -1,0 +1,105 @@
+import type { Dispatcher } from "undici";
+import type { AddedHeader } from "../../../../ports/exchange.ts";
+
+type Headers = Dispatcher.DispatchOptions["headers"];
+
+/** Adds a header unless it is set. @param name in lower case */
+export function withHeader(
+  headers: Headers | undefined,
+  name: string,
+  value: string,
+): NonNullable<Headers> {
+  if (headers === undefined || headers === null) return { [name]: value };
+  if (Array.isArray(headers)) {
+    return hasName(everyOther(headers), name) ? headers : [...headers, name, value];
+  }
+  if (Symbol.iterator in headers) {
+    const pairs = [...headers] as [string, string][];
+    const names = pairs.map(([key]) => key);
+    return hasName(names, name) ? pairs : [...pairs, [name, value]];
+  }
+  return hasName(Object.keys(headers), name) ? headers : { ...headers, [name]: value };
+}
+
+/** @param name in lower case. @returns the header's values, joined by commas; `""` without it. */
+export function headerValue(headers: Headers | undefined, name: string): string {
+  const values: string[] = [];
+  for (const [key, value] of pairsOf(headers)) {
+    if (key.toLowerCase() === name && value !== undefined) values.push(String(value));
+  }
+  return values.join(", ");
+}
+
+/** Source: RFC 9113, 8.2.2. undici itself refuses the other such headers, in both versions of HTTP. */
+const HTTP1_ONLY: ReadonlySet<string> = new Set([
+  "connection",
+  "proxy-connection",
+  "http2-settings",
+]);
+
+/**
+ * Names in lower case and values in turn, without the headers that HTTP/2 forbids. undici would close the connection, with
+ * all of its requests, over one of those, or over a name that is repeated in another case.
+ */
+export function http2Headers(headers: Headers | undefined): string[] {
+  const list: unknown[] = [];
+  for (const [key, value] of pairsOf(headers)) {
+    const name = key.toLowerCase();
+    if (name !== "te" && !HTTP1_ONLY.has(name)) list.push(name, value);
+  }
+  if (/\btrailers\b/i.test(headerValue(headers, "te"))) list.push("te", "trailers");
+  return list as string[];
+}
+
+function pairsOf(headers: Headers | undefined): Iterable<readonly [string, unknown]> {
+  if (headers === undefined || headers === null) return [];
+  if (Array.isArray(headers)) {
+    return everyOther(headers).map((key, i) => [key, headers[i * 2 + 1]] as const);
+  }
+  if (Symbol.iterator in headers) return headers as Iterable<[string, string]>;
+  return Object.entries(headers);
+}
+
+function hasName(names: readonly string[], wanted: string): boolean {
+  for (const name of names) {
+    if (name.length === wanted.length && name.toLowerCase() === wanted) return true;
+  }
+  return false;
+}
+
+function everyOther(list: readonly string[]): string[] {
+  return list.filter((_, i) => i % 2 === 0);
+}
+
+/** @param rawHeaders names and values in turn. @param name in lower case. @returns them without that header */
+export function withoutHeader<Part extends string | Buffer>(
+  rawHeaders: readonly Part[],
+  name: string,
+): Part[] {
+  return rawHeaders.filter((_, i) => {
+    const own = rawHeaders[i - (i % 2)];
+    return own?.length !== name.length || own.toString().toLowerCase() !== name;
+  });
+}
+
+/** Adds to the parsed headers of a response, after the endpoint's own values. */
+export function addTo(
+  headers: Record<string, string | string[] | undefined>,
+  added: AddedHeader | undefined,
+): void {
+  if (added === undefined) return;
+  const values = [headers[added.name] ?? [], added.values].flat();
+  headers[added.name] = values.length === 1 ? values[0] : values;
+}
+
+/** The same for raw headers: names and values in turn. */
+export function withRawAdded(
+  headers: readonly (string | Buffer)[],
+  added: AddedHeader | undefined,
+): readonly (string | Buffer)[] {
+  if (added === undefined) return headers;
+  return [
+    ...headers,
+    ...added.values.flatMap((value) => [Buffer.from(added.name), Buffer.from(value)]),
+  ];
+}

@@ -1,0 +1,88 @@
+import { Dispatcher, Dispatcher1Wrapper } from "undici";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { ExchangeHandler } from "../../../../ports/exchange.ts";
+import { type DispatchContext, DispatchExchange } from "./dispatch-exchange.ts";
+import { meshHost } from "./mesh-host.ts";
+
+/** Cached origins. Programs use few; the limit guards against one that generates them. */
+const MAX_ORIGINS = 1_000;
+
+export interface MeshDispatcherOptions extends Omit<DispatchContext, "isCut"> {
+  readonly handler: ExchangeHandler;
+  /** Handles all other hosts, so that a program can pass this dispatcher to `setGlobalDispatcher`. */
+  readonly elsewhere: Dispatcher;
+}
+
+/**
+ * Sends requests for `http://SERVICE.weir` and `http://SERVICE.NAMESPACE.weir` through the mesh, and all
+ * others to the dispatcher `elsewhere`.
+ */
+export class MeshDispatcher extends Dispatcher {
+  readonly #options: MeshDispatcherOptions;
+  readonly #context: DispatchContext;
+  /** The mesh host of each cached origin; `""` for one outside the mesh. */
+  readonly #hosts = new Map<string, string>();
+  readonly #older: Dispatcher;
+  #isClosed = false;
+
+  constructor(options: MeshDispatcherOptions) {
+    super();
+    this.#options = options;
+    this.#older = new Dispatcher1Wrapper(this);
+    this.#context = { pools: options.pools, identity: options.identity, isCut: false };
+  }
+
+  override dispatch(
+    options: Dispatcher.DispatchOptions,
+    handler: Dispatcher.DispatchHandler,
+  ): boolean {
+    // The platform's fetch and older copies of undici use handlers with other method names.
+    if (handler.onRequestStart === undefined) return this.#older.dispatch(options, handler);
+    const host = this.#hostOf(String(options.origin ?? ""));
+    if (host === "") return this.#options.elsewhere.dispatch(options, handler);
+    const fault = this.#faultOf(options);
+    if (fault === undefined) {
+      this.#options.handler.handle(new DispatchExchange(this.#context, host, options, handler));
+      return true;
+    }
+    handler.onResponseError?.(NO_CONTROLLER, fault);
+    return false;
+  }
+
+  /** Fails new requests to the mesh; open ones continue. */
+  refuse(): void {
+    this.#isClosed = true;
+  }
+
+  /** Aborts open requests and closes all connections. */
+  async cut(): Promise<void> {
+    this.#context.isCut = true;
+    await this.#context.pools.destroy();
+  }
+
+  #faultOf({ origin }: Dispatcher.DispatchOptions): MeshError | undefined {
+    if (this.#isClosed) {
+      return new MeshError(
+        "CLOSED",
+        `the mesh is closed: ${origin} was requested after close(); connect a new one with Mesh.connect()`,
+      );
+    }
+    if (!String(origin).startsWith("https:")) return undefined;
+    return new MeshError(
+      "INVALID_ARGUMENT",
+      `${origin} cannot be requested: services of the mesh have http:// URLs`,
+    );
+  }
+
+  #hostOf(origin: string): string {
+    const known = this.#hosts.get(origin);
+    if (known !== undefined) return known;
+    if (this.#hosts.size >= MAX_ORIGINS) this.#hosts.clear();
+    const host = meshHost(origin);
+    this.#hosts.set(origin, host);
+    return host;
+  }
+}
+
+/** undici also passes null for a request that never started. */
+const NO_CONTROLLER = null as unknown as Dispatcher.DispatchController;

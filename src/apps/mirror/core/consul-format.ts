@@ -1,0 +1,78 @@
+import {
+  ID,
+  isReserved,
+  metaIn,
+  NAME,
+  tagsIn,
+  tagsToMetadata,
+} from "../../../core/consul/consul-metadata.ts";
+import { serviceNameOf } from "../../../core/consul/names.ts";
+import type { Metadata } from "../../../core/model/instance.ts";
+import { type EntryFormat, isObject, jsonObject, placeOf } from "./stored-instance.ts";
+
+/** What Weir and Consul know alike of an instance, under Consul's names. */
+interface ConsulFields {
+  readonly ID: string;
+  readonly Address: string;
+  readonly Port: number;
+  readonly Tags: readonly string[];
+  readonly Meta: Readonly<Record<string, string>>;
+}
+
+/** What else Consul knows of one that others registered. */
+interface ForeignFields {
+  readonly Name: string;
+  /** `connect-proxy`, for example; empty for a service. */
+  readonly Kind: string;
+  readonly IsCritical: boolean;
+  /** `http`, `ttl` and so on. */
+  readonly Checks: readonly string[];
+}
+
+/** Consul's own limits. Source: hashicorp/consul, agent/structs, ValidateMetadata. */
+const META_KEY = /^[A-Za-z0-9_-]{1,128}$/;
+const MAX_META_CHARACTERS = 512;
+
+/** Equal instances have equal texts. */
+export function consulText(fields: ConsulFields & Partial<ForeignFields>): string {
+  const { ID, Address, Port, Tags, Meta, ...foreign } = fields;
+  const sorted = Object.fromEntries(Object.entries(Meta).sort());
+  return JSON.stringify({ ID, Address, Port, Tags, Meta: sorted, ...foreign });
+}
+
+/** Services of Consul, with the metadata that they have when they register with Weir's Consul API. */
+export const CONSUL_FORMAT: EntryFormat = {
+  traffic: "http",
+  prefix: "",
+  read(value) {
+    const entry = jsonObject(value);
+    const place = placeOf(entry?.["Address"], entry?.["Port"]);
+    if (entry === undefined || place === undefined || entry["Kind"]) return undefined;
+    const meta = isObject(entry["Meta"]) ? Object.entries(entry["Meta"]) : [];
+    const metadata = new Map([
+      ...meta.filter(([key]) => !isReserved(key)).map(([key, one]) => [key, String(one)] as const),
+      ...tagsToMetadata(textsIn(entry["Tags"])),
+      [ID, String(entry["ID"])],
+    ]);
+    const name = String(entry["Name"] ?? "");
+    if (serviceNameOf(name) !== name) metadata.set(NAME, name);
+    const isDown = entry["IsCritical"] === true;
+    return { ...place, metadata, isDown, checks: textsIn(entry["Checks"]) };
+  },
+  write({ host, port, metadata }, name) {
+    const meta = Object.entries(metaIn(metadata)).filter(
+      ([key, value]) => META_KEY.test(key) && value.length <= MAX_META_CHARACTERS,
+    );
+    const [Tags, Meta] = [tagsIn(metadata), Object.fromEntries(meta)];
+    return consulText({ ID: name, Address: host, Port: port, Tags, Meta });
+  },
+};
+
+/** Under which Consul's clients look for a service of Weir. @param metadata of one of its instances */
+export function consulNameOf(service: string, metadata: Metadata): string {
+  return metadata.get(NAME) ?? service;
+}
+
+function textsIn(value: unknown): string[] {
+  return Array.isArray(value) ? value.map(String) : [];
+}

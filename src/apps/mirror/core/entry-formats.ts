@@ -1,0 +1,86 @@
+import { formatAddress, NO_METADATA } from "../../../core/model/instance.ts";
+import { CONSUL_FORMAT } from "./consul-format.ts";
+import { EUREKA_FORMAT } from "./eureka-format.ts";
+import {
+  addressOf,
+  type EntryFormat,
+  hostAndPort,
+  isObject,
+  jsonObject,
+  placeOf,
+  plainMetadata,
+} from "./stored-instance.ts";
+
+/**
+ * What grpc-go's resolver for etcd reads. Without `Metadata`: grpc-go compares it, and some releases panic when it is an
+ * object (grpc-go issue 8225).
+ * Source: go.etcd.io/etcd/client/v3/naming.
+ */
+const GRPC_GO: EntryFormat = {
+  traffic: "grpc",
+  prefix: "",
+  read(value) {
+    const entry = jsonObject(value);
+    const place = hostAndPort(entry?.["Addr"]);
+    return place && { ...place, metadata: plainMetadata(entry?.["Metadata"]) };
+  },
+  write: ({ host, port }) => JSON.stringify({ Op: 0, Addr: formatAddress(addressOf(host), port) }),
+};
+
+/**
+ * Apache Curator's service discovery. Each reader wants its own class as payload, and all accept none. Old ones refuse
+ * unknown fields.
+ * Source: curator-x-discovery, ServiceInstance.
+ */
+const CURATOR: EntryFormat = {
+  traffic: "http",
+  prefix: "",
+  read(value) {
+    const entry = jsonObject(value);
+    const place = placeOf(entry?.["address"], entry?.["port"] ?? entry?.["sslPort"]);
+    return place && { ...place, metadata: plainMetadata(entry?.["payload"]) };
+  },
+  write: ({ host, port }, name, service) =>
+    JSON.stringify({
+      name: service,
+      id: name,
+      address: host,
+      port,
+      sslPort: null,
+      payload: null,
+      registrationTimeUTC: 0,
+      serviceType: "DYNAMIC",
+      uriSpec: null,
+    }),
+};
+
+/** Finagle's serversets, which Prometheus reads, too. Source: com.twitter.serverset, and Prometheus' discovery/zookeeper. */
+const SERVERSET: EntryFormat = {
+  traffic: "http",
+  prefix: "member_",
+  read(value) {
+    const entry = jsonObject(value);
+    const endpoint = entry?.["serviceEndpoint"];
+    const isAlive = (entry?.["status"] ?? "ALIVE") === "ALIVE";
+    const place = isObject(endpoint) && placeOf(endpoint["host"], endpoint["port"]);
+    return place && isAlive ? { ...place, metadata: NO_METADATA } : undefined;
+  },
+  write: ({ host, port }) =>
+    JSON.stringify({
+      serviceEndpoint: { host, port },
+      additionalEndpoints: {},
+      status: "ALIVE",
+      shard: 0,
+    }),
+};
+
+/** By the names that the command line uses. */
+export const ENTRY_FORMATS = {
+  "grpc-go": GRPC_GO,
+  curator: CURATOR,
+  serverset: SERVERSET,
+  consul: CONSUL_FORMAT,
+  eureka: EUREKA_FORMAT,
+} as const;
+
+export type EntryFormatName = keyof typeof ENTRY_FORMATS;

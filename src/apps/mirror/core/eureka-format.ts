@@ -1,0 +1,84 @@
+import { joinMetadata, partsOfMetadata } from "../../../core/eureka/joined-metadata.ts";
+import type { Metadata } from "../../../core/model/instance.ts";
+import { checkAddress } from "../../../core/model/validate-address.ts";
+import { addressOf, type EntryFormat, isObject, jsonObject, placeOf } from "./stored-instance.ts";
+
+/** What Eureka's clients say of themselves, and Weir has no fields for. */
+const TEXTS = [
+  ...["instanceId", "app", "hostName", "ipAddr", "vipAddress", "secureVipAddress"],
+  ...["homePageUrl", "statusPageUrl", "healthCheckUrl"],
+] as const;
+
+/** Some clients read lists as XML, in which keys are names of elements. */
+const META_KEY = /^[A-Za-z_][A-Za-z0-9._-]*$/;
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** An instance as Eureka lists it, less what changes with time: equal instances have equal texts. */
+export function eurekaText(fields: Fields): string {
+  const metadata = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
+  return JSON.stringify({
+    ...textsIn(fields),
+    status: fields["status"],
+    port: portOf(fields["port"]),
+    securePort: portOf(fields["securePort"]),
+    metadata: Object.fromEntries(metadata.filter(([key]) => key !== "@class").sort()),
+  });
+}
+
+/** Instances of Eureka, with the metadata that they have when they register with Weir's port for Eureka's clients. */
+export const EUREKA_FORMAT: EntryFormat = {
+  traffic: "http",
+  prefix: "",
+  read(value) {
+    const fields = jsonObject(value);
+    if (fields === undefined) return undefined;
+    const [plain, secure] = [portOf(fields["port"]), portOf(fields["securePort"])];
+    const isTls = plain["@enabled"] !== "true";
+    const place = placeOf(hostOf(fields), (isTls ? secure : plain).$);
+    if (place === undefined || (isTls && secure["@enabled"] !== "true")) return undefined;
+    const pairs = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
+    const texts = Object.fromEntries(pairs.map(([key, one]) => [key, String(one)]));
+    const metadata = joinMetadata(texts, textsIn(fields));
+    return { ...place, isTls, metadata, isDown: fields["status"] !== "UP" };
+  },
+  write({ host, port, isTls = false, metadata }, name, service) {
+    const { pairs, text } = partsOfMetadata(metadata);
+    const { metadata: others, ...kept } = jsonObject(text) ?? {};
+    const all = Object.entries({ ...pairs, ...(isObject(others) ? others : {}) });
+    const vip = service.toLowerCase();
+    return eurekaText({
+      ...{ hostName: host, ipAddr: host, vipAddress: vip, secureVipAddress: vip },
+      ...textsIn(kept),
+      ...{ instanceId: name, app: service, status: "UP" },
+      port: { $: isTls ? 80 : port, "@enabled": String(!isTls) },
+      securePort: { $: isTls ? port : 443, "@enabled": String(isTls) },
+      metadata: Object.fromEntries(all.filter(([key]) => META_KEY.test(key))),
+    });
+  },
+};
+
+/** The application of a service of Weir. @param metadata of one of its instances */
+export function eurekaNameOf(service: string, metadata: Metadata): string {
+  const app = jsonObject(partsOfMetadata(metadata).text)?.["app"];
+  return typeof app === "string" ? app : service.toUpperCase();
+}
+
+/** The one that Weir takes when the program registers there: some have host names that no other machine knows. */
+function hostOf({ hostName, ipAddr }: Fields): unknown {
+  const address = addressOf(typeof hostName === "string" ? hostName : "");
+  const isIp = (text: string): boolean => addressOf(text).kind === "ip";
+  return checkAddress(undefined, "", address, isIp) === undefined ? hostName : ipAddr;
+}
+
+function textsIn(fields: Fields): Record<string, string> {
+  const texts = TEXTS.map((name) => [name, fields[name]] as const);
+  return Object.fromEntries(
+    texts.filter((pair): pair is [(typeof TEXTS)[number], string] => typeof pair[1] === "string"),
+  );
+}
+
+function portOf(value: unknown): { readonly $: number; readonly "@enabled": string } {
+  const port = isObject(value) ? value : {};
+  return { $: Number(port["$"]), "@enabled": String(port["@enabled"]) };
+}

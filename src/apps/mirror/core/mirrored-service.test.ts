@@ -1,0 +1,122 @@
+import { expect, test } from "vitest";
+import { anInstance } from "../../../../test/support/builders.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import type { Instance } from "../../../core/model/instance.ts";
+import { ENTRY_FORMATS } from "./entry-formats.ts";
+import {
+  contentOf,
+  endpointsFromStore,
+  entriesForStore,
+  entriesFromWeir,
+  instancesForWeir,
+  type MirroredService,
+  markOf,
+} from "./mirrored-service.ts";
+
+const SHOP: MirroredService = {
+  namespace: "default",
+  service: "orders",
+  path: "shop",
+  registry: "etcd",
+  mark: markOf("", "default", "orders", ""),
+  format: ENTRY_FORMATS["grpc-go"],
+};
+
+function endpoint(id: string, of: Partial<Endpoint> = {}): Endpoint {
+  const state = "healthy" as const;
+  return { ...anInstance({ id }), state, hash: 0n, operatorRevision: 0, ...of };
+}
+
+function at(port: number): Pick<Endpoint, "ports"> {
+  return { ports: [{ name: "grpc", port, protocol: "grpc" }] };
+}
+
+function entry(port: number): string {
+  return JSON.stringify({ Op: 0, Addr: `127.0.0.1:${port}` });
+}
+
+/** The endpoint that a registered instance becomes. */
+function registered({ id, ...instance }: Instance): Endpoint {
+  return endpoint(id, instance);
+}
+
+test.each<{ what: string; endpoints: readonly Endpoint[]; listed: readonly string[] }>([
+  { what: "an instance", endpoints: [endpoint("a")], listed: ["a"] },
+  {
+    what: "a silent one, whose expiry is frozen",
+    endpoints: [endpoint("a", { state: "suspect" })],
+    listed: ["a"],
+  },
+  {
+    what: "none that is unhealthy",
+    endpoints: [endpoint("a", { state: "unhealthy" })],
+    listed: [],
+  },
+  { what: "none that drains", endpoints: [endpoint("a", { state: "draining" })], listed: [] },
+  {
+    what: "none at a socket file",
+    endpoints: [endpoint("a", { address: { kind: "unix", value: "/run/a" } })],
+    listed: [],
+  },
+  {
+    what: "masters, and not their backups",
+    endpoints: [endpoint("a"), endpoint("b", { priority: 1 })],
+    listed: ["a"],
+  },
+  {
+    what: "backups, when no master serves",
+    endpoints: [endpoint("a", { state: "unhealthy" }), endpoint("b", { priority: 1 })],
+    listed: ["b"],
+  },
+  {
+    what: "none without weight, while another one serves",
+    endpoints: [endpoint("a", { weight: 0 }), endpoint("b")],
+    listed: ["b"],
+  },
+])("the other registry lists $what", ({ endpoints, listed }) => {
+  const entries = entriesForStore(SHOP, endpoints, new Map());
+  const names = [...entries].flatMap(([name, value]) => (value === undefined ? [] : [name]));
+  expect(names).toEqual(listed.map((id) => `weir:default.orders:${id}`));
+});
+
+test("clients of gRPC get the port that speaks it", () => {
+  const http = { name: "http", port: 80, protocol: "http1" as const };
+  const both = endpoint("a", { ports: [http, ...at(5_000).ports] });
+  expect([...entriesForStore(SHOP, [both], new Map()).values()]).toEqual([entry(5_000)]);
+});
+
+test("an instance from there is registered once, is known again, and never mirrored back", () => {
+  const entries = new Map([["127.0.0.1:5000", entry(5_000)]]);
+  const wanted = instancesForWeir(SHOP, [], entries);
+  const [instance] = [...wanted.values()];
+  expect(instance).toMatchObject({ id: "etcd:127.0.0.1:5000", health: "healthy", ...at(5_000) });
+  const endpoints = [...wanted.values()].map(registered);
+  expect([...endpointsFromStore(SHOP, endpoints).values()].map(contentOf)).toEqual(
+    [...instancesForWeir(SHOP, endpoints, entries).values()].map(contentOf),
+  );
+  expect(entriesForStore(SHOP, endpoints, entries).size).toBe(0);
+});
+
+test("no mirror reads entries of Weir as news, whichever mesh and service they come from", () => {
+  const own = new Map([[`${SHOP.mark}a`, entry(80)]]);
+  const others = new Map([[`${markOf("other", "default", "orders", "")}b`, entry(81)]]);
+  const entries = new Map([...own, ...others]);
+  expect(instancesForWeir(SHOP, [], entries).size).toBe(0);
+  expect(entriesFromWeir(SHOP, entries)).toEqual(own);
+});
+
+test("a program that registers in both worlds is listed once in each", () => {
+  const [native, entries] = [endpoint("a", at(5_000)), new Map([["x", entry(5_000)]])];
+  expect([...entriesForStore(SHOP, [native], entries).values()]).toEqual([undefined]);
+  expect(instancesForWeir(SHOP, [native], entries).size).toBe(0);
+});
+
+test("names that cannot be ids get one of their own", () => {
+  const entries = new Map([
+    ["a/b", entry(1)],
+    ["[::1]:80", entry(2)],
+  ]);
+  const ids = [...instancesForWeir(SHOP, [], entries).keys()];
+  expect(new Set(ids).size).toBe(2);
+  for (const id of ids) expect(id).toMatch(/^etcd:[0-9a-f]+$/);
+});

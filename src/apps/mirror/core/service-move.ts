@@ -1,0 +1,81 @@
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import { instanceViolations } from "../../../core/model/validate-instance.ts";
+import {
+  foreignEntries,
+  instanceOf,
+  MARK,
+  type MirroredService,
+  ownPlaces,
+  type StoredEntries,
+  textOf,
+} from "./mirrored-service.ts";
+import { addressOf } from "./stored-instance.ts";
+
+/** How far a service has moved to Weir. */
+export interface ServiceMove {
+  readonly service: string;
+  /** Its name in the other registry. */
+  readonly path: string;
+  /** Instances that register with the other registry only. */
+  readonly there: number;
+  /** Instances that register with Weir. */
+  readonly here: number;
+}
+
+/** What becomes of a service that moves. */
+export interface ServicePlan extends ServiceMove {
+  /** How the other registry checks it: `http`, `ttl` and so on. */
+  readonly checks: readonly string[];
+  /** What stays behind or changes, for people. */
+  readonly notes: readonly string[];
+}
+
+type Known = readonly Pick<Endpoint, "address" | "ports" | "metadata">[];
+
+/** Checks that programs cannot register with Weir's Consul API. */
+const OTHER_CHECKS = ["alias", "docker", "h2ping", "os_service", "script", "udp"];
+
+/** Names in a sentence. */
+const MAX_NAMES = 10;
+
+/** @param known Weir's instances of the service */
+export function moveOf(mirrored: MirroredService, known: Known, entries: StoredEntries) {
+  const { service, path } = mirrored;
+  const own = ownPlaces(mirrored, known);
+  const left = foreignEntries(mirrored, entries).filter((entry) => !own.has(textOf(entry)));
+  return { service, path, there: left.length, here: own.size } satisfies ServiceMove;
+}
+
+/** @param known Weir's instances of the service */
+export function planOf(mirrored: MirroredService, known: Known, entries: StoredEntries) {
+  const foreign = foreignEntries(mirrored, entries);
+  const others = [...entries.keys()].filter((name) => !name.startsWith(MARK));
+  const unread = others.length - foreign.length;
+  const down = foreign.filter(({ isDown }) => isDown).length;
+  const checks = [...new Set(foreign.flatMap((entry) => entry.checks ?? []))].sort();
+  const refused = checks.filter((type) => OTHER_CHECKS.includes(type));
+  const violations = foreign.flatMap((entry) => {
+    const isIp = (text: string) => addressOf(text).kind === "ip";
+    const found = instanceViolations(instanceOf(mirrored, entry), "", isIp) ?? [];
+    return found.map(({ description }) => `${entry.name} stays behind: ${description}`);
+  });
+  const notes = [
+    ...(unread > 0 ? [`${unread} without a port, or a proxy: stays behind`] : []),
+    ...violations,
+    ...(down > 0 ? [`${down} fails its checks there: gets no requests`] : []),
+    ...(refused.length > 0 ? [`needs another check than ${refused.join(", ")} in Weir`] : []),
+  ];
+  return { ...moveOf(mirrored, known, entries), checks, notes } satisfies ServicePlan;
+}
+
+/** @param registry `Consul`, for example */
+export function progressText(registry: string, moves: readonly ServiceMove[]): string {
+  const left = moves.filter(({ there }) => there > 0).sort((a, b) => b.there - a.there);
+  const there = left.reduce((sum, move) => sum + move.there, 0);
+  const all = moves.reduce((sum, { here }) => sum + here, there);
+  if (there === 0) return `all instances (${all}) register with Weir, none only with ${registry}`;
+  const names = left.slice(0, MAX_NAMES).map((move) => `${move.path} (${move.there})`);
+  const more = left.length > MAX_NAMES ? ` and ${left.length - MAX_NAMES} more services` : "";
+  const sum = `${there} of ${all} instances still register with ${registry}`;
+  return `${sum}: ${names.join(", ")}${more}`;
+}

@@ -1,0 +1,74 @@
+import {
+  type ClientOptions,
+  type ClientUnaryCall,
+  Metadata,
+  type ServiceError,
+} from "@grpc/grpc-js";
+import { AuthClient, KVClient, LeaseClient, WatchClient } from "../../../../gen/etcd/rpc.ts";
+import type { ChannelAccess } from "../../../../io/grpc/client/channel-access.ts";
+
+/** etcd answers in milliseconds, and gives up by itself after 7 s without a leader. */
+const CALL_TIMEOUT_MS = 8_000;
+
+const CHANNEL: ClientOptions = {
+  "grpc.enable_retries": 0,
+  "grpc.use_local_subchannel_pool": 1,
+  // Detects a vanished server after 15 s. etcd accepts a ping every 5 s.
+  "grpc.keepalive_time_ms": 10_000,
+  "grpc.keepalive_timeout_ms": 5_000,
+  // A folder arrives in one message: some 50,000 entries.
+  "grpc.max_receive_message_length": 16 * 1024 * 1024,
+  "grpc.enable_http_proxy": 0,
+};
+
+/** A user of etcd's own accounts. */
+export interface EtcdUser {
+  readonly name: string;
+  readonly password: string;
+}
+
+type Unary<Request, Response> = (
+  request: Request,
+  metadata: Metadata,
+  options: { deadline: number },
+  callback: (error: ServiceError | null, response: Response) => void,
+) => ClientUnaryCall;
+
+/** One connection to an etcd server. */
+export class EtcdCalls {
+  readonly kv: KVClient;
+  readonly watch: WatchClient;
+  readonly lease: LeaseClient;
+  readonly metadata = new Metadata();
+  readonly #auth: AuthClient;
+
+  /** @throws MeshError when the certificates cannot be used */
+  constructor(address: string, access: ChannelAccess) {
+    const credentials = access.credentials();
+    this.kv = new KVClient(address, credentials, CHANNEL);
+    const sharing = { ...CHANNEL, channelOverride: this.kv.getChannel() };
+    this.watch = new WatchClient(address, credentials, sharing);
+    this.lease = new LeaseClient(address, credentials, sharing);
+    this.#auth = new AuthClient(address, credentials, sharing);
+  }
+
+  /** Lets all later calls show the user's token. */
+  async logIn(user: EtcdUser): Promise<void> {
+    const { token } = await this.call(this.#auth.authenticate.bind(this.#auth), user);
+    this.metadata.set("token", token);
+  }
+
+  call<Request, Response>(method: Unary<Request, Response>, request: Request): Promise<Response> {
+    return new Promise((resolve, reject) => {
+      const deadline = Date.now() + CALL_TIMEOUT_MS;
+      method(request, this.metadata, { deadline }, (error, response) => {
+        if (error === null) resolve(response);
+        else reject(error);
+      });
+    });
+  }
+
+  close(): void {
+    this.kv.close();
+  }
+}

@@ -1,0 +1,205 @@
+import { type ServiceError, status } from "@grpc/grpc-js";
+import { hash64 } from "../../../../core/model/hash.ts";
+import {
+  Compare_CompareTarget,
+  Event_EventType,
+  type KeyValue,
+  type WatchResponse,
+} from "../../../../gen/etcd/rpc.ts";
+import { causeInWords } from "../../../../io/grpc/client/api-error.ts";
+import type { ChannelAccess } from "../../../../io/grpc/client/channel-access.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type {
+  EntryStore,
+  StoreFolder,
+  StoreListener,
+  StoreSession,
+} from "../../ports/entry-store.ts";
+import { EtcdCalls, type EtcdUser } from "./etcd-calls.ts";
+
+/**
+ * How long entries stay when no mirror runs: time for a person to start one again. Readers of etcd connect elsewhere when an
+ * instance has died meanwhile.
+ */
+const LEASE_S = 3_600n;
+const RENEW_MS = 60_000;
+
+export interface EtcdStoreOptions {
+  /** `host:port` of each server; a new session goes to the next one. */
+  readonly servers: readonly string[];
+  readonly access: ChannelAccess;
+  readonly user: EtcdUser | undefined;
+  readonly clock: Clock;
+}
+
+/** etcd, version 3.4 or newer. */
+export function etcdStore(options: EtcdStoreOptions): EntryStore {
+  let sessions = 0;
+  return {
+    open(folders, listener) {
+      const address = options.servers[sessions++ % options.servers.length] ?? "";
+      return new EtcdSession(address, options, folders, listener);
+    },
+  };
+}
+
+class EtcdSession implements StoreSession {
+  readonly #address: string;
+  readonly #options: EtcdStoreOptions;
+  readonly #listener: StoreListener;
+  readonly #calls: EtcdCalls;
+  /** The revision in which each key last changed. */
+  readonly #revisions = new Map<string, bigint>();
+  readonly #cancels: (() => void)[] = [];
+  #isOver = false;
+  #isClosed = false;
+
+  constructor(
+    address: string,
+    options: EtcdStoreOptions,
+    folders: readonly StoreFolder[],
+    listener: StoreListener,
+  ) {
+    this.#address = address;
+    this.#options = options;
+    this.#listener = listener;
+    this.#calls = new EtcdCalls(address, options.access);
+    this.#start(folders).catch((error: unknown) => this.#failed(error));
+  }
+
+  async put(folder: StoreFolder, name: string, value: string): Promise<void> {
+    const key = Buffer.from(`${folder.path}/${name}`);
+    const request = { key, value: Buffer.from(value), lease: leaseOf(folder) };
+    await this.#calls.call(this.#calls.kv.put.bind(this.#calls.kv), request);
+  }
+
+  async remove(folder: StoreFolder, name: string): Promise<void> {
+    const text = `${folder.path}/${name}`;
+    const key = Buffer.from(text);
+    const modRevision = this.#revisions.get(text) ?? 0n;
+    await this.#calls.call(this.#calls.kv.txn.bind(this.#calls.kv), {
+      compare: [
+        {
+          target: Compare_CompareTarget.MOD,
+          key,
+          targetUnion: { $case: "modRevision", value: modRevision },
+        },
+      ],
+      success: [{ request: { $case: "requestDeleteRange", value: { key } } }],
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#release();
+  }
+
+  #release(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    for (const cancel of this.#cancels) cancel();
+    this.#calls.close();
+  }
+
+  async #start(folders: readonly StoreFolder[]): Promise<void> {
+    const { user } = this.#options;
+    if (user !== undefined) await this.#calls.logIn(user);
+    for (const folder of folders) {
+      await this.#keepLease(folder);
+      await this.#follow(folder);
+    }
+  }
+
+  async #follow(folder: StoreFolder): Promise<void> {
+    const range = rangeOf(folder);
+    const { kv, watch, metadata } = this.#calls;
+    const { header, kvs } = await this.#calls.call(kv.range.bind(kv), range);
+    if (this.#isOver) return;
+    const entries = new Map<string, string>();
+    for (const one of kvs) this.#apply(entries, folder, one, false);
+    this.#listener.listed(folder, new Map(entries));
+
+    const stream = watch.watch(metadata);
+    this.#cancels.push(() => stream.cancel());
+    stream.on("error", (error) => this.#failed(error));
+    stream.on("end", () => this.#failed(new Error("the server ended the watch")));
+    stream.on("data", ({ canceled, cancelReason, events }: WatchResponse) => {
+      if (this.#isOver) return;
+      if (canceled) this.#failed(new Error(cancelReason || "the server cancelled the watch"));
+      for (const { type, kv: one } of events)
+        if (one !== undefined) this.#apply(entries, folder, one, type === Event_EventType.DELETE);
+      if (events.length > 0 && !this.#isOver) this.#listener.listed(folder, new Map(entries));
+    });
+    const startRevision = (header?.revision ?? 0n) + 1n;
+    stream.write({
+      requestUnion: { $case: "createRequest", value: { ...range, startRevision } },
+    });
+  }
+
+  #apply(
+    entries: Map<string, string>,
+    { path }: StoreFolder,
+    { key, value, modRevision }: KeyValue,
+    isGone: boolean,
+  ): void {
+    const text = key.toString();
+    const name = text.slice(path.length + 1);
+    if (isGone) {
+      entries.delete(name);
+      this.#revisions.delete(text);
+      return;
+    }
+    entries.set(name, value.toString());
+    this.#revisions.set(text, modRevision);
+  }
+
+  /** All mirrors of a folder share one lease: the entries stay while one of them runs. */
+  async #keepLease(folder: StoreFolder): Promise<void> {
+    if (this.#isOver) return;
+    const { lease } = this.#calls;
+    if (!(await this.#renew(leaseOf(folder)))) {
+      const grant = { ID: leaseOf(folder), TTL: LEASE_S };
+      await this.#calls.call(lease.leaseGrant.bind(lease), grant).catch((error: ServiceError) => {
+        // Another mirror was faster.
+        if (error.code !== status.FAILED_PRECONDITION) throw error;
+      });
+    }
+    const again = (): void =>
+      void this.#keepLease(folder).catch((error: unknown) => this.#failed(error));
+    if (!this.#isOver) this.#cancels.push(this.#options.clock.after(RENEW_MS, again));
+  }
+
+  /** @returns whether the lease exists */
+  #renew(id: bigint): Promise<boolean> {
+    const stream = this.#calls.lease.leaseKeepAlive(this.#calls.metadata);
+    return new Promise((resolve, reject) => {
+      stream.on("error", reject);
+      stream.on("end", () => reject(new Error("the server did not renew the lease")));
+      stream.on("data", ({ TTL }: { readonly TTL: bigint }) => {
+        resolve(TTL > 0n);
+        stream.end();
+      });
+      stream.write({ ID: id });
+    });
+  }
+
+  #failed(error: unknown): void {
+    if (this.#isOver) return;
+    this.#release();
+    const { details = "", message } = error as Partial<ServiceError> & Error;
+    const known = details || message;
+    void this.#options.access.explain(this.#address, known).then((why) => {
+      if (!this.#isClosed) this.#listener.ended(why ?? `${this.#address}: ${causeInWords(known)}`);
+    });
+  }
+}
+
+/** Chosen, not given, so that every mirror finds it. */
+function leaseOf({ path, mark }: StoreFolder): bigint {
+  return BigInt.asUintN(63, hash64(`${path}/${mark}`)) | 1n;
+}
+
+/** All keys that begin with the folder and a slash; `0` is the character after it. */
+function rangeOf({ path }: StoreFolder) {
+  return { key: Buffer.from(`${path}/`), rangeEnd: Buffer.from(`${path}0`) };
+}

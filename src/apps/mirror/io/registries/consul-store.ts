@@ -1,0 +1,182 @@
+import { errorParts } from "../../../../io/error-text.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import { consulText } from "../../core/consul-format.ts";
+import { MARK } from "../../core/mirrored-service.ts";
+import type {
+  ServiceRegistry,
+  StoreFolder,
+  StoreListener,
+  StoreSession,
+} from "../../ports/entry-store.ts";
+import { OwnWrites } from "./own-writes.ts";
+import { MAX_CONNECTIONS, type RegistryAccess, RegistryClient } from "./registry-client.ts";
+
+/** How long entries stay when no mirror runs: time for a person to start one again. */
+const COPY_CHECK = { TTL: "1h", Status: "passing", DeregisterCriticalServiceAfter: "1m" };
+const REPORT_MS = 600_000;
+/** A former mirror may have died nearly an hour ago. */
+const FIRST_REPORT_MS = 10_000;
+
+/** A check that fails and passes in turn must not keep an agent busy. */
+const PAUSE_MS = 200;
+/** More than a pause and an answer. */
+const OLD_ANSWERS_MS = 1_000;
+
+const WAIT = "60s";
+/** With more services than connections, their queries take turns. */
+const SHORT_WAIT = "2s";
+
+/** Consul lists itself. */
+const OWN_SERVICE = "consul";
+
+/** What Weir reads of `/v1/health/service/NAME`. */
+interface HealthEntry {
+  readonly Node: { readonly Node: string; readonly Address: string };
+  readonly Service: {
+    readonly ID: string;
+    readonly Service: string;
+    readonly Kind?: string;
+    readonly Address: string;
+    readonly Port: number;
+    readonly Tags: readonly string[] | null;
+    readonly Meta: Readonly<Record<string, string>> | null;
+  };
+  readonly Checks: readonly { readonly Status: string; readonly Type?: string }[];
+}
+
+/** The services of a Consul datacenter; a folder is a service, and what is written is registered with the agent that is asked. */
+export function consulStore(access: RegistryAccess, clock: Clock): ServiceRegistry {
+  return {
+    async services() {
+      const client = new RegistryClient(access);
+      try {
+        const { json } = await client.get("/v1/catalog/services");
+        return Object.keys(json ?? {}).filter((name) => name !== OWN_SERVICE);
+      } finally {
+        client.close();
+      }
+    },
+    open: (folders, listener) => new ConsulSession(access, clock, folders, listener),
+  };
+}
+
+class ConsulSession implements StoreSession {
+  readonly #client: RegistryClient;
+  readonly #clock: Clock;
+  readonly #listener: StoreListener;
+  readonly #wait: string;
+  readonly #writes: OwnWrites;
+  readonly #answered = new Map<StoreFolder, ReadonlyMap<string, string>>();
+  #cancelReport: () => void = () => undefined;
+  #isOver = false;
+
+  constructor(
+    access: RegistryAccess,
+    clock: Clock,
+    folders: readonly StoreFolder[],
+    listener: StoreListener,
+  ) {
+    this.#client = new RegistryClient(access);
+    this.#clock = clock;
+    this.#listener = listener;
+    this.#writes = new OwnWrites(OLD_ANSWERS_MS, clock);
+    // One connection is left for what is written.
+    this.#wait = folders.length < MAX_CONNECTIONS ? WAIT : SHORT_WAIT;
+    for (const folder of folders)
+      this.#follow(folder).catch((error: unknown) => this.#failed(error));
+    this.#reportIn(FIRST_REPORT_MS);
+  }
+
+  async put(folder: StoreFolder, name: string, value: string): Promise<void> {
+    const body = { ...JSON.parse(value), Name: folder.path, Check: COPY_CHECK };
+    await this.#client.send("PUT", "/v1/agent/service/register", body);
+    this.#wrote(folder, name, value);
+  }
+
+  async remove(folder: StoreFolder, name: string): Promise<void> {
+    const id = encodeURIComponent(name);
+    // Agents confirm the end of what they do not know.
+    await this.#client.get(`/v1/agent/service/${id}`).catch((error: Error) => {
+      const fix = "give the --from with which it was written, or wait an hour";
+      throw new Error(`another agent of Consul may keep it; ${fix} (${error.message})`);
+    });
+    await this.#client.send("PUT", `/v1/agent/service/deregister/${id}`);
+    this.#wrote(folder, name, undefined);
+  }
+
+  close(): void {
+    this.#isOver = true;
+    this.#cancelReport();
+    this.#client.close();
+  }
+
+  async #follow(folder: StoreFolder): Promise<void> {
+    const path = `/v1/health/service/${encodeURIComponent(folder.path)}?wait=${this.#wait}`;
+    let index = 0;
+    while (!this.#isOver) {
+      const { headers, json } = await this.#client.get(`${path}&index=${index}`);
+      if (this.#isOver) return;
+      // What is hidden has not left. Consul says so since 1.11.
+      if (headers["x-consul-results-filtered-by-acls"] === "true")
+        throw new Error(`Consul hides instances of ${folder.path}: allow the token to read them`);
+      const next = Number(headers["x-consul-index"]);
+      // Consul begins again after it was restored. Source: developer.hashicorp.com/consul/api-docs/features/blocking.
+      index = next >= index ? next : 0;
+      this.#answered.set(folder, new Map((json as HealthEntry[]).map(entryOf)));
+      this.#list(folder);
+      await new Promise<void>((resolve) => this.#clock.after(PAUSE_MS, resolve));
+    }
+  }
+
+  #wrote(folder: StoreFolder, name: string, value: string | undefined): void {
+    this.#writes.add(folder, name, value);
+    if (!this.#isOver) this.#list(folder);
+  }
+
+  #list(folder: StoreFolder): void {
+    const entries = this.#writes.over(folder, this.#answered.get(folder) ?? new Map());
+    this.#listener.listed(folder, entries);
+  }
+
+  #reportIn(delayMs: number): void {
+    this.#cancelReport = this.#clock.after(delayMs, () => {
+      void this.#report();
+      this.#reportIn(REPORT_MS);
+    });
+  }
+
+  /** Tells Consul that a mirror still looks after the copies. */
+  async #report(): Promise<void> {
+    const names = [...this.#answered.values()].flatMap((entries) => [...entries.keys()]);
+    for (const id of names.filter((name) => name.startsWith(MARK))) {
+      const path = `/v1/agent/check/pass/${encodeURIComponent(`service:${id}`)}`;
+      // Another agent's, or just removed: its end is news by itself.
+      await this.#client.send("PUT", path).catch(() => undefined);
+    }
+  }
+
+  #failed(error: unknown): void {
+    if (this.#isOver) return;
+    this.close();
+    this.#listener.ended(errorParts(error).message);
+  }
+}
+
+function entryOf({ Node, Service, Checks }: HealthEntry): [name: string, text: string] {
+  const { ID, Port, Address } = Service;
+  const fields = {
+    ...{ ID, Port, Address: Address || Node.Address },
+    ...{ Tags: Service.Tags ?? [], Meta: Service.Meta ?? {} },
+  };
+  const isCritical = Checks.some(({ Status }) => Status === "critical");
+  // A copy that no mirror has reported differs from what is wanted, and is written again.
+  if (ID.startsWith(MARK))
+    return [ID, consulText({ ...fields, ...(isCritical && { IsCritical: true }) })];
+  const types = Checks.map(({ Type = "" }) => Type).filter(Boolean);
+  const foreign = {
+    ...{ Name: Service.Service, Kind: Service.Kind ?? "", Checks: [...new Set(types)].sort() },
+    IsCritical: isCritical,
+  };
+  // IDs are unique at one agent only.
+  return [`${ID}@${Node.Node}`, consulText({ ...fields, ...foreign })];
+}

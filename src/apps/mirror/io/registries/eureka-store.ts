@@ -1,0 +1,169 @@
+import { errorParts } from "../../../../io/error-text.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import { eurekaText } from "../../core/eureka-format.ts";
+import type {
+  ServiceRegistry,
+  StoreFolder,
+  StoreListener,
+  StoreSession,
+} from "../../ports/entry-store.ts";
+import { OwnWrites } from "./own-writes.ts";
+import { type RegistryAccess, RegistryClient } from "./registry-client.ts";
+
+/** Servers keep their answers for up to 30 s anyway. */
+const ASK_MS = 5_000;
+
+/** As all clients do: servers stop removing instances when they hear fewer heartbeats than they expect. */
+const RENEW_MS = 30_000;
+/** How long copies stay when no mirror runs: as long as those in Weir. */
+const LEASE_S = 300;
+
+/** How long a server may still answer what it answered before a change. */
+const OLD_ANSWERS_MS = 60_000;
+
+type Instance = Readonly<Record<string, unknown>>;
+
+/** The applications of a Eureka server; each is a folder. */
+export function eurekaStore(access: RegistryAccess, clock: Clock): ServiceRegistry {
+  return {
+    async services() {
+      const client = new RegistryClient(access);
+      try {
+        return [...(await applications(client)).keys()];
+      } finally {
+        client.close();
+      }
+    },
+    open: (folders, listener) => new EurekaSession(access, clock, folders, listener),
+  };
+}
+
+class EurekaSession implements StoreSession {
+  readonly #client: RegistryClient;
+  readonly #clock: Clock;
+  readonly #folders: readonly StoreFolder[];
+  readonly #listener: StoreListener;
+  readonly #writes: OwnWrites;
+  #listed: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map();
+  #cancelRenewal: () => void = () => undefined;
+  #isOver = false;
+
+  constructor(
+    access: RegistryAccess,
+    clock: Clock,
+    folders: readonly StoreFolder[],
+    listener: StoreListener,
+  ) {
+    this.#client = new RegistryClient(access);
+    this.#clock = clock;
+    this.#folders = folders;
+    this.#listener = listener;
+    this.#writes = new OwnWrites(OLD_ANSWERS_MS, clock);
+    this.#follow().catch((error: unknown) => this.#failed(error));
+    this.#renewInTime();
+  }
+
+  async put(folder: StoreFolder, name: string, value: string): Promise<void> {
+    const instance = {
+      ...JSON.parse(value),
+      dataCenterInfo: {
+        "@class": "com.netflix.appinfo.InstanceInfo$DefaultDataCenterInfo",
+        name: "MyOwn",
+      },
+      leaseInfo: { renewalIntervalInSecs: RENEW_MS / 1_000, durationInSecs: LEASE_S },
+    };
+    await this.#client.send("POST", `/apps/${encodeURIComponent(folder.path)}`, { instance });
+    this.#wrote(folder, name, value);
+  }
+
+  async remove(folder: StoreFolder, name: string): Promise<void> {
+    await this.#client.send("DELETE", pathOf(folder, name)).catch((error: unknown) => {
+      if (!isNotFound(error)) throw error;
+    });
+    this.#wrote(folder, name, undefined);
+  }
+
+  close(): void {
+    this.#isOver = true;
+    this.#cancelRenewal();
+    this.#client.close();
+  }
+
+  async #follow(): Promise<void> {
+    while (!this.#isOver) {
+      this.#listed = await applications(this.#client);
+      if (this.#isOver) return;
+      for (const folder of this.#folders) this.#listener.listed(folder, this.#entriesOf(folder));
+      await new Promise<void>((resolve) => this.#clock.after(ASK_MS, resolve));
+    }
+  }
+
+  #wrote(folder: StoreFolder, name: string, value: string | undefined): void {
+    this.#writes.add(folder, name, value);
+    if (!this.#isOver) this.#listener.listed(folder, this.#entriesOf(folder));
+  }
+
+  #entriesOf(folder: StoreFolder): ReadonlyMap<string, string> {
+    return this.#writes.over(folder, this.#listed.get(folder.path) ?? new Map());
+  }
+
+  #renewInTime(): void {
+    this.#cancelRenewal = this.#clock.after(RENEW_MS, () => {
+      void this.#renew();
+      this.#renewInTime();
+    });
+  }
+
+  async #renew(): Promise<void> {
+    for (const folder of this.#folders)
+      for (const name of this.#entriesOf(folder).keys()) {
+        if (!name.startsWith(folder.mark)) continue;
+        // One that the server has forgotten is missing from its next list, and written again.
+        await this.#client.send("PUT", pathOf(folder, name)).catch((error: unknown) => {
+          if (isNotFound(error)) this.#writes.forget(folder, name);
+        });
+      }
+  }
+
+  #failed(error: unknown): void {
+    if (this.#isOver) return;
+    this.close();
+    this.#listener.ended(errorParts(error).message);
+  }
+}
+
+/** The texts of all instances, by application and id. */
+async function applications(client: RegistryClient): Promise<Map<string, Map<string, string>>> {
+  const { json } = await client.get("/apps/");
+  const answer = json as { applications: { application: Application | readonly Application[] } };
+  return new Map(
+    listOf(answer.applications.application).map(({ name, instance }) => [
+      name,
+      new Map(listOf(instance).map((one) => [idOf(one), eurekaText(one)])),
+    ]),
+  );
+}
+
+interface Application {
+  readonly name: string;
+  readonly instance: Instance | readonly Instance[];
+}
+
+/** Some servers write a list of one as the one. */
+function listOf<One>(value: One | readonly One[] | undefined): readonly One[] {
+  if (value === undefined) return [];
+  return Array.isArray(value) ? value : [value as One];
+}
+
+/** Old clients have no instance id. */
+function idOf({ instanceId, hostName }: Instance): string {
+  return String(instanceId ?? hostName);
+}
+
+function pathOf({ path }: StoreFolder, name: string): string {
+  return `/apps/${encodeURIComponent(path)}/${encodeURIComponent(name)}`;
+}
+
+function isNotFound(error: unknown): boolean {
+  return error instanceof Error && "code" in error && error.code === "INSTANCE_NOT_FOUND";
+}

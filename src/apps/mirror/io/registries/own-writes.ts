@@ -1,0 +1,44 @@
+import type { Clock } from "../../../../ports/clock.ts";
+import type { StoreFolder } from "../../ports/entry-store.ts";
+
+interface Write {
+  /** `undefined` for what was removed. */
+  readonly value: string | undefined;
+  readonly untilMs: number;
+}
+
+/** What a session wrote a moment ago, and a registry's answers may not show yet. */
+export class OwnWrites {
+  readonly #holdMs: number;
+  readonly #clock: Clock;
+  readonly #writes = new Map<StoreFolder, Map<string, Write>>();
+
+  /** @param holdMs how old an answer may be */
+  constructor(holdMs: number, clock: Clock) {
+    this.#holdMs = holdMs;
+    this.#clock = clock;
+  }
+
+  /** @param value `undefined` for a removal */
+  add(folder: StoreFolder, name: string, value: string | undefined): void {
+    const writes = this.#writes.get(folder) ?? new Map<string, Write>();
+    this.#writes.set(folder, writes);
+    writes.set(name, { value, untilMs: this.#clock.nowMs() + this.#holdMs });
+  }
+
+  forget(folder: StoreFolder, name: string): void {
+    this.#writes.get(folder)?.delete(name);
+  }
+
+  /** @returns the entries as they are after these writes */
+  over(folder: StoreFolder, answered: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+    const entries = new Map(answered);
+    const writes = this.#writes.get(folder) ?? new Map<string, Write>();
+    for (const [name, { value, untilMs }] of writes) {
+      if (untilMs < this.#clock.nowMs()) writes.delete(name);
+      else if (value === undefined) entries.delete(name);
+      else entries.set(name, value);
+    }
+    return entries;
+  }
+}

@@ -1,0 +1,98 @@
+import { Agent, request } from "undici";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { errorParts } from "../../../../io/error-text.ts";
+import type { ClientCertificates } from "../../../../ports/certificates.ts";
+
+/** The API of another registry. */
+export interface RegistryAccess {
+  /** For people. */
+  readonly name: string;
+  /** Without secrets, and without a slash at its end. */
+  readonly url: string;
+  /** `undefined` trusts the system's CAs. */
+  readonly certificates: ClientCertificates | undefined;
+  /** Asked for each request, so that a replaced secret takes effect. */
+  readonly headers: () => Readonly<Record<string, string>>;
+}
+
+export interface RegistryAnswer {
+  /** `undefined` for an empty answer, or one that is no JSON. */
+  readonly json: unknown;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
+}
+
+/** Consul lets a client have 200, and two mirrors may run for a moment. */
+export const MAX_CONNECTIONS = 80;
+
+/** Longer than any query waits for news. */
+const ANSWER_MS = 90_000;
+
+/** A list of 100,000 instances. */
+const MAX_ANSWER_BYTES = 256 * 1_024 ** 2;
+
+/** Of an error's text. */
+const QUOTED_CHARACTERS = 200;
+
+type Method = "GET" | "PUT" | "POST" | "DELETE";
+
+/** Asks one registry, until it is closed. */
+export class RegistryClient {
+  readonly #access: RegistryAccess;
+  readonly #connections: Agent;
+
+  constructor(access: RegistryAccess) {
+    const { ca, cert, key } = access.certificates?.current() ?? {};
+    this.#access = access;
+    this.#connections = new Agent({
+      connections: MAX_CONNECTIONS,
+      headersTimeout: ANSWER_MS,
+      bodyTimeout: ANSWER_MS,
+      maxResponseSize: MAX_ANSWER_BYTES,
+      connect: { ...(ca && { ca }), ...(cert && key && { cert, key }) },
+    });
+  }
+
+  get(path: string): Promise<RegistryAnswer> {
+    return this.send("GET", path);
+  }
+
+  /** @throws MeshError when there is no answer, or one above 299 */
+  async send(method: Method, path: string, content?: unknown): Promise<RegistryAnswer> {
+    const { url, headers } = this.#access;
+    const body = content === undefined ? null : JSON.stringify(content);
+    const answer = await request(`${url}${path}`, {
+      ...{ method, body, dispatcher: this.#connections },
+      headers: { accept: "application/json", "content-type": "application/json", ...headers() },
+    })
+      .then(async (given) => ({ ...given, text: await given.body.text() }))
+      .catch((error: unknown) => {
+        const { code, message } = errorParts(error);
+        const fix = /CERT|SIGNATURE/.test(code) ? "; name its CA with --from-ca" : "";
+        throw this.#error("UNREACHABLE", `does not answer: ${message}${fix}`);
+      });
+    const { statusCode, text } = answer;
+    if (statusCode >= 200 && statusCode < 300)
+      return { headers: answer.headers, json: parsed(text) };
+    const why = `answers ${statusCode}: ${text.trim().slice(0, QUOTED_CHARACTERS)}`;
+    if (statusCode === 401 || statusCode === 403) throw this.#error("PERMISSION_DENIED", why);
+    throw this.#error(statusCode === 404 ? "INSTANCE_NOT_FOUND" : "UNREACHABLE", why);
+  }
+
+  /** Ends what is under way. */
+  close(): void {
+    void this.#connections.destroy();
+  }
+
+  #error(code: "UNREACHABLE" | "PERMISSION_DENIED" | "INSTANCE_NOT_FOUND", why: string): MeshError {
+    const { name, url } = this.#access;
+    return new MeshError(code, `${name} at ${url} ${why}`);
+  }
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,161 @@
+import { connect, type Socket } from "node:net";
+import type { Clock } from "../../../../ports/clock.ts";
+import { int, JuteReader } from "./jute.ts";
+
+/** The server forgets the session, which owns nothing, after this silence. */
+const SESSION_MS = 10_000;
+const PING_MS = 3_000;
+
+/** The server answers each ping: after this silence it is gone. */
+const SILENCE_MS = 8_000;
+
+/** For the first answer: a server that is just starting accepts connections, and forgets some of them. */
+const OPENING_MS = 3_000;
+
+/** A server's default limit is 1 MB; a folder of 100,000 entries needs four. */
+const MAX_MESSAGE_BYTES = 16 * 1024 * 1024;
+
+const PING = { xid: -2, type: 11 };
+const EVENT_XID = -1;
+const CLOSE = -11;
+
+/** Error codes that callers handle. Source: KeeperException.Code. */
+export const NO_NODE = -101;
+export const BAD_VERSION = -103;
+export const NODE_EXISTS = -110;
+
+/** A request that the server refused. */
+export class ZookeeperError extends Error {
+  override readonly name = "ZookeeperError";
+  readonly code: number;
+
+  constructor(code: number) {
+    super(`ZooKeeper refused a request with code ${code}`);
+    this.code = code;
+  }
+}
+
+interface Call {
+  resolve(answer: JuteReader): void;
+  reject(error: Error): void;
+}
+
+export interface ConnectionListener {
+  /** A watched node or its children changed: ZooKeeper tells that once for each watch. */
+  changed(path: string): void;
+  /** Called once, as the last; not after `close`. */
+  ended(error: Error): void;
+}
+
+/** One session with a ZooKeeper server, which ends with its connection. */
+export class ZookeeperConnection {
+  readonly #socket: Socket;
+  readonly #clock: Clock;
+  readonly #listener: ConnectionListener;
+  readonly #calls = new Map<number, Call>();
+  #received: Buffer = Buffer.alloc(0);
+  #isOpen = false;
+  #isOver = false;
+  #xid = 0;
+  #cancelPing: () => void = () => undefined;
+
+  /** @param server `host:port` */
+  constructor(server: string, clock: Clock, listener: ConnectionListener) {
+    this.#clock = clock;
+    this.#listener = listener;
+    const colon = server.lastIndexOf(":");
+    const host = server.slice(0, colon).replace(/^\[|\]$/g, "");
+    this.#socket = connect({ host, port: Number(server.slice(colon + 1)), noDelay: true });
+    this.#socket.setTimeout(OPENING_MS, () => this.#end(new Error("the server is silent")));
+    this.#socket.on("error", (error) => this.#end(error));
+    this.#socket.on("close", () => this.#end(new Error("the server closed the connection")));
+    this.#socket.on("data", (bytes) => this.#read(bytes));
+    // Protocol 0, no change seen, a new session without a password.
+    this.#send([int(0), Buffer.alloc(8), int(SESSION_MS), Buffer.alloc(8), int(0)]);
+    this.#ping();
+  }
+
+  /** @throws ZookeeperError, or another Error when the connection is lost */
+  call(type: number, ...fields: readonly Buffer[]): Promise<JuteReader> {
+    return new Promise((resolve, reject) => {
+      if (this.#isOver) {
+        reject(new Error("the connection to ZooKeeper is closed"));
+        return;
+      }
+      const xid = ++this.#xid;
+      this.#calls.set(xid, { resolve, reject });
+      this.#send([int(xid), int(type), ...fields]);
+    });
+  }
+
+  close(): void {
+    if (this.#isOver) return;
+    this.#send([int(++this.#xid), int(CLOSE)]);
+    this.#release(new Error("the connection to ZooKeeper was closed"));
+    this.#socket.end();
+  }
+
+  #ping(): void {
+    this.#cancelPing = this.#clock.after(PING_MS, () => {
+      this.#send([int(PING.xid), int(PING.type)]);
+      this.#ping();
+    });
+  }
+
+  #send(fields: readonly Buffer[]): void {
+    const message = Buffer.concat(fields);
+    this.#socket.write(Buffer.concat([int(message.length), message]));
+  }
+
+  #read(bytes: Buffer): void {
+    this.#received = Buffer.concat([this.#received, bytes]);
+    try {
+      while (!this.#isOver && this.#received.length >= 4) {
+        const length = this.#received.readInt32BE();
+        if (length < 0 || length > MAX_MESSAGE_BYTES) throw new RangeError("is this ZooKeeper?");
+        if (this.#received.length < 4 + length) return;
+        const message = new JuteReader(this.#received.subarray(4, 4 + length));
+        this.#received = this.#received.subarray(4 + length);
+        if (this.#isOpen) this.#take(message);
+        // The first message only tells the session's id and time limit.
+        else this.#socket.setTimeout(SILENCE_MS);
+        this.#isOpen = true;
+      }
+    } catch (error) {
+      this.#end(new Error("the server sent what cannot be read", { cause: error }));
+    }
+  }
+
+  #take(message: JuteReader): void {
+    const xid = message.int();
+    // The number of the server's last change.
+    message.skip(8);
+    const code = message.int();
+    if (xid === EVENT_XID) {
+      // The kind of event, and the state of the session.
+      message.skip(8);
+      const path = message.text();
+      // Later, so that answers that came before it are read first.
+      setImmediate(() => this.#isOver || this.#listener.changed(path));
+      return;
+    }
+    const call = this.#calls.get(xid);
+    this.#calls.delete(xid);
+    if (code === 0) call?.resolve(message);
+    else call?.reject(new ZookeeperError(code));
+  }
+
+  #end(error: Error): void {
+    if (this.#isOver) return;
+    this.#release(error);
+    this.#socket.destroy();
+    this.#listener.ended(error);
+  }
+
+  #release(error: Error): void {
+    this.#isOver = true;
+    this.#cancelPing();
+    for (const { reject } of this.#calls.values()) reject(error);
+    this.#calls.clear();
+  }
+}

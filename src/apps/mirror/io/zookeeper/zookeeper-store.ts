@@ -1,0 +1,175 @@
+import type { Clock } from "../../../../ports/clock.ts";
+import type {
+  EntryStore,
+  StoreFolder,
+  StoreListener,
+  StoreSession,
+} from "../../ports/entry-store.ts";
+import { flag, int, text } from "./jute.ts";
+import {
+  BAD_VERSION,
+  NO_NODE,
+  NODE_EXISTS,
+  ZookeeperConnection,
+  ZookeeperError,
+} from "./zookeeper-connection.ts";
+
+/** Source: ZooDefs.OpCode. */
+const CREATE = 1;
+const DELETE = 2;
+const GET_DATA = 4;
+const SET_DATA = 5;
+const GET_CHILDREN = 8;
+
+const ANY_VERSION = -1;
+
+/** Every client may do everything, as with Curator and Finagle by default. Source: ZooDefs.Ids.OPEN_ACL_UNSAFE. */
+const OPEN = Buffer.concat([int(1), int(31), text("world"), text("anyone")]);
+
+/** Neither ephemeral nor numbered: the entries of a mirror that dies would all vanish at once. */
+const PERSISTENT = int(0);
+
+/** Four numbers of eight bytes stand before the version of a node's content. Source: zookeeper.jute, Stat. */
+const BEFORE_VERSION = 32;
+
+/** What is known of a folder. */
+interface Followed {
+  readonly folder: StoreFolder;
+  readonly entries: Map<string, string>;
+  hasNews: boolean;
+  isReading: boolean;
+}
+
+/** ZooKeeper, version 3.8 or newer. @param servers `host:port` of each; a new session goes to the next one */
+export function zookeeperStore(servers: readonly string[], clock: Clock): EntryStore {
+  let sessions = 0;
+  return {
+    open(folders, listener) {
+      const server = servers[sessions++ % servers.length] ?? "";
+      return new ZookeeperSession(server, clock, folders, listener);
+    },
+  };
+}
+
+class ZookeeperSession implements StoreSession {
+  readonly #connection: ZookeeperConnection;
+  readonly #listener: StoreListener;
+  readonly #folders: readonly Followed[];
+  /** The version of each node's content, by path. */
+  readonly #versions = new Map<string, number>();
+  #isOver = false;
+
+  constructor(
+    server: string,
+    clock: Clock,
+    folders: readonly StoreFolder[],
+    listener: StoreListener,
+  ) {
+    this.#listener = listener;
+    this.#folders = folders.map((folder) => {
+      return { folder, entries: new Map(), hasNews: false, isReading: false };
+    });
+    this.#connection = new ZookeeperConnection(server, clock, {
+      changed: (path) => this.#changed(path),
+      ended: (error) => this.#failed(new Error(`${server}: ${error.message}`)),
+    });
+    for (const followed of this.#folders) this.#read(followed);
+  }
+
+  async put({ path }: StoreFolder, name: string, value: string): Promise<void> {
+    const node = text(`${path}/${name}`);
+    if (await this.#isNew(this.#connection.call(CREATE, node, text(value), OPEN, PERSISTENT)))
+      return;
+    await this.#connection.call(SET_DATA, node, text(value), int(ANY_VERSION));
+  }
+
+  async remove({ path }: StoreFolder, name: string): Promise<void> {
+    const node = `${path}/${name}`;
+    const version = int(this.#versions.get(node) ?? ANY_VERSION);
+    await unless([NO_NODE, BAD_VERSION], this.#connection.call(DELETE, text(node), version));
+  }
+
+  close(): void {
+    this.#isOver = true;
+    this.#connection.close();
+  }
+
+  async #isNew(created: Promise<unknown>): Promise<boolean> {
+    return (await unless([NODE_EXISTS], created)) !== undefined;
+  }
+
+  /** A folder's own path, or that of an entry, whose value must be read again. */
+  #changed(path: string): void {
+    for (const followed of this.#folders) {
+      const { folder, entries } = followed;
+      const isEntry = path.startsWith(`${folder.path}/`);
+      if (isEntry) entries.delete(path.slice(folder.path.length + 1));
+      if (isEntry || path === folder.path) this.#read(followed);
+    }
+  }
+
+  #read(followed: Followed): void {
+    followed.hasNews = true;
+    if (followed.isReading) return;
+    followed.isReading = true;
+    this.#readAll(followed).catch((error: unknown) => this.#failed(error));
+  }
+
+  async #readAll(followed: Followed): Promise<void> {
+    const { folder, entries } = followed;
+    while (followed.hasNews) {
+      followed.hasNews = false;
+      const names = new Set(await this.#children(folder.path));
+      for (const name of entries.keys()) {
+        if (names.has(name)) continue;
+        entries.delete(name);
+        this.#versions.delete(`${folder.path}/${name}`);
+      }
+      const unread = [...names].filter((name) => !entries.has(name));
+      await Promise.all(unread.map((name) => this.#readEntry(followed, name)));
+    }
+    followed.isReading = false;
+    if (!this.#isOver) this.#listener.listed(folder, new Map(entries));
+  }
+
+  /** Creates the folder where it is missing, because only what exists can be watched for children. */
+  async #children(path: string): Promise<string[]> {
+    const list = () => this.#connection.call(GET_CHILDREN, text(path), flag(true));
+    const known = await unless([NO_NODE], list());
+    if (known !== undefined) return known.texts();
+    const parts = path.split("/").slice(1);
+    for (const [i] of parts.entries()) {
+      const parent = text(`/${parts.slice(0, i + 1).join("/")}`);
+      await this.#isNew(this.#connection.call(CREATE, parent, text(""), OPEN, PERSISTENT));
+    }
+    return (await list()).texts();
+  }
+
+  async #readEntry({ folder, entries }: Followed, name: string): Promise<void> {
+    const node = `${folder.path}/${name}`;
+    const answer = await unless([NO_NODE], this.#connection.call(GET_DATA, text(node), flag(true)));
+    if (answer === undefined) return;
+    entries.set(name, answer.text());
+    answer.skip(BEFORE_VERSION);
+    this.#versions.set(node, answer.int());
+  }
+
+  #failed(error: unknown): void {
+    if (this.#isOver) return;
+    this.close();
+    this.#listener.ended(error instanceof Error ? error.message : String(error));
+  }
+}
+
+/** @returns `undefined` when the server refused the call with one of these codes */
+async function unless<Value>(
+  codes: readonly number[],
+  answer: Promise<Value>,
+): Promise<Value | undefined> {
+  try {
+    return await answer;
+  } catch (error) {
+    if (error instanceof ZookeeperError && codes.includes(error.code)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,115 @@
+import { expect, test } from "vitest";
+import { FakeClock } from "../../test/support/fake-clock.ts";
+import { MeshError } from "../core/model/mesh-error.ts";
+import { localInstances } from "../data-plane/local-instances.ts";
+import { instanceSchema } from "../data-plane/settings-schema.ts";
+import type { ControlPlaneApi, DrainReport, PendingReason } from "../ports/control-plane-api.ts";
+import { drainInstance } from "./drain-instance.ts";
+import type { RegistrationStatus } from "./local-registration.ts";
+
+const settings = [instanceSchema.parse({ service: "orders", id: "o-1", port: 80 })];
+const [local] = localInstances(settings, "default", {
+  region: "",
+  zone: "",
+  subZone: "",
+}).instances;
+
+const SAFE: DrainReport = { outcome: "safe", pending: [], waitedMs: 0, agentCount: 1 };
+
+function waitsFor(...reasons: readonly PendingReason[]): DrainReport {
+  const pending = reasons.map((reason) => ({ agentId: "a", reason, detail: "" }));
+  return { ...SAFE, outcome: "deadline", pending };
+}
+
+/** Drains with scripted answers, one per call. Every call but the last takes its whole deadline. */
+async function drained(
+  answers: readonly (DrainReport | MeshError)[],
+  status: RegistrationStatus = "registered",
+) {
+  const clock = new FakeClock();
+  const asked: string[] = [];
+  const generation = status === "starting" ? 0 : 1;
+  const view = {
+    key: "default/orders/o-1",
+    registrationId: "p1",
+    generation,
+    health: "healthy",
+  } as const;
+  const plane = {
+    get connection() {
+      return {
+        isConnected: true,
+        address: `replica-${asked.length + 1}`,
+        replicaId: "",
+        problem: "",
+      };
+    },
+    instances: () => [{ ...view, status, detail: "", reason: "" }],
+  };
+  const openApi = (address: string) =>
+    ({
+      async drain({ registrationId }, deadlineMs) {
+        asked.push(`${registrationId} at ${address}`);
+        const answer = answers[asked.length - 1] ?? waitsFor("in-flight");
+        if (answer instanceof MeshError) throw answer;
+        if (answer.outcome === "deadline") clock.advance(deadlineMs);
+        return answer;
+      },
+      close: () => undefined,
+    }) as Partial<ControlPlaneApi> as ControlPlaneApi;
+  if (local === undefined) throw new Error("the instance is wrong");
+  let isOver = false;
+  const report = drainInstance(plane, local, { clock, openApi }, 5_000).finally(() => {
+    isOver = true;
+  });
+  while (!isOver) {
+    await new Promise((resolve) => setImmediate(resolve));
+    clock.advance(50);
+  }
+  return { report: await report, asked, waitedMs: clock.nowMs() };
+}
+
+const away = new MeshError("UNREACHABLE", "connection refused");
+
+test.each([
+  {
+    what: "no agent uses the instance",
+    answers: [waitsFor("in-flight"), SAFE],
+    calls: 2,
+    outcome: "safe",
+  },
+  {
+    what: "no other instance can take its requests",
+    answers: [waitsFor("last-endpoint")],
+    calls: 1,
+    outcome: "deadline",
+  },
+  {
+    what: "another replica answers after the first one went away",
+    answers: [away, SAFE],
+    calls: 2,
+    outcome: "safe",
+  },
+  {
+    what: "the control plane refuses",
+    answers: [new MeshError("PERMISSION_DENIED", "no")],
+    calls: 1,
+    outcome: undefined,
+  },
+])("a drain ends when $what", async ({ answers, calls, outcome }) => {
+  const { report, asked } = await drained(answers);
+  expect(report?.outcome).toBe(outcome);
+  expect(asked).toEqual(["p1 at replica-1", "p1 at replica-2"].slice(0, calls));
+});
+
+test("a drain ends when its time is over, and reports which agents still use the instance", async () => {
+  const { report } = await drained([]);
+  expect(report?.pending).toMatchObject([{ reason: "in-flight" }]);
+});
+
+test.each(["starting", "superseded", "evicted"] as const)(
+  "no drain is requested for an instance that is %s",
+  async (status) => {
+    expect(await drained([SAFE], status)).toMatchObject({ report: undefined, asked: [] });
+  },
+);

@@ -1,0 +1,206 @@
+import type { LocalInstance } from "../../client/local-instance.ts";
+import { LOOPBACK } from "../../client/own-address.ts";
+import type { ServedReport } from "../../core/balancing/load-report.ts";
+import { ServedLoad, type ServedRequest } from "../../core/balancing/served-load.ts";
+import { invariant } from "../../core/model/invariant.ts";
+import { serviceKey } from "../../core/model/names.ts";
+import {
+  type AttemptEnd,
+  outcomeOfAttempt,
+  outcomeOfStatus,
+} from "../../core/resilience/outcome.ts";
+import { spokenOn } from "../../core/routing/port-choice.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type {
+  AttemptLimits,
+  AttemptListener,
+  AttemptTarget,
+  Exchange,
+  ExchangeHandler,
+  ReasonFlag,
+  SeenFailure,
+} from "../../ports/exchange.ts";
+import type { AccessLog } from "../telemetry/access-log.ts";
+import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
+import { FAILURES } from "./proxied-request.ts";
+import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
+
+export interface InboundPathOptions {
+  readonly clock: Clock;
+  readonly accessLog: AccessLog;
+  readonly connectTimeoutMs: number;
+  /** Writes spans of requests. Default: none are written. */
+  readonly tracing?: Tracing | undefined;
+}
+
+/** Long, because callers have timeouts of their own, which break off a request here as well. */
+const IDLE_TIMEOUT_MS = 3_600_000;
+
+/** Failures after which a caller may ask another instance. */
+const SEEN_AS: { readonly [End in AttemptEnd]?: SeenFailure } = {
+  "connect-failed": "not-sent",
+  "pool-full": "not-sent",
+  refused: "not-sent",
+  reset: "broken",
+};
+
+/**
+ * Hands requests from other machines to the program of one local instance, and reports its load, which no single client
+ * knows. Timeouts, retries and the choice of another instance are left to the callers' agents.
+ */
+export class InboundPath implements ExchangeHandler {
+  readonly program: LocalInstance;
+  readonly limits: AttemptLimits;
+  readonly clock: Clock;
+  readonly accessLog: AccessLog;
+  readonly served: ServedLoad;
+  readonly tracing: Tracing | undefined;
+  #targets: ProgramTargets;
+  #inFlight = 0;
+
+  /** @param program with one port: the one on which the program itself listens, on this machine */
+  constructor(program: LocalInstance, options: InboundPathOptions) {
+    const { clock, accessLog, connectTimeoutMs, tracing } = options;
+    this.program = program;
+    this.clock = clock;
+    this.accessLog = accessLog;
+    this.tracing = tracing;
+    this.served = new ServedLoad(clock.nowMs());
+    this.limits = {
+      connectTimeoutMs,
+      idleTimeoutMs: IDLE_TIMEOUT_MS,
+      maxConnectionsPerEndpoint: DEFAULT_MAX_IN_FLIGHT,
+    };
+    this.#targets = targetsOf(program, LOOPBACK);
+  }
+
+  /** @param host the loopback address on which the program listens; 127.0.0.1 at first */
+  programIsAt(host: string): void {
+    this.#targets = targetsOf(this.program, host);
+  }
+
+  handle(exchange: Exchange): void {
+    const { traffic, path } = exchange;
+    if (traffic === "tcp") {
+      exchange.reject(405, "BR", `This is the port of ${this.program.key}, and no proxy.`);
+      return;
+    }
+    this.#inFlight += 1;
+    const request = new InboundRequest(this, exchange);
+    if (this.#inFlight > DEFAULT_MAX_IN_FLIGHT) {
+      request.attemptEnded("pool-full", 0, `${DEFAULT_MAX_IN_FLIGHT} requests are in flight`);
+      return;
+    }
+    const target = this.#targets[traffic];
+    const route = { path, strippedPrefix: "" };
+    request.sentTo(target);
+    exchange.attempt(target, this.limits, route, Number.POSITIVE_INFINITY, request);
+  }
+
+  /** No host is known here, so that tunnels are refused. */
+  protocolOf(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
+  ended(): void {
+    this.#inFlight -= 1;
+  }
+
+  /** Shared by all requests. */
+  readonly report = (status: number): ServedReport =>
+    this.served.report(this.clock.nowMs(), outcomeOfStatus(status));
+}
+
+type ProgramTargets = Readonly<Record<"http" | "grpc", AttemptTarget>>;
+
+function targetsOf(program: LocalInstance, host: string): ProgramTargets {
+  const [port] = program.instance.ports;
+  invariant(port !== undefined, `${program.key} has a port`);
+  const target = {
+    address: { kind: "ip", value: host },
+    port: port.port,
+    // No namespace is empty, so this is no other endpoint's key.
+    key: `/inbound/${program.key}/${host}`,
+  } as const;
+  return {
+    http: { ...target, protocol: spokenOn(port, "http") },
+    grpc: { ...target, protocol: spokenOn(port, "grpc") },
+  };
+}
+
+/** One request on its way to the program. */
+class InboundRequest implements AttemptListener {
+  readonly wantsReport = false;
+  readonly ownReport: (status: number) => ServedReport;
+  readonly #path: InboundPath;
+  readonly #exchange: Exchange;
+  readonly #served: ServedRequest;
+  readonly #trace: RequestTrace | undefined;
+
+  constructor(path: InboundPath, exchange: Exchange) {
+    this.#path = path;
+    this.#exchange = exchange;
+    this.#served = path.served.begin(path.clock.nowMs());
+    this.ownReport = path.report;
+    this.#trace = path.tracing?.begin(exchange, "server", this.#served.startedAtMs);
+    if (this.#trace === undefined) return;
+    const { namespace, service } = path.program.instance;
+    this.#trace.service = serviceKey(namespace, service);
+  }
+
+  get traceparent(): string | undefined {
+    return this.#trace?.traceparent;
+  }
+
+  sentTo(target: AttemptTarget): void {
+    this.#trace?.attemptBegan(this.#path.program.instance.id, target, this.#served.startedAtMs);
+  }
+
+  /** The caller reads it. */
+  reported(): void {}
+
+  responseBegan(): void {}
+
+  attemptEnded(end: AttemptEnd, status: number, detail: string): void {
+    const { served, clock } = this.#path;
+    const nowMs = clock.nowMs();
+    const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
+    const elapsedMs = nowMs - this.#served.startedAtMs;
+    this.#trace?.attemptEnded(end, status, nowMs);
+    served.end(this.#served, outcomeOfAttempt(end, status, timeoutMs, elapsedMs), nowMs);
+    this.#path.ended();
+    if (end === "responded") {
+      this.#end(status, undefined, nowMs);
+      return;
+    }
+    const failure = FAILURES[end];
+    if (failure.status > 0) {
+      const { key } = this.#path.program;
+      const message = `${failure.status}: ${failure.what}: ${key}: ${detail}. ${failure.advice}`;
+      this.#exchange.reject(failure.status, failure.reason, message, SEEN_AS[end]);
+    }
+    this.#end(failure.status || status, failure.reason, nowMs);
+  }
+
+  #end(status: number, reason: ReasonFlag | undefined, nowMs: number): void {
+    this.#trace?.ended(status, reason, nowMs);
+    const { accessLog, program } = this.#path;
+    if (!accessLog.wants(status, reason)) return;
+    const { method, host, path, bytesRelayed: bytes } = this.#exchange;
+    const { namespace, service, id } = program.instance;
+    accessLog.record({
+      isInbound: true,
+      method,
+      host,
+      path,
+      service: serviceKey(namespace, service),
+      endpoint: id,
+      status,
+      bytes,
+      durationMs: nowMs - this.#served.startedAtMs,
+      attempts: 1,
+      reason,
+      traceparent: this.#exchange.header("traceparent"),
+    });
+  }
+}

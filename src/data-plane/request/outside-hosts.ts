@@ -1,0 +1,60 @@
+import type { Endpoint } from "../../core/model/endpoint.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../core/model/instance.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../../core/model/names.ts";
+import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
+
+/** Programs use few hosts. Beyond this the oldest entry is dropped, which loses only its statistics. */
+const MAX_HOSTS = 200;
+
+const HTTP_PORT = 80;
+
+/** Cannot collide with a service's key, because names are never empty. */
+const OUTSIDE = "outside/" as ServiceKey;
+
+/** Timeouts and retries are left to the program that sends the request. */
+const SETTINGS: ServiceSettings = {
+  policy: "random",
+  connectTimeoutMs: 30_000,
+  requestTimeoutMs: Number.POSITIVE_INFINITY,
+  idleTimeoutMs: 3_600_000,
+  retryAttempts: 0,
+  maxConnectionsPerEndpoint: 1_000,
+};
+
+/** Hosts outside the mesh, each represented as a service whose only instance is the host itself. */
+export class OutsideHosts {
+  readonly #hosts = new Map<string, UpstreamService>();
+
+  /** @param authority `example.com`, `example.com:8080` or `[::1]:80`. */
+  get(authority: string): UpstreamService {
+    const known = this.#hosts.get(authority);
+    if (known !== undefined) return known;
+    const upstream = new UpstreamService(OUTSIDE, SETTINGS);
+    upstream.update([endpointAt(authority)]);
+    const [oldest] = this.#hosts.keys();
+    if (this.#hosts.size >= MAX_HOSTS && oldest !== undefined) this.#hosts.delete(oldest);
+    this.#hosts.set(authority, upstream);
+    return upstream;
+  }
+}
+
+function endpointAt(authority: string): Endpoint {
+  const [, name = authority, portText = ""] = /^(.*?)(?::(\d+))?$/.exec(authority) ?? [];
+  const port = portText === "" ? HTTP_PORT : Number(portText);
+  return {
+    id: authority as InstanceId,
+    registrationId: "outside" as RegistrationId,
+    address: { kind: "hostname", value: name.replace(/^\[|\]$/g, "") },
+    ports: [
+      { name: "http", port, protocol: "http1" },
+      { name: "tunnel", port, protocol: "tcp" },
+    ],
+    weight: 1,
+    priority: 0,
+    locality: NO_LOCALITY,
+    metadata: NO_METADATA,
+    state: "healthy",
+    hash: 0n,
+    operatorRevision: 0,
+  };
+}

@@ -1,0 +1,238 @@
+import type { Protocol } from "../../core/model/instance.ts";
+import { serviceKey } from "../../core/model/names.ts";
+import type { Random } from "../../core/model/random.ts";
+import {
+  isRefusedHost,
+  matchHost,
+  matchRoute,
+  type RouteMatch,
+  type RouteTable,
+} from "../../core/routing/match.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Exchange, ExchangeHandler } from "../../ports/exchange.ts";
+import type { AccessLog } from "../telemetry/access-log.ts";
+import type { Tracing } from "../telemetry/request-trace.ts";
+import type { Ejections } from "../upstream/ejections.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+import { TrustedProxies } from "./client-address.ts";
+import type { OutsideHosts } from "./outside-hosts.ts";
+import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
+import type { Sessions } from "./sessions.ts";
+
+/** Finds services by name. */
+export interface ServiceLookup {
+  /** @returns `undefined` until the service's endpoints are known. */
+  lookup(namespace: string, service: string): UpstreamService | undefined;
+  /** Subscribes if needed. Resolves with `undefined` when no answer comes in time. */
+  waitFor(
+    namespace: string,
+    service: string,
+    timeoutMs: number,
+  ): Promise<UpstreamService | undefined>;
+}
+
+/** Bounds memory when endpoints hang: 10,000 requests with 64 KiB of body are 640 MB. */
+export const DEFAULT_MAX_IN_FLIGHT = 10_000;
+
+/** How long a service's first request waits for its endpoints: two round trips and a reconnect. */
+export const SERVICE_WAIT_MS = 2_000;
+
+export interface RequestPathOptions {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly table: ServiceLookup;
+  readonly routes: RouteTable;
+  readonly accessLog: AccessLog;
+  readonly ejections: Ejections;
+  /** Limit for the whole agent, including requests that wait. Default: 10,000. */
+  readonly maxInFlight?: number;
+  /** Proxies whose X-Forwarded-For is trusted. Default: none. */
+  readonly trustedProxies?: TrustedProxies;
+  /** Keeps clients at their endpoints. Default: policies with sessions balance without them. */
+  readonly sessions?: Sessions | undefined;
+  /** Writes spans of requests. Default: none are written. */
+  readonly tracing?: Tracing | undefined;
+  /** Forwards requests of local programs to hosts outside the mesh. Default: such requests are rejected. */
+  readonly outside?: OutsideHosts | undefined;
+}
+
+/** Local programs can reach the network themselves, so forwarding their requests gives them no new access. */
+const THIS_MACHINE = new TrustedProxies(["127.0.0.0/8", "::1/128"]);
+
+/**
+ * Takes each request through the agent: finds its route and its service, and applies the limit of requests in
+ * flight. `ProxiedRequest` does the rest: it picks an endpoint, sends, records the outcome and retries.
+ */
+export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly accessLog: AccessLog;
+  readonly ejections: Ejections;
+  readonly trustedProxies: TrustedProxies;
+  readonly sessions: Sessions | undefined;
+  readonly tracing: Tracing | undefined;
+  readonly #table: ServiceLookup;
+  readonly #routes: RouteTable;
+  readonly #maxInFlight: number;
+  readonly #outside: OutsideHosts | undefined;
+  #inFlight = 0;
+  /** Requests in flight whose service is not known yet. */
+  #waiting = 0;
+
+  constructor(options: RequestPathOptions) {
+    this.clock = options.clock;
+    this.random = options.random;
+    this.accessLog = options.accessLog;
+    this.ejections = options.ejections;
+    this.trustedProxies = options.trustedProxies ?? new TrustedProxies([]);
+    this.sessions = options.sessions;
+    this.tracing = options.tracing;
+    this.#table = options.table;
+    this.#routes = options.routes;
+    this.#outside = options.outside;
+    this.#maxInFlight = options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT;
+  }
+
+  /** Requests that were accepted and have not ended. */
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  handle(exchange: Exchange): void {
+    const nowMs = this.clock.nowMs();
+    this.#inFlight += 1;
+
+    const { traffic, host, path, isForAnyHost } = exchange;
+    const outside = isForAnyHost === true ? this.#outsideOf(exchange) : undefined;
+    if (outside !== undefined) {
+      const request = new ProxiedRequest(this, exchange, undefined, nowMs);
+      if (this.#hasRoom(outside.stats.inFlight)) request.start(outside, nowMs);
+      else request.fail(503, "UO", `Too many requests to ${host} are in flight: retry later.`);
+      return;
+    }
+    const route =
+      traffic === "tcp" ? matchHost(this.#routes, host) : matchRoute(this.#routes, host, path);
+    const request = new ProxiedRequest(this, exchange, route, nowMs);
+    if (route === undefined) {
+      this.#refuse(request, exchange);
+      return;
+    }
+
+    // Unknown services are subscribed to on their first request, so only that one waits.
+    const service = this.#table.lookup(route.namespace, route.service);
+
+    // Checked before waiting, because waiting requests use memory as well.
+    const ownInFlight = service === undefined ? this.#waiting : service.stats.inFlight;
+    if (!this.#hasRoom(ownInFlight)) {
+      request.fail(503, "UO", tooMany(route, ownInFlight, this.#maxInFlight));
+      return;
+    }
+
+    if (service === undefined) this.#wait(request, route);
+    else request.start(service, nowMs);
+  }
+
+  async protocolOf(host: string): Promise<Protocol | undefined> {
+    const route = matchHost(this.#routes, host);
+    if (route === undefined) return undefined;
+    const { namespace, service } = route;
+    const found =
+      this.#table.lookup(namespace, service) ??
+      (await this.#table.waitFor(namespace, service, SERVICE_WAIT_MS));
+    // HTTP for unknown services: HTTP clients show the error message, while most hide why a tunnel was refused.
+    return found?.protocol ?? "http1";
+  }
+
+  /** Checked before path prefixes, which apply to requests to the agent itself and not to those through it. */
+  #outsideOf({ host, clientAddress }: Exchange): UpstreamService | undefined {
+    if (this.#outside === undefined || !THIS_MACHINE.trusts(clientAddress)) return undefined;
+    return matchHost(this.#routes, host) === undefined ? this.#outside.get(host) : undefined;
+  }
+
+  ended(): void {
+    this.#inFlight -= 1;
+  }
+
+  /** Says why there is no route. */
+  #refuse(request: ProxiedRequest, exchange: Exchange): void {
+    const { host, path, isForAnyHost } = exchange;
+    // Not 404, which a program would take for the answer of the host that it asked.
+    if (isForAnyHost === true) request.fail(502, "NR", outsideMesh(host));
+    else if (isRefusedHost(this.#routes, host, path)) request.fail(403, "BR", foreignHost(host));
+    else request.fail(404, "NR", noRoute(exchange));
+  }
+
+  /**
+   * A service may have as many requests in flight as the agent has free slots. So one that hangs takes at most
+   * half of them, the next one a quarter, and there is always room for others.
+   * Source: Choudhury and Hahne, Dynamic queue length thresholds for shared-memory packet switches, 1998.
+   */
+  #hasRoom(ownInFlight: number): boolean {
+    return ownInFlight <= this.#maxInFlight - this.#inFlight;
+  }
+
+  #wait(request: ProxiedRequest, route: RouteMatch): void {
+    this.#waiting += 1;
+    const found = this.#table.waitFor(route.namespace, route.service, SERVICE_WAIT_MS);
+    found
+      .finally(() => {
+        this.#waiting -= 1;
+      })
+      .then(
+        (service) => {
+          if (service === undefined) request.fail(404, "NR", unknownService(route));
+          else request.start(service, this.clock.nowMs());
+        },
+        (error: unknown) => request.fail(503, "UH", `The service cannot be looked up: ${error}.`),
+      );
+  }
+}
+
+function tooMany(
+  { namespace, service }: RouteMatch,
+  ownInFlight: number,
+  maxInFlight: number,
+): string {
+  return (
+    `${ownInFlight} requests to ${serviceKey(namespace, service)} are in flight, and this agent has no room for more of them ` +
+    `(${maxInFlight} in all): the service is slower than its requests come; look at its instances, and retry later.`
+  );
+}
+
+function noRoute({ host, path }: Exchange): string {
+  return (
+    `No route for host "${host}" and path "${path.slice(0, 200)}": use SERVICE.weir or ` +
+    "SERVICE.NAMESPACE.weir as the host, or add a route with this pathPrefix to the agent's configuration."
+  );
+}
+
+/** Protects against web pages that point their own domain at this agent. */
+function foreignHost(host: string): string {
+  const name = nameOf(host);
+  return (
+    `This agent's routes do not answer to the name "${name}", because any web page could give it to this machine: ` +
+    `use an IP address or localhost, or add the name to the agent's settings: routeHosts: ["${name}"]`
+  );
+}
+
+function nameOf(host: string): string {
+  return host.replace(/:\d+$/, "");
+}
+
+/** The agent connects to instances only, so that its clients cannot reach the rest of the network through it. */
+function outsideMesh(host: string): string {
+  const name = nameOf(host);
+  return (
+    `"${name}" is not a service of the mesh (SERVICE.weir or SERVICE.NAMESPACE.weir), and this agent connects to nothing else. ` +
+    `Name it in no_proxy, so that programs ask it without this agent: no_proxy=${name}`
+  );
+}
+
+function unknownService({ namespace, service }: RouteMatch): string {
+  const key = serviceKey(namespace, service);
+  return (
+    `Service ${key} is not known: no answer about it within ${SERVICE_WAIT_MS} ms. ` +
+    `Check the name with "weir services -n ${namespace}", or register an instance: ` +
+    `weir register ${service} HOST:PORT -n ${namespace}`
+  );
+}

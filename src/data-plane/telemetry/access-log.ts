@@ -1,0 +1,55 @@
+import { withoutQuery } from "../../core/routing/request-target.ts";
+import { readTraceparent } from "../../core/telemetry/traceparent.ts";
+import type { ReasonFlag } from "../../ports/exchange.ts";
+import type { Log } from "../../ports/log.ts";
+import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
+import type { RequestTap } from "./request-tap.ts";
+
+/** Which requests are logged. `errors` are those with a flag or a 5xx status. */
+export const ACCESS_LOG_MODES = ["off", "errors", "all"] as const;
+
+export type AccessLogMode = (typeof ACCESS_LOG_MODES)[number];
+
+/** Writes one line per request, and shows requests to programs that tap them. */
+export class AccessLog {
+  readonly #log: Log;
+  readonly #mode: AccessLogMode;
+  readonly #tap: RequestTap | undefined;
+
+  /**
+   * @param mode off by default: a line costs more than the rest of a request
+   * @param tap default: requests cannot be tapped
+   */
+  constructor(log: Log, mode: AccessLogMode = "off", tap?: RequestTap) {
+    this.#log = log;
+    this.#mode = mode;
+    this.#tap = tap;
+  }
+
+  /** Whether a request that ended like this is recorded. Ask before building the record. */
+  wants(status: number, reason: ReasonFlag | undefined): boolean {
+    return this.#tap?.isOpen === true || this.#logs(status, reason);
+  }
+
+  record(entry: AccessRecord): void {
+    if (this.#tap?.isOpen === true) this.#tap.record(entry);
+    if (this.#logs(entry.status, entry.reason)) this.#write(entry);
+  }
+
+  #logs(status: number, reason: ReasonFlag | undefined): boolean {
+    if (this.#mode === "off") return false;
+    return this.#mode === "all" || hasFailed(status, reason);
+  }
+
+  #write(entry: AccessRecord): void {
+    const { method, host, service, endpoint, status, bytes, attempts } = entry;
+    const path = withoutQuery(entry.path);
+    const ms = Math.round(entry.durationMs * 1_000) / 1_000;
+    const flags = flagsOf(entry);
+    const { traceId, spanId } = readTraceparent(entry.traceparent) ?? {};
+    const about = { method, host, path, service, endpoint, status, bytes, ms, attempts, flags };
+    const fields = { ...about, traceId, spanId };
+    if (this.#log.request === undefined) this.#log.info(fields, "request");
+    else this.#log.request(fields, "request");
+  }
+}

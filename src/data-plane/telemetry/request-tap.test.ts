@@ -1,0 +1,105 @@
+import { beforeEach, expect, test } from "vitest";
+import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { serviceKey } from "../../core/model/names.ts";
+import { AccessLog } from "./access-log.ts";
+import type { AccessRecord } from "./access-record.ts";
+import { RequestTap } from "./request-tap.ts";
+
+const ORDERS = serviceKey("default", "orders");
+const ALL = { service: ORDERS, onlyFailed: false };
+const FAILED = { service: ORDERS, onlyFailed: true };
+
+let clock: FakeClock;
+let tap: RequestTap;
+let log: AccessLog;
+let lines: object[];
+
+beforeEach(() => {
+  clock = new FakeClock();
+  tap = new RequestTap(clock);
+  lines = [];
+  const keep = (fields: object) => void lines.push(fields);
+  log = new AccessLog({ debug: keep, info: keep, warn: keep, error: keep }, "errors", tap);
+});
+
+/** As the request path does. */
+function passes(status = 200, more: Partial<AccessRecord> = {}): void {
+  if (!log.wants(status, more.reason)) return;
+  log.record({
+    isInbound: false,
+    method: "GET",
+    host: "orders.weir",
+    path: "/a?token=secret",
+    service: ORDERS,
+    endpoint: "o-1",
+    status,
+    bytes: 12,
+    durationMs: 3,
+    attempts: 1,
+    reason: undefined,
+    traceparent: "",
+    ...more,
+  });
+}
+
+test("shows what passes between two looks, without queries", () => {
+  passes();
+  const first = tap.look(ALL, undefined);
+  expect(first).toEqual({ sequence: 0, leftOut: 0, requests: [] });
+  passes(200, { isInbound: true });
+  passes(503, { reason: "UF", attempts: 2, endpoint: undefined });
+  passes(200, { service: serviceKey("shop", "orders") });
+  const second = tap.look(ALL, first.sequence);
+  const about = { atMs: clock.wallMs(), method: "GET", path: "/a", durationMs: 3 };
+  const well = { endpoint: "o-1", status: 200, attempts: 1, flags: "", isFailed: false };
+  const failed = { endpoint: "", status: 503, attempts: 2, flags: "UF,RX", isFailed: true };
+  expect(second.requests).toEqual([
+    { ...about, ...well, direction: "in" },
+    { ...about, ...failed, direction: "out" },
+  ]);
+  expect(tap.look(ALL, second.sequence).requests).toEqual([]);
+});
+
+test("many requests do not push out the failed ones, and are counted", () => {
+  tap.look(ALL, undefined);
+  passes(500);
+  for (let i = 0; i < 1_000; i++) passes();
+  const { leftOut, requests } = tap.look(ALL, 0);
+  expect(requests).toHaveLength(101);
+  expect(requests[0]).toMatchObject({ status: 500 });
+  expect(leftOut).toBe(900);
+});
+
+test("several programs look at one service, each from where it was", () => {
+  tap.look(ALL, undefined);
+  tap.look(FAILED, undefined);
+  passes();
+  const { sequence } = tap.look(ALL, undefined);
+  passes(500);
+  const seen = (after: number) => tap.look(ALL, after).requests.map(({ status }) => status);
+  expect(seen(0)).toEqual([200, 500]);
+  expect(seen(sequence)).toEqual([500]);
+  expect(tap.look(FAILED, 0)).toMatchObject({ sequence: 1, requests: [{ status: 500 }] });
+});
+
+test("nothing is recorded once no program looks, and the log stays as it is set", () => {
+  tap.look(ALL, undefined);
+  passes();
+  passes(500);
+  expect(lines).toMatchObject([{ status: 500 }]);
+  clock.advance(5_001);
+  passes();
+  expect(tap.isOpen).toBe(false);
+  expect(log.wants(200, undefined)).toBe(false);
+  // A program that was suspended goes on where the agent begins anew.
+  expect(tap.look(ALL, 2)).toEqual({ sequence: 0, leftOut: 0, requests: [] });
+});
+
+test("too many services at once are refused", () => {
+  const look = (i: number) => tap.look({ ...ALL, service: serviceKey("n", `s${i}`) }, undefined);
+  for (let i = 0; i < 20; i++) look(i);
+  expect(() => look(20)).toThrow("end another tap first");
+  look(0);
+  clock.advance(5_001);
+  look(20);
+});

@@ -1,0 +1,191 @@
+import { expect, test } from "vitest";
+import { FakeClock } from "../../../test/support/fake-clock.ts";
+import type { AttemptEnd } from "../../core/resilience/outcome.ts";
+import type { AttemptTarget, Exchange } from "../../ports/exchange.ts";
+import type { FinishedSpan } from "../../ports/span-writer.ts";
+import { Tracing } from "./request-trace.ts";
+
+const TRACE = "0af7651916cd43dd8448eb211c80319c";
+const CALLER = "b7ad6b7169203331";
+
+const TARGET: AttemptTarget = {
+  address: { kind: "ip", value: "10.0.0.1" },
+  port: 8080,
+  protocol: "http1",
+  key: "",
+};
+
+const EXCHANGE: Exchange = {
+  traffic: "http",
+  method: "GET",
+  host: "orders.weir:80",
+  path: "/x?secret=1",
+  clientAddress: "",
+  canReplay: true,
+  bytesRelayed: 0,
+  traceparent: `00-${TRACE}-${CALLER}-01`,
+  header: () => "",
+  attempt() {},
+  reject() {},
+};
+
+/** Ids count up: the first span has the id `1`. */
+function aTracing(rate = 0, random = 0.5) {
+  const spans: FinishedSpan[] = [];
+  let last = 0;
+  const newId = () => {
+    last += 1;
+    return String(last);
+  };
+  const writer = {
+    newTraceId: () => "new",
+    newSpanId: newId,
+    write: (span: FinishedSpan) => void spans.push(span),
+    stop: async () => undefined,
+  };
+  const clock = new FakeClock();
+  return { spans, tracing: new Tracing({ writer, clock, random: () => random, rate }) };
+}
+
+/** The span of a request with one attempt. */
+function spanOf(
+  more: Partial<Exchange>,
+  { end = "responded", status = 200, kind = "client" }: Partial<Ended> = {},
+): FinishedSpan | undefined {
+  const { spans, tracing } = aTracing();
+  const trace = tracing.begin({ ...EXCHANGE, ...more }, kind, 0);
+  trace?.attemptBegan("o-1", TARGET, 1);
+  trace?.attemptEnded(end, status, 2);
+  trace?.ended(status, undefined, 2);
+  expect(spans).toHaveLength(1);
+  return spans[0];
+}
+
+interface Ended {
+  readonly end: AttemptEnd;
+  readonly status: number;
+  readonly kind: "client" | "server";
+}
+
+test("a request with one attempt is one span, whose id the endpoint gets", () => {
+  const { spans, tracing } = aTracing();
+  const trace = tracing.begin(EXCHANGE, "client", 10);
+  if (trace !== undefined) trace.service = "default/orders";
+  trace?.attemptBegan("o-1", TARGET, 11);
+  expect(trace?.traceparent).toBe(`00-${TRACE}-1-01`);
+  trace?.attemptEnded("responded", 200, 15);
+  trace?.ended(200, undefined, 15);
+  const [span] = spans;
+  expect(spans).toHaveLength(1);
+  expect(span).toMatchObject({ traceId: TRACE, spanId: "1", parentId: CALLER, name: "GET" });
+  expect((span?.endedAtWallMs ?? 0) - (span?.startedAtWallMs ?? 0)).toBe(5);
+  expect(span?.attributes).toEqual({
+    "http.request.method": "GET",
+    "http.response.status_code": 200,
+    "url.full": "http://orders.weir:80/x",
+    "server.address": "orders.weir",
+    "server.port": 80,
+    "network.peer.address": "10.0.0.1",
+    "network.peer.port": 8080,
+    "weir.service": "default/orders",
+    "weir.endpoint": "o-1",
+  });
+});
+
+test("after a retry the first attempt keeps its id, below a new span for the request", () => {
+  const { spans, tracing } = aTracing();
+  const trace = tracing.begin(EXCHANGE, "client", 10);
+  trace?.attemptBegan("o-1", TARGET, 10);
+  trace?.attemptEnded("reset", 0, 11);
+  trace?.attemptBegan("o-2", TARGET, 11);
+  expect(trace?.traceparent).toBe(`00-${TRACE}-3-01`);
+  trace?.attemptEnded("timed-out", 0, 12);
+  trace?.ended(504, "UT", 13);
+  expect(spans).toMatchObject([
+    {
+      spanId: "1",
+      parentId: "2",
+      isParentRemote: false,
+      attributes: { "weir.endpoint": "o-1", "error.type": "reset" },
+    },
+    { spanId: "3", parentId: "2", attributes: { "http.request.resend_count": 1 } },
+    {
+      spanId: "2",
+      parentId: CALLER,
+      isParentRemote: true,
+      isError: true,
+      attributes: {
+        "http.response.status_code": 504,
+        "error.type": "timed-out",
+        "weir.reason": "UT",
+      },
+    },
+  ]);
+});
+
+test("a request without an endpoint is a span, too", () => {
+  const { spans, tracing } = aTracing();
+  tracing.begin(EXCHANGE, "client", 0)?.ended(404, "NR", 0);
+  expect(spans).toMatchObject([
+    { isError: true, attributes: { "error.type": "404", "weir.reason": "NR" } },
+  ]);
+});
+
+test.each<Partial<Ended> & { error: string | undefined }>([
+  { status: 404, error: "404" },
+  { status: 404, kind: "server", error: undefined },
+  { status: 500, kind: "server", error: "500" },
+  { end: "client-gone", status: 0, error: undefined },
+  { end: "connect-failed", status: 0, error: "connect-failed" },
+])("$kind with $end and status $status is the error $error", ({ error, ...ended }) => {
+  const span = spanOf({}, ended);
+  expect(span?.attributes["error.type"]).toBe(error);
+  expect(span?.isError).toBe(error !== undefined);
+});
+
+test("a method of the client's own is no new name", () => {
+  const span = spanOf({ method: "PURGE" });
+  expect(span).toMatchObject({
+    name: "HTTP",
+    attributes: { "http.request.method": "_OTHER", "http.request.method_original": "PURGE" },
+  });
+});
+
+test.each([
+  { grpcStatus: 0, kind: "client", code: "OK", error: undefined },
+  { grpcStatus: 5, kind: "client", code: "NOT_FOUND", error: "NOT_FOUND" },
+  { grpcStatus: 5, kind: "server", code: "NOT_FOUND", error: undefined },
+  { grpcStatus: 14, kind: "server", code: "UNAVAILABLE", error: "UNAVAILABLE" },
+] as const)("a $kind's call that ends with $code", ({ grpcStatus, kind, code, error }) => {
+  const call = { traffic: "grpc", method: "POST", path: "/shop.Orders/Get", grpcStatus } as const;
+  const span = spanOf(call, { kind });
+  expect(span?.name).toBe("shop.Orders/Get");
+  expect(span?.attributes).toMatchObject({
+    "rpc.system.name": "grpc",
+    "rpc.method": "shop.Orders/Get",
+    "rpc.status_code": code,
+  });
+  expect(span?.attributes["error.type"]).toBe(error);
+});
+
+test.each([
+  { what: "not sampled", traceparent: `00-${TRACE}-${CALLER}-00` },
+  { what: "invalid", traceparent: "nonsense" },
+  { what: "of a connection, which has no headers", traceparent: undefined },
+])("a request that is $what is not traced, whatever the rate", ({ traceparent }) => {
+  const { tracing } = aTracing(1);
+  const { traceparent: _, ...without } = EXCHANGE;
+  const exchange = traceparent === undefined ? without : { ...without, traceparent };
+  expect(tracing.begin(exchange, "client", 0)).toBeUndefined();
+});
+
+test("the rate decides how many requests without a caller's trace begin one", () => {
+  const exchange = { ...EXCHANGE, traceparent: "" };
+  expect(aTracing(0, 0).tracing.begin(exchange, "client", 0)).toBeUndefined();
+  expect(aTracing(0.1, 0.1).tracing.begin(exchange, "client", 0)).toBeUndefined();
+  const { spans, tracing } = aTracing(0.1, 0.09);
+  const trace = tracing.begin(exchange, "client", 0);
+  expect(trace?.traceparent).toBe("00-new-1-03");
+  trace?.ended(200, undefined, 1);
+  expect(spans).toMatchObject([{ traceId: "new", parentId: "" }]);
+});

@@ -1,0 +1,24 @@
+import { expect, test } from "vitest";
+import { equalLoads } from "../../../test/support/loads.ts";
+import { ServiceStats } from "./service-stats.ts";
+
+test("cancelled attempts count, but not in the latency", () => {
+  const stats = new ServiceStats();
+  for (let i = 0; i < 4; i++) stats.begin();
+  stats.end("success", 5);
+  stats.end("failure", 7);
+  stats.end("cancelled", 9_000);
+  expect([stats.begun, stats.succeeded, stats.failed, stats.cancelled, stats.inFlight]).toEqual([
+    4, 1, 1, 1, 1,
+  ]);
+  expect([stats.latency.count, stats.latency.sumMs]).toEqual([2, 12]);
+});
+
+test("counts each endpoint separately", () => {
+  const stats = new ServiceStats();
+  const [a, b] = equalLoads(2);
+  if (a === undefined || b === undefined) throw new Error("two loads expected");
+  stats.of(a).begin();
+  expect(stats.of(a).begun).toBe(1);
+  expect(stats.of(b).begun).toBe(0);
+});

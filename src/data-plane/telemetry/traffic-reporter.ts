@@ -1,0 +1,99 @@
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import { splitServiceKey } from "../../core/model/names.ts";
+import type { EndpointTraffic, ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+import type { AttemptStats, ServiceStats } from "./service-stats.ts";
+
+/** Counts that were told already. */
+interface Told {
+  succeeded: number;
+  failed: number;
+  cancelled: number;
+  readonly latency: Uint32Array;
+  readonly latencySumMs: number;
+}
+
+interface ToldOfService {
+  ended: number;
+  retries: number;
+  unavailable: number;
+  /** Those that may have left since, with requests that were not told yet. */
+  readonly loads: ReadonlySet<EndpointLoad>;
+}
+
+/** Tells what happened since it was asked last, from counters that only grow: requests cost nothing more. */
+export class TrafficReporter {
+  readonly #services = new WeakMap<UpstreamService, ToldOfService>();
+  readonly #endpoints = new WeakMap<AttemptStats, Told>();
+
+  /**
+   * @param source the service on whose behalf the requests were sent; `""` when it is not known
+   * @returns services with requests since the last call, or in flight
+   */
+  take(services: Iterable<UpstreamService>, source: string): ServiceTraffic[] {
+    const report: ServiceTraffic[] = [];
+    for (const service of services) {
+      const traffic = this.#of(service, source);
+      if (traffic !== undefined) report.push(traffic);
+    }
+    return report;
+  }
+
+  #of(service: UpstreamService, source: string): ServiceTraffic | undefined {
+    const { stats, key } = service;
+    const former = this.#services.get(service) ?? NOTHING;
+    const { retries, unavailable } = stats;
+    const ended = endedOf(stats);
+    if (ended === former.ended && stats.inFlight === 0 && unavailable === former.unavailable) {
+      return undefined;
+    }
+    const loads = new Set([...service.loads, ...service.retired]);
+    this.#services.set(service, { ended, retries, unavailable, loads });
+    return {
+      ...splitServiceKey(key),
+      source,
+      endpoints: this.#endpointsOf(new Set([...loads, ...former.loads]), stats),
+      retries: retries - former.retries,
+      unavailable: unavailable - former.unavailable,
+    };
+  }
+
+  #endpointsOf(loads: ReadonlySet<EndpointLoad>, stats: ServiceStats): EndpointTraffic[] {
+    return [...loads].flatMap((load) => this.#endpoint(load, stats.of(load)) ?? []);
+  }
+
+  #endpoint(load: EndpointLoad, stats: AttemptStats): EndpointTraffic | undefined {
+    const { succeeded, failed, cancelled } = stats;
+    const { counts, sumMs: latencySumMs } = stats.latency;
+    const former = this.#endpoints.get(stats);
+    const isSilent = endedOf(stats) === (former === undefined ? 0 : endedOf(former));
+    if (isSilent && load.inFlight === 0 && load.ejection === undefined) return undefined;
+    this.#endpoints.set(stats, {
+      succeeded,
+      failed,
+      cancelled,
+      latency: counts.slice(),
+      latencySumMs,
+    });
+    return {
+      id: load.endpoint.id,
+      succeeded: succeeded - (former?.succeeded ?? 0),
+      failed: failed - (former?.failed ?? 0),
+      cancelled: cancelled - (former?.cancelled ?? 0),
+      latency: counts.map((count, i) => count - (former?.latency[i] ?? 0)),
+      latencySumMs: latencySumMs - (former?.latencySumMs ?? 0),
+      inFlight: load.inFlight,
+      ejectedBy: load.ejection === undefined ? 0 : 1,
+    };
+  }
+}
+
+const NOTHING: ToldOfService = { ended: 0, retries: 0, unavailable: 0, loads: new Set() };
+
+function endedOf({
+  succeeded,
+  failed,
+  cancelled,
+}: Pick<Told, "succeeded" | "failed" | "cancelled">): number {
+  return succeeded + failed + cancelled;
+}

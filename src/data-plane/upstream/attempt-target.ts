@@ -1,0 +1,40 @@
+import type { Endpoint } from "../../core/model/endpoint.ts";
+import type { ServiceKey } from "../../core/model/names.ts";
+import { choosePort, spokenOn, type Traffic } from "../../core/routing/port-choice.ts";
+import type { AttemptTarget } from "../../ports/exchange.ts";
+
+/**
+ * Key of the connection pool for one process of an endpoint. Retire it when the endpoint drains or leaves.
+ * Unambiguous, because names contain no slash.
+ */
+export function poolKey(service: ServiceKey, id: string, registrationId: string): string {
+  return `${service}/${id}/${registrationId}`;
+}
+
+/** Cache of targets. An endpoint that changes is a new object, so entries never become stale. */
+const targets: Readonly<Record<Traffic, WeakMap<Endpoint, AttemptTarget>>> = {
+  http: new WeakMap(),
+  grpc: new WeakMap(),
+  tcp: new WeakMap(),
+};
+
+/**
+ * @param portName from the service's settings; without it the traffic decides.
+ * @returns `undefined` when the endpoint has no such port.
+ */
+export function targetOf(
+  service: ServiceKey,
+  endpoint: Endpoint,
+  portName: string | undefined,
+  traffic: Traffic,
+): AttemptTarget | undefined {
+  const known = targets[traffic].get(endpoint);
+  if (known !== undefined) return known;
+  const port = choosePort(endpoint.ports, traffic, portName);
+  if (port === undefined) return undefined;
+  const key = poolKey(service, endpoint.id, endpoint.registrationId);
+  const protocol = spokenOn(port, traffic);
+  const target = { address: endpoint.address, port: port.port, protocol, key };
+  targets[traffic].set(endpoint, target);
+  return target;
+}

@@ -1,0 +1,163 @@
+import { expect, test } from "vitest";
+import { ChannelMesh } from "../../../test/support/channel-mesh.ts";
+import { endpoint } from "../../../test/support/endpoint-updates.ts";
+import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { LONGEST_RESPONSE_MS } from "../../core/balancing/endpoint-load.ts";
+import type { PolicyName } from "../../core/balancing/policy.ts";
+import type { ChannelEndpoint, ChannelService } from "../../ports/channel-balancing.ts";
+import { FIRST_ANSWER_MS } from "./channel-balancer.ts";
+
+function opened(policy: PolicyName = "round_robin") {
+  const clock = new FakeClock();
+  const mesh = new ChannelMesh(policy, clock);
+  const service = mesh.services.open(undefined, "orders");
+  if (service === undefined) throw new Error("no room");
+  let changes = 0;
+  service.subscribe(() => {
+    changes += 1;
+  });
+  return { clock, mesh, service, changeCount: () => changes };
+}
+
+function ids(endpoints: Iterable<ChannelEndpoint>): string[] {
+  return Array.from(endpoints, ({ id }) => id);
+}
+
+function only(service: ChannelService): ChannelEndpoint {
+  const [first] = service.endpoints();
+  if (first === undefined) throw new Error("no endpoint is registered");
+  return first;
+}
+
+const DRAINING = { state: "draining", revision: 1 } as const;
+
+test("a service is waiting, then overdue after 5 s, then known with the first answer", () => {
+  const { clock, mesh, service, changeCount } = opened();
+  expect(mesh.asked).toEqual(["default/orders"]);
+  expect(service.state).toBe("waiting");
+  clock.advance(FIRST_ANSWER_MS);
+  expect(service.state).toBe("overdue");
+  expect(changeCount()).toBe(1);
+  mesh.has([endpoint("a")]);
+  expect(service.state).toBe("known");
+  expect(changeCount()).toBe(2);
+  expect(ids(service.endpoints())).toEqual(["a"]);
+});
+
+test("a service that another channel uses is known at once, and leaves no timer", () => {
+  const { clock, mesh } = opened();
+  mesh.has([endpoint("a")]);
+  const second = mesh.services.open("default", "orders");
+  expect(second?.state).toBe("known");
+  expect(ids(second?.endpoints() ?? [])).toEqual(["a"]);
+  let changes = 0;
+  second?.subscribe(() => {
+    changes += 1;
+  });
+  clock.advance(2 * FIRST_ANSWER_MS);
+  expect(changes).toBe(0);
+});
+
+test("an invalid name opens no service", () => {
+  expect(opened().mesh.services.open(undefined, "Orders")).toBeUndefined();
+});
+
+test("an endpoint keeps its object while its process and address stay the same", () => {
+  const { mesh, service } = opened();
+  mesh.has([endpoint("a")]);
+  const first = only(service);
+  mesh.has([endpoint("a", { weight: 7 }), endpoint("b")]);
+  expect(only(service)).toBe(first);
+  mesh.has([endpoint("a", { port: 81 })]);
+  expect(only(service)).not.toBe(first);
+  expect(first.isLeaving).toBe(true);
+  const second = only(service);
+  mesh.has([endpoint("a", { port: 81, process: "a-2" })]);
+  expect(only(service)).not.toBe(second);
+  expect(second.isLeaving).toBe(true);
+});
+
+test("a draining endpoint gets no calls unless it is the only one left", () => {
+  const { mesh, service } = opened();
+  mesh.has([endpoint("a"), endpoint("b")]);
+  const [a] = service.endpoints();
+  mesh.has([endpoint("a", DRAINING), endpoint("b")]);
+  expect(a).toMatchObject({ isLeaving: true, isWanted: false });
+  expect(service.pick([])?.id).toBe("b");
+  mesh.has([endpoint("a", DRAINING)]);
+  expect(a).toMatchObject({ isLeaving: false, isWanted: true });
+  expect(service.pick([])).toBe(a);
+  mesh.has([endpoint("a", { ...DRAINING, revision: 2, state: "unhealthy" })]);
+  expect(a).toMatchObject({ isLeaving: false, isWanted: false });
+  expect(service.pick([])).toBeUndefined();
+  expect(service.whyEmpty()).toMatch(/1 unhealthy/);
+});
+
+test("an unreachable endpoint is picked only when there is no other", () => {
+  const { mesh, service } = opened();
+  mesh.has([endpoint("a"), endpoint("b")]);
+  const [a, b] = [...service.endpoints()];
+  const unreachable = a === undefined ? [] : [a];
+  for (let i = 0; i < 10; i++) expect(service.pick(unreachable)).toBe(b);
+  expect(service.pick([...service.endpoints()])).toBeDefined();
+});
+
+test("a hashing policy sends all channels of a process to one endpoint", () => {
+  const { mesh, service } = opened("source_hash");
+  mesh.has(["a", "b", "c", "d"].map((id) => endpoint(id)));
+  const other = mesh.services.open(undefined, "orders");
+  const picked = [service, other, service, other].map((channel) => channel?.pick([])?.id);
+  expect(new Set(picked).size).toBe(1);
+});
+
+test.each([
+  { what: "a quick answer", respondsMs: 5, endsMs: 5, outcome: "success", observedMs: 5 },
+  { what: "a long stream", respondsMs: 5, endsMs: 7_200_000, outcome: "success", observedMs: 5 },
+  { what: "a watch that ends", respondsMs: 5, endsMs: 50_000, outcome: "cancelled", observedMs: 5 },
+  {
+    what: "a slow answer",
+    respondsMs: undefined,
+    endsMs: 900,
+    outcome: "success",
+    observedMs: 900,
+  },
+  {
+    what: "a stream without events",
+    respondsMs: undefined,
+    endsMs: LONGEST_RESPONSE_MS + 1,
+    outcome: "success",
+    observedMs: 0,
+  },
+  {
+    what: "a call without answer",
+    respondsMs: undefined,
+    endsMs: LONGEST_RESPONSE_MS + 1,
+    outcome: "failure",
+    observedMs: 0,
+  },
+] as const)("$what counts as $observedMs ms", ({ respondsMs, endsMs, outcome, observedMs }) => {
+  const { clock, mesh, service } = opened("peak_ewma");
+  mesh.has([endpoint("a")]);
+  clock.advance(1_000);
+  const a = only(service);
+  const beganAtMs = a.begin();
+  expect(mesh.inFlight()).toEqual({ a: 1 });
+  clock.advance(endsMs);
+  a.end(outcome, beganAtMs, respondsMs === undefined ? undefined : beganAtMs + respondsMs);
+  expect(mesh.inFlight()).toEqual({ a: 0 });
+  const [load] = mesh.upstream().loads;
+  expect(load?.ewmaMs).toBe(observedMs);
+});
+
+test("a closed channel gets no updates, and its calls still end", () => {
+  const { clock, mesh, service, changeCount } = opened();
+  mesh.has([endpoint("a")]);
+  const a = only(service);
+  const beganAtMs = a.begin();
+  service.close();
+  mesh.has([endpoint("b")]);
+  clock.advance(2 * FIRST_ANSWER_MS);
+  expect(changeCount()).toBe(1);
+  a.end("success", beganAtMs, undefined);
+  expect(mesh.idle).toEqual(["a"]);
+});

@@ -1,0 +1,67 @@
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import type { LoadReport } from "../../core/balancing/load-report.ts";
+import type { Address } from "../../core/model/instance.ts";
+import type { Outcome } from "../../core/model/outcome.ts";
+import type { ChannelEndpoint } from "../../ports/channel-balancing.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { AttemptTarget } from "../../ports/exchange.ts";
+import type { UpstreamService } from "./upstream-service.ts";
+
+/** An endpoint with a fixed address; its weight and state are always current. */
+export class BalancedEndpoint implements ChannelEndpoint {
+  readonly load: EndpointLoad;
+  readonly address: Address;
+  readonly port: number;
+  readonly #upstream: UpstreamService;
+  readonly #clock: Clock;
+  /** True once the process is no longer registered, or no longer at this address. */
+  hasLeft = false;
+
+  constructor(
+    load: EndpointLoad,
+    { address, port }: AttemptTarget,
+    upstream: UpstreamService,
+    clock: Clock,
+  ) {
+    this.load = load;
+    this.address = address;
+    this.port = port;
+    this.#upstream = upstream;
+    this.#clock = clock;
+  }
+
+  get id(): string {
+    return this.load.endpoint.id;
+  }
+
+  get isWanted(): boolean {
+    return this.load.endpoint.state !== "unhealthy" && !this.isLeaving;
+  }
+
+  get isLeaving(): boolean {
+    if (this.hasLeft) return true;
+    if (this.load.endpoint.state !== "draining") return false;
+    // Draining endpoints are candidates only when there are no others, so the first candidate tells for all.
+    return this.#upstream.candidates[0]?.endpoint.state !== "draining";
+  }
+
+  begin(): number {
+    const nowMs = this.#clock.nowMs();
+    this.#upstream.begin(this.load, nowMs);
+    return nowMs;
+  }
+
+  track(breakOff: (why: string) => void): () => void {
+    this.load.calls ??= new Set();
+    this.load.calls.add(breakOff);
+    return () => this.load.calls?.delete(breakOff);
+  }
+
+  reported(report: LoadReport): void {
+    this.#upstream.reported(this.load, report, this.#clock.nowMs());
+  }
+
+  end(outcome: Outcome, beganAtMs: number, respondedAtMs: number | undefined): void {
+    this.#upstream.end(this.load, outcome, beganAtMs, this.#clock.nowMs(), respondedAtMs);
+  }
+}

@@ -1,0 +1,167 @@
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import type { Random } from "../../core/model/random.ts";
+import { ejectionMs, failuresInARow } from "../../core/resilience/ejection-time.ts";
+import type { Traffic } from "../../core/routing/port-choice.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { ProbeResult, Prober, TcpProbeTarget } from "../../ports/prober.ts";
+import { poolKey } from "./attempt-target.ts";
+import type { UpstreamService } from "./upstream-service.ts";
+
+/** Each request to a slow service raises the suspicion that its machine is gone. */
+const SUSPICION_INTERVAL_MS = 5_000;
+
+export interface EjectionsWorld {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly prober: Prober<TcpProbeTarget>;
+  /** Replaces the connections to one process of an endpoint; `key` comes from `poolKey`. */
+  readonly retirePool: (key: string) => void;
+}
+
+/** An endpoint, and the kind of traffic that failed there: it decides which of its ports is probed. */
+export interface Suspect {
+  readonly service: UpstreamService;
+  readonly load: EndpointLoad;
+  readonly traffic: Traffic;
+}
+
+interface History {
+  /** In a row. */
+  failures: number;
+  /** When it last became reachable; -Infinity for never. */
+  returnedAtMs: number;
+  /** When a suspicion was last checked. */
+  checkedAtMs: number;
+}
+
+/**
+ * Keeps requests away from endpoints that this agent cannot connect to, whatever the control plane says of them. One
+ * failed connect is enough, because the agent itself then connects in the background until one succeeds: no request
+ * has to try. Source of the idea: Envoy, outlier detection; HAProxy, `observe layer4`.
+ */
+export class Ejections {
+  readonly #world: EjectionsWorld;
+  readonly #histories = new WeakMap<EndpointLoad, History>();
+  /** Cancels the timer or the probe of an endpoint. */
+  readonly #pending = new Map<EndpointLoad, () => void>();
+  #isStopped = false;
+
+  constructor(world: EjectionsWorld) {
+    this.#world = world;
+  }
+
+  /** An attempt got no connection in the time that is allowed for it. */
+  connectFailed(suspect: Suspect, why: string): void {
+    const { service, load } = suspect;
+    if (this.#isStopped || load.ejection !== undefined || !service.hasOthers(load)) return;
+    this.#eject(suspect, why);
+  }
+
+  /** Something happened that a dead machine may have caused, or a slow service, or an impatient client. */
+  suspected(suspect: Suspect): void {
+    const { service, load } = suspect;
+    if (this.#isStopped || this.#pending.has(load) || !service.hasOthers(load)) return;
+    const nowMs = this.#world.clock.nowMs();
+    const history = this.#historyOf(load);
+    if (nowMs - history.checkedAtMs < SUSPICION_INTERVAL_MS) return;
+    history.checkedAtMs = nowMs;
+    this.#probe(suspect);
+  }
+
+  /** An ejected endpoint answered a request. @param beganAtMs one that began before the ejection proves nothing. */
+  answered(suspect: Suspect, beganAtMs: number): void {
+    const { ejection } = suspect.load;
+    if (ejection !== undefined && suspect.load.isUnreachable && beganAtMs > ejection.sinceMs)
+      this.#return(suspect);
+  }
+
+  /** Ends all timers and probes, and begins no others. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const cancel of this.#pending.values()) cancel();
+    this.#pending.clear();
+  }
+
+  #eject(suspect: Suspect, why: string): void {
+    const { service, load } = suspect;
+    const nowMs = this.#world.clock.nowMs();
+    const history = this.#historyOf(load);
+    history.failures = failuresInARow(history.failures, nowMs - history.returnedAtMs);
+    service.eject(load, { why, sinceMs: nowMs });
+    this.#probeLater(suspect);
+  }
+
+  #probeLater(suspect: Suspect): void {
+    const { clock, random } = this.#world;
+    const { failures } = this.#historyOf(suspect.load);
+    this.#pending.get(suspect.load)?.();
+    const cancel = clock.after(ejectionMs(failures, random), () => this.#probe(suspect));
+    this.#pending.set(suspect.load, cancel);
+  }
+
+  #probe(suspect: Suspect): void {
+    const { service, load, traffic } = suspect;
+    const { clock, prober } = this.#world;
+    this.#pending.get(load)?.();
+    this.#pending.delete(load);
+    const target = service.targetOf(load.endpoint, traffic);
+    if (target === undefined || !service.hasOthers(load)) {
+      service.restore(load);
+      return;
+    }
+    const { address, port } = target;
+    // A unix socket accepts or refuses at once, so a request may try it.
+    if (address.kind === "unix") {
+      this.#return(suspect);
+      return;
+    }
+    const abort = new AbortController();
+    this.#pending.set(load, () => abort.abort());
+    const { connectTimeoutMs } = service.settings;
+    const beganAtMs = clock.nowMs();
+    const probe = { kind: "tcp", host: address.value, port } as const;
+    void prober.probe(probe, connectTimeoutMs, abort.signal).then((result) => {
+      if (!abort.signal.aborted) this.#probed(suspect, result, clock.nowMs() - beganAtMs);
+    });
+  }
+
+  #probed(suspect: Suspect, { ok, detail }: ProbeResult, tookMs: number): void {
+    const { service, load } = suspect;
+    this.#pending.delete(load);
+    if (ok) {
+      if (tookMs > service.quickConnectMs) load.isFar = true;
+      if (!load.isUnreachable) return;
+      const { id, registrationId } = load.endpoint;
+      // The machine may have started anew, and would answer nothing on connections from before.
+      this.#world.retirePool(poolKey(service.key, id, registrationId));
+      this.#return(suspect);
+    } else if (load.ejection === undefined) this.#eject(suspect, detail);
+    else {
+      this.#historyOf(load).failures++;
+      this.#probeLater(suspect);
+    }
+  }
+
+  #return(suspect: Suspect): void {
+    const { service, load, traffic } = suspect;
+    this.#pending.get(load)?.();
+    this.#pending.delete(load);
+    this.#historyOf(load).returnedAtMs = this.#world.clock.nowMs();
+    const wereAllEjected = service.candidates[0]?.ejection !== undefined;
+    service.restore(load);
+    if (!wereAllEjected) return;
+    // The fault was probably this agent's network: the first endpoint to return should not get all requests.
+    for (const other of service.loads) {
+      if (other.isUnreachable) this.#probe({ service, load: other, traffic });
+    }
+  }
+
+  #historyOf(load: EndpointLoad): History {
+    const known = this.#histories.get(load);
+    if (known !== undefined) return known;
+    const never = Number.NEGATIVE_INFINITY;
+    const history = { failures: 0, returnedAtMs: never, checkedAtMs: never };
+    this.#histories.set(load, history);
+    return history;
+  }
+}

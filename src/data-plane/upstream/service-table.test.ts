@@ -1,0 +1,252 @@
+import { expect, test } from "vitest";
+import {
+  A,
+  B,
+  BASE,
+  digestOf,
+  EPOCH,
+  endpoint,
+  snapshot,
+} from "../../../test/support/endpoint-updates.ts";
+import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { FakeLog } from "../../../test/support/fake-streams.ts";
+import type { PolicyName } from "../../core/balancing/policy.ts";
+import type { ServiceUpdate } from "../../core/discovery/update.ts";
+import { serviceKey } from "../../core/model/names.ts";
+import { MAX_SERVICES, type ServiceEntry, ServiceTable } from "./service-table.ts";
+
+const KEY = serviceKey("default", "orders");
+
+function tableWith(
+  options: { policy?: PolicyName; isPolicyFixed?: boolean; wantsAll?: boolean } = {},
+) {
+  const clock = new FakeClock();
+  const log = new FakeLog();
+  const asked: string[] = [];
+  const forgotten: string[] = [];
+  let changes = 0;
+  const table = new ServiceTable({
+    clock,
+    log,
+    wantsAll: options.wantsAll ?? false,
+    settingsOf: () => ({
+      policy: options.policy ?? "least_request",
+      connectTimeoutMs: 1,
+      requestTimeoutMs: 1,
+      idleTimeoutMs: 1,
+      retryAttempts: 0,
+      maxConnectionsPerEndpoint: 1,
+    }),
+    isPolicyFixed: () => options.isPolicyFixed ?? false,
+    onSubscribe: (namespace, service) => asked.push(`${namespace}/${service}`),
+    onForget: (_namespace, service) => forgotten.push(service),
+    onIdle: () => undefined,
+    onChange: () => {
+      changes++;
+    },
+  });
+  return { clock, log, asked, forgotten, table, changeCount: () => changes };
+}
+
+function record(policy: string): ServiceUpdate {
+  const defaults = { protocol: "http1" as const, policy };
+  return {
+    type: "service",
+    namespace: "default",
+    service: "orders",
+    version: 1,
+    settled: true,
+    defaults,
+  };
+}
+
+test("the first request subscribes, and all wait for the same answer", async () => {
+  const { table, asked } = tableWith();
+  const waits = [
+    table.waitFor("default", "orders", 1_000),
+    table.waitFor("default", "orders", 1_000),
+  ];
+  expect(asked).toEqual(["default/orders"]);
+  expect(table.lookup("default", "orders")).toBeUndefined();
+  table.apply(snapshot([A, B]), EPOCH);
+  const [first, second] = await Promise.all(waits);
+  expect(first?.endpointCount).toBe(2);
+  expect(second).toBe(first);
+  expect(table.lookup("default", "orders")).toBe(first);
+});
+
+test("`absent` answers a subscription, `pending` does not", async () => {
+  const { table, clock } = tableWith();
+  const waiting = table.waitFor("default", "orders", 1_000);
+  table.apply({ ...BASE, kind: "pending", version: 0, settled: false }, EPOCH);
+  clock.advance(1_000);
+  expect(await waiting).toBeUndefined();
+  table.apply({ ...BASE, kind: "absent", exists: false }, EPOCH);
+  expect(table.lookup("default", "orders")?.endpointCount).toBe(0);
+  expect(table.entry(KEY)?.exists).toBe(false);
+});
+
+test.each([
+  ["default", "Orders"],
+  ["default", "../etc"],
+  ["", "orders"],
+])("%s/%s is an invalid name and not subscribed to", async (namespace, service) => {
+  const { table, asked } = tableWith();
+  expect(await table.waitFor(namespace, service, 1_000)).toBeUndefined();
+  expect(asked).toEqual([]);
+  expect(table.size).toBe(0);
+});
+
+test("a full table refuses services, until one that does not exist makes room", async () => {
+  const { table, log, forgotten } = tableWith();
+  for (let i = 0; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
+  expect(await table.waitFor("default", "late", 1_000)).toBeUndefined();
+  expect(await table.waitFor("default", "later", 1_000)).toBeUndefined();
+  expect(log.saying("error:")).toHaveLength(1);
+  table.apply({ ...BASE, service: "s7", kind: "absent", exists: false }, EPOCH);
+  expect(table.subscribe("default", "late")?.key).toBe("default/late");
+  expect(table.entry(serviceKey("default", "s7"))).toBeUndefined();
+  expect(forgotten).toEqual(["s7"]);
+  expect(table.size).toBe(MAX_SERVICES);
+});
+
+test("of names that do not exist, the one that was requested least recently is forgotten first", () => {
+  const { table, forgotten } = tableWith();
+  for (let i = 0; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
+  for (const service of ["s1", "s2", "s3", "s4"]) {
+    table.apply({ ...BASE, service, kind: "absent", exists: false }, EPOCH);
+  }
+  table.lookup("default", "s1");
+  table.apply(snapshot([A], { service: "s2" }), EPOCH);
+  for (const service of ["x", "y", "z"]) table.subscribe("default", service);
+  expect(forgotten).toEqual(["s3", "s4", "s1"]);
+});
+
+test("with `*`, names that the server never lists make room for services that come", async () => {
+  const { table, clock } = tableWith({ wantsAll: true });
+  const answers = Array.from({ length: MAX_SERVICES }, (_, i) =>
+    table.waitFor("default", `guess-${i}`, 1_000),
+  );
+  table.apply(snapshot([A]), EPOCH);
+  expect(table.lookup("default", "orders")).toBeUndefined();
+  clock.advance(1_000);
+  await Promise.all(answers);
+  table.apply(snapshot([A]), EPOCH);
+  expect(table.lookup("default", "orders")?.endpointCount).toBe(1);
+});
+
+test.each([
+  { asks: "peak_ewma", isPolicyFixed: false, used: "peak_ewma", warnings: 0 },
+  { asks: "", isPolicyFixed: false, used: "least_request", warnings: 0 },
+  { asks: "quantum", isPolicyFixed: false, used: "least_request", warnings: 1 },
+  { asks: "random?colour=red", isPolicyFixed: false, used: "least_request", warnings: 1 },
+  { asks: "peak_ewma", isPolicyFixed: true, used: "least_request", warnings: 0 },
+])(
+  "a service that asks for '$asks' (fixed here: $isPolicyFixed) gets $used",
+  ({ asks, isPolicyFixed, used, warnings }) => {
+    const { table, log } = tableWith({ isPolicyFixed });
+    table.subscribe("default", "orders");
+    table.apply(record(asks), EPOCH);
+    const refused = table.apply(record(asks), EPOCH)?.rejected ?? [];
+    expect(refused.map(({ id }) => id)).toEqual(warnings === 0 ? [] : ["policy"]);
+    expect(table.entry(KEY)?.upstream.settings.policy).toBe(used);
+    expect(log.saying("warn:")).toHaveLength(warnings);
+    expect(table.entry(KEY)?.unknownPolicy).toBe(warnings === 0 ? "" : asks);
+  },
+);
+
+test("parameters of a policy take effect, and end with it", () => {
+  const { table } = tableWith();
+  table.subscribe("default", "orders");
+  table.apply(record("random?session=cookie:cart"), EPOCH);
+  const upstream = table.entry(KEY)?.upstream;
+  expect(upstream?.settings).toMatchObject({ policy: "random", session: "cookie:cart" });
+  table.apply(record("random"), EPOCH);
+  expect(upstream?.settings.session).toBeUndefined();
+});
+
+test("saved services are served, resumed from, and replaced by the first answer", () => {
+  const first = tableWith();
+  first.table.subscribe("default", "orders");
+  first.table.apply(record("peak_ewma"), EPOCH);
+  first.table.apply(snapshot([A, B], { version: 4 }), EPOCH);
+  const services = first.table.saved();
+  expect(first.changeCount()).toBe(2);
+
+  const { table } = tableWith();
+  table.restore(services);
+  expect(table.lookup("default", "orders")?.endpointCount).toBe(2);
+  expect(table.entry(KEY)).toMatchObject({ origin: "saved", defaults: { policy: "peak_ewma" } });
+  expect(table.subscriptions()).toEqual([
+    {
+      namespace: "default",
+      service: "orders",
+      resume: { epoch: EPOCH, version: 4, digest: digestOf([A, B]) },
+    },
+  ]);
+  table.apply(snapshot([A], { version: 9 }), EPOCH + 1);
+  expect(table.lookup("default", "orders")?.endpointCount).toBe(1);
+  expect(table.entry(KEY)?.origin).toBe("live");
+});
+
+test("an unsettled server removes no saved endpoints", () => {
+  const { table } = tableWith();
+  const resume = { epoch: 1, version: 4, digest: digestOf([A]) };
+  const saved = { namespace: "default", service: "orders", endpoints: [A], resume };
+  table.restore([saved]);
+  table.apply({ ...BASE, kind: "absent", exists: false, settled: false }, EPOCH);
+  expect(table.lookup("default", "orders")?.candidates).toHaveLength(1);
+  table.apply({ ...BASE, kind: "absent", exists: false, version: 2 }, EPOCH);
+  expect(table.lookup("default", "orders")?.candidates).toHaveLength(0);
+});
+
+test("services without an answer or without endpoints are not saved", () => {
+  const { table } = tableWith();
+  table.subscribe("default", "waiting");
+  table.subscribe("default", "orders");
+  table.apply({ ...BASE, kind: "absent" }, EPOCH);
+  expect(table.saved()).toEqual([]);
+});
+
+test("an update without changes leaves the balancing state alone", () => {
+  const { table } = tableWith();
+  table.subscribe("default", "orders");
+  table.apply(snapshot([A, B]), EPOCH);
+  const before = table.lookup("default", "orders")?.candidates;
+  table.apply(snapshot([endpoint("a"), endpoint("b")], { version: 2 }), EPOCH);
+  expect(table.lookup("default", "orders")?.candidates).toBe(before);
+});
+
+/** Subscribes to a service. */
+function subscribed(table: ServiceTable, service: string): ServiceEntry {
+  const entry = table.subscribe("default", service);
+  if (entry === undefined) throw new Error(`no room for ${service}`);
+  return entry;
+}
+
+test("a listener is called after the first answer and each change, until it stops", () => {
+  const { table } = tableWith();
+  const { upstream } = subscribed(table, "orders");
+  const heard: number[] = [];
+  const stop = table.follow(subscribed(table, "orders"), () => heard.push(upstream.endpointCount));
+  table.apply({ ...BASE, kind: "pending", version: 0, settled: false }, EPOCH);
+  expect(heard).toEqual([]);
+  table.apply({ ...BASE, kind: "absent", exists: false }, EPOCH);
+  table.apply(snapshot([A, B], { version: 2 }), EPOCH);
+  table.apply(snapshot([A, B], { version: 3 }), EPOCH);
+  table.apply(snapshot([A], { version: 4 }), EPOCH);
+  expect(heard).toEqual([0, 2, 1]);
+  stop();
+  table.apply(snapshot([A, B], { version: 5 }), EPOCH);
+  expect(heard).toHaveLength(3);
+});
+
+test("a service with listeners is not dropped to make room", () => {
+  const { table } = tableWith();
+  const stop = table.follow(subscribed(table, "s0"), () => undefined);
+  for (let i = 1; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
+  table.apply({ ...BASE, service: "s0", kind: "absent", exists: false }, EPOCH);
+  expect(table.subscribe("default", "late")).toBeUndefined();
+  stop();
+  expect(table.subscribe("default", "late")?.key).toBe("default/late");
+});

@@ -1,0 +1,385 @@
+import type { WatchedServices } from "../../client/endpoint-watch.ts";
+import { readBalancing } from "../../core/balancing/balancing.ts";
+import type { ApplyResult } from "../../core/discovery/apply-result.ts";
+import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
+import { MAX_SUBSCRIPTIONS } from "../../core/discovery/subscription.ts";
+import type { Update } from "../../core/discovery/update.ts";
+import type { Endpoint } from "../../core/model/endpoint.ts";
+import type { ServiceDefaults } from "../../core/model/instance.ts";
+import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../core/model/names.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { SavedService } from "../../ports/last-known-good.ts";
+import type { Log } from "../../ports/log.ts";
+import type { ServiceSubscription } from "../../ports/watch-source.ts";
+import type { AllowedSockets } from "./allowed-sockets.ts";
+import type { LongConnections } from "./long-connections.ts";
+import type { SessionDrains } from "./session-drains.ts";
+import { type ServiceSettings, UpstreamService } from "./upstream-service.ts";
+import { whyForbidden } from "./why-empty.ts";
+
+/** The server's limit for a stream. */
+export const MAX_SERVICES = MAX_SUBSCRIPTIONS;
+
+/** Limits the requests that wait for a service's first answer. Each of them also holds a client's connection. */
+const MAX_WAITERS_A_SERVICE = 1_000;
+
+/** A service in the table. */
+export interface ServiceEntry {
+  readonly key: ServiceKey;
+  readonly upstream: UpstreamService;
+  readonly set: EndpointSet;
+  /** Defaults that its instances registered; `undefined` when unknown. */
+  defaults: ServiceDefaults | undefined;
+  /** Source of its endpoints: `saved` on disk, or `live` from a server. `waiting` before the first answer. */
+  origin: "waiting" | "saved" | "live";
+  /** `false` when the server has never seen an instance of it. */
+  exists: boolean;
+  /** Monotonic time of the last update, or of saving it; `undefined` when neither is known. */
+  updatedAtMs: number | undefined;
+  /** The policy that the service asks for, if this agent does not know it; `""` otherwise. */
+  unknownPolicy: string;
+  /** The log has named an endpoint at a unix socket that may not be used. */
+  isForbiddenReported: boolean;
+}
+
+export interface ServiceTableOptions {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** All services are watched: `subscribe: ["*"]`. */
+  readonly wantsAll: boolean;
+  readonly settingsOf: (key: ServiceKey) => ServiceSettings;
+  /** The unix sockets that endpoints may be at. Default: none. */
+  readonly sockets?: AllowedSockets;
+  /** Keeps sessions at draining endpoints. Default: they leave at once. */
+  readonly sessionDrains?: SessionDrains | undefined;
+  /** Default: connections stay open whatever happens to their endpoints. */
+  readonly longConnections?: LongConnections;
+  /** Whether the configuration sets this service's policy, which overrides the service's own default. */
+  readonly isPolicyFixed: (key: ServiceKey) => boolean;
+  /** Called for each service that is watched from now on. */
+  readonly onSubscribe: (namespace: string, service: string) => void;
+  /** Called for each service that is not watched any more. */
+  readonly onForget: (namespace: string, service: string) => void;
+  /** Called when the last request to an endpoint that drains or has left ends. */
+  readonly onIdle: (key: ServiceKey, endpoint: Endpoint) => void;
+  /** Called after each change that should be saved to disk. */
+  readonly onChange: () => void;
+}
+
+/** All services that this agent watches, by name. */
+export class ServiceTable implements WatchedServices {
+  readonly wantsAll: boolean;
+  readonly #options: ServiceTableOptions;
+  readonly #entries = new Map<ServiceKey, ServiceEntry>();
+  readonly #waiters = new Map<ServiceKey, Set<(upstream: UpstreamService) => void>>();
+  /** Listeners for changes of a service's endpoints. */
+  readonly #followers = new Map<ServiceKey, Set<() => void>>();
+  /**
+   * Services that, as far as is known, never had an instance: names that clients guess or misspell. The one that was
+   * requested least recently comes first.
+   */
+  readonly #strangers = new Set<ServiceKey>();
+  #isFullReported = false;
+
+  constructor(options: ServiceTableOptions) {
+    this.#options = options;
+    this.wantsAll = options.wantsAll;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  entries(): Iterable<ServiceEntry> {
+    return this.#entries.values();
+  }
+
+  *upstreams(): Iterable<UpstreamService> {
+    for (const { upstream } of this.#entries.values()) yield upstream;
+  }
+
+  entry(key: ServiceKey): ServiceEntry | undefined {
+    return this.#entries.get(key);
+  }
+
+  /** @returns `undefined` until the service's endpoints have arrived, from a server or from disk. */
+  lookup(namespace: string, service: string): UpstreamService | undefined {
+    const entry = this.#entries.get(serviceKey(namespace, service));
+    if (entry === undefined || entry.origin === "waiting") return undefined;
+    if (!entry.exists) this.#requested(entry.key);
+    return entry.upstream;
+  }
+
+  /**
+   * Subscribes on demand and waits for the first answer.
+   * @returns `undefined` on timeout, for an invalid name, and when the table is full.
+   */
+  waitFor(
+    namespace: string,
+    service: string,
+    timeoutMs: number,
+  ): Promise<UpstreamService | undefined> {
+    const entry = this.subscribe(namespace, service);
+    if (entry === undefined) return Promise.resolve(undefined);
+    if (entry.origin !== "waiting") return Promise.resolve(entry.upstream);
+    const waiters = this.#waiters.get(entry.key) ?? new Set();
+    if (waiters.size >= MAX_WAITERS_A_SERVICE) return Promise.resolve(undefined);
+    this.#waiters.set(entry.key, waiters);
+    return new Promise((resolve) => {
+      const answered = (upstream: UpstreamService) => {
+        cancel();
+        resolve(upstream);
+      };
+      const cancel = this.#options.clock.after(timeoutMs, () => {
+        waiters.delete(answered);
+        resolve(undefined);
+      });
+      waiters.add(answered);
+    });
+  }
+
+  /** @returns the service's entry, new or existing; `undefined` for an invalid name, or when the table is full. */
+  subscribe(namespace: string, service: string): ServiceEntry | undefined {
+    const known = this.#entries.get(serviceKey(namespace, service));
+    if (known !== undefined) {
+      this.#requested(known.key);
+      return known;
+    }
+    const entry = this.#add(namespace, service);
+    if (entry === undefined) return undefined;
+    // The server lists all services that exist, and does not answer for others.
+    if (this.wantsAll) this.#strangers.add(entry.key);
+    this.#options.onSubscribe(namespace, service);
+    return entry;
+  }
+
+  /**
+   * Calls `listener` after a service's first answer and after every later change of its endpoints, before the
+   * update is acknowledged. @returns a function that stops it.
+   */
+  follow({ key }: ServiceEntry, listener: () => void): () => void {
+    const followers = this.#followers.get(key) ?? new Set();
+    this.#followers.set(key, followers);
+    followers.add(listener);
+    return () => {
+      if (followers.delete(listener) && followers.size === 0) this.#followers.delete(key);
+    };
+  }
+
+  /** Call it after a change of the allowed sockets. */
+  socketsChanged(): void {
+    for (const { key, upstream } of this.#entries.values()) {
+      if (upstream.forbidden === undefined) continue;
+      upstream.selectAgain();
+      this.#changed(key);
+    }
+  }
+
+  /**
+   * Restores services that an earlier run saved, except those that are known already.
+   * @param savedAtMs by this run's monotonic clock, where it may be negative
+   */
+  restore(services: readonly SavedService[], savedAtMs?: number): void {
+    for (const { namespace, service, defaults, endpoints, resume } of services) {
+      const entry =
+        this.#entries.get(serviceKey(namespace, service)) ?? this.#add(namespace, service);
+      if (entry === undefined || entry.origin !== "waiting") continue;
+      entry.set.restore(endpoints, resume);
+      if (defaults !== undefined) this.#setDefaults(entry, defaults);
+      entry.upstream.update(entry.set.endpoints());
+      entry.updatedAtMs = savedAtMs;
+      this.#strangers.delete(entry.key);
+      this.#answered(entry, "saved");
+      this.#changed(entry.key);
+    }
+  }
+
+  /** The services to save for the next run. */
+  saved(): SavedService[] {
+    const saved: SavedService[] = [];
+    for (const { key, set, defaults, origin } of this.#entries.values()) {
+      const resume = set.resumeToken();
+      if (origin === "waiting" || resume === undefined || set.endpoints().length === 0) continue;
+      const service = { ...splitServiceKey(key), endpoints: set.endpoints(), resume };
+      saved.push(defaults === undefined ? service : { ...service, defaults });
+    }
+    return saved;
+  }
+
+  subscriptions(): ServiceSubscription[] {
+    return Array.from(this.#entries.values(), subscriptionOf);
+  }
+
+  resumeOf(namespace: string, service: string): ServiceSubscription {
+    const entry = this.#entries.get(serviceKey(namespace, service));
+    return entry ? subscriptionOf(entry) : { namespace, service, resume: undefined };
+  }
+
+  forgetPosition(namespace: string, service: string): void {
+    this.#entries.get(serviceKey(namespace, service))?.set.forgetPosition();
+  }
+
+  inFlightOf(key: ServiceKey, { id, registrationId }: Endpoint): number {
+    return this.#entries.get(key)?.upstream.inFlightOf(id, registrationId) ?? 0;
+  }
+
+  retiredOf(key: ServiceKey): readonly Endpoint[] {
+    const retired = this.#entries.get(key)?.upstream.retired ?? [];
+    return Array.from(retired, ({ endpoint }) => endpoint);
+  }
+
+  drainingOf(key: ServiceKey): readonly Endpoint[] {
+    const endpoints = this.#entries.get(key)?.set.endpoints() ?? [];
+    return endpoints.filter(({ state }) => state === "draining");
+  }
+
+  apply(update: Update, epoch: number): ApplyResult | undefined {
+    const { namespace, service } = update;
+    const known = this.#entries.get(serviceKey(namespace, service));
+    const entry = known ?? (this.wantsAll ? this.#add(namespace, service) : undefined);
+    if (entry === undefined) return undefined;
+    if (update.type === "service") {
+      const fault = this.#setDefaults(entry, update.defaults);
+      this.#options.onChange();
+      return fault === "" ? undefined : refusedDefaults(fault);
+    }
+    const result = entry.set.apply(update, epoch);
+    const wasWaiting = entry.origin === "waiting";
+    if (result.changed) {
+      entry.upstream.update(entry.set.endpoints());
+      this.#options.sessionDrains?.follow(entry.upstream);
+      this.#reportForbidden(entry);
+    }
+    if (result.outcome === "applied") {
+      this.#options.longConnections?.evicted(entry.upstream, result.evicted);
+      entry.exists = update.kind !== "absent" || update.exists;
+      if (entry.exists) this.#strangers.delete(entry.key);
+      else this.#strangers.add(entry.key);
+      entry.updatedAtMs = this.#options.clock.nowMs();
+      this.#answered(entry, "live");
+      this.#options.onChange();
+    }
+    if (result.changed || (wasWaiting && result.outcome === "applied")) this.#changed(entry.key);
+    return result;
+  }
+
+  #add(namespace: string, service: string): ServiceEntry | undefined {
+    if (!isName(namespace) || !isName(service)) return undefined;
+    if (this.#entries.size >= MAX_SERVICES && !this.#makeRoom()) return undefined;
+    const key = serviceKey(namespace, service);
+    const { settingsOf, sockets, longConnections } = this.#options;
+    const upstream = new UpstreamService(key, settingsOf(key), sockets);
+    upstream.onIdle((endpoint) => this.#options.onIdle(key, endpoint));
+    upstream.onSelected = () => longConnections?.review(upstream);
+    const entry: ServiceEntry = {
+      key,
+      upstream,
+      set: new EndpointSet(),
+      defaults: undefined,
+      origin: "waiting",
+      exists: true,
+      updatedAtMs: undefined,
+      unknownPolicy: "",
+      isForbiddenReported: false,
+    };
+    this.#entries.set(key, entry);
+    return entry;
+  }
+
+  /**
+   * Forgets a service that never had an instance, so that names that clients guess cannot fill the table. Its next request
+   * subscribes again. Services with listeners stay, because the listeners would get no more updates.
+   */
+  #makeRoom(): boolean {
+    for (const key of this.#strangers) {
+      const isNeeded = this.#followers.has(key) || (this.#waiters.get(key)?.size ?? 0) > 0;
+      if (isNeeded) continue;
+      this.#entries.delete(key);
+      this.#strangers.delete(key);
+      this.#waiters.delete(key);
+      const { namespace, service } = splitServiceKey(key);
+      this.#options.onForget(namespace, service);
+      return true;
+    }
+    if (!this.#isFullReported) {
+      this.#isFullReported = true;
+      const fields = { limit: MAX_SERVICES };
+      this.#options.log.error(
+        fields,
+        "this agent watches as many services as it can; requests to others fail",
+      );
+    }
+    return false;
+  }
+
+  /** Moves a stranger to the end. */
+  #requested(key: ServiceKey): void {
+    if (this.#strangers.delete(key)) this.#strangers.add(key);
+  }
+
+  /** @returns why this agent cannot balance as they say; `""` when it can. */
+  #setDefaults(entry: ServiceEntry, defaults: ServiceDefaults | undefined): string {
+    entry.defaults = defaults;
+    if (this.#options.isPolicyFixed(entry.key)) return "";
+    const wanted = defaults?.policy ?? "";
+    const own = this.#options.settingsOf(entry.key);
+    const balancing = wanted === "" ? own : readBalancing(wanted);
+    const former = entry.unknownPolicy;
+    if ("policy" in balancing) {
+      entry.unknownPolicy = "";
+      entry.upstream.setSettings({ ...own, ...balancing });
+      return "";
+    }
+    entry.unknownPolicy = wanted;
+    entry.upstream.setSettings(own);
+    const { parameter, description } = balancing;
+    const reason = parameter === "" ? description : `${parameter} ${description}`;
+    if (former !== wanted) {
+      const fields = { service: entry.key, policy: wanted, used: own.policy, reason };
+      this.#options.log.warn(
+        fields,
+        "this agent does not know the service's policy and uses its own default",
+      );
+    }
+    return reason;
+  }
+
+  /** Once for each service: registrations can cause any number of these. */
+  #reportForbidden(entry: ServiceEntry): void {
+    const { forbidden } = entry.upstream;
+    if (forbidden === undefined || entry.isForbiddenReported) return;
+    entry.isForbiddenReported = true;
+    this.#options.log.warn({ service: entry.key }, whyForbidden(forbidden));
+  }
+
+  #changed(key: ServiceKey): void {
+    const followers = this.#followers.get(key);
+    if (followers === undefined) return;
+    for (const listener of [...followers]) listener();
+  }
+
+  #answered(entry: ServiceEntry, origin: "saved" | "live"): void {
+    entry.origin = origin;
+    const waiters = this.#waiters.get(entry.key);
+    if (waiters === undefined) return;
+    this.#waiters.delete(entry.key);
+    for (const answer of waiters) answer(entry.upstream);
+  }
+}
+
+function refusedDefaults(reason: string): ApplyResult {
+  return {
+    outcome: "kept",
+    changed: false,
+    urgent: true,
+    rejected: [{ id: "policy", reason }],
+    digestMismatch: false,
+    held: false,
+    draining: [],
+    evicted: [],
+  };
+}
+
+function subscriptionOf({ key, set }: ServiceEntry): ServiceSubscription {
+  return { ...splitServiceKey(key), resume: set.resumeToken() };
+}

@@ -1,0 +1,36 @@
+import type { Clock } from "../../ports/clock.ts";
+import type { UpstreamService } from "./upstream-service.ts";
+
+/** Keeps sessions at endpoints that drain, for as long as the service's policy says. Their drains wait for it. */
+export class SessionDrains {
+  readonly #clock: Clock;
+  readonly #cancels = new Set<() => void>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Call it after each change of the service's endpoints, before the change is acknowledged. */
+  follow(service: UpstreamService): void {
+    const { sessionDrainMs = 0 } = service.settings;
+    if (sessionDrainMs === 0) return;
+    for (const load of service.loads) {
+      if (load.endpoint.state !== "draining") load.sessionDrain = undefined;
+      else if (load.sessionDrain === undefined) {
+        const drain = { isOver: false };
+        load.sessionDrain = drain;
+        const cancel = this.#clock.after(sessionDrainMs, () => {
+          this.#cancels.delete(cancel);
+          drain.isOver = true;
+          if (load.sessionDrain === drain) service.sessionsEnded(load);
+        });
+        this.#cancels.add(cancel);
+      }
+    }
+  }
+
+  stop(): void {
+    for (const cancel of this.#cancels) cancel();
+    this.#cancels.clear();
+  }
+}

@@ -1,0 +1,394 @@
+import type { Balancing } from "../../core/balancing/balancing.ts";
+import { selectLevels } from "../../core/balancing/candidates.ts";
+import {
+  type Ejection,
+  EndpointLoad,
+  LONGEST_RESPONSE_MS,
+} from "../../core/balancing/endpoint-load.ts";
+import type { LoadReport } from "../../core/balancing/load-report.ts";
+import { type Picker, PolicyByLevel } from "../../core/balancing/policy-by-level.ts";
+import { Scorekeeper } from "../../core/balancing/scorekeeper.ts";
+import { type Subset, withSubsets } from "../../core/balancing/subset.ts";
+import { pickUntried, usableOf } from "../../core/balancing/untried.ts";
+import type { CloseOccasion } from "../../core/balancing/unwanted-connections.ts";
+import type { Endpoint } from "../../core/model/endpoint.ts";
+import { mix32 } from "../../core/model/hash.ts";
+import type { Locality, Protocol } from "../../core/model/instance.ts";
+import { invariant } from "../../core/model/invariant.ts";
+import { isForeignLoopback } from "../../core/model/machine-tag.ts";
+import type { ServiceKey } from "../../core/model/names.ts";
+import type { Outcome } from "../../core/model/outcome.ts";
+import type { Random } from "../../core/model/random.ts";
+import { RetryBudget, type RetryBudgetOptions } from "../../core/resilience/retry-budget.ts";
+import type { Traffic } from "../../core/routing/port-choice.ts";
+import type { AttemptLimits, AttemptTarget } from "../../ports/exchange.ts";
+import { ServiceStats } from "../telemetry/service-stats.ts";
+import { AllowedSockets } from "./allowed-sockets.ts";
+import { targetOf } from "./attempt-target.ts";
+import { Outliers } from "./outliers.ts";
+import { whyEmpty } from "./why-empty.ts";
+
+/** How requests to one service are handled. */
+export interface ServiceSettings extends Balancing {
+  readonly connectTimeoutMs: number;
+  readonly requestTimeoutMs: number;
+  readonly idleTimeoutMs: number;
+  /** Attempts beyond the first; 0 switches retries off. */
+  readonly retryAttempts: number;
+  /** Default: 20 % of requests, and 10 per second. */
+  readonly retryBudget?: RetryBudgetOptions;
+  readonly maxConnectionsPerEndpoint: number;
+  /** Where this agent is. Default: unknown. */
+  readonly locality?: Locality;
+  /** Default: all endpoints. */
+  readonly subset?: Subset;
+  /** Name of the port to use. Default: the one that fits the protocol of the request best. */
+  readonly port?: string;
+  /** Default: connections stay open, unless their instance is evicted. */
+  readonly closeConnectionsOn?: readonly CloseOccasion[];
+}
+
+/**
+ * The share of the connect timeout that an endpoint gets while another one can be tried: 250 ms by default. Within a
+ * data centre connecting takes a millisecond, and across an ocean less than this.
+ */
+const QUICK_CONNECT_SHARE = 0.25;
+
+/** How often the policy may pick a tried endpoint before an untried one is searched. Enough unless most were tried. */
+const MAX_REDRAWS = 4;
+
+/**
+ * The endpoints of one service, with their load and statistics. Load is kept per (id, registrationId) across
+ * updates, and for endpoints that have left until their last request ends.
+ */
+export class UpstreamService {
+  readonly key: ServiceKey;
+  readonly stats = new ServiceStats();
+  readonly retryBudget: RetryBudget;
+  /** Called whenever the candidates were chosen anew. */
+  onSelected: (() => void) | undefined;
+  #settings: ServiceSettings;
+  /** The settings with a shorter time to connect. */
+  readonly #quickLimits: AttemptLimits & { readonly handshakeTimeoutMs: number };
+  #policies: PolicyByLevel;
+  /** Of `#policies`. */
+  #picker: Picker;
+  #byId = new Map<string, EndpointLoad>();
+  /** Endpoints that left with requests in flight, by id and registrationId. */
+  readonly #retired = new Map<string, EndpointLoad>();
+  readonly #sockets: AllowedSockets;
+  readonly #outliers = new Outliers(this);
+  readonly #scores = new Scorekeeper();
+  #forbidden: Endpoint | undefined;
+  #candidates: readonly EndpointLoad[] = [];
+  readonly #idleListeners: ((endpoint: Endpoint) => void)[] = [];
+
+  /** @param sockets the unix sockets that its endpoints may be at; none when left out */
+  constructor(key: ServiceKey, settings: ServiceSettings, sockets = new AllowedSockets()) {
+    this.key = key;
+    this.#settings = settings;
+    this.#sockets = sockets;
+    const quickMs = Math.ceil(settings.connectTimeoutMs * QUICK_CONNECT_SHARE);
+    this.#quickLimits = { ...settings, handshakeTimeoutMs: quickMs };
+    this.#policies = this.#newPolicies();
+    this.#picker = this.#policies;
+    this.retryBudget = new RetryBudget(settings.retryBudget);
+  }
+
+  get settings(): ServiceSettings {
+    return this.#settings;
+  }
+
+  /** Whether the policy depends on the client, so that `pick` needs a key. */
+  get isHashing(): boolean {
+    return this.#settings.policy === "source_hash";
+  }
+
+  /** The endpoints that are used. Hashing policies need all, so that a client has the same one at every agent. */
+  get subset(): Subset | undefined {
+    return this.isHashing ? undefined : this.#settings.subset;
+  }
+
+  /** The load of every endpoint, including unusable ones. */
+  get loads(): Iterable<EndpointLoad> {
+    return this.#byId.values();
+  }
+
+  /** Endpoints that new requests may go to. */
+  get candidates(): readonly EndpointLoad[] {
+    return this.#candidates;
+  }
+
+  /** The protocol of the port that takes HTTP requests; `undefined` while there are no candidates. */
+  get protocol(): Protocol | undefined {
+    const first = this.#candidates[0];
+    return first && this.targetOf(first.endpoint, "http")?.protocol;
+  }
+
+  /** Endpoints that have left and still have requests in flight. */
+  get retired(): Iterable<EndpointLoad> {
+    return this.#retired.values();
+  }
+
+  /** An endpoint that gets no requests, because of a unix socket that the settings do not allow, or another machine's loopback. */
+  get forbidden(): Endpoint | undefined {
+    return this.#forbidden;
+  }
+
+  /** Whether requests may go to the address of an endpoint. */
+  allows(endpoint: Endpoint): boolean {
+    return (
+      this.#sockets.allows(endpoint.address) && !isForeignLoopback(endpoint, this.#sockets.machine)
+    );
+  }
+
+  get endpointCount(): number {
+    return this.#byId.size;
+  }
+
+  /** Replaces the endpoints. Each id may occur only once. */
+  update(endpoints: readonly Endpoint[]): void {
+    const former = this.#byId;
+    this.#byId = new Map();
+    for (const endpoint of endpoints) {
+      this.#byId.set(endpoint.id, this.#loadFor(endpoint, former.get(endpoint.id)));
+    }
+    for (const [id, load] of former) {
+      if (load.inFlight > 0 && this.#byId.get(id) !== load) {
+        this.#retired.set(loadKey(id, load.endpoint.registrationId), load);
+      }
+    }
+    this.#outliers.forgetLeft();
+    this.selectAgain();
+  }
+
+  /** Decides anew which endpoints new requests may go to. Call it after a change of the allowed sockets. */
+  selectAgain(): void {
+    this.#forbidden = undefined;
+    for (const { endpoint } of this.#byId.values()) {
+      if (!this.allows(endpoint)) this.#forbidden ??= endpoint;
+    }
+    const { subset } = this;
+    const all = selectLevels(this.#allowed());
+    const levels = subset === undefined ? all : withSubsets(all, subset);
+    this.#candidates = levels.flatMap(({ loads }) => loads);
+    this.#scores.update(this.#candidates);
+    this.#picker = this.#policies.update(levels);
+    this.onSelected?.();
+  }
+
+  /** Picks an endpoint only when no other one can take requests. */
+  eject(load: EndpointLoad, ejection: Ejection): void {
+    load.ejection = ejection;
+    this.stats.ejections += 1;
+    this.selectAgain();
+  }
+
+  /** Ends an ejection. */
+  restore(load: EndpointLoad): void {
+    if (load.ejection === undefined) return;
+    load.ejection = undefined;
+    this.selectAgain();
+  }
+
+  /** Whether the service has this endpoint and at least one more. */
+  hasOthers(load: EndpointLoad): boolean {
+    return this.#byId.size > 1 && this.#byId.get(load.endpoint.id) === load;
+  }
+
+  /** Whether an endpoint that can be connected, as far as this agent knows, is not among `tried`. */
+  hasUntried(tried: readonly EndpointLoad[]): boolean {
+    return this.#candidates.some((load) => load.ejection === undefined && !tried.includes(load));
+  }
+
+  /** Connecting takes longer than this only to distant and dead machines, in milliseconds. */
+  get quickConnectMs(): number {
+    return this.#quickLimits.handshakeTimeoutMs;
+  }
+
+  /** The limits of an attempt. An endpoint that cannot be replaced gets the whole time to connect. */
+  limitsFor(load: EndpointLoad): AttemptLimits {
+    const isOnly = this.#candidates.length < 2 || this.#settings.retryAttempts === 0;
+    const needsTime = isOnly || load.isFar || load.ejection !== undefined;
+    return needsTime ? this.#settings : this.#quickLimits;
+  }
+
+  /** Changes the settings and keeps the load of each endpoint. */
+  setSettings(settings: ServiceSettings): void {
+    const { policy, maxLoad } = this.#settings;
+    this.#settings = settings;
+    if (policy === settings.policy && maxLoad === settings.maxLoad) return;
+    this.#policies = this.#newPolicies();
+    this.selectAgain();
+  }
+
+  /**
+   * Chooses the endpoint of an attempt. Call `begin` with it at once.
+   *
+   * @param key identifies the client in hashing policies.
+   * @param tried endpoints of earlier attempts, picked again only when no other is usable.
+   * @returns `undefined` when no endpoint is usable; `whyEmpty` explains it.
+   */
+  pick(
+    nowMs: number,
+    random: Random,
+    key: number,
+    tried: readonly EndpointLoad[],
+  ): EndpointLoad | undefined {
+    if (nowMs >= this.#outliers.nextReturnMs) this.#outliers.restoreDue(nowMs);
+    if (tried.length === 0) {
+      const load = this.#picker.pick(nowMs, random, key);
+      if (load !== undefined && this.isHashing) this.#outliers.pickedFor(load, key);
+      return load;
+    }
+    for (let draw = 1; draw <= MAX_REDRAWS; draw++) {
+      // A hashing policy picks another endpoint only for another key.
+      const load = this.#picker.pick(nowMs, random, mix32(key + tried.length * MAX_REDRAWS + draw));
+      if (load === undefined || !tried.includes(load)) return load;
+    }
+    return (
+      pickUntried(this.#candidates, tried, random) ??
+      pickUntried(usableOf(this.#allowed()), tried, random) ??
+      this.#picker.pick(nowMs, random, key)
+    );
+  }
+
+  /**
+   * @returns where to send traffic of a kind; `undefined` when the endpoint lacks the port that the settings name, or is
+   *   at a unix socket that they do not allow.
+   */
+  targetOf(endpoint: Endpoint, traffic: Traffic): AttemptTarget | undefined {
+    if (!this.allows(endpoint)) return undefined;
+    return targetOf(this.key, endpoint, this.#settings.port, traffic);
+  }
+
+  /** Counts an attempt as in flight. Call it before connecting; exactly one `end` must follow. */
+  begin(load: EndpointLoad, nowMs: number): void {
+    if (load.inFlight === 0) load.heardAtMs = nowMs;
+    load.inFlight += 1;
+    this.#scores.began(load);
+    this.stats.begin();
+    this.stats.of(load).begin();
+  }
+
+  /**
+   * Records the end of an attempt.
+   *
+   * @param startedAtMs the time that `begin` was given.
+   * @param respondedAtMs where the latency in the statistics ends: for a stream, when its response began.
+   */
+  end(
+    load: EndpointLoad,
+    result: Outcome,
+    startedAtMs: number,
+    nowMs: number,
+    respondedAtMs = nowMs,
+    firstByteAtMs = respondedAtMs,
+  ): void {
+    invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
+    load.inFlight -= 1;
+    const outcome = result === "failure" && startedAtMs <= load.cutAtMs ? "cancelled" : result;
+    if (outcome === "success" || outcome === "refused") load.heardAtMs = nowMs;
+    const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
+    this.#scores.ended(load, outcome, firstByteMs, nowMs);
+    this.#policies.ended(load, outcome, startedAtMs, firstByteMs);
+    if (outcome === "failure") this.#outliers.failed(load, nowMs);
+    const responseMs = Math.max(0, respondedAtMs - startedAtMs);
+    // The latency of a silent stream says nothing about its endpoint.
+    const isSilentStream = outcome !== "failure" && responseMs > LONGEST_RESPONSE_MS;
+    const latencyMs = isSilentStream ? load.ewmaMs : responseMs;
+    this.stats.end(outcome, latencyMs);
+    this.stats.of(load).end(outcome, latencyMs);
+    if (load.inFlight === 0) this.#becameIdle(load);
+  }
+
+  /** Whether the policy uses what endpoints report. */
+  get readsReports(): boolean {
+    return this.#policies.readsReports;
+  }
+
+  /** An endpoint told its load with a response. Call it before `end`. */
+  reported(load: EndpointLoad, report: LoadReport, nowMs: number): void {
+    this.#policies.reported(load, report, nowMs);
+  }
+
+  /** @returns `undefined` when the service has no such endpoint. */
+  loadOf(id: string): EndpointLoad | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** Whether clients stay at this endpoint, whatever the policy would pick. Failed requests move none: they may be one client's. */
+  takesSessions(load: EndpointLoad): boolean {
+    const { endpoint, isUnreachable, keepsSessions } = load;
+    const { state } = endpoint;
+    if (isUnreachable || state === "unhealthy" || !this.allows(endpoint)) return false;
+    return state !== "draining" || keepsSessions;
+  }
+
+  /** The time that sessions may stay at a draining endpoint is over. */
+  sessionsEnded(load: EndpointLoad): void {
+    if (load.inFlight === 0) this.#becameIdle(load);
+  }
+
+  /** Requests in flight to one process of an endpoint, even after it has left. Sessions that may stay count as one. */
+  inFlightOf(id: string, registrationId: string): number {
+    const load = this.#byId.get(id);
+    if (load?.endpoint.registrationId === registrationId) {
+      return load.inFlight + (load.keepsSessions ? 1 : 0);
+    }
+    return this.#retired.get(loadKey(id, registrationId))?.inFlight ?? 0;
+  }
+
+  /** Calls `listener` when the last request to an endpoint that drains or has left ends. */
+  onIdle(listener: (endpoint: Endpoint) => void): void {
+    this.#idleListeners.push(listener);
+  }
+
+  /** Explains why `pick` or `targetOf` found nothing, and what to do; for error messages. */
+  whyEmpty(): string {
+    return whyEmpty(this);
+  }
+
+  #newPolicies(): PolicyByLevel {
+    const { policy, locality, maxLoad } = this.#settings;
+    const bound =
+      maxLoad === undefined ? undefined : { maxLoad, inFlight: () => this.stats.inFlight };
+    return new PolicyByLevel(policy, { locality, bound });
+  }
+
+  #allowed(): Iterable<EndpointLoad> {
+    const loads = this.#byId.values();
+    if (this.#forbidden === undefined) return loads;
+    return [...loads].filter(({ endpoint }) => this.allows(endpoint));
+  }
+
+  #loadFor(endpoint: Endpoint, former: EndpointLoad | undefined): EndpointLoad {
+    if (former?.endpoint.registrationId === endpoint.registrationId) {
+      // Its process was away and is back: that is newer than this agent's own failure.
+      if (former.endpoint.state === "unhealthy" && endpoint.state === "healthy") {
+        former.ejection = undefined;
+      }
+      former.endpoint = endpoint;
+      return former;
+    }
+    const key = loadKey(endpoint.id, endpoint.registrationId);
+    const retired = this.#retired.get(key);
+    if (retired === undefined) return new EndpointLoad(endpoint);
+    this.#retired.delete(key);
+    retired.endpoint = endpoint;
+    return retired;
+  }
+
+  #becameIdle(load: EndpointLoad): void {
+    const { endpoint } = load;
+    const hasLeft =
+      this.#retired.size > 0 && this.#retired.delete(loadKey(endpoint.id, endpoint.registrationId));
+    if (!hasLeft && (endpoint.state !== "draining" || load.keepsSessions)) return;
+    for (const listener of this.#idleListeners) listener(endpoint);
+  }
+}
+
+/** Unambiguous, because ids contain no slash. */
+function loadKey(id: string, registrationId: string): string {
+  return `${id}/${registrationId}`;
+}

@@ -1,0 +1,41 @@
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import type { Endpoint, EndpointState } from "../../core/model/endpoint.ts";
+import type { ServiceKey } from "../../core/model/names.ts";
+import type { AttemptTarget } from "../../ports/exchange.ts";
+
+interface Service {
+  readonly key: ServiceKey;
+  readonly settings: { readonly port?: string };
+  readonly loads: Iterable<EndpointLoad>;
+  readonly candidates: readonly EndpointLoad[];
+  readonly forbidden: Endpoint | undefined;
+  targetOf(endpoint: Endpoint, traffic: "http"): AttemptTarget | undefined;
+}
+
+/** Why a service has no endpoint for a request, and what to do. */
+export function whyEmpty(service: Service): string {
+  const { key, candidates, forbidden } = service;
+  const portless = candidates.find(({ endpoint }) => !service.targetOf(endpoint, "http"));
+  if (portless !== undefined) {
+    const { id, ports } = portless.endpoint;
+    const names = ports.map(({ name }) => name).join(", ");
+    return `endpoint ${id} of ${key} has no port "${service.settings.port}", only: ${names}; correct the service's port in the settings`;
+  }
+  if (forbidden !== undefined) return `${key}: ${whyForbidden(forbidden)}`;
+  const counts = new Map<EndpointState, number>();
+  for (const { endpoint } of service.loads) {
+    counts.set(endpoint.state, (counts.get(endpoint.state) ?? 0) + 1);
+  }
+  if (counts.size === 0) {
+    return `${key} has no endpoints: no instance is registered; start one, or check the name`;
+  }
+  const states = [...counts].map(([state, count]) => `${count} ${state}`).join(", ");
+  return `no endpoint of ${key} can take requests (${states}): check why its instances fail their probes`;
+}
+
+/** Why an endpoint at a unix socket or at another machine's loopback gets no requests, and what to do. */
+export function whyForbidden({ id, address }: Endpoint): string {
+  if (address.kind !== "unix")
+    return `endpoint ${id} is at ${address.value} of another machine, which cannot be reached from here; register it with an address of that machine (--address)`;
+  return `endpoint ${id} is at the unix socket ${address.value}, which this agent may not use; if it should, add the path to unixSockets in its settings`;
+}

@@ -1,0 +1,42 @@
+import type { AccessProgram } from "../../../ports/control-plane-access.ts";
+
+/** How messages name each access setting: as flags or options of the program that shows them. */
+export interface AccessNames {
+  readonly ca: string;
+  /** The setting for the system's CA store. */
+  readonly systemCa: string;
+  readonly pair: string;
+  readonly serverName: string;
+  readonly insecure: string;
+}
+
+export const ACCESS_NAMES: Readonly<Record<AccessProgram, AccessNames>> = {
+  verb: {
+    ca: "--ca FILE",
+    systemCa: "--ca system",
+    pair: "--cert FILE and --key FILE",
+    serverName: "--server-name",
+    insecure: "--insecure",
+  },
+  agent: {
+    ca: "--control-plane-tls-ca FILE",
+    systemCa: "--control-plane-tls-ca system",
+    pair: "--control-plane-tls-cert FILE and --control-plane-tls-key FILE",
+    serverName: "--control-plane-tls-server-name",
+    insecure: "--insecure",
+  },
+  library: {
+    ca: "tls: { ca: FILE }",
+    systemCa: 'tls: { ca: "system" }',
+    pair: "tls: { cert: FILE, key: FILE }",
+    serverName: "tls: { serverName }",
+    insecure: "insecure: true",
+  },
+  mirror: {
+    ca: "--to-ca FILE",
+    systemCa: "--to-ca system",
+    pair: "--to-cert FILE and --to-key FILE",
+    serverName: "--to-server-name",
+    insecure: "--insecure",
+  },
+};

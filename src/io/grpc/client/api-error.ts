@@ -1,0 +1,53 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { fromServiceError } from "../status.ts";
+import type { ChannelAccess } from "./channel-access.ts";
+
+/** Plain English for the system errors that grpc-js quotes in its messages. */
+const CAUSES: readonly (readonly [RegExp, string])[] = [
+  [/ECONNREFUSED/, "connection refused"],
+  [/ENOTFOUND|EAI_AGAIN|Name resolution failed/, "no such host name"],
+  [/EHOSTUNREACH|ENETUNREACH/, "no route to it"],
+  [/ETIMEDOUT/, "the connection timed out"],
+  [/Protocol error|NGHTTP2|Parse Error|ERR_HTTP2/i, "it does not speak gRPC"],
+  [/ECONNRESET|EPIPE|socket hang up|Connection dropped/i, "it closed the connection"],
+];
+
+/**
+ * A failed call as an error for the person who made it. A server's own sentence stays as it is; a
+ * failure of the connection gets the address and a fix.
+ */
+export async function apiError(
+  error: unknown,
+  address: string,
+  access: ChannelAccess,
+): Promise<MeshError> {
+  const known = fromServiceError(error);
+  const why =
+    known.code === "UNREACHABLE" ? await access.explain(address, known.message) : undefined;
+  const sentence = why ?? sentenceFor(known, address);
+  return sentence === undefined ? known : new MeshError(known.code, sentence, { cause: error });
+}
+
+function sentenceFor({ code, message }: MeshError, address: string): string | undefined {
+  switch (code) {
+    case "UNREACHABLE":
+      return (
+        `cannot reach the control plane at ${address} (${causeInWords(message)}); ` +
+        "start one with `weir server` or name it with --server"
+      );
+    case "TIMEOUT":
+      return (
+        `the control plane at ${address} did not answer in time; ` +
+        "is it overloaded, or does something else listen there?"
+      );
+    case "UNIMPLEMENTED":
+      return `${address} speaks gRPC, but not this version of weir.v1; is it a control plane?`;
+    default:
+      return undefined;
+  }
+}
+
+/** @param message of grpc-js, for a connection that failed */
+export function causeInWords(message: string): string {
+  return CAUSES.find(([pattern]) => pattern.test(message))?.[1] ?? message;
+}

@@ -1,0 +1,177 @@
+import { connect as tcpConnect } from "node:net";
+import { connect, type PeerCertificate, type TLSSocket } from "node:tls";
+import type { ClientCertificates } from "../../../ports/certificates.ts";
+import type { AccessNames } from "./access-names.ts";
+import { hostOf, serverIdentity } from "./tls-credentials.ts";
+
+/** Limit for the whole diagnosis, because the report of a stream's failure waits for it. */
+const DIAGNOSIS_MS = 2_000;
+
+/** With TLS 1.3 a server refuses a client's certificate only after the client has finished its handshake. */
+const REFUSAL_WAIT_MS = 300;
+
+/** Failures before TLS begins. */
+const NOT_REACHED =
+  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|Name resolution|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT/;
+
+/**
+ * An overloaded server resets waiting connections (see ConnectionGate), and another handshake would double
+ * its load. A TLS server that receives plaintext closes the connection in order instead.
+ */
+const CUT_OFF = /ECONNRESET/;
+
+export interface FailedConnect {
+  readonly address: string;
+  /** grpc-js's message, which often says only that the connection was lost. */
+  readonly grpcDetails: string;
+  readonly certificates: ClientCertificates | undefined;
+  readonly serverName: string | undefined;
+  readonly names: AccessNames;
+}
+
+/** The outcome of a handshake made for the diagnosis. */
+interface HandshakeResult {
+  /** An error's code; `""` when the handshake succeeded and the connection stayed open. */
+  readonly errorCode: string;
+  readonly isTls: boolean;
+  /** Why the server's certificate is not trusted; `""` when it is. */
+  readonly distrust: string;
+  readonly certificate: PeerCertificate | undefined;
+}
+
+/** Finds out with a TLS handshake why a gRPC connection failed; `undefined` when that explains nothing. */
+export async function causeOfFailure(failed: FailedConnect): Promise<string | undefined> {
+  if (NOT_REACHED.test(failed.grpcDetails)) return undefined;
+  if (failed.certificates === undefined && CUT_OFF.test(failed.grpcDetails)) return undefined;
+  try {
+    const result = await handshake(failed);
+    return failed.certificates === undefined
+      ? causeForPlaintext(failed, result)
+      : causeForTls(failed, result, failed.certificates);
+  } catch {
+    // Unreadable certificates are reported where they are loaded.
+    return undefined;
+  }
+}
+
+function causeForPlaintext(
+  { address, names }: FailedConnect,
+  { isTls }: HandshakeResult,
+): string | undefined {
+  if (!isTls) return undefined;
+  return `${address} uses TLS, but this client uses plaintext; name the CA that signed its certificate with ${names.ca} (or ${names.systemCa})`;
+}
+
+function causeForTls(
+  { address, serverName, names }: FailedConnect,
+  { isTls, distrust, certificate, errorCode }: HandshakeResult,
+  certificates: ClientCertificates,
+): string | undefined {
+  if (!isTls) {
+    const isAnswer =
+      errorCode === "ERR_SSL_WRONG_VERSION_NUMBER" || /PACKET_LENGTH/.test(errorCode);
+    return isAnswer
+      ? `${address} uses plaintext, but this client uses TLS; start the server with --tls-cert and --tls-key, or leave out ${names.ca}`
+      : undefined;
+  }
+  if (distrust !== "")
+    return distrustMessage(distrust, {
+      address,
+      serverName,
+      caName: certificates.caName,
+      certificate,
+      names,
+    });
+  if (errorCode === "") return undefined;
+  return certificates.current().cert === undefined
+    ? `${address} asks for a client certificate; give one with ${names.pair}`
+    : `${address} does not accept this client's certificate (${errorCode}); is it signed by the server's --tls-client-ca, and not expired?`;
+}
+
+interface Distrusted {
+  readonly address: string;
+  readonly serverName: string | undefined;
+  readonly caName: string;
+  readonly certificate: PeerCertificate | undefined;
+  readonly names: AccessNames;
+}
+
+function distrustMessage(
+  code: string,
+  { address, serverName, caName, certificate, names }: Distrusted,
+): string {
+  switch (code) {
+    case "CERT_HAS_EXPIRED":
+      return `the certificate of ${address}, or one behind it, has expired (${certificate?.valid_to ?? "unknown"}); renew it on the server`;
+    case "CERT_NOT_YET_VALID":
+      return `the certificate of ${address} is valid from ${certificate?.valid_from ?? "later"} on; are both clocks right?`;
+    case "ERR_TLS_CERT_ALTNAME_INVALID": {
+      const host = serverName ?? hostOf(address);
+      const others = certificate?.subjectaltname ?? `CN:${certificate?.subject.CN ?? ""}`;
+      return `the certificate of ${address} is not for "${host}" but for ${others}; connect by one of its names, or say which one to expect with ${names.serverName}`;
+    }
+    default:
+      return `the certificate of ${address} is not signed by ${caName} (${code}); give the CA that signed it with ${names.ca}`;
+  }
+}
+
+async function handshake({
+  address,
+  certificates,
+  serverName,
+}: FailedConnect): Promise<HandshakeResult> {
+  const { ca, cert, key } = certificates?.current() ?? {};
+  const port = Number(address.slice(address.lastIndexOf(":") + 1));
+  const plain = tcpConnect(port, hostOf(address));
+  // With a socket given, `host` is only the name to check the certificate for.
+  const socket = connect({
+    ...serverIdentity(address, serverName),
+    socket: plain,
+    ALPNProtocols: ["h2"],
+    // Reports the problem instead of closing the connection. No data is sent over it.
+    rejectUnauthorized: false,
+    ...(ca === undefined ? {} : { ca }),
+    ...(cert === undefined || key === undefined ? {} : { cert, key }),
+  });
+  plain.on("error", (error) => socket.destroy(error));
+  try {
+    return await resultOf(socket);
+  } finally {
+    socket.destroy();
+    plain.destroy();
+  }
+}
+
+function resultOf(socket: TLSSocket): Promise<HandshakeResult> {
+  return new Promise((resolve) => {
+    let wasSecured = false;
+    const end = (errorCode: string): void => {
+      clearTimeout(timer);
+      const wasRefused = /ALERT|TLSV1|SSLV3/.test(errorCode);
+      resolve({
+        errorCode,
+        // An alert proves that the server speaks TLS, as a certificate does.
+        isTls: wasSecured || wasRefused,
+        distrust: wasSecured ? distrustOf(socket) : "",
+        certificate: wasSecured ? socket.getPeerCertificate() : undefined,
+      });
+    };
+    let timer = setTimeout(() => end(""), DIAGNOSIS_MS);
+    socket.once("secureConnect", () => {
+      wasSecured = true;
+      clearTimeout(timer);
+      timer = setTimeout(() => end(""), REFUSAL_WAIT_MS);
+    });
+    socket.on("error", (error: NodeJS.ErrnoException) => end(error.code ?? error.message));
+    socket.once("close", () => end("closed"));
+    // A socket reports alerts only while it reads.
+    socket.resume();
+  });
+}
+
+function distrustOf(socket: TLSSocket): string {
+  if (socket.authorized) return "";
+  const why: unknown = socket.authorizationError;
+  if (why instanceof Error) return "code" in why ? String(why.code) : why.message;
+  return String(why ?? "");
+}

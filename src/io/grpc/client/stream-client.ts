@@ -1,0 +1,174 @@
+import { isIPv4 } from "node:net";
+import type {
+  ChannelOptions,
+  Client,
+  ClientDuplexStream,
+  Metadata,
+  ServiceError,
+} from "@grpc/grpc-js";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { Destination } from "../../../ports/destination.ts";
+import type { StreamEnd } from "../../../ports/stream-end.ts";
+import { readError } from "../error-details.ts";
+import { DETAILS_KEY, grpcCode } from "../status.ts";
+import type { ChannelAccess } from "./channel-access.ts";
+import { OwnedSockets } from "./owned-sockets.ts";
+
+/** Messages that the peer has not read. An agent sends about 20 a second, so this is almost a minute's worth. */
+const MAX_UNWRITTEN = 1_024;
+
+/** Status of a stream that this side gives up, the same as for a broken connection. */
+const UNAVAILABLE = 14;
+
+/**
+ * Every stream has its own channel, so that closing the stream closes its connection. With a frozen
+ * server, a shared channel would stay connecting for ever.
+ */
+const STREAM_CHANNEL_OPTIONS: ChannelOptions = {
+  "grpc.use_local_subchannel_pool": 1,
+  // Detects a vanished peer after 15 s.
+  "grpc.keepalive_time_ms": 10_000,
+  "grpc.keepalive_timeout_ms": 5_000,
+  "grpc.keepalive_permit_without_calls": 1,
+  // Snapshots arrive in chunks of 256 KiB; this leaves room for one very large endpoint list.
+  "grpc.max_receive_message_length": 4 * 1024 * 1024,
+  // With the default of 64 KiB, every 64 KiB of a snapshot would take a round trip.
+  "grpc-node.flow_control_window": 1024 * 1024,
+  "grpc.enable_channelz": 0,
+  // An agent beside an application must reach the control plane, whatever proxy the application uses.
+  "grpc.enable_http_proxy": 0,
+  // The caller decides when to retry.
+  "grpc.initial_reconnect_backoff_ms": 200,
+  "grpc.max_reconnect_backoff_ms": 5_000,
+};
+
+/** One bidirectional stream on a channel of its own. */
+export class StreamClient<Request> {
+  readonly #call: ClientDuplexStream<Request, unknown>;
+  readonly #client: Client;
+  readonly #sockets: OwnedSockets;
+  readonly #ended: (end: StreamEnd) => void;
+  readonly #explain: Explain;
+  #isOver = false;
+  #isClosed = false;
+  #hasAnswered = false;
+  #unwritten = 0;
+
+  constructor(
+    call: ClientDuplexStream<Request, unknown>,
+    client: Client,
+    { sockets, explain }: StreamSetup,
+    ended: (end: StreamEnd) => void,
+  ) {
+    this.#call = call;
+    this.#client = client;
+    this.#sockets = sockets;
+    this.#ended = ended;
+    this.#explain = explain;
+    call.once("metadata", () => {
+      this.#hasAnswered = true;
+    });
+    // grpc-js reports a failure as `error` and then as `status`; success as `status` only.
+    call.on("error", (error: ServiceError) => this.end(endOf(error)));
+    call.on("status", ({ code, details }) =>
+      this.end({ code, reason: "", message: details, retryAfterMs: undefined }),
+    );
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  write(request: Request): void {
+    if (this.#isOver) return;
+    if (this.#unwritten >= MAX_UNWRITTEN) {
+      const message = `the server took none of the last ${MAX_UNWRITTEN} messages`;
+      this.end({ code: UNAVAILABLE, reason: "", message, retryAfterMs: undefined });
+      return;
+    }
+    this.#unwritten++;
+    this.#call.write(request, () => this.#unwritten--);
+  }
+
+  /** Half-closes the stream; the server then ends it. */
+  finish(): void {
+    if (!this.#isOver) this.#call.end();
+  }
+
+  /** Ends the stream without notifying the listener. */
+  close(): void {
+    this.#isClosed = true;
+    this.#release();
+  }
+
+  /** Ends the stream and notifies the listener once. After a failed connect, it first looks for the cause. */
+  end(end: StreamEnd): void {
+    if (this.#isOver) return;
+    this.#release();
+    if (end.code !== UNAVAILABLE || this.#hasAnswered) {
+      this.#ended(end);
+      return;
+    }
+    void this.#explain(end.message).then((why) => {
+      if (!this.#isClosed) this.#ended(why === undefined ? end : { ...end, message: why });
+    });
+  }
+
+  #release(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    // Must come first: Node also ends a stream that it resets, which the server would take for a goodbye.
+    this.#sockets.destroy();
+    this.#call.cancel();
+    this.#client.close();
+  }
+}
+
+/** Everything that a new stream takes from its access. */
+export interface StreamSetup {
+  /** The destination's address for grpc-js. */
+  readonly target: string;
+  readonly channel: ChannelOptions;
+  readonly sockets: OwnedSockets;
+  readonly metadata: Metadata;
+  readonly explain: Explain;
+}
+
+/** @returns a StreamEnd when credentials cannot be used. */
+export function prepareStream(
+  access: ChannelAccess,
+  { name, address }: Destination,
+): StreamSetup | StreamEnd {
+  try {
+    return {
+      // Otherwise grpc-js makes a DNS resolver for each stream, which is a tenth of the work to connect.
+      target: isIPv4(address.slice(0, address.lastIndexOf(":"))) ? `ipv4:${address}` : address,
+      // An address looked up from a name is still checked for the name's certificate, and proxies route by it.
+      channel:
+        name === address
+          ? STREAM_CHANNEL_OPTIONS
+          : { ...STREAM_CHANNEL_OPTIONS, "grpc.default_authority": name },
+      metadata: access.metadata(name),
+      sockets: new OwnedSockets(access.credentials()),
+      explain: (details) => access.explain(name, details),
+    };
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error;
+    const { code, message } = error;
+    return { code: grpcCode(code), reason: code, message, retryAfterMs: undefined };
+  }
+}
+
+/** Finds out why a connection failed; never rejects. */
+type Explain = (details: string) => Promise<string | undefined>;
+
+function endOf({ code, details, message, metadata }: ServiceError): StreamEnd {
+  const [packed] = metadata?.get(DETAILS_KEY) ?? [];
+  const described = packed instanceof Uint8Array ? readError(packed) : undefined;
+  return {
+    code,
+    reason: described?.reason ?? "",
+    message: details || message,
+    retryAfterMs: described?.detail.retryAfterMs,
+  };
+}

@@ -1,0 +1,170 @@
+import { status } from "@grpc/grpc-js";
+import { AGENT_CAPABILITIES } from "../../../core/model/capabilities.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import {
+  DiscoveryServiceClient,
+  WatcherRole,
+  type WatchRequest,
+  type WatchResponse,
+} from "../../../gen/weir/v1/discovery.ts";
+import type { Destination } from "../../../ports/destination.ts";
+import type {
+  AgentHello,
+  WatchListener,
+  WatchSource,
+  WatchStream,
+} from "../../../ports/watch-source.ts";
+import { durationToMs } from "../../wire/duration.ts";
+import { localityToWire } from "../../wire/parts.ts";
+import { positionToWire } from "../../wire/positions.ts";
+import { trafficToWire } from "../../wire/traffic.ts";
+import { ackToWire, inFlightToWire, resumeToWire, updateFromWire } from "../../wire/update.ts";
+import { type ChannelAccess, PLAIN_ACCESS } from "./channel-access.ts";
+import { prepareStream, StreamClient } from "./stream-client.ts";
+
+/** Used when the server names no interval: the server's default. */
+const DEFAULT_HEARTBEAT_MS = 10_000;
+
+/** Watch streams over gRPC. @param access is read for each stream, so certificates and tokens can change. */
+export function grpcWatchSource(access: ChannelAccess = PLAIN_ACCESS): WatchSource {
+  return {
+    open: (destination, hello, listener) => openWatch(access, destination, hello, listener),
+  };
+}
+
+/** The stream returned when credentials cannot be used. */
+const NOT_OPEN: WatchStream = {
+  subscribe() {},
+  unsubscribe() {},
+  acknowledge() {},
+  reportInFlight() {},
+  reportTraffic() {},
+  heartbeat() {},
+  goodbye() {},
+  close() {},
+};
+
+function openWatch(
+  access: ChannelAccess,
+  destination: Destination,
+  hello: AgentHello,
+  listener: WatchListener,
+): WatchStream {
+  const setup = prepareStream(access, destination);
+  if ("code" in setup) {
+    listener.end(setup);
+    return NOT_OPEN;
+  }
+  const client = new DiscoveryServiceClient(setup.target, setup.sockets, setup.channel);
+  const call = client.watch(setup.metadata);
+  const stream = new StreamClient<WatchRequest>(call, client, setup, (end) => listener.end(end));
+  call.on("data", (response: WatchResponse) => {
+    if (!stream.isOver) receive(response, listener, stream);
+  });
+  stream.write({ message: { $case: "hello", value: helloToWire(hello) } });
+  return watchStream(stream);
+}
+
+function helloToWire(hello: AgentHello) {
+  const { agentId, runId = "", isDataPlane, locality, softwareVersion, seen = [] } = hello;
+  const { metricsAddress = "" } = hello;
+  const role = isDataPlane
+    ? WatcherRole.WATCHER_ROLE_DATA_PLANE
+    : WatcherRole.WATCHER_ROLE_OBSERVER;
+  return {
+    agentId,
+    role,
+    locality: localityToWire(locality),
+    softwareVersion,
+    capabilities: [...AGENT_CAPABILITIES],
+    seen: seen.map(positionToWire),
+    runId,
+    metricsAddress,
+  };
+}
+
+function receive(
+  { message }: WatchResponse,
+  listener: WatchListener,
+  stream: StreamClient<WatchRequest>,
+): void {
+  switch (message?.$case) {
+    case "welcome": {
+      const { replicaId, epoch, heartbeatInterval, replicas } = message.value;
+      const heartbeatIntervalMs = durationToMs(heartbeatInterval) || DEFAULT_HEARTBEAT_MS;
+      listener.welcome({ replicaId, epoch: Number(epoch), heartbeatIntervalMs, replicas });
+      return;
+    }
+    case "update": {
+      const update = translated(() => updateFromWire(message.value), stream);
+      if (update !== undefined) listener.update(update);
+      return;
+    }
+    case "heartbeat":
+      listener.heartbeat();
+      return;
+    case "refused":
+      listener.refused?.(message.value.subscriptions, message.value.reason);
+      return;
+    case "drain": {
+      const { retryAfter, reason, replicas, moveTo } = message.value;
+      listener.drain(durationToMs(retryAfter) ?? 0, reason, replicas, moveTo);
+      return;
+    }
+    case undefined:
+      // A message that only a newer protocol has; the server knows this client's version from `hello`.
+      return;
+  }
+}
+
+/** An invalid message ends the stream, because skipping it would leave the agent with a wrong view. */
+function translated<T>(translate: () => T, stream: StreamClient<WatchRequest>): T | undefined {
+  try {
+    return translate();
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error;
+    stream.end({
+      code: status.INVALID_ARGUMENT,
+      reason: error.code,
+      message: error.message,
+      retryAfterMs: undefined,
+    });
+    return undefined;
+  }
+}
+
+function watchStream(stream: StreamClient<WatchRequest>): WatchStream {
+  return {
+    subscribe(all, subscriptions) {
+      const value = {
+        all,
+        subscriptions: subscriptions.map(({ namespace, service, resume }) => ({
+          namespace,
+          service,
+          resume: resume && resumeToWire(resume),
+        })),
+      };
+      stream.write({ message: { $case: "subscribe", value } });
+    },
+    unsubscribe(services) {
+      const subscriptions = services.map((name) => ({ ...name, resume: undefined }));
+      stream.write({ message: { $case: "unsubscribe", value: { subscriptions } } });
+    },
+    acknowledge(acks) {
+      stream.write({ message: { $case: "acknowledge", value: { acks: acks.map(ackToWire) } } });
+    },
+    reportInFlight(reports) {
+      const value = { endpoints: reports.map(inFlightToWire) };
+      stream.write({ message: { $case: "inFlight", value } });
+    },
+    reportTraffic(traffic) {
+      const value = { services: traffic.map(trafficToWire) };
+      stream.write({ message: { $case: "traffic", value } });
+    },
+    heartbeat(sequence) {
+      stream.write({ message: { $case: "heartbeat", value: { sequence: BigInt(sequence) } } });
+    },
+    goodbye: () => stream.finish(),
+    close: () => stream.close(),
+  };
+}

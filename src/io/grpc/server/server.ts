@@ -1,0 +1,106 @@
+import type { Socket } from "node:net";
+import { Server, type ServiceDefinition } from "@grpc/grpc-js";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ListenerSecurity } from "../../../ports/listener-security.ts";
+import { authenticators } from "./authenticate.ts";
+import { FinishedCalls } from "./finished-calls.ts";
+import { listenGated } from "./gated-listener.ts";
+import { PendingHandshakes, trackingHandshake } from "./pending-handshakes.ts";
+import { serverCredentials } from "./server-credentials.ts";
+import { smallCalls } from "./small-calls.ts";
+
+/** Time that open calls have to end when the server stops. */
+const SHUTDOWN_MS = 2_000;
+
+/** A gRPC service's definition and its implementation. */
+export interface GrpcService {
+  readonly definition: ServiceDefinition;
+  readonly handlers: object;
+}
+
+export interface RunningGrpcServer {
+  /** `host:port` as bound, with the chosen port when 0 was configured. */
+  readonly address: string;
+  /** Cancels calls that are still open after two seconds. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Limits for every peer, so that none can take all memory with streams or headers. Keepalive finds peers
+ * that vanished, and peers that connect and send nothing.
+ */
+const SERVER_OPTIONS = {
+  // An agent needs two streams per connection; benches and simulators open more.
+  "grpc.max_concurrent_streams": 1_000,
+  // The largest sensible message is a batch of 1,000 registrations with labels.
+  "grpc.max_receive_message_length": 4 * 1024 * 1024,
+  // By xDS a proxy gets the clusters of all services in one message.
+  "grpc.max_send_message_length": 64 * 1024 * 1024,
+  "grpc.keepalive_time_ms": 10_000,
+  "grpc.keepalive_timeout_ms": 5_000,
+  "grpc.max_connection_idle_ms": 300_000,
+  // grpc-js removes Node's limit; 64 MB per connection is far above normal use.
+  "grpc-node.max_session_memory": 64,
+  "grpc.enable_channelz": 0,
+};
+
+/**
+ * @param security certificates and tokens; without them the port speaks plaintext and is open to all.
+ * @param finished counts calls by method and status.
+ * @param flag sets the address.
+ * @throws MeshError LISTEN_FAILED that names a fix.
+ */
+export async function startGrpcServer(
+  address: string,
+  services: readonly GrpcService[],
+  security: ListenerSecurity = {},
+  finished: FinishedCalls = new FinishedCalls(),
+  flag = "--listen",
+): Promise<RunningGrpcServer> {
+  const interceptors = [smallCalls(finished), ...authenticators(security, finished)];
+  const server = new Server({ ...SERVER_OPTIONS, interceptors });
+  const handshakes = new PendingHandshakes(() => performance.now());
+  for (const { definition, handlers } of services) {
+    server.addService(definition, trackingHandshake(definition, handlers, handshakes, finished));
+  }
+  // Connections pass a gate first, because grpc-js accepts any number of them at once.
+  const injector = server.createConnectionInjector(serverCredentials(security.certificates));
+  const open = (socket: Socket): void => injector.injectConnection(socket);
+  const listener = await listenGated(address, { open, handshakes }).catch((error: Error) => {
+    injector.destroy();
+    throw listenError(address, flag, error);
+  });
+  const host = address.slice(0, address.lastIndexOf(":"));
+  return {
+    address: `${host}:${listener.port}`,
+    stop: () => {
+      listener.close();
+      return stop(server);
+    },
+  };
+}
+
+function listenError(address: string, flag: string, cause: Error): MeshError {
+  const isInUse = cause.message.includes("EADDRINUSE");
+  const why = isInUse ? "the port is in use" : cause.message;
+  const fix = isInUse
+    ? `stop what listens there, or choose another port with ${flag}`
+    : `choose an address of this machine with ${flag}`;
+  return new MeshError("LISTEN_FAILED", `cannot listen on ${address} for gRPC: ${why}; ${fix}`, {
+    cause,
+  });
+}
+
+/** `tryShutdown` also waits for streams that never end by themselves, so a timer limits it. */
+function stop(server: Server): Promise<void> {
+  return new Promise((resolve) => {
+    const force = setTimeout(() => {
+      server.forceShutdown();
+      resolve();
+    }, SHUTDOWN_MS);
+    server.tryShutdown(() => {
+      clearTimeout(force);
+      resolve();
+    });
+  });
+}

@@ -1,0 +1,182 @@
+import type { handleBidiStreamingCall } from "@grpc/grpc-js";
+import { limitBatch } from "../../../core/model/batch-limit.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { splitServiceKey } from "../../../core/model/names.ts";
+import { DEFAULT_LEASE_MS, renewIntervalMs } from "../../../core/registry/lease.ts";
+import type { InstanceRecord } from "../../../core/registry/record.ts";
+import type { LeaseKey } from "../../../core/registry/registry.ts";
+import {
+  type AttachResponse,
+  type DeregisterBatch,
+  type HealthBatch,
+  LeaseResult,
+  NoticeKind as NoticeCode,
+} from "../../../gen/weir/v1/registry.ts";
+import type { Principal } from "../../../ports/authorizer.ts";
+import type { ReplicaAddress } from "../../../ports/destination.ts";
+import type {
+  AttachSession,
+  AttachSink,
+  NoticeKind,
+  RegistryService,
+} from "../../../ports/registry-service.ts";
+import { msToDuration } from "../../wire/duration.ts";
+import { healthFromWire } from "../../wire/instance.ts";
+import { encodeRequestId, encodeResults } from "../../wire/registered-writer.ts";
+import { type RegistrationBatch, readRegistration } from "../../wire/registration.ts";
+import { duplex, type OutgoingStream, type StreamListener } from "../server/handler.ts";
+import { grpcCode } from "../status.ts";
+import { leaseKeyFromWire, leaseKeysFromWire } from "./lease-keys.ts";
+import type { ReadAttachRequest } from "./registry-definition.ts";
+
+/** A session's name in logs: printable and short. */
+const MAX_CLIENT_ID = 128;
+
+/** `RegistryService.Attach`: one stream, many instances, one beat. */
+export function attachHandler(
+  registry: RegistryService,
+  peers: () => readonly ReplicaAddress[],
+): handleBidiStreamingCall<ReadAttachRequest, AttachResponse | Buffer> {
+  return duplex((stream, { principal }) => new AttachStream(stream, principal, registry, peers));
+}
+
+class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
+  readonly #call: OutgoingStream<AttachResponse | Buffer>;
+  readonly #caller: Principal;
+  readonly #registry: RegistryService;
+  readonly #peers: () => readonly ReplicaAddress[];
+  #session: AttachSession | undefined;
+  #beats = 0;
+
+  constructor(
+    call: OutgoingStream<AttachResponse | Buffer>,
+    caller: Principal,
+    registry: RegistryService,
+    peers: () => readonly ReplicaAddress[],
+  ) {
+    this.#call = call;
+    this.#caller = caller;
+    this.#registry = registry;
+    this.#peers = peers;
+  }
+
+  message(request: ReadAttachRequest): void | Promise<void> {
+    const { message } = request;
+    if (message?.$case === "hello") return this.#hello(message.value.clientId);
+    const session = this.#session;
+    if (session === undefined) {
+      throw new MeshError(
+        "PROTOCOL_VIOLATION",
+        "the first message of an Attach stream must be `hello`",
+      );
+    }
+    switch (message?.$case) {
+      case "register":
+        return this.#register(session, message.value);
+      case "health":
+        return this.#health(session, message.value);
+      case "deregister":
+        return this.#deregister(session, message.value);
+      case "beat":
+        session.beat();
+        this.#write({ $case: "beat", value: { sequence: BigInt(++this.#beats) } });
+        return;
+      default:
+        // A newer client's message: it lives, that much is understood.
+        session.beat();
+    }
+  }
+
+  closed(): void {
+    this.#session?.closed();
+  }
+
+  notice(lease: LeaseKey, kind: NoticeKind, detail: string): void {
+    const { namespace, service } = splitServiceKey(lease.service);
+    const { instanceId, registrationId } = lease;
+    this.#write({
+      $case: "notice",
+      value: {
+        lease: { namespace, service, instanceId, registrationId },
+        kind: NOTICE[kind],
+        detail,
+      },
+    });
+  }
+
+  drain(retryAfterMs: number, moveTo: string): void {
+    const replicas = [...this.#peers()];
+    this.#write({
+      $case: "drain",
+      value: { retryAfter: msToDuration(retryAfterMs), replicas, moveTo },
+    });
+  }
+
+  end(): void {
+    this.#call.end();
+  }
+
+  #hello(clientId: string): void {
+    if (this.#session !== undefined) {
+      throw new MeshError("PROTOCOL_VIOLATION", "`hello` came twice on one Attach stream");
+    }
+    const name = clientId.replace(/[^\x21-\x7e]/g, "?").slice(0, MAX_CLIENT_ID);
+    this.#session = this.#registry.attach(this.#caller, name || "anonymous", this);
+    this.#write({
+      $case: "welcome",
+      value: {
+        sessionId: this.#session.id,
+        renewInterval: msToDuration(renewIntervalMs(DEFAULT_LEASE_MS)),
+        replicaId: this.#registry.replicaId,
+        replicas: [...this.#peers()],
+      },
+    });
+  }
+
+  #register(session: AttachSession, { requestId, registrations }: RegistrationBatch): void {
+    const results = session.register(registrations, (bytes, i) =>
+      readRegistration(bytes, `registrations[${i}]`),
+    );
+    // The call's serializer passes bytes through: see `registryDefinition`.
+    this.#call.write(encodeResults(encodeRequestId(requestId), results.map(asAnswer)));
+  }
+
+  #health(session: AttachSession, { reports }: HealthBatch): void {
+    limitBatch(reports.length, "health.reports");
+    session.setHealth(
+      reports.map(({ lease, health }, i) => ({
+        lease: leaseKeyFromWire(lease, `reports[${i}].lease`),
+        health: healthFromWire(health),
+      })),
+    );
+  }
+
+  async #deregister(session: AttachSession, batch: DeregisterBatch): Promise<void> {
+    const keys = leaseKeysFromWire(batch.leases, "deregister.leases");
+    const results = (await session.deregister(keys)).map((result) => REMOVED[result]);
+    this.#write({ $case: "deregistered", value: { requestId: batch.requestId, results } });
+  }
+
+  /** An answer per request, and requests wait for HTTP/2's window: the queue is bounded by the client. */
+  #write(message: NonNullable<AttachResponse["message"]>): void {
+    this.#call.write({ message });
+  }
+}
+
+function asAnswer(result: InstanceRecord | MeshError) {
+  if (!(result instanceof MeshError)) return result;
+  const { code, message } = result;
+  return { code: grpcCode(code), reason: code, message };
+}
+
+const REMOVED = {
+  removed: LeaseResult.LEASE_RESULT_UNSPECIFIED,
+  "not-found": LeaseResult.LEASE_RESULT_NOT_FOUND,
+  superseded: LeaseResult.LEASE_RESULT_SUPERSEDED,
+} as const;
+
+const NOTICE: Readonly<Record<NoticeKind, NoticeCode>> = {
+  superseded: NoticeCode.NOTICE_KIND_SUPERSEDED,
+  reattach: NoticeCode.NOTICE_KIND_REATTACH,
+  evicted: NoticeCode.NOTICE_KIND_EVICTED,
+};

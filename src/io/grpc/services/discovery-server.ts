@@ -1,0 +1,220 @@
+import { MAX_SUBSCRIPTIONS } from "../../../core/discovery/subscription.ts";
+import type { InFlightReport } from "../../../core/discovery/update.ts";
+import { limitBatch } from "../../../core/model/batch-limit.ts";
+import { announced, REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { DEFAULT_NAMESPACE, serviceKey } from "../../../core/model/names.ts";
+import {
+  type DiscoveryServiceServer,
+  DiscoveryServiceService,
+  type InFlight,
+  type Subscribe,
+  WatcherRole,
+  type WatchHello,
+  type WatchRequest,
+  WatchResponse,
+} from "../../../gen/weir/v1/discovery.ts";
+import type { Principal } from "../../../ports/authorizer.ts";
+import type { RegistryService } from "../../../ports/registry-service.ts";
+import type {
+  SubscriptionRequest,
+  WatchService,
+  WatchSession,
+  WatchSink,
+} from "../../../ports/watch-service.ts";
+import { msToDuration } from "../../wire/duration.ts";
+import { endpointToWire } from "../../wire/endpoint.ts";
+import { defaultsToWire } from "../../wire/instance.ts";
+import { localityFromWire } from "../../wire/parts.ts";
+import { positionsFromWire } from "../../wire/positions.ts";
+import { trafficFromWire } from "../../wire/traffic.ts";
+import { ackFromWire, asBuffer, inFlightFromWire, resumeFromWire } from "../../wire/update.ts";
+import { duplex, type OutgoingStream, type StreamListener, unary } from "../server/handler.ts";
+import { explanationOf } from "./explanation.ts";
+import { serviceNameFromWire } from "./lease-keys.ts";
+
+/**
+ * The generated definition with one change: Watch writes bytes that were encoded once for
+ * all watchers, so its serializer passes them through.
+ */
+export const discoveryDefinition = {
+  ...DiscoveryServiceService,
+  watch: {
+    ...DiscoveryServiceService.watch,
+    responseSerialize: (bytes: unknown): Buffer => bytes as Buffer,
+  },
+};
+
+/** `weir.v1.DiscoveryService`. */
+export function discoveryHandlers(
+  watches: WatchService,
+  registry: RegistryService,
+): DiscoveryServiceServer {
+  return {
+    watch: duplex((stream, { principal }) => new WatchStream(stream, principal, watches)),
+    resolve: unary((request, { principal }) => {
+      const { namespace, service } = serviceNameFromWire(request);
+      const key = serviceKey(namespace, service);
+      const { view, epoch, isComplete } = registry.resolve(principal, key);
+      const endpoints = view
+        .endpoints()
+        .filter(({ metadata }) =>
+          [...request.metadata].every(([name, value]) => metadata.get(name) === value),
+        );
+      return {
+        service: {
+          namespace,
+          name: service,
+          defaults: view.defaults === undefined ? undefined : defaultsToWire(view.defaults),
+          instanceCount: view.size,
+          healthyCount: endpoints.filter(({ state }) => state === "healthy").length,
+          hasConflictingDefaults: false,
+        },
+        endpoints: endpoints.map(endpointToWire),
+        epoch: BigInt(epoch),
+        version: BigInt(view.version),
+        digest: view.digest,
+        settled: isComplete,
+      };
+    }),
+    explain: unary((request, { principal }) => {
+      const { namespace, service } = serviceNameFromWire(request);
+      const state = registry.resolve(principal, serviceKey(namespace, service));
+      return explanationOf(state, request.key, registry.replicaId);
+    }),
+  };
+}
+
+class WatchStream implements WatchSink, StreamListener<WatchRequest> {
+  readonly #call: OutgoingStream<WatchResponse>;
+  readonly #watches: WatchService;
+  readonly #caller: Principal;
+  #session: WatchSession | undefined;
+  #heartbeats = 0;
+  #isGoodbye = false;
+
+  constructor(call: OutgoingStream<WatchResponse>, caller: Principal, watches: WatchService) {
+    this.#call = call;
+    this.#caller = caller;
+    this.#watches = watches;
+  }
+
+  message({ message }: WatchRequest): void {
+    const session = this.#session;
+    if (message?.$case === "hello") this.#hello(message.value);
+    else if (session === undefined) {
+      throw new MeshError(
+        "PROTOCOL_VIOLATION",
+        "the first message of a Watch stream must be `hello`",
+      );
+    } else if (message !== undefined) this.#obey(session, message);
+  }
+
+  writable(): void {
+    this.#session?.writable();
+  }
+
+  /** The agent ends its stream only when it sends no more requests. */
+  halfClosed(): void {
+    this.#isGoodbye = true;
+    this.#call.end();
+  }
+
+  closed(): void {
+    this.#session?.closed(this.#isGoodbye);
+  }
+
+  send(frame: Uint8Array): boolean {
+    // The call's serializer passes bytes through: see `discoveryDefinition`.
+    return this.#call.write(frame as never);
+  }
+
+  heartbeat(): void {
+    this.#say({ $case: "heartbeat", value: { sequence: BigInt(++this.#heartbeats) } });
+  }
+
+  drain(retryAfterMs: number, reason: string, moveTo: string): void {
+    const replicas = [...this.#watches.peers()];
+    const retryAfter = msToDuration(retryAfterMs);
+    this.#say({ $case: "drain", value: { retryAfter, reason, replicas, moveTo } });
+  }
+
+  end(error?: MeshError): void {
+    if (error === undefined) this.#call.end();
+    else this.#call.fail(error);
+  }
+
+  #hello(hello: WatchHello): void {
+    if (this.#session !== undefined) {
+      throw new MeshError("PROTOCOL_VIOLATION", "`hello` came twice on one Watch stream");
+    }
+    this.#session = this.#watches.open(
+      this.#caller,
+      {
+        agentId: hello.agentId,
+        runId: hello.runId,
+        isDataPlane: hello.role === WatcherRole.WATCHER_ROLE_DATA_PLANE,
+        locality: localityFromWire(hello.locality),
+        softwareVersion: hello.softwareVersion.slice(0, 64),
+        capabilities: announced(hello.capabilities),
+        seen: positionsFromWire(hello.seen),
+        metricsAddress: hello.metricsAddress.slice(0, 300),
+      },
+      this,
+    );
+    const { replicaId, epoch, heartbeatIntervalMs, peers } = this.#watches;
+    this.#say({
+      $case: "welcome",
+      value: {
+        replicaId,
+        epoch: BigInt(epoch),
+        heartbeatInterval: msToDuration(heartbeatIntervalMs),
+        replicas: [...peers()],
+        capabilities: [...REPLICA_CAPABILITIES],
+      },
+    });
+  }
+
+  /** Heartbeats, and what a newer agent may say, need no answer. */
+  #obey(session: WatchSession, message: NonNullable<WatchRequest["message"]>): void {
+    if (message.$case === "subscribe") this.#subscribe(session, message.value);
+    else if (message.$case === "unsubscribe") {
+      session.unsubscribe(requestsFrom(message.value.subscriptions));
+    } else if (message.$case === "acknowledge") {
+      session.acknowledge(message.value.acks.map(ackFromWire));
+    } else if (message.$case === "inFlight") {
+      session.reportInFlight(message.value.endpoints.map(reportFrom));
+    } else if (message.$case === "traffic") {
+      session.reportTraffic(message.value.services.map(trafficFromWire));
+    }
+  }
+
+  #subscribe(session: WatchSession, { all, subscriptions }: Subscribe): void {
+    limitBatch(subscriptions.length, "subscribe.subscriptions");
+    if (all) session.subscribeAll();
+    if (subscriptions.length === 0) return;
+    const refused = session.subscribe(requestsFrom(subscriptions));
+    if (refused.length === 0) return;
+    const value = {
+      subscriptions: refused.map((request) => ({ ...request, resume: undefined })),
+      reason: `a stream may subscribe to ${MAX_SUBSCRIPTIONS} services; subscribe to all instead`,
+    };
+    this.#say({ $case: "refused", value });
+  }
+
+  #say(message: NonNullable<WatchResponse["message"]>): void {
+    this.#call.write(asBuffer(WatchResponse.encode({ message }).finish()) as never);
+  }
+}
+
+function requestsFrom(subscriptions: Subscribe["subscriptions"]): SubscriptionRequest[] {
+  return subscriptions.map((subscription, i) => ({
+    ...serviceNameFromWire(subscription, `subscriptions[${i}].`),
+    resume: resumeFromWire(subscription.resume),
+  }));
+}
+
+function reportFrom(message: InFlight): InFlightReport {
+  const report = inFlightFromWire(message);
+  return report.namespace === "" ? { ...report, namespace: DEFAULT_NAMESPACE } : report;
+}

@@ -1,0 +1,48 @@
+import { BinaryReader } from "@bufbuild/protobuf/wire";
+import {
+  AttachRequest,
+  AttachResponse,
+  RegisterBatch,
+  RegistryServiceService,
+} from "../../../gen/weir/v1/registry.ts";
+import { type RegistrationBatch, splitBatch } from "../../wire/registration.ts";
+
+/** An AttachRequest, with the registrations of a batch still as bytes. */
+export interface ReadAttachRequest {
+  readonly message:
+    | Exclude<AttachRequest["message"], { readonly $case: "register" }>
+    | { readonly $case: "register"; readonly value: RegistrationBatch };
+}
+
+/** Tag of AttachRequest.register. */
+const REGISTER = 0x12;
+
+function readAttachRequest(bytes: Buffer): ReadAttachRequest {
+  const reader = new BinaryReader(bytes);
+  if (bytes[0] === REGISTER) {
+    reader.uint32();
+    const batch = reader.bytes();
+    if (reader.pos === reader.len)
+      return { message: { $case: "register", value: splitBatch(batch) } };
+  }
+  const { message } = AttachRequest.decode(bytes);
+  if (message?.$case !== "register") return { message };
+  // A batch beside fields of a newer version.
+  const value = splitBatch(RegisterBatch.encode(message.value).finish());
+  return { message: { $case: "register", value } };
+}
+
+/** The service definition; answers to registrations are encoded already, and pass through. */
+export const registryDefinition = {
+  ...RegistryServiceService,
+  register: {
+    ...RegistryServiceService.register,
+    responseSerialize: (bytes: unknown): Buffer => bytes as Buffer,
+  },
+  attach: {
+    ...RegistryServiceService.attach,
+    requestDeserialize: readAttachRequest,
+    responseSerialize: (answer: Buffer | AttachResponse): Buffer =>
+      Buffer.isBuffer(answer) ? answer : Buffer.from(AttachResponse.encode(answer).finish()),
+  },
+};

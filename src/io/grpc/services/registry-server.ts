@@ -1,0 +1,144 @@
+import type { handleUnaryCall } from "@grpc/grpc-js";
+import { serviceKey } from "../../../core/model/names.ts";
+import { hlcWallMs } from "../../../core/registry/hlc.ts";
+import type { InstanceRecord, RegisteredService } from "../../../core/registry/record.ts";
+import type { LeaseResult as CoreLeaseResult } from "../../../core/registry/registry.ts";
+import {
+  DrainOutcome,
+  type InstanceView,
+  LeaseResult,
+  type RegisterRequest,
+  type RegistryServiceServer,
+  type RenewResponse,
+} from "../../../gen/weir/v1/registry.ts";
+import type { Service } from "../../../gen/weir/v1/types.ts";
+import type { ReplicaAddress } from "../../../ports/destination.ts";
+import type { DrainResult, RegistryService } from "../../../ports/registry-service.ts";
+import { durationToMs, msToDuration } from "../../wire/duration.ts";
+import { endpointStateToWire } from "../../wire/endpoint.ts";
+import { defaultsToWire, instanceToWire } from "../../wire/instance.ts";
+import { pendingReasonToWire } from "../../wire/pending-reason.ts";
+import { encodeRegistered } from "../../wire/registered-writer.ts";
+import { registrationFromWire } from "../../wire/registration.ts";
+import { unary } from "../server/handler.ts";
+import { attachHandler } from "./attach-handler.ts";
+import {
+  leaseKeyFromWire,
+  leaseKeysFromWire,
+  namespaceFromWire,
+  pageFromWire,
+  serviceNameFromWire,
+} from "./lease-keys.ts";
+
+/** As `registryDefinition` reads and writes: answers to registrations leave as bytes. */
+type RegistryHandlers = Pick<
+  RegistryServiceServer,
+  "renew" | "deregister" | "drain" | "undrain" | "listServices" | "listInstances"
+> & {
+  readonly register: handleUnaryCall<RegisterRequest, Buffer>;
+  readonly attach: ReturnType<typeof attachHandler>;
+};
+
+/** `weir.v1.RegistryService`. @param peers the replicas that sessions are told of. */
+export function registryHandlers(
+  registry: RegistryService,
+  peers: () => readonly ReplicaAddress[],
+): RegistryHandlers {
+  return {
+    register: unary((request: RegisterRequest, { principal }) =>
+      encodeRegistered(registry.register(principal, () => registrationFromWire(request, ""))),
+    ),
+    renew: unary(({ leases }, { principal }) => {
+      const keys = leaseKeysFromWire(leases, "leases");
+      const results = registry.renew(principal, keys);
+      return results instanceof Promise ? results.then(renewedToWire) : renewedToWire(results);
+    }),
+    deregister: unary(async ({ lease }, { principal }) => ({
+      registrationId: await registry.deregister(principal, leaseKeyFromWire(lease, "lease")),
+    })),
+    drain: unary(async ({ lease, deadline }, { principal, signal }) => {
+      const key = leaseKeyFromWire(lease, "lease");
+      return drainToWire(await registry.drain(principal, key, durationToMs(deadline), signal));
+    }),
+    undrain: unary(async ({ lease }, { principal }) => {
+      const revision = await registry.undrain(principal, leaseKeyFromWire(lease, "lease"));
+      return { operatorRevision: BigInt(revision) };
+    }),
+    attach: attachHandler(registry, peers),
+    listServices: unary((request, { principal }) => {
+      const namespace = namespaceFromWire(request);
+      const page = registry.listServices(principal, namespace, pageFromWire(request));
+      return { services: page.items.map(serviceToWire), nextPageToken: page.nextPageToken };
+    }),
+    listInstances: unary((request, { principal }) => {
+      const { namespace, service } = serviceNameFromWire(request);
+      const page = registry.listInstances(
+        principal,
+        serviceKey(namespace, service),
+        request.metadata,
+        pageFromWire(request),
+      );
+      return {
+        instances: page.items.map((record) =>
+          viewToWire(record, registry.leaseRemainingMs(record)),
+        ),
+        nextPageToken: page.nextPageToken,
+      };
+    }),
+  };
+}
+
+const LEASE_RESULT: Readonly<Record<CoreLeaseResult, LeaseResult>> = {
+  renewed: LeaseResult.LEASE_RESULT_RENEWED,
+  "not-found": LeaseResult.LEASE_RESULT_NOT_FOUND,
+  superseded: LeaseResult.LEASE_RESULT_SUPERSEDED,
+};
+
+function renewedToWire(results: readonly CoreLeaseResult[]): RenewResponse {
+  return { results: results.map((result) => LEASE_RESULT[result]) };
+}
+
+function drainToWire(result: DrainResult) {
+  return {
+    outcome:
+      result.outcome === "safe"
+        ? DrainOutcome.DRAIN_OUTCOME_SAFE
+        : DrainOutcome.DRAIN_OUTCOME_DEADLINE,
+    pending: result.pending.map(({ agentId, kind, detail }) => ({
+      agentId,
+      reason: pendingReasonToWire(kind),
+      detail,
+    })),
+    waited: msToDuration(result.waitedMs),
+    agentCount: result.agentCount,
+  };
+}
+
+export function serviceToWire(service: RegisteredService): Service {
+  let healthyCount = 0;
+  for (const { endpoint } of service.records.values()) {
+    if (endpoint.state === "healthy") healthyCount++;
+  }
+  return {
+    namespace: service.namespace,
+    name: service.name,
+    defaults: service.defaults === undefined ? undefined : defaultsToWire(service.defaults),
+    instanceCount: service.records.size,
+    healthyCount,
+    hasConflictingDefaults: service.hasConflictingDefaults,
+  };
+}
+
+function viewToWire(record: InstanceRecord, leaseRemainingMs: number): InstanceView {
+  return {
+    instance: instanceToWire(record.instance),
+    state: endpointStateToWire(record.endpoint.state),
+    effectiveWeight: record.endpoint.weight,
+    draining: record.isDraining,
+    operatorRevision: BigInt(record.operatorRevision),
+    leaseRemaining: msToDuration(leaseRemainingMs),
+    sessionId: record.group.sessionId,
+    registeredAt: new Date(hlcWallMs(record.firstRegisteredHlc)),
+    serviceDefaults: record.defaults === undefined ? undefined : defaultsToWire(record.defaults),
+  };
+}

@@ -1,0 +1,37 @@
+import { AdminServiceService } from "../../../gen/weir/v1/admin.ts";
+import { PolicyServiceService } from "../../../gen/weir/v1/policy.ts";
+import type { PolicyService } from "../../../ports/policy-service.ts";
+import type { AdminService, RegistryService } from "../../../ports/registry-service.ts";
+import type { TrafficService } from "../../../ports/traffic-service.ts";
+import type { WatchService } from "../../../ports/watch-service.ts";
+import { reflectionServices } from "../reflection.ts";
+import type { HealthRegistry } from "../server/health.ts";
+import type { GrpcService } from "../server/server.ts";
+import { adminHandlers } from "./admin-server.ts";
+import { discoveryDefinition, discoveryHandlers } from "./discovery-server.ts";
+import { policyHandlers } from "./policy-server.ts";
+import { registryDefinition } from "./registry-definition.ts";
+import { registryHandlers } from "./registry-server.ts";
+
+/** Everything that a control plane answers on its gRPC port. */
+export function weirServices(options: {
+  readonly registry: RegistryService;
+  readonly watches: WatchService;
+  /** Services of features that bring their own protocol. */
+  readonly others?: readonly GrpcService[];
+  readonly admin: AdminService;
+  readonly traffic: TrafficService;
+  readonly policies: PolicyService;
+  readonly health: HealthRegistry;
+}): GrpcService[] {
+  const { registry, watches, admin, traffic, policies, health } = options;
+  return [
+    { definition: registryDefinition, handlers: registryHandlers(registry, watches.peers) },
+    { definition: discoveryDefinition, handlers: discoveryHandlers(watches, registry) },
+    { definition: AdminServiceService, handlers: adminHandlers(admin, registry, traffic) },
+    { definition: PolicyServiceService, handlers: policyHandlers(policies) },
+    health.service(),
+    ...(options.others ?? []),
+    ...reflectionServices(),
+  ];
+}
