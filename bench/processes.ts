@@ -30,7 +30,7 @@ const NODE_FLAGS = ["--expose-gc", "--import", pathOf("gc-on-signal.ts")];
 
 export async function startRawServer(): Promise<Server> {
   const address = `127.0.0.1:${await freePort()}`;
-  return start("the raw server", [pathOf("watch-raw-server.ts"), address], address, () =>
+  return start("the raw server", [pathOf("watch/raw-server.ts"), address], address, () =>
     accepts(address),
   );
 }
@@ -65,7 +65,7 @@ export async function startBareWeirServer(): Promise<Server> {
 
 export async function startEchoServer(): Promise<Server> {
   const address = `127.0.0.1:${await freePort()}`;
-  return start("echo", [pathOf("register-echo-server.ts"), address], address, () =>
+  return start("echo", [pathOf("register/echo-server.ts"), address], address, () =>
     accepts(address),
   );
 }

@@ -1,4 +1,4 @@
-import type { Stage } from "../e2e/stage.ts";
+import type { Stage } from "../e2e/harness/stage.ts";
 
 /** A program that was written for another registry, or for DNS, and runs against Weir as it is. */
 export interface Client {

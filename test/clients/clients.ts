@@ -1,5 +1,5 @@
-import { runOf } from "../e2e/scale.ts";
-import { Stage } from "../e2e/stage.ts";
+import { runOf } from "../e2e/harness/scale.ts";
+import { Stage } from "../e2e/harness/stage.ts";
 import type { Client } from "./client.ts";
 import { CONSUL_CLIENTS } from "./consul.ts";
 import { DNS_CLIENTS } from "./dns.ts";

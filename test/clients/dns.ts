@@ -4,7 +4,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import type { Stage } from "../e2e/stage.ts";
+import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/free-port.ts";
 import type { Client } from "./client.ts";
 import { aServer, changeOrders, ORDERS_PORT } from "./orders.ts";

@@ -1,4 +1,4 @@
-import type { Stage } from "../e2e/stage.ts";
+import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/free-port.ts";
 import type { Client } from "./client.ts";
 import { aServer, expectSoon, leaseOf, ORDERS_PORT, register } from "./orders.ts";

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connectApi } from "../../src/io/grpc/client/api-client.ts";
-import { startControlPlane } from "../e2e/control-plane.ts";
-import { javaProgram } from "../e2e/java-program.ts";
-import type { Stage } from "../e2e/stage.ts";
+import { startControlPlane } from "../e2e/harness/control-plane.ts";
+import { javaProgram } from "../e2e/harness/java-program.ts";
+import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/free-port.ts";
 import { waitUntil } from "../support/wait-until.ts";
 import type { Client } from "./client.ts";
@@ -16,7 +16,9 @@ import { asService, type ClientRegistry } from "./service-client.ts";
 
 const run = promisify(execFile);
 
-const EUREKA_SERVER = fileURLToPath(new URL("../../bench/eureka-server", import.meta.url));
+const EUREKA_SERVER = fileURLToPath(
+  new URL("../../bench/registries/eureka-server", import.meta.url),
+);
 
 /** Only ends a wait for what never comes. */
 const WITHIN_MS = 60_000;

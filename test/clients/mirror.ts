@@ -1,9 +1,9 @@
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { buildGo } from "../e2e/grpc-programs.ts";
-import { javaProgram } from "../e2e/java-program.ts";
-import type { Stage, Started } from "../e2e/stage.ts";
+import { buildGo } from "../e2e/harness/grpc-programs.ts";
+import { javaProgram } from "../e2e/harness/java-program.ts";
+import type { Stage, Started } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/free-port.ts";
 import { waitUntil } from "../support/wait-until.ts";
 import type { Client } from "./client.ts";

@@ -1,9 +1,9 @@
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { javaProgram } from "../e2e/java-program.ts";
-import { pythonWith } from "../e2e/python-packages.ts";
-import type { Stage } from "../e2e/stage.ts";
+import { javaProgram } from "../e2e/harness/java-program.ts";
+import { pythonWith } from "../e2e/harness/python-packages.ts";
+import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/free-port.ts";
 import type { Client } from "./client.ts";
 import { aServer } from "./orders.ts";

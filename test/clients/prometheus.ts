@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Stage } from "../e2e/stage.ts";
+import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/free-port.ts";
 
 /**

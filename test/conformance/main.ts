@@ -1,6 +1,6 @@
 /** `npm run test:conformance [-- NAME...]`: other projects' test suites. Ends with `N passed, N failed`. */
 import { parseArgs } from "node:util";
-import type { Run } from "../e2e/scale.ts";
+import type { Run } from "../e2e/harness/scale.ts";
 import { RELAY_SUITES, relayConformance } from "./relay.ts";
 
 interface ConformanceRun {

@@ -1,7 +1,7 @@
 /** Outside suites for HTTP/2, Connect and gRPC, each with an agent between its client and its server. */
-import { startControlPlane } from "../e2e/control-plane.ts";
-import { type Run, runOf } from "../e2e/scale.ts";
-import { Stage } from "../e2e/stage.ts";
+import { startControlPlane } from "../e2e/harness/control-plane.ts";
+import { type Run, runOf } from "../e2e/harness/scale.ts";
+import { Stage } from "../e2e/harness/stage.ts";
 import { connectClient, connectCrossed, connectServer } from "./connect.ts";
 import { h2spec } from "./h2spec.ts";
 import { interop } from "./interop.ts";

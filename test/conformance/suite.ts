@@ -2,11 +2,11 @@
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Protocol } from "../../src/gen/weir/v1/types.ts";
-import { startAgent } from "../e2e/agents.ts";
-import type { ControlPlane } from "../e2e/control-plane.ts";
-import { buildGo } from "../e2e/grpc-programs.ts";
-import { Keeper } from "../e2e/keeper.ts";
-import type { Stage } from "../e2e/stage.ts";
+import { startAgent } from "../e2e/harness/agents.ts";
+import type { ControlPlane } from "../e2e/harness/control-plane.ts";
+import { buildGo } from "../e2e/harness/grpc-programs.ts";
+import { Keeper } from "../e2e/harness/keeper.ts";
+import type { Stage } from "../e2e/harness/stage.ts";
 
 /** Its go.mod and go.sum pin the suites and everything that they import. */
 const MODULE = fileURLToPath(new URL(".", import.meta.url));

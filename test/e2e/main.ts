@@ -1,28 +1,28 @@
 /** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 import { relayConformance } from "../conformance/relay.ts";
-import { alarms } from "./alarms.ts";
-import { dashboard } from "./dashboard.ts";
-import { deploy } from "./deploy.ts";
-import { drain } from "./drain.ts";
-import { grpc } from "./grpc.ts";
-import { haproxy } from "./haproxy.ts";
-import { headless } from "./headless.ts";
-import { kill } from "./kill.ts";
-import { leave } from "./leave.ts";
-import { library } from "./library.ts";
-import { natsOutage } from "./nats-outage.ts";
-import { partition } from "./partition.ts";
-import { programs } from "./programs.ts";
-import { rebalance } from "./rebalance.ts";
-import { replicas } from "./replicas.ts";
-import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./scale.ts";
-import { sessionCookies } from "./session-cookies.ts";
-import { smallFleet } from "./small-fleet.ts";
-import { tcp } from "./tcp.ts";
-import { upgrade } from "./upgrade.ts";
-import { xds } from "./xds.ts";
-import { xdsDeploy } from "./xds-deploy.ts";
+import { alarms } from "./alarms/alarms.ts";
+import { sessionCookies } from "./balancing/session-cookies.ts";
+import { smallFleet } from "./balancing/small-fleet.ts";
+import { natsOutage } from "./cluster/nats-outage.ts";
+import { partition } from "./cluster/partition.ts";
+import { rebalance } from "./cluster/rebalance.ts";
+import { replicas } from "./cluster/replicas.ts";
+import { dashboard } from "./dashboard/dashboard.ts";
+import { deploy } from "./deploy/deploy.ts";
+import { drain } from "./deploy/drain.ts";
+import { headless } from "./deploy/headless.ts";
+import { kill } from "./deploy/kill.ts";
+import { grpc } from "./grpc/grpc.ts";
+import { haproxy } from "./haproxy/haproxy.ts";
+import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./harness/scale.ts";
+import { library } from "./library/library.ts";
+import { leave } from "./programs/leave.ts";
+import { programs } from "./programs/programs.ts";
+import { tcp } from "./tcp/tcp.ts";
+import { upgrade } from "./upgrade/upgrade.ts";
+import { xds } from "./xds/xds.ts";
+import { xdsDeploy } from "./xds/xds-deploy.ts";
 
 const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) => Promise<Run>>> =
   {

@@ -5,13 +5,13 @@
  * versions of runs whose feature a quicker test covers.
  */
 const FULL = [
-  "test/e2e/{alarms,clients,dashboard,gateway,readme,tcp,xds}.test.ts",
-  "test/e2e/{haproxy,headless,kill,leave,library,nats-outage,partition,programs,session-cookies}.test.ts",
-  "test/e2e/{envoy,grpc,small-fleet}*.test.ts",
-  "test/integration/agent-signals*.test.ts",
-  "test/integration/{call-python,clients,examples,import-directions,operating-docs}.test.ts",
-  "test/integration/{package,package-from-checkout,prometheus,prometheus-alerts}.test.ts",
-  "test/{e2e/rebalance,integration/moved-name}.test.ts",
+  "test/e2e/*/{alarms,clients,dashboard,gateway,readme,tcp,xds}.test.ts",
+  "test/e2e/*/{haproxy,headless,kill,leave,library,nats-outage,partition,programs,session-cookies}.test.ts",
+  "test/e2e/*/{envoy,grpc,small-fleet}*.test.ts",
+  "test/integration/*/agent-signals*.test.ts",
+  "test/integration/*/{call-python,clients,examples,import-directions,operating-docs}.test.ts",
+  "test/integration/*/{package,package-from-checkout,prometheus,prometheus-alerts}.test.ts",
+  "test/{e2e,integration}/*/{rebalance,moved-name}.test.ts",
   "test/simulation/balancing/balancing.test.ts",
 ];
 
@@ -19,7 +19,7 @@ const FULL = [
 const UNCOVERED = ["src/data-plane/upstream/explained-picks.test.ts"];
 
 /** Integration tests that need a process in which no mesh has ever been open. */
-const PRISTINE = ["test/integration/grpc-mesh-open-close.test.ts"];
+const PRISTINE = ["test/integration/library/grpc-mesh-open-close.test.ts"];
 
 function files(include: string[], exclude: string[] = []) {
   return { include, exclude: [...exclude, "**/node_modules/**"] };

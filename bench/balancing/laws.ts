@@ -1,0 +1,40 @@
+/** The balancing laws in more generated fleets than the tests have time for; see README.md. */
+import {
+  errorsAreNotRewarded,
+  type Law,
+  noWorseThanRoundRobin,
+  oneSampleStarvesNothing,
+  recoveredInstanceReturns,
+  sharesFollowWeights,
+} from "../../test/simulation/balancing/laws.ts";
+import type { BenchResult } from "../result.ts";
+
+const LAWS: Readonly<Record<string, Law>> = {
+  shares: sharesFollowWeights,
+  errors_not_rewarded: errorsAreNotRewarded,
+  one_sample: oneSampleStarvesNothing,
+  recovery: recoveredInstanceReturns,
+  round_robin: noWorseThanRoundRobin,
+};
+
+/** Other fleets than those of the tests, and than those that the constants were chosen with. */
+const FIRST_SEED = 1_001;
+
+export interface LawOptions {
+  readonly quick: boolean;
+  readonly say: (line: string) => void;
+}
+
+export function balancingLaws({ quick, say }: LawOptions): BenchResult {
+  const fleets = quick ? 50 : 300;
+  const figures: Record<string, number> = { fleets };
+  for (const [name, law] of Object.entries(LAWS)) {
+    const breaches = Array.from({ length: fleets }, (_, i) =>
+      law(FIRST_SEED + i, "adaptive"),
+    ).flat();
+    for (const breach of breaches) say(breach);
+    say(`${name}: ${breaches.length} of ${fleets} fleets break it`);
+    figures[`breaches_${name}`] = breaches.length;
+  }
+  return { figures, peers: {} };
+}

@@ -1,0 +1,23 @@
+/** Simulates one cell for each message. */
+import { type SimPolicy, simulate } from "../../test/simulation/balancing/fleet.ts";
+import type { Figures } from "../../test/simulation/balancing/latencies.ts";
+import { SCENARIOS } from "../../test/simulation/balancing/scenarios.ts";
+
+export interface CellOrder {
+  readonly scenario: string;
+  readonly policy: SimPolicy;
+  readonly loadPercent: number;
+  readonly seed: number;
+}
+
+export type CellAnswer = Figures;
+
+const MEASURED_MS = 12_000;
+
+process.on("message", ({ scenario, policy, loadPercent, seed }: CellOrder) => {
+  const described = SCENARIOS[scenario];
+  if (described === undefined) throw new Error(`no scenario ${scenario}`);
+  const { measuredMs = MEASURED_MS } = described;
+  const common = { scenario: described, policy, seed, measuredMs };
+  process.send?.(simulate({ ...common, utilisation: loadPercent / 100 }));
+});

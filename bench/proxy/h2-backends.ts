@@ -1,0 +1,44 @@
+/** Plaintext HTTP/2 servers. nghttpd takes a third of nginx's processor time for an answer. */
+import { existsSync, linkSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePort } from "../../test/support/free-port.ts";
+import { type Server, startProgram } from "../processes.ts";
+import { BACKENDS, type Backends, BODY_BYTES } from "./backends.ts";
+
+const BINARIES = ["/usr/sbin/nghttpd", "/usr/bin/nghttpd", "/opt/homebrew/bin/nghttpd"];
+
+/** So many that no proxy still remembers a header block when it is repeated. */
+const PATHS = 20_000;
+
+/** All paths that the backends answer with 200, except `/`. */
+export const VARIED_PATHS: readonly string[] = Array.from(
+  { length: PATHS },
+  (_, index) => `/item-${index}`,
+);
+
+/** @throws Error that names the package to install. */
+export async function startHttp2Backends(
+  { count, bodyBytes } = { count: BACKENDS, bodyBytes: BODY_BYTES },
+): Promise<Backends> {
+  const binary = BINARIES.find((path) => existsSync(path));
+  if (binary === undefined)
+    throw new Error("nghttpd is not installed; try: apt-get install nghttp2-server");
+  const folder = mkdtempSync(join(tmpdir(), "weir-bench-nghttpd-"));
+  const index = join(folder, "index.html");
+  writeFileSync(index, ".".repeat(bodyBytes));
+  for (const path of VARIED_PATHS) linkSync(index, join(folder, path));
+  const servers: Server[] = [];
+  for (let i = 0; i < count; i++) {
+    const port = await freePort();
+    const command = [binary, "--no-tls", "-a", "127.0.0.1", "-d", folder, String(port)];
+    servers.push(await startProgram("nghttpd", command, `127.0.0.1:${port}`));
+  }
+  return {
+    addresses: servers.map(({ address }) => address),
+    async stop() {
+      await Promise.all(servers.map((server) => server.stop()));
+      rmSync(folder, { recursive: true, force: true });
+    },
+  };
+}

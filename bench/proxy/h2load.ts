@@ -1,0 +1,70 @@
+/** One round of h2load on one proxy. */
+import { execFile } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { cpuMs } from "../processes.ts";
+import type { Round } from "./rounds.ts";
+import { HOST, type RunningProxy } from "./subject.ts";
+
+/** Typical for a busy program, with several requests at once on each connection. */
+export const CONNECTIONS = 16;
+export const STREAMS = 8;
+
+export const ROUND_SECONDS = 2;
+
+/** @param paths that each connection requests in turn. @throws Error after a failed request or without h2load. */
+export async function h2loadRound(
+  proxy: Pick<RunningProxy, "address" | "pid">,
+  paths: readonly string[],
+  { connections, streams } = { connections: CONNECTIONS, streams: STREAMS },
+): Promise<Round> {
+  const folder = mkdtempSync(join(tmpdir(), "weir-bench-h2load-"));
+  try {
+    const list = join(folder, "paths");
+    const log = join(folder, "log");
+    writeFileSync(list, paths.map((path) => `http://${proxy.address}${path}\n`).join(""));
+    const before = cpuMs(proxy.pid);
+    const shape = [`-c${connections}`, `-m${streams}`];
+    const output = await h2load([...shape, `--input-file=${list}`, `--log-file=${log}`]);
+    const spent = cpuMs(proxy.pid) - before;
+    const answers = readFileSync(log, "utf8").trimEnd().split("\n");
+    if (!output.includes(" 0 failed, 0 errored, 0 timeout") || !answers.every(isGood))
+      throw new Error(`requests failed:\n${output}`);
+    return roundOf(answers, spent);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+async function h2load(load: readonly string[]): Promise<string> {
+  try {
+    const all = [`-D${ROUND_SECONDS}`, "-H", `:authority: ${HOST}`, ...load];
+    return (await promisify(execFile)("h2load", all)).stdout;
+  } catch (cause) {
+    throw new Error("h2load did not run; is it installed? try: apt-get install nghttp2-client", {
+      cause,
+    });
+  }
+}
+
+/** A line has a request's start, status and microseconds, separated by tabs. */
+function isGood(line: string): boolean {
+  return line.includes("\t200\t");
+}
+
+/** Computes percentiles, which h2load does not report. */
+function roundOf(answers: readonly string[], spentMs: number): Round {
+  const sortedUs = Float64Array.from(answers, (line) =>
+    Number(line.slice(line.lastIndexOf("\t"))),
+  ).sort();
+  const msAt = (share: number): number =>
+    (sortedUs[Math.floor(sortedUs.length * share)] ?? 0) / 1e3;
+  return {
+    requestsPerSecond: answers.length / ROUND_SECONDS,
+    p50Ms: msAt(0.5),
+    p99Ms: msAt(0.99),
+    cpuUs: (spentMs / answers.length) * 1_000,
+  };
+}

@@ -1,0 +1,66 @@
+/** HAProxy with one thread, as the other proxies have. */
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePort } from "../../test/support/free-port.ts";
+import { startProgram } from "../processes.ts";
+import type { Backend } from "./backends.ts";
+import type { ProxySubject, RunningProxy } from "./subject.ts";
+
+const BINARIES = ["/usr/sbin/haproxy", "/usr/local/sbin/haproxy", "/opt/homebrew/bin/haproxy"];
+
+export const haproxy: ProxySubject = {
+  name: "haproxy",
+  start: async (backends) => startHaproxy(backends, [await freePort()], "roundrobin"),
+};
+
+/** @param ports each gets its own backend section, which counts connections for itself */
+export async function startHaproxy(
+  backends: readonly Backend[],
+  ports: readonly number[],
+  balance: "roundrobin" | "leastconn",
+): Promise<RunningProxy> {
+  const binary = BINARIES.find((path) => existsSync(path));
+  if (binary === undefined)
+    throw new Error("haproxy is not installed; try: apt-get install haproxy");
+  const address = `127.0.0.1:${ports[0]}`;
+  const directory = mkdtempSync(join(tmpdir(), "weir-bench-haproxy-"));
+  const config = join(directory, "haproxy.cfg");
+  writeFileSync(config, configuration(backends, ports, balance));
+  const proxy = await startProgram("haproxy", [binary, "-db", "-q", "-f", config], address);
+  return {
+    ...proxy,
+    async stop() {
+      await proxy.stop();
+      rmSync(directory, { recursive: true, force: true });
+    },
+  };
+}
+
+function configuration(
+  backends: readonly Backend[],
+  ports: readonly number[],
+  balance: string,
+): string {
+  const servers = backends.map((backend, index) => `  server backend-${index} ${backend}`);
+  const sections = ports.map(
+    (port) => `frontend in-${port}
+  bind 127.0.0.1:${port}
+  default_backend out-${port}
+backend out-${port}
+  balance ${balance}
+${servers.join("\n")}`,
+  );
+  return `
+global
+  nbthread 1
+  maxconn 4096
+defaults
+  mode http
+  timeout connect 1s
+  timeout client 1m
+  timeout server 1m
+  http-reuse always
+${sections.join("\n")}
+`;
+}

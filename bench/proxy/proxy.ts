@@ -1,0 +1,96 @@
+/** Compares the sidecar with other proxies, with the same backends; see README.md. */
+import { round } from "../median.ts";
+import type { BenchResult } from "../result.ts";
+import { startBackends } from "./backends.ts";
+import { envoy } from "./envoy.ts";
+import { haproxy } from "./haproxy.ts";
+import { loadRound, ROUND_SECONDS } from "./load.ts";
+import { LOADS, type Load, openIdle } from "./loads.ts";
+import { nginx } from "./nginx.ts";
+import { fastifyHttpProxy, httpProxy3 } from "./node.ts";
+import {
+  addRound,
+  type Contestant,
+  type Figures,
+  inTurn,
+  type Round,
+  withProxies,
+} from "./rounds.ts";
+import type { ProxySubject } from "./subject.ts";
+import { weirInbound, weirSidecar } from "./weir.ts";
+
+const PEERS: readonly ProxySubject[] = [
+  envoy,
+  haproxy,
+  nginx,
+  httpProxy3,
+  fastifyHttpProxy,
+  weirInbound,
+];
+
+export interface ProxyOptions {
+  /** Alternating rounds of all proxies. */
+  readonly rounds: number;
+  /** Only the peers whose name contains this. */
+  readonly only: string;
+  /** Rounds of two seconds instead of one. */
+  readonly long: boolean;
+  readonly say: (line: string) => void;
+}
+
+export async function proxy(options: ProxyOptions): Promise<BenchResult> {
+  options.say("starting backends and proxies; the first run fetches Envoy");
+  const backends = await startBackends();
+  const figures: Figures = {};
+  const peers: Figures = {};
+  const wanted = PEERS.filter(({ name }) => name.includes(options.only));
+  try {
+    await withProxies([weirSidecar, ...wanted], backends.addresses, async (contestants) => {
+      for (const load of LOADS) {
+        // The main load runs on all proxies, the others only on Weir and Envoy.
+        const those = load.name === "" ? contestants : contestants.filter(isCompared);
+        const rounds = await measure(those, load, options);
+        addFigures(figures, peers, load, rounds);
+      }
+    });
+  } finally {
+    await backends.stop();
+  }
+  return { figures, peers };
+}
+
+function isCompared({ name }: Contestant): boolean {
+  return [weirSidecar.name, envoy.name, weirInbound.name].includes(name);
+}
+
+async function measure(
+  contestants: readonly Contestant[],
+  load: Load,
+  { rounds, long, say }: ProxyOptions,
+): Promise<ReadonlyMap<string, Round>> {
+  const closers = await Promise.all(
+    contestants.map(({ proxy }) => openIdle(proxy.address, load.idleConnections)),
+  );
+  const about = { name: load.name, rounds, say };
+  const seconds = long ? ROUND_SECONDS : 1;
+  const medians = await inTurn(contestants, (proxy) => loadRound(proxy, load, seconds), about);
+  for (const close of closers) close();
+  return medians;
+}
+
+function addFigures(
+  figures: Figures,
+  peers: Figures,
+  load: Load,
+  rounds: ReadonlyMap<string, Round>,
+): void {
+  const suffix = load.name === "" ? "" : `_${load.name}`;
+  const own = rounds.get(weirSidecar.name);
+  if (own === undefined) return;
+  for (const [name, theirs] of rounds) {
+    if (theirs === own) continue;
+    figures[`ratio_${name}${suffix}`] = round(own.requestsPerSecond / theirs.requestsPerSecond);
+    addRound(peers, `${name}_`, suffix, theirs);
+  }
+  addRound(figures, "", suffix, own);
+}

@@ -1,0 +1,23 @@
+import type { Backend } from "./backends.ts";
+
+/** A running proxy. */
+export interface RunningProxy {
+  /** `HOST:PORT` for requests. */
+  readonly address: string;
+  /** The single process that forwards them. */
+  readonly pid: number;
+  stop(): Promise<void>;
+}
+
+/** A kind of proxy that the bench can start. */
+export interface ProxySubject {
+  /** As in the figures' names. */
+  readonly name: string;
+  start(backends: readonly Backend[]): Promise<RunningProxy>;
+}
+
+/** Host header of all requests. Weir routes by it; the others send everything to the backends. */
+export const HOST = "echo.weir";
+
+/** Idle connections that a proxy may keep to a backend; more than the load has. */
+export const KEPT_CONNECTIONS = 256;

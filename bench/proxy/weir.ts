@@ -1,0 +1,135 @@
+/** The sidecar, one `weir agent` with a real control plane. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Protocol } from "../../src/core/model/instance.ts";
+import { freePort } from "../../test/support/free-port.ts";
+import { ask } from "../../test/support/http-client.ts";
+import { pathOf, startProgram, startWeirServer } from "../processes.ts";
+import type { Backend } from "./backends.ts";
+import { relaysHttp2 } from "./http2-client.ts";
+import { HOST, type ProxySubject, type RunningProxy } from "./subject.ts";
+
+const SERVICE = HOST.slice(0, HOST.indexOf("."));
+
+export const weirSidecar = sidecarFor("http1");
+export const weirHttp2 = sidecarFor("http2");
+export const weirGrpc = sidecarFor("grpc");
+
+/** @param protocol of the backends. */
+function sidecarFor(protocol: Protocol): ProxySubject {
+  return {
+    name: "weir",
+    start: (backends) => startSidecar(backends, protocol),
+  };
+}
+
+/** Two agents in a row: that of the client, and that beside the backends, which reports their load. */
+export const weirInbound: ProxySubject = {
+  name: "inbound",
+  async start(backends) {
+    const server = await startWeirServer();
+    const instances = backends.map((backend, index) => ({
+      ...instance(backend, index, "http1"),
+      inbound: "127.0.0.1:0",
+    }));
+    const beside = await startAgent(server.address, instances, "http1");
+    const own = await startAgent(server.address, [], "http1");
+    return {
+      ...own,
+      async stop() {
+        await own.stop();
+        await beside.stop();
+        await server.stop();
+      },
+    };
+  },
+};
+
+/** An agent whose control plane is gone: it serves what it knows, and has nothing to tell its figures to. */
+export const weirUnheard: ProxySubject = {
+  name: "unheard",
+  async start(backends) {
+    const server = await startWeirServer();
+    const instances = backends.map((backend, index) => instance(backend, index, "http1"));
+    const agent = await startAgent(server.address, instances, "http1");
+    await server.stop();
+    return agent;
+  },
+};
+
+async function startSidecar(
+  backends: readonly Backend[],
+  protocol: Protocol,
+): Promise<RunningProxy> {
+  const server = await startWeirServer();
+  const instances = backends.map((backend, index) => instance(backend, index, protocol));
+  const agent = await startAgent(server.address, instances, protocol);
+  return {
+    ...agent,
+    async stop() {
+      await agent.stop();
+      await server.stop();
+    },
+  };
+}
+
+async function startAgent(
+  controlPlane: string,
+  instances: readonly object[],
+  protocol: Protocol,
+): Promise<RunningProxy> {
+  const address = `127.0.0.1:${await freePort()}`;
+  const admin = `127.0.0.1:${await freePort()}`;
+  const directory = mkdtempSync(join(tmpdir(), "weir-bench-agent-"));
+  const config = join(directory, "agent.yaml");
+  const settings = configuration(instances, controlPlane, address, admin, directory);
+  writeFileSync(config, settings);
+  const command = [
+    process.execPath,
+    pathOf("../src/apps/cli/main.ts"),
+    "agent",
+    "--config",
+    config,
+  ];
+  const agent = await startProgram("the agent", command, address, async () => {
+    if (protocol !== "http1") return relaysHttp2(address);
+    const answer = await ask({ port: Number(address.split(":")[1]) }, { headers: { host: HOST } });
+    return answer.status === 200;
+  });
+  return {
+    address,
+    pid: agent.pid,
+    async stop() {
+      await agent.stop();
+      rmSync(directory, { recursive: true, force: true });
+    },
+  };
+}
+
+/** JSON, which is valid YAML. The agent registers the backends itself, for as long as it runs. */
+function configuration(
+  instances: readonly object[],
+  controlPlane: string,
+  listen: string,
+  admin: string,
+  directory: string,
+): string {
+  return JSON.stringify({
+    id: `bench-${listen}`,
+    controlPlane: [controlPlane],
+    listen,
+    admin,
+    stateDir: join(directory, "state"),
+    instances,
+  });
+}
+
+function instance(backend: Backend, index: number, protocol: Protocol): object {
+  const port = Number(backend.split(":")[1]);
+  return {
+    service: SERVICE,
+    id: `backend-${index}`,
+    ports: [{ name: "main", port, protocol }],
+  };
+}

@@ -1,0 +1,133 @@
+/** What it costs that agents tell what they see, and what it shows costs to load; see README.md. */
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { gunzipSync } from "node:zlib";
+import { TrafficBook } from "../../src/core/telemetry/traffic-book.ts";
+import { dashboardFiles } from "../../src/io/http/dashboard-files.ts";
+import { round } from "../median.ts";
+import { cpuMs, end, startBareWeirServer, startChild } from "../processes.ts";
+import { startBackends } from "../proxy/backends.ts";
+import { loadRound } from "../proxy/load.ts";
+import { LOADS } from "../proxy/loads.ts";
+import { inTurn, withProxies } from "../proxy/rounds.ts";
+import { weirSidecar, weirUnheard } from "../proxy/weir.ts";
+import type { BenchResult } from "../result.ts";
+import { trafficOf } from "./traffic.ts";
+
+const AGENTS = 1_000;
+const MEASURED_MS = 20_000;
+/** Connects and first updates are over by then. */
+const SETTLE_MS = 15_000;
+
+const SERVICES = 200;
+
+export interface TelemetryOptions {
+  readonly rounds: number;
+  readonly say: (line: string) => void;
+}
+
+export async function telemetry(options: TelemetryOptions): Promise<BenchResult> {
+  const figures = {
+    memory_mb_200_services: round(memoryMb()),
+    page_kb: round((await pageBytes()) / 1_000),
+    control_plane_cpu_percent_1000_agents: round(await controlPlanePercent(options)),
+    ...(await proxyRatios(options)),
+  };
+  return { figures, peers: {} };
+}
+
+/**
+ * An agent that tells a control plane of its requests, relative to one that has none to tell: in requests per second, and in
+ * requests per second of its own processor time, which the control plane on the same machine does not change.
+ */
+async function proxyRatios({ rounds, say }: TelemetryOptions): Promise<Record<string, number>> {
+  const backends = await startBackends();
+  const [load] = LOADS;
+  if (load === undefined) throw new Error("there is no load");
+  try {
+    return await withProxies([weirSidecar, weirUnheard], backends.addresses, async (proxies) => {
+      const about = { name: "proxy", rounds, say };
+      const medians = await inTurn(proxies, (proxy) => loadRound(proxy, load), about);
+      const [heard, unheard] = [weirSidecar, weirUnheard].map(({ name }) => medians.get(name));
+      if (heard === undefined || unheard === undefined) throw new Error("a proxy is missing");
+      return {
+        proxy_ratio: round(heard.requestsPerSecond / unheard.requestsPerSecond),
+        proxy_cpu_ratio: round(unheard.cpuUs / heard.cpuUs),
+      };
+    });
+  } finally {
+    await backends.stop();
+  }
+}
+
+/** Of one core, for the reports alone: the same agents are connected before they begin to tell. */
+async function controlPlanePercent({ say }: TelemetryOptions): Promise<number> {
+  say(`${AGENTS} agents: ${MEASURED_MS / 1_000} s without reports, then as long with them`);
+  const server = await startBareWeirServer();
+  const agents = startChild("telemetry/agents.ts");
+  try {
+    const measure = async (): Promise<number> => {
+      const before = cpuMs(server.pid);
+      await pause(MEASURED_MS);
+      return ((cpuMs(server.pid) - before) / MEASURED_MS) * 100;
+    };
+    agents.send({ address: server.address, agents: AGENTS });
+    await pause(SETTLE_MS);
+    const silent = await measure();
+    agents.send("report");
+    await pause(2_000);
+    return (await measure()) - silent;
+  } finally {
+    await end(agents);
+    await server.stop();
+  }
+}
+
+/** What an hour of traffic of services with ten endpoints and three callers each holds. */
+function memoryMb(): number {
+  setFlagsFromString("--expose-gc");
+  const collect: () => void = runInNewContext("gc");
+  const heldBytes = (): number => {
+    collect();
+    const { heapUsed, arrayBuffers } = process.memoryUsage();
+    return heapUsed + arrayBuffers;
+  };
+  const before = heldBytes();
+  const book = new TrafficBook();
+  for (let second = 0; second < 3_600; second += 10) {
+    for (let service = 0; service < SERVICES; service++) {
+      for (const source of ["default/a", "default/b", "default/c"]) {
+        book.record(trafficOf(`service-${service}`, source, 10), second * 1_000);
+      }
+    }
+  }
+  const after = heldBytes();
+  if (book.services(3_600_000).length !== SERVICES) throw new Error("services are missing");
+  return (after - before) / 1e6;
+}
+
+/** The page with all that it loads, compressed. */
+async function pageBytes(): Promise<number> {
+  const files = dashboardFiles();
+  const wanted = ["/"];
+  const seen = new Set(wanted);
+  let bytes = 0;
+  for (let path = wanted.pop(); path !== undefined; path = wanted.pop()) {
+    const answer = await files(path, true);
+    if (!Buffer.isBuffer(answer?.body)) throw new Error(`${path} is missing, or not compressed`);
+    bytes += answer.body.length;
+    const text = gunzipSync(answer.body).toString();
+    // References of HTML, of its import map, of modules and of style sheets.
+    for (const [, reference = ""] of text.matchAll(/["'(]([\w./-]+\.(?:m?js|css|svg))["')]/g)) {
+      const { pathname } = new URL(reference, `http://page${path}`);
+      if (seen.has(pathname) || (await files(pathname, true)) === undefined) continue;
+      seen.add(pathname);
+      wanted.push(pathname);
+    }
+  }
+  return bytes;
+}
+
+function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}

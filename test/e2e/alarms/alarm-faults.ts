@@ -1,0 +1,148 @@
+import { fileURLToPath } from "node:url";
+import { waitUntil } from "../../support/wait-until.ts";
+import { startAgent } from "../harness/agents.ts";
+import type { Stage } from "../harness/stage.ts";
+import type { AlarmMesh, LoneServer } from "./alarm-mesh.ts";
+
+const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url));
+
+const START_MS = 60_000;
+
+/** Something that goes wrong in a mesh, and the one alert that tells of it. */
+export interface Fault {
+  readonly name: string;
+  /** In packaging/prometheus/alerts.yml. */
+  readonly alert: string;
+  /** The rule of Weir's own alarms. */
+  readonly rule: string;
+  make(): Promise<void> | void;
+  repair(): Promise<void> | void;
+}
+
+/** Faults of a service. */
+export function serviceFaults({ orders }: AlarmMesh): Fault[] {
+  return [
+    {
+      name: "every request fails",
+      alert: "WeirServiceFailing",
+      rule: "service-errors",
+      make: () => orders.answers(500),
+      repair: () => orders.answers(200),
+    },
+    {
+      name: "every request takes three seconds",
+      alert: "WeirServiceSlow",
+      rule: "service-slow",
+      make: () => orders.takes(3_000),
+      repair: () => orders.takes(0),
+    },
+    {
+      name: "the only instance no longer listens",
+      alert: "WeirServiceEmpty",
+      rule: "service-without-endpoints",
+      make: () => orders.stop(),
+      repair: () => orders.again(),
+    },
+  ];
+}
+
+/** Faults of what is connected to the control plane. */
+export async function clientFaults(stage: Stage, { replicas, mesh }: AlarmMesh): Promise<Fault[]> {
+  const [controlPlane = ""] = replicas.map(({ address }) => address);
+  const config = { subscribe: ["news"] };
+  const agent = await startAgent(stage, { id: "web", controlPlane, config });
+  const stock = stage.script("stock", SHOP, [controlPlane, "stock", "s-1,s-2,s-3"]);
+  await new Promise<void>((resolve) => stock.child.stdout?.once("data", () => resolve()));
+  let news: { close(): Promise<unknown> } | undefined;
+  return [
+    {
+      name: "an agent is frozen",
+      alert: "WeirAgentsBehind",
+      rule: "agent-stale",
+      async make() {
+        agent.program().signal("SIGSTOP");
+        news = await mesh.register({ service: "news", port: 9 });
+      },
+      async repair() {
+        agent.program().signal("SIGCONT");
+        await news?.close();
+      },
+    },
+    {
+      name: "all instances of a service go silent at once",
+      alert: "WeirExpiryFrozen",
+      rule: "expiry-frozen",
+      make: () => stock.signal("SIGSTOP"),
+      repair: () => stock.signal("SIGCONT"),
+    },
+  ];
+}
+
+/** Faults of replicas and of NATS between them. */
+export function clusterFaults({ replicas, nats, permit, time }: AlarmMesh): Fault[] {
+  const [first, ...others] = nats;
+  const last = replicas.at(-2);
+  return [
+    {
+      name: "a replica is killed",
+      alert: "WeirReplicaDown",
+      rule: "member-dead",
+      make: () => last?.kill(),
+      repair: () => last?.restart(),
+    },
+    {
+      name: "a replica's clock is two seconds ahead",
+      alert: "WeirClockWrong",
+      rule: "member-clock",
+      make: () => time.set(2),
+      repair: () => time.set(0),
+    },
+    {
+      name: "NATS is down",
+      alert: "WeirNatsDisconnected",
+      rule: "nats-unreachable",
+      make: () => first?.kill(),
+      repair: () => first?.start(),
+    },
+    {
+      name: "NATS denies a subject",
+      alert: "WeirNatsPermissionMissing",
+      rule: "nats-permission",
+      make: () => permit('"weir.weir.v1.*.traffic.>"'),
+      repair: () => permit(""),
+    },
+    {
+      name: "two of three NATS servers are down",
+      alert: "WeirPoliciesReadOnly",
+      rule: "policies-read-only",
+      make: async () => void (await Promise.all(others.map((server) => server.kill()))),
+      repair: async () => void (await Promise.all(others.map((server) => server.start()))),
+    },
+  ];
+}
+
+/** Faults of a server that runs alone. */
+export function loneFaults({ certify, disk, change }: LoneServer): Fault[] {
+  return [
+    {
+      name: "a certificate ends in five days",
+      alert: "WeirCertificateExpires",
+      rule: "certificate-expires-soon",
+      make: () => certify(5),
+      repair: () => certify(30),
+    },
+    {
+      name: "a disk is full",
+      alert: "WeirReplicaDegraded",
+      rule: "server-degraded",
+      async make() {
+        disk.fill();
+        await waitUntil("a change cannot be written", START_MS, async () => {
+          await change();
+          return true;
+        });
+      },
+      repair: () => disk.free(),
+    },
+  ];
+}

@@ -1,0 +1,185 @@
+import { spawnSync } from "node:child_process";
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Mesh } from "../../../src/apps/library/main.ts";
+import { type PairFiles, TestCa } from "../../support/certificates.ts";
+import { freePort } from "../../support/free-port.ts";
+import { NatsServerProcess } from "../../support/nats-server.ts";
+import { SmallDisk } from "../../support/small-disk.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { type Replica, startReplica } from "../harness/cluster.ts";
+import type { Program, Stage } from "../harness/stage.ts";
+import { FakedTime } from "./faked-time.ts";
+
+const START_MS = 60_000;
+
+const CALL_EVERY_MS = 50;
+
+/** What a user named `weir` may do in NATS. */
+export function permissions(denied: string): string {
+  return `authorization { users: [
+    { user: "weir", password: "weir", permissions: { publish: { allow: [">"], deny: [${denied}] } } }
+  ] }`;
+}
+
+export interface AlarmMesh {
+  /** The replicas know the first one only; JetStream needs two. */
+  readonly nats: readonly NatsServerProcess[];
+  /** `permissions` for the first one. */
+  readonly permit: (denied: string) => Promise<void>;
+  readonly replicas: readonly Replica[];
+  /** Of the last replica. */
+  readonly time: FakedTime;
+  readonly orders: OrdersService;
+  readonly mesh: Mesh;
+}
+
+/** Three replicas at three NATS servers, and a service with one instance that gets twenty requests a second. */
+export async function startAlarmMesh(stage: Stage, alarms: string): Promise<AlarmMesh> {
+  const routes = await Promise.all([freePort(), freePort(), freePort()]);
+  const urls = routes.map((port) => `"nats://127.0.0.1:${port}"`).join(", ");
+  const configOf = (index: number, denied: string): string =>
+    `server_name: "nats-${index}"
+cluster { name: "weir", listen: "127.0.0.1:${routes[index]}", routes: [${urls}], no_advertise: true }
+${permissions(denied)}`;
+  const starting = routes.map((_, index) =>
+    NatsServerProcess.start({ hasJetStream: true, config: configOf(index, "") }),
+  );
+  const nats = await Promise.all(starting);
+  for (const server of nats) stage.onClose(() => server.stop());
+  const [first] = nats;
+  if (first === undefined) throw new Error("there is no NATS server");
+  const time = new FakedTime(join(stage.directory, "time"));
+  const replicas: Replica[] = [];
+  for (const id of ["cp-1", "cp-2", "cp-3"]) {
+    const own = id === "cp-3" ? { within: time.command } : {};
+    replicas.push(
+      await startReplica(stage, {
+        id,
+        address: `127.0.0.1:${await freePort()}`,
+        adminAddress: `127.0.0.1:${await freePort()}`,
+        nats: `nats://weir:weir@127.0.0.1:${first.port}`,
+        settleAfter: "2s",
+        args: ["--alarms", alarms, "--policy-copies", "3"],
+        cut: () => undefined,
+        heal: () => undefined,
+        ...own,
+      }),
+    );
+  }
+  const controlPlane = replicas.map(({ address }) => address);
+  const mesh = await Mesh.connect({ controlPlane, id: "shop" });
+  stage.onClose(() => mesh.close());
+  const orders = await OrdersService.start(stage, mesh);
+  const permit = async (denied: string): Promise<void> => {
+    await first.configure(configOf(0, denied));
+    first.signal("SIGHUP");
+  };
+  return { nats, permit, replicas, time, orders, mesh };
+}
+
+/** The only instance of `orders`, and its clients. */
+export class OrdersService {
+  #status = 200;
+  #delayMs = 0;
+  readonly #server: Server;
+  readonly port: number;
+
+  private constructor(server: Server, port: number) {
+    this.#server = server;
+    this.port = port;
+    server.on("request", (_request, response) => {
+      setTimeout(() => response.writeHead(this.#status).end(), this.#delayMs);
+    });
+  }
+
+  static async start(stage: Stage, mesh: Mesh): Promise<OrdersService> {
+    const server = createServer();
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
+    const { port } = server.address() as AddressInfo;
+    const orders = new OrdersService(server, port);
+    await mesh.register({ service: "orders", port, probe: { tcp: true, interval: "500ms" } });
+    let isOver = false;
+    stage.onClose(async () => {
+      isOver = true;
+      server.close();
+      server.closeAllConnections();
+    });
+    const call = async (): Promise<void> => {
+      while (!isOver) {
+        void mesh.fetch("http://orders.weir/").then(
+          (response) => response.text(),
+          () => undefined,
+        );
+        await sleep(CALL_EVERY_MS);
+      }
+    };
+    void call();
+    return orders;
+  }
+
+  answers(status: number): void {
+    this.#status = status;
+  }
+
+  takes(ms: number): void {
+    this.#delayMs = ms;
+  }
+
+  stop(): void {
+    this.#server.close();
+    this.#server.closeAllConnections();
+  }
+
+  again(): void {
+    this.#server.listen(this.port, "127.0.0.1");
+  }
+}
+
+/** A server that runs alone, with a certificate and a disk of its own. */
+export interface LoneServer {
+  readonly adminAddress: string;
+  readonly disk: SmallDisk;
+  /** Gives it a certificate for so many days. */
+  readonly certify: (days: number) => void;
+  /** Registers an instance and removes it, which must be written down. */
+  readonly change: () => Promise<void>;
+}
+
+export async function startLoneServer(stage: Stage, alarms: string): Promise<LoneServer> {
+  const folder = join(stage.directory, "disk");
+  const disk = new SmallDisk(folder);
+  stage.onClose(async () => disk.unmount());
+  const ca = new TestCa(stage.directory);
+  const pair = ca.issue({ days: 30 });
+  const [address, adminAddress] = [await freePort(), await freePort()].map(
+    (port) => `127.0.0.1:${port}`,
+  ) as [string, string];
+  const args = ["server", "--listen", address, "--admin", adminAddress, "--alarms", alarms];
+  args.push("--state-dir", join(folder, "state"), "--settle-after", "2s", "--replica-id", "alone");
+  args.push("--tls-cert", pair.cert, "--tls-key", pair.key);
+  const program = stage.weir("alone", args);
+  const at = ["--server", address, "--ca", ca.path];
+  await waitUntil("the lone server answers", START_MS, async () => {
+    return (await stage.command(["health", ...at])).exit === 0;
+  });
+  const change = async (): Promise<void> => {
+    const name = ["unused", "127.0.0.1:9"];
+    await stage.command(["register", ...name, "--id", "u", "--once", "--lease", "300s", ...at]);
+    await stage.command(["evict", "unused", "u", ...at]);
+  };
+  return {
+    adminAddress,
+    disk,
+    change,
+    certify: (days) => replace(pair, ca.issue({ days }), program),
+  };
+}
+
+function replace(pair: PairFiles, by: PairFiles, program: Program): void {
+  spawnSync("cp", [by.key, pair.key]);
+  spawnSync("cp", [by.cert, pair.cert]);
+  process.kill(program.pid, "SIGHUP");
+}

@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { findNatsServer } from "../../support/nats-server.ts";
+import { findPrometheus } from "../../support/prometheus.ts";
+import { SMALL_SCALE } from "../harness/scale.ts";
+import { alarms } from "./alarms.ts";
+import { findLibfaketime } from "./faked-time.ts";
+
+const isInstalled = ![findPrometheus("prometheus"), findNatsServer(), findLibfaketime()].includes(
+  undefined,
+);
+
+test.skipIf(!isInstalled)(
+  "a service that fails is one alert in Prometheus and one alarm of Weir, which both end",
+  async () => {
+    const { result, shortfalls } = await alarms(SMALL_SCALE, () => undefined);
+    // How soon they come depends on the machine.
+    expect(shortfalls.filter((line) => !line.endsWith("not told within 30 s"))).toEqual([]);
+    expect(result.figures).toMatchObject({ made: 1, resolved: 1, false: 0 });
+  },
+  300_000,
+);

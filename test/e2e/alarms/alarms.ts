@@ -1,0 +1,131 @@
+import { waitUntil } from "../../support/wait-until.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import {
+  clientFaults,
+  clusterFaults,
+  type Fault,
+  loneFaults,
+  serviceFaults,
+} from "./alarm-faults.ts";
+import { startAlarmMesh, startLoneServer } from "./alarm-mesh.ts";
+import { prometheusAlerts, type ToldAlerts, weirAlarms } from "./told-alerts.ts";
+
+/** The goal. */
+const FIRES_WITHIN_MS = 30_000;
+
+/** Only ends a wait for what never comes. */
+const LIMIT_MS = 240_000;
+
+const QUIET_MS = 90_000;
+
+/**
+ * Makes faults for real, one after the other, and waits until Prometheus, with the shipped alerts, and Weir's own alarms
+ * tell of each, and until both say that it is over. Nothing else may fire.
+ */
+export function alarms({ alarms: scale }: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const weir = await weirAlarms(stage);
+    const mesh = await startAlarmMesh(stage, weir.path);
+    const lone = scale.isSmall ? undefined : await startLoneServer(stage, weir.path);
+    const prometheus = await prometheusAlerts(stage, [
+      {
+        job_name: "weir",
+        static_configs: [{ targets: mesh.replicas.map(({ adminAddress }) => adminAddress) }],
+      },
+      ...(lone === undefined ? [] : [scrapeOf(lone.adminAddress)]),
+    ]);
+    const faults = [
+      ...serviceFaults(mesh),
+      ...(scale.isSmall ? [] : await clientFaults(stage, mesh)),
+      ...(scale.isSmall ? [] : clusterFaults(mesh)),
+      ...(lone === undefined ? [] : loneFaults(lone)),
+    ];
+    const told = { prometheus, weir };
+    await quiet(told);
+    const trials: Trial[] = [];
+    for (const fault of faults.slice(0, scale.isSmall ? 1 : undefined)) {
+      trials.push(await tried(stage, fault, told));
+    }
+    return runOfTrials(trials);
+  });
+}
+
+/** A job of its own, because it speaks TLS; the alerts know it by its label. */
+function scrapeOf(adminAddress: string): object {
+  return {
+    job_name: "alone",
+    scheme: "https",
+    tls_config: { insecure_skip_verify: true },
+    static_configs: [{ targets: [adminAddress], labels: { job: "weir", cluster: "alone" } }],
+  };
+}
+
+interface Told {
+  readonly prometheus: ToldAlerts;
+  readonly weir: ToldAlerts;
+}
+
+interface Trial {
+  readonly fault: Fault;
+  readonly firedMs: readonly number[];
+  readonly hasResolved: boolean;
+  /** Alerts beside the right ones. */
+  readonly others: readonly string[];
+}
+
+/** Waits until nothing fires, and forgets what did while the mesh started. */
+async function quiet({ prometheus, weir }: Told): Promise<void> {
+  await waitUntil("nothing fires", QUIET_MS, () => {
+    return prometheus.now().size + weir.now().size === 0;
+  });
+  prometheus.take();
+  weir.take();
+}
+
+async function tried(stage: Stage, fault: Fault, told: Told): Promise<Trial> {
+  const { name, alert, rule } = fault;
+  const atMs = performance.now();
+  await fault.make();
+  const until = async (source: ToldAlerts, id: string, isFiring: boolean): Promise<number> => {
+    await waitUntil(`${id} ${isFiring ? "fires" : "ends"}`, LIMIT_MS, () => {
+      return source.now().has(id) === isFiring;
+    }).catch((error: unknown) => stage.note(String(error)));
+    return source.now().has(id) === isFiring ? performance.now() - atMs : Number.POSITIVE_INFINITY;
+  };
+  const firedMs = await Promise.all([
+    until(told.prometheus, alert, true),
+    until(told.weir, rule, true),
+  ]);
+  await fault.repair();
+  const ended = await Promise.all([
+    until(told.prometheus, alert, false),
+    until(told.weir, rule, false),
+  ]);
+  const hasResolved = ended.every(Number.isFinite);
+  const all = [...told.prometheus.take(), ...told.weir.take()];
+  const others = all.filter((one) => one !== alert && one !== rule);
+  const seconds = firedMs.map((ms) => `${(ms / 1_000).toFixed(0)} s`).join(" and ");
+  const more = others.length === 0 ? "" : `; also ${others.join(", ")}`;
+  stage.note(`${name}: told after ${seconds}${hasResolved ? "" : ", not resolved"}${more}`);
+  return { fault, firedMs, hasResolved, others };
+}
+
+function runOfTrials(trials: readonly Trial[]): Run {
+  const isQuick = ({ firedMs }: Trial): boolean => firedMs.every((ms) => ms <= FIRES_WITHIN_MS);
+  const figures = {
+    made: trials.length,
+    fired: trials.filter(isQuick).length,
+    resolved: trials.filter(({ hasResolved }) => hasResolved).length,
+    false: trials.reduce((sum, { others }) => sum + others.length, 0),
+  };
+  const shortfalls = trials.flatMap((trial) => {
+    const { fault, hasResolved, others } = trial;
+    return [
+      ...(isQuick(trial) ? [] : [`${fault.name}: not told within 30 s`]),
+      ...(hasResolved ? [] : [`${fault.name}: not resolved`]),
+      ...others.map((other) => `${fault.name}: ${other} fired, too`),
+    ];
+  });
+  return runOf("alarms", figures, shortfalls);
+}

@@ -1,0 +1,115 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parse } from "yaml";
+import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/core/alarm-rules.ts";
+import { Prometheus } from "../../support/prometheus.ts";
+import { repositoryFile } from "../../support/text-fences.ts";
+import type { Stage } from "../harness/stage.ts";
+
+/** No rule waits longer than this; the shipped ones wait for up to an hour. */
+const MAX_FOR_SECONDS = 10;
+
+/** A replica that was restarted needs half a minute until it has settled. */
+const LONGER_S: Readonly<Record<string, number>> = { WeirNotSettled: 60 };
+
+const LOOK_MS = 500;
+
+/** What fires now, and all that ever fired. */
+export interface ToldAlerts {
+  readonly now: () => ReadonlySet<string>;
+  /** Forgets what does not fire now. @returns what fired since the last call */
+  readonly take: () => string[];
+}
+
+/** A webhook for Weir's own alarms. @returns with the path of the alarms file that sends them there */
+export async function weirAlarms(stage: Stage): Promise<ToldAlerts & { readonly path: string }> {
+  const seen = new Set<string>();
+  const present = new Map<string, string>();
+  const server = createServer(async (request, response) => {
+    const message = JSON.parse((await request.toArray()).join("")) as {
+      alerts: { status: string; fingerprint: string; labels: { alertname: string } }[];
+    };
+    for (const { status, fingerprint, labels } of message.alerts) {
+      if (status === "firing") present.set(fingerprint, labels.alertname);
+      else present.delete(fingerprint);
+      if (status === "firing") seen.add(labels.alertname);
+    }
+    response.end();
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
+  stage.onClose(async () => void server.close());
+  const path = join(stage.directory, "alarms.yaml");
+  const { port } = server.address() as AddressInfo;
+  const waits = ALARM_RULES.map(({ id, forMs }) => [id, { for: `${Math.min(forMs, 4_000)}ms` }]);
+  const rules = {
+    ...Object.fromEntries(waits),
+    "service-slow": { for: "4s", above: "1s" },
+    // Replicas ask each other for an agent that one of them lost.
+    "agent-stale": { for: "10s" },
+    // Replicas look every five seconds, and one of them learns from another that expiry is frozen.
+    "service-without-endpoints": { for: "10s" },
+  };
+  const url = `http://127.0.0.1:${port}/`;
+  const settings = { webhook: { url }, groupWait: "0s", resolveAfter: "5s", rules };
+  writeFileSync(path, JSON.stringify(settings));
+  return { path, ...tellerOf(() => new Set(present.values()), seen) };
+}
+
+/** The shipped alerts in a real Prometheus, which looks every second. @param scrapes the text of `scrape_configs` */
+export async function prometheusAlerts(
+  stage: Stage,
+  scrapes: readonly object[],
+): Promise<ToldAlerts> {
+  const shipped = readFileSync(repositoryFile("packaging/prometheus/alerts.yml"), "utf8");
+  const document = parse(shipped.replaceAll("[5m]", `[${MAX_FOR_SECONDS}s]`)) as {
+    readonly groups: readonly { readonly rules: { readonly alert?: string; for?: string }[] }[];
+  };
+  for (const rule of document.groups.flatMap(({ rules }) => rules)) {
+    if (rule.for !== undefined) rule.for = `${LONGER_S[rule.alert ?? ""] ?? MAX_FOR_SECONDS}s`;
+  }
+  const rules = join(stage.directory, "alerts.yml");
+  writeFileSync(rules, JSON.stringify(document));
+  const config = {
+    global: { scrape_interval: "1s", evaluation_interval: "1s" },
+    rule_files: [rules],
+    scrape_configs: scrapes,
+  };
+  const prometheus = await Prometheus.start(stage.directory, JSON.stringify(config));
+  let isOver = false;
+  stage.onClose(() => {
+    isOver = true;
+    return prometheus.end();
+  });
+  let present = new Set<string>();
+  const seen = new Set<string>();
+  const look = async (): Promise<void> => {
+    while (!isOver) {
+      const { alerts } = await prometheus.get<{
+        alerts: { state: string; labels: { alertname: string } }[];
+      }>("alerts");
+      const firing = alerts.filter(({ state }) => state === "firing");
+      present = new Set(firing.map(({ labels }) => labels.alertname));
+      for (const name of present) seen.add(name);
+      await sleep(LOOK_MS);
+    }
+  };
+  look().catch((error: unknown) => {
+    if (!isOver) throw error;
+  });
+  return tellerOf(() => present, seen);
+}
+
+function tellerOf(now: () => ReadonlySet<string>, seen: Set<string>): ToldAlerts {
+  return {
+    now,
+    take() {
+      const all = [...seen];
+      seen.clear();
+      for (const name of now()) seen.add(name);
+      return all;
+    },
+  };
+}

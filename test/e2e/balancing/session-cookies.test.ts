@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { findNginx } from "../../support/nginx.ts";
+import { SMALL_SCALE } from "../harness/scale.ts";
+import { sessionCookies } from "./session-cookies.ts";
+
+test.skipIf(findNginx() === undefined)(
+  "clients with cookies stay at their instances while the service grows, and those of a drained one move without a failed request",
+  async () => {
+    const { result, shortfalls } = await sessionCookies(SMALL_SCALE, () => undefined);
+    expect(shortfalls).toEqual([]);
+    expect(result.figures).toMatchObject({ failed: 0, moved_needlessly_percent: 0 });
+  },
+);

@@ -1,0 +1,100 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Nginx } from "../../support/nginx.ts";
+import { seededRandom } from "../../support/seeded-random.ts";
+import { startAgent } from "../harness/agents.ts";
+import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
+import { drainAndKill } from "../harness/drain-and-kill.ts";
+import { Keeper } from "../harness/keeper.ts";
+import { type Run, runOf, type Scale, SERVICE } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { Visitors } from "./visitors.ts";
+
+/** Sessions leave a draining instance after this time. */
+const SESSION_DRAIN = "2s";
+
+const POLICY = {
+  service: SERVICE,
+  balancing: { policy: "adaptive", session: "cookie:home", sessionDrain: SESSION_DRAIN },
+};
+
+/**
+ * Clients with cookies ask through two agents while their service grows to twice its size, and then one instance drains and is
+ * killed when that is SAFE. No request may fail, and only the clients of the drained instance may move.
+ */
+export function sessionCookies(
+  { sessions, settleAfter }: Scale,
+  say: (line: string) => void,
+): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const plane = await startControlPlane(stage, { settleAfter });
+    const keeper = new Keeper(stage, plane, SERVICE);
+    const olds = await joinFive(stage, keeper, "old");
+    await apply(stage, plane.address);
+    const config = { subscribe: [SERVICE], retries: { attempts: 0 } };
+    const agents = [
+      await startAgent(stage, { id: "agent-a", controlPlane: plane.address, config }),
+      await startAgent(stage, { id: "agent-b", controlPlane: plane.address, config }),
+    ];
+    await waitUntilSettled(plane);
+    const visitors = new Visitors(agents, seededRandom(7));
+    stage.onClose(() => visitors.close());
+    visitors.add(sessions);
+    await visitors.round();
+    stage.note(`${sessions} clients have a session at one of ${visitors.instances.size} instances`);
+    const finish = visitors.keepAsking();
+    const news = await joinFive(stage, keeper, "new");
+    const [drained] = olds;
+    if (drained === undefined) throw new Error("there is no instance to drain");
+    const settled = visitors.countAt(drained.name);
+    const { commandMs } = await drainAndKill(stage, plane, SERVICE, drained);
+    await keeper.deregister(drained);
+    stage.note(
+      `${drained.name} with ${settled} clients: SAFE after ${commandMs.toFixed(0)} ms, killed`,
+    );
+    await finish();
+    // Everybody has asked again, and some are new: they go everywhere.
+    visitors.add(sessions);
+    await visitors.round();
+    return summarise(visitors, sessions, drained, olds.length + news.length - 1);
+  });
+}
+
+async function joinFive(stage: Stage, keeper: Keeper, name: string): Promise<Nginx[]> {
+  const joined: Nginx[] = [];
+  for (let number = 1; number <= 5; number++) {
+    const nginx = await stage.nginx({ name: `${name}-${number}` });
+    await keeper.register(nginx);
+    joined.push(nginx);
+  }
+  return joined;
+}
+
+async function apply(stage: Stage, server: string): Promise<void> {
+  const file = join(stage.directory, "policy.yaml");
+  await writeFile(file, JSON.stringify(POLICY));
+  const { exit, stderr } = await stage.command(["policy", "apply", "-f", file, "--server", server]);
+  if (exit !== 0) throw new Error(`weir policy apply ended with ${exit}: ${stderr}`);
+}
+
+function summarise(visitors: Visitors, sessions: number, drained: Nginx, instances: number): Run {
+  const moved = visitors.movedFrom.get(drained.name) ?? 0;
+  let needlessly = 0;
+  for (const [name, count] of visitors.movedFrom) if (name !== drained.name) needlessly += count;
+  const figures = {
+    requests: visitors.requests,
+    failed: visitors.failures.length,
+    moved_needlessly_percent: (100 * needlessly) / sessions,
+    sessions,
+    moved_from_drained: moved,
+  };
+  const shortfalls = [
+    ...visitors.failures.slice(0, 10),
+    ...(needlessly === 0 ? [] : [`${needlessly} clients moved although their instance was there`]),
+    ...(moved > 0 ? [] : ["the drained instance had no clients"]),
+    ...(visitors.instances.size === instances
+      ? []
+      : [`clients are at ${visitors.instances.size} of ${instances} instances`]),
+  ];
+  return runOf("sessions", figures, shortfalls);
+}

@@ -1,0 +1,136 @@
+/** What happens to services of two or three instances, and what the default settings must make of it. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { seededRandom } from "../../support/seeded-random.ts";
+import type { Plan } from "./small-fleet-instance.ts";
+
+export interface Reply {
+  readonly status: number;
+  /** `""` when none responded. */
+  readonly instance: string;
+  /** For the `cookie` header of the same user's next request. */
+  readonly cookies: string;
+}
+
+export type Send = (plan: Plan, cookies?: string) => Promise<Reply>;
+
+export interface Situation {
+  /** Also of its service. */
+  readonly name: string;
+  /** Of the instances `a`, `b` and `c`. */
+  readonly weights: readonly number[];
+  readonly hasSessions?: boolean;
+  /** What `run` measures, and its limits. */
+  readonly percentOf: string;
+  readonly right: readonly [least: number, most: number];
+  run(send: Send): Promise<number>;
+}
+
+const EQUAL = [100, 100];
+
+/** Each client sends its next request when it has its response. */
+async function inLoops(
+  clients: number,
+  each: number,
+  one: () => Promise<Reply>,
+  gapMs = 0,
+): Promise<Reply[]> {
+  const replies: Reply[] = [];
+  const loop = async (_: unknown, client: number): Promise<void> => {
+    await sleep(client * gapMs);
+    for (let i = 0; i < each; i++) replies.push(await one());
+  };
+  await Promise.all(Array.from({ length: clients }, loop));
+  return replies;
+}
+
+function percent(replies: readonly Reply[], counts: (reply: Reply) => boolean): number {
+  return (100 * replies.filter(counts).length) / replies.length;
+}
+
+const isOfB = ({ instance }: Reply): boolean => instance === "b";
+
+function quickRefusals(status: number, most: number): Situation {
+  const plan = { b: { status, afterMs: 0 }, a: { afterMs: 50 } };
+  return {
+    name: `quick-${status}`,
+    weights: EQUAL,
+    percentOf: "requests at the instance that refuses",
+    right: [0, most],
+    run: async (send) => percent(await inLoops(4, 100, () => send(plan)), isOfB),
+  };
+}
+
+/** Something happens to one request at `b`. The 200 requests after it take four seconds. */
+function oneIncident(name: string, b: Plan[string]): Situation {
+  return {
+    name,
+    weights: EQUAL,
+    percentOf: "the next requests at that instance",
+    right: [40, 60],
+    async run(send) {
+      await inLoops(1, 40, () => send({}));
+      // A reset request is repeated at `a`, so two of them in turn meet `b` once.
+      if (b.resets) await inLoops(1, 2, () => send({ b }));
+      else while (!isOfB(await send({ b })));
+      return percent(await inLoops(1, 200, () => send({})), isOfB);
+    },
+  };
+}
+
+export const SITUATIONS: readonly Situation[] = [
+  {
+    name: "canary",
+    weights: [95, 5],
+    percentOf: "requests at the instance of weight 5",
+    right: [4, 6],
+    run: async (send) =>
+      percent(await inLoops(8, 250, () => send({ all: { afterMs: 30 } })), isOfB),
+  },
+  quickRefusals(429, 25),
+  quickRefusals(404, 50),
+  {
+    name: "slow-and-failing",
+    weights: EQUAL,
+    percentOf: "requests that fail",
+    right: [0, 10],
+    async run(send) {
+      const plan = { a: { afterMs: 6_000 }, b: { status: 500, afterMs: 0 } };
+      return percent(await inLoops(50, 3, () => send(plan), 100), ({ status }) => status !== 200);
+    },
+  },
+  oneIncident("one-500", { status: 500 }),
+  oneIncident("one-reset", { resets: true }),
+  oneIncident("one-download", { bodyMs: 8_000 }),
+  oneIncident("one-slow-response", { afterMs: 8_000 }),
+  {
+    name: "mixed-routes",
+    weights: EQUAL,
+    percentOf: "requests at one instance, in the most uneven 500 in a row",
+    right: [40, 60],
+    async run(send) {
+      const random = seededRandom(7);
+      const anyRoute = () => send({ all: { afterMs: random() < 0.05 ? 500 : 5 } });
+      const replies = await inLoops(8, 250, anyRoute);
+      const shares = [0, 500, 1_000, 1_500].map((at) =>
+        percent(replies.slice(at, at + 500), isOfB),
+      );
+      return 50 + Math.max(...shares.map((share) => Math.abs(share - 50)));
+    },
+  },
+  {
+    name: "broken-page",
+    weights: [100, 100, 100],
+    hasSessions: true,
+    percentOf: "users that moved",
+    right: [0, 0],
+    async run(send) {
+      const homes = await inLoops(1, 30, () => send({}));
+      for (let i = 0; i < 5; i++) await send({ all: { status: 500 } }, homes[0]?.cookies);
+      let moved = 0;
+      for (const { instance, cookies } of homes.toReversed()) {
+        if ((await send({}, cookies)).instance !== instance) moved += 1;
+      }
+      return (100 * moved) / homes.length;
+    },
+  },
+];

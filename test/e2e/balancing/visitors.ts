@@ -1,0 +1,95 @@
+import { Pool } from "undici";
+import type { Agent } from "../harness/agents.ts";
+import { HOST } from "../harness/scale.ts";
+
+/** Requests at a time: each waits for its answer before the next one. */
+const AT_A_TIME = 50;
+
+/** One browser: it keeps the cookie that it was given last. */
+interface Visitor {
+  cookie: string;
+  /** The instance that answered last; `""` before the first answer. */
+  instance: string;
+}
+
+/** Clients with cookies that ask again and again, each time through any of the agents. */
+export class Visitors {
+  requests = 0;
+  readonly failures: string[] = [];
+  /** How many clients went from an instance to another one, by the former instance. */
+  readonly movedFrom = new Map<string, number>();
+  readonly #visitors: Visitor[] = [];
+  readonly #pools: readonly Pool[];
+  readonly #random: () => number;
+  #isStopping = false;
+
+  constructor(agents: readonly Agent[], random: () => number) {
+    this.#random = random;
+    this.#pools = agents.map(({ origin }) => new Pool(origin, { connections: AT_A_TIME }));
+  }
+
+  get instances(): ReadonlySet<string> {
+    return new Set(this.#visitors.map(({ instance }) => instance));
+  }
+
+  countAt(instance: string): number {
+    return this.#visitors.filter((visitor) => visitor.instance === instance).length;
+  }
+
+  add(count: number): void {
+    for (let i = 0; i < count; i++) this.#visitors.push({ cookie: "", instance: "" });
+  }
+
+  /** Each client asks once. */
+  async round(): Promise<void> {
+    let next = 0;
+    const ask = async (): Promise<void> => {
+      for (let one = this.#visitors[next++]; one !== undefined; one = this.#visitors[next++]) {
+        await this.#ask(one);
+      }
+    };
+    await Promise.all(Array.from({ length: AT_A_TIME }, ask));
+  }
+
+  /** Round after round, until the returned function is called; it resolves after the last one. */
+  keepAsking(): () => Promise<void> {
+    const rounds = (async () => {
+      while (!this.#isStopping) await this.round();
+    })();
+    return () => {
+      this.#isStopping = true;
+      return rounds;
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#isStopping = true;
+    await Promise.all(this.#pools.map((pool) => pool.destroy()));
+  }
+
+  /** A POST, which no agent may repeat once it was sent. */
+  async #ask(visitor: Visitor): Promise<void> {
+    const pool = this.#pools[Math.floor(this.#random() * this.#pools.length)];
+    if (pool === undefined) return;
+    this.requests += 1;
+    const headers = { host: HOST, ...(visitor.cookie && { cookie: visitor.cookie }) };
+    try {
+      const answer = await pool.request({ method: "POST", path: "/", headers, body: "one" });
+      const body = await answer.body.text();
+      if (answer.statusCode === 200) this.#answered(visitor, answer.headers);
+      else this.failures.push(`${answer.statusCode}: ${body.slice(0, 200)}`);
+    } catch (error) {
+      this.failures.push(String(error));
+    }
+  }
+
+  #answered(visitor: Visitor, headers: Record<string, string | string[] | undefined>): void {
+    const instance = String(headers["x-instance"]);
+    if (visitor.instance !== "" && visitor.instance !== instance) {
+      this.movedFrom.set(visitor.instance, (this.movedFrom.get(visitor.instance) ?? 0) + 1);
+    }
+    visitor.instance = instance;
+    const cookie = headers["set-cookie"];
+    if (cookie !== undefined) visitor.cookie = String(cookie).split(";", 1)[0] ?? "";
+  }
+}

@@ -1,0 +1,90 @@
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { credentials } from "@grpc/grpc-js";
+import { Mesh } from "../../../src/apps/library/main.ts";
+import { AggregatedDiscoveryServiceClient } from "../../../src/gen/envoy/service/discovery/v3/ads.ts";
+import type { Log } from "../../../src/ports/log.ts";
+import type { Stage } from "../harness/stage.ts";
+
+/** Where the clients of one kind are connected, and how often they connected again. */
+export class Whereabouts {
+  moves = 0;
+  readonly #replicaOf = new Map<string, string>();
+
+  get size(): number {
+    return this.#replicaOf.size;
+  }
+
+  connected(client: string, replica: string): void {
+    if (this.#replicaOf.has(client)) this.moves++;
+    this.#replicaOf.set(client, replica);
+  }
+
+  counts(replicas: readonly string[]): number[] {
+    const all = [...this.#replicaOf.values()];
+    return replicas.map((replica) => all.filter((one) => one === replica).length);
+  }
+
+  /** Of the replica with the fewest clients; 1 is an even spread. */
+  shareMin(replicas: readonly string[]): number {
+    return (Math.min(...this.counts(replicas)) * replicas.length) / this.size;
+  }
+}
+
+/** A library client, which has the agent's Watch stream and Attach session, and logs each of their connects. */
+export async function startMember(
+  stage: Stage,
+  id: string,
+  controlPlane: readonly string[],
+  seen: Readonly<Record<string, Whereabouts>>,
+): Promise<Mesh> {
+  const info = ({ purpose = "", replica }: { purpose?: string; replica?: string }): void => {
+    if (replica !== undefined) seen[purpose]?.connected(id, replica);
+  };
+  const log: Log = { debug() {}, info, warn() {}, error() {} };
+  const mesh = await Mesh.connect({ id, controlPlane: [...controlPlane], subscribe: ["app"], log });
+  stage.onClose(() => mesh.close(0));
+  return mesh;
+}
+
+/** A client of xDS that connects to the replicas in turn, as Envoy does, and like all of them keeps a connection while it may. */
+export async function startXdsClient(
+  stage: Stage,
+  index: number,
+  replicas: readonly { readonly id: string; readonly address: string }[],
+  seen: Whereabouts,
+): Promise<void> {
+  const id = `xds-${index}`;
+  let turn = index;
+  const balancer = createServer((client) => {
+    const replica = replicas[turn++ % replicas.length];
+    const server = connect(Number(replica?.address.split(":")[1]), "127.0.0.1");
+    server.once("data", () => seen.connected(id, replica?.id ?? ""));
+    client.on("error", () => server.destroy()).pipe(server);
+    server.on("error", () => client.destroy()).pipe(client);
+  });
+  await once(balancer.listen(0, "127.0.0.1"), "listening");
+  const target = `127.0.0.1:${(balancer.address() as AddressInfo).port}`;
+  const options = { "grpc.initial_reconnect_backoff_ms": 200 };
+  const client = new AggregatedDiscoveryServiceClient(
+    target,
+    credentials.createInsecure(),
+    options,
+  );
+  let isStopped = false;
+  const open = (): void => {
+    if (isStopped) return;
+    const stream = client.streamAggregatedResources();
+    stream.on("error", () => undefined).on("status", () => setTimeout(open, 300));
+    const typeUrl = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
+    const first = { node: undefined, versionInfo: "", responseNonce: "", errorDetail: undefined };
+    stream.resume().write({ ...first, typeUrl, resourceNames: ["default/app"] });
+  };
+  open();
+  stage.onClose(() => {
+    isStopped = true;
+    client.close();
+    balancer.close();
+    return undefined;
+  });
+}

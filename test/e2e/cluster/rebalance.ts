@@ -1,0 +1,134 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { setTimeout as delay } from "node:timers/promises";
+import type { Mesh } from "../../../src/apps/library/main.ts";
+import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { Crowd } from "./crowd.ts";
+import { startMember, startXdsClient, Whereabouts } from "./rebalance-clients.ts";
+
+const WITHIN_MS = 30_000;
+const MIN_SHARE = 0.8;
+
+/** At full scale only: among a few agents, the count depends on the moments at which replicas stop. */
+const MAX_MOVED_RATIO = 1.5;
+
+/**
+ * The fewest moves that end even, per client: each leaves its replica when that stops; the clients of the first one must leave
+ * again, because their new replica stops later; and a third must move to the last one.
+ */
+const FEWEST_MOVES = 5 / 3;
+
+/** Three replicas are restarted in turn, each when the one before has settled, under agents that watch, register and send requests. */
+export function rebalance(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const { replicas, addresses } = await startCluster(stage, { settleAfter: scale.settleAfter });
+    await waitUntilAllSettled(replicas);
+    const ids = replicas.map(({ id }) => id);
+    const seen = { watch: new Whereabouts(), attach: new Whereabouts(), xds: new Whereabouts() };
+    const isFullScale = scale.settleAfter === undefined;
+    const agents = isFullScale ? 300 : 60;
+    const meshes = await startFleet(stage, agents, addresses, seen);
+    for (let i = 0; i < agents * 0.3; i++) await startXdsClient(stage, i, replicas, seen.xds);
+    const traffic = startTraffic(stage, meshes, addresses);
+    const spread = () =>
+      Object.entries(seen)
+        .map(([kind, where]) => `${kind} ${where.counts(ids).join("/")}`)
+        .join(", ");
+    for (const replica of replicas) {
+      stage.note(`${spread()}; ${replica.id} restarts`);
+      replica.program().signal("SIGTERM");
+      await replica.program().exited;
+      await replica.restart();
+      await waitUntilAllSettled(replicas);
+    }
+    const shareMin = () => Math.min(seen.watch.shareMin(ids), seen.attach.shareMin(ids));
+    const settledAtMs = performance.now();
+    let evenAfterMs = 0;
+    for (let passedMs = 0; passedMs < WITHIN_MS; passedMs = performance.now() - settledAtMs) {
+      if (shareMin() < MIN_SHARE) evenAfterMs = passedMs;
+      else if (!isFullScale && seen.xds.shareMin(ids) >= MIN_SHARE) break;
+      await delay(100);
+    }
+    stage.note(spread());
+    const ratioOf = ({ moves, size }: Whereabouts) => moves / (FEWEST_MOVES * size);
+    const figures = {
+      agents,
+      share_min: rounded(shareMin()),
+      moved_ratio: rounded(Math.max(ratioOf(seen.watch), ratioOf(seen.attach))),
+      even_after_s: rounded(evenAfterMs / 1_000),
+      xds_clients: seen.xds.size,
+      xds_share_min: rounded(seen.xds.shareMin(ids)),
+      xds_moved_ratio: rounded(ratioOf(seen.xds)),
+      ...traffic,
+    };
+    const shortfalls = [
+      figures.share_min < MIN_SHARE && `a replica has ${figures.share_min} of its share`,
+      figures.xds_share_min < MIN_SHARE &&
+        `a replica has ${figures.xds_share_min} of its xDS share`,
+      isFullScale &&
+        figures.moved_ratio > MAX_MOVED_RATIO &&
+        `${figures.moved_ratio} times the fewest moves`,
+      figures.failed > 0 && `${figures.failed} requests failed`,
+      figures.lost > 0 && `${figures.lost} registrations were lost`,
+    ];
+    return runOf(
+      "rebalance",
+      figures,
+      shortfalls.filter((line) => line !== false),
+    );
+  });
+}
+
+/** Each member registers an instance: three of `app`, and the others of `fleet`. */
+async function startFleet(
+  stage: Stage,
+  count: number,
+  addresses: readonly string[],
+  seen: Readonly<Record<string, Whereabouts>>,
+): Promise<Mesh[]> {
+  const meshes: Mesh[] = [];
+  for (let i = 0; i < count; i++) {
+    const server = createServer((request, response) =>
+      request.resume().on("end", () => response.end()),
+    );
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    stage.onClose(async () => server.close().closeAllConnections());
+    const mesh = await startMember(stage, `agent-${i}`, addresses, seen);
+    const { port } = server.address() as AddressInfo;
+    await mesh.register({ service: i < 3 ? "app" : "fleet", id: `instance-${i}`, port });
+    meshes.push(mesh);
+  }
+  return meshes;
+}
+
+/** Members send POSTs in turn, and a watcher at each replica counts the instances that leave their lists. @returns counts that keep rising */
+function startTraffic(stage: Stage, meshes: readonly Mesh[], addresses: readonly string[]) {
+  const counts = { requests: 0, failed: 0, lost: 0 };
+  const crowd = new Crowd(stage, {
+    watches() {},
+    saw(_watcher, changes) {
+      counts.lost += changes.filter(({ kind }) => kind === "removed").length;
+    },
+  });
+  crowd.add(
+    addresses.map((at, i) => ({ id: `watcher-${i}`, replicas: [at], services: ["app", "fleet"] })),
+  );
+  const timer = setInterval(() => {
+    meshes[counts.requests++ % meshes.length]
+      ?.fetch("http://app.weir/", { method: "POST", body: "x" })
+      .then(async (response) => {
+        await response.text();
+        if (!response.ok) counts.failed++;
+      })
+      .catch(() => counts.failed++);
+  }, 20);
+  stage.onClose(async () => clearInterval(timer));
+  return counts;
+}
+
+function rounded(figure: number): number {
+  return Math.round(figure * 100) / 100;
+}

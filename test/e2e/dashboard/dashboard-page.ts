@@ -1,0 +1,168 @@
+import { writeFile } from "node:fs/promises";
+import { AxeBuilder } from "@axe-core/playwright";
+import { type BrowserContext, chromium, type Page } from "playwright-core";
+import { waitUntil } from "../../support/wait-until.ts";
+import type { Stage } from "../harness/stage.ts";
+
+const SCREEN = { width: 1_280, height: 760 };
+const NARROW = { width: 390, height: 760 };
+
+/** Patience with a busy machine. */
+const PATIENCE_MS = 60_000;
+
+interface Traffic {
+  readonly services: readonly {
+    readonly name: string;
+    readonly instances: number;
+    readonly healthy: number;
+    readonly perSecond?: number;
+  }[];
+}
+
+/** The dashboard in a browser, as people see it. */
+export class ShownDashboard {
+  readonly errors: string[] = [];
+  readonly violations: string[] = [];
+  readonly #page: Page;
+  readonly #origin: string;
+  /** The answer that the page shows, or is about to. */
+  #traffic: Traffic = { services: [] };
+
+  constructor(page: Page, origin: string) {
+    this.#page = page;
+    this.#origin = origin;
+    page.setDefaultTimeout(PATIENCE_MS);
+    page.on("pageerror", ({ message }) => this.errors.push(`error: ${message}`));
+    page.on("console", (message) => {
+      if (message.type() === "error") this.errors.push(`console: ${message.text()}`);
+    });
+    page.on("response", (response) => {
+      if (new URL(response.url()).pathname !== "/traffic" || response.url().includes("?")) return;
+      void response.json().then(
+        (traffic: Traffic) => {
+          this.#traffic = traffic;
+        },
+        () => undefined,
+      );
+    });
+  }
+
+  /** Opens a view, and waits for what it asks for. */
+  async open(view: string): Promise<void> {
+    await this.#page.goto(`${this.#origin}/${view}`);
+    await this.#page.locator("main h1").waitFor();
+    const content = this.#page.locator("main tbody tr, main svg a, main li");
+    await content.or(this.#page.getByText("Nothing is wrong.")).first().waitFor();
+  }
+
+  async look(how: "light" | "dark" | "narrow"): Promise<void> {
+    await this.#page.emulateMedia({ colorScheme: how === "dark" ? "dark" : "light" });
+    await this.#page.setViewportSize(how === "narrow" ? NARROW : SCREEN);
+  }
+
+  async shows(text: string): Promise<void> {
+    await this.#page.getByText(text).first().waitFor();
+  }
+
+  async showsRate(): Promise<void> {
+    await this.#page.locator('td[data-label="Requests"]', { hasText: /\d/ }).first().waitFor();
+  }
+
+  /** Looks for what people with disabilities could not use. */
+  async check(where: string): Promise<void> {
+    const { violations } = await new AxeBuilder({ page: this.#page }).analyze();
+    for (const { id, nodes } of violations) {
+      this.violations.push(`${where}: ${id}: ${nodes.length} times, such as ${nodes[0]?.html}`);
+    }
+  }
+
+  /** Compares the list of services with the answer that it was made of. @returns what differs */
+  async differences(): Promise<string[]> {
+    let found: string[] = [];
+    const look = async (): Promise<boolean> => {
+      const { services } = this.#traffic;
+      const rows = await this.#page.locator("tbody tr").allInnerTexts();
+      const shown = rows.map((row) => row.split(/\s*[\t\n]\s*/)).sort();
+      found = services.flatMap(({ name, instances, healthy, perSecond }) => {
+        const row = shown.find(([first]) => first === name) ?? [];
+        const isSame = row.includes(`${healthy} of ${instances}`) && isShown(row, perSecond);
+        return isSame ? [] : [`${name} is shown as ${row.join(" ")}, and has ${perSecond}/s`];
+      });
+      if (services.length !== rows.length) found.push(`${rows.length} of ${services.length} rows`);
+      return found.length === 0 && services.length > 0;
+    };
+    // The page may be about to show a new answer.
+    await waitUntil("the page shows what the API says", PATIENCE_MS, look).catch(() => undefined);
+    return found;
+  }
+
+  /** Makes a change in the view of a service. @returns what the page says of it */
+  async change(verb: "Drain" | "Evict", instance: string, outcome: string): Promise<string> {
+    const page = this.#page;
+    await page.getByRole("button", { name: `${verb} ${instance}`, exact: true }).click();
+    const dialog = page.getByRole("dialog");
+    await dialog.getByText(`weir ${verb.toLowerCase()}`).waitFor();
+    await this.check(`${verb} dialog`);
+    await dialog.getByRole("button", { name: verb, exact: true }).click();
+    await dialog.getByText(outcome).waitFor();
+    const text = await dialog.getByRole("status").innerText();
+    await page.keyboard.press("Escape");
+    await dialog.waitFor({ state: "detached" });
+    return text;
+  }
+
+  async instances(): Promise<{ readonly id: string; readonly state: string }[]> {
+    const rows = await this.#page.locator(".instances tbody tr").allInnerTexts();
+    return rows.map((row) => {
+      const [id = "", state = ""] = row.split("\t").map((cell) => cell.trim().split(/\s/)[0]);
+      return { id, state: state.toLowerCase() };
+    });
+  }
+
+  /** The newest ones: `INSTANCE EVENT`. */
+  async events(count: number): Promise<string[]> {
+    const rows = await this.#page.locator(".events tbody tr").allInnerTexts();
+    return rows.slice(0, count).map((row) => {
+      const [, event = "", , instance = ""] = row.split("\t").map((cell) => cell.trim());
+      return `${instance} ${event}`;
+    });
+  }
+
+  /** Writes a WebP, which is a third of a PNG. */
+  async picture(path: string): Promise<void> {
+    // No row is to look as if it were special.
+    await this.#page.mouse.move(0, 0);
+    await this.#page.waitForTimeout(2_500);
+    const session = await this.#page.context().newCDPSession(this.#page);
+    const picture = { format: "webp", quality: 92 } as const;
+    const { data } = await session.send("Page.captureScreenshot", picture);
+    await writeFile(path, Buffer.from(data, "base64"));
+  }
+}
+
+/** A figure in the page has three digits at least. */
+function isShown(row: readonly string[], perSecond: number | undefined): boolean {
+  if (perSecond === undefined) return row.includes("–");
+  return row.some(
+    (cell) => Math.abs(Number(cell.replaceAll(",", "")) - perSecond) <= 0.006 * perSecond,
+  );
+}
+
+/** Opens the page in a browser of its own, which ends with the stage. */
+export async function openDashboard(
+  stage: Stage,
+  executablePath: string,
+  admin: string,
+): Promise<ShownDashboard> {
+  const browser = await chromium.launch({ executablePath });
+  stage.onClose(() => browser.close());
+  // Contrasts during an animation mean nothing.
+  const context: BrowserContext = await browser.newContext({
+    viewport: SCREEN,
+    reducedMotion: "reduce",
+    locale: "en-GB",
+  });
+  const dashboard = new ShownDashboard(await context.newPage(), `http://${admin}`);
+  await context.pages()[0]?.goto(`http://${admin}/`);
+  return dashboard;
+}

@@ -1,0 +1,172 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { findChromium } from "../../support/chromium.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import {
+  type ControlPlane,
+  startControlPlane,
+  waitUntilSettled,
+} from "../harness/control-plane.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { type Program, Stage, type Started } from "../harness/stage.ts";
+import { openDashboard, type ShownDashboard } from "./dashboard-page.ts";
+
+const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url));
+
+/** Two hundred registrations on a busy machine. */
+const START_MS = 90_000;
+
+/** A short lease, the server's round, and the page's refresh. */
+const EXPIRY_MS = 60_000;
+
+/** The charts of the pictures show two minutes. */
+const PICTURES_AFTER_MS = 125_000;
+
+/** Findings come and go while instances do. */
+const CHECK_MS = 60_000;
+
+const SERVICE = "catalog";
+
+/**
+ * A browser shows a mesh that grows from nothing to 50 services. From the page, one instance is drained and one evicted;
+ * a third one is killed. What the page shows is compared with what the API says.
+ */
+export function dashboard(
+  { settleAfter, dashboard: scale }: Scale,
+  say: (line: string) => void,
+): Promise<Run> {
+  const browser = findChromium();
+  if (browser === undefined) {
+    throw new Error("no browser is installed; try: apt-get install chromium");
+  }
+  return Stage.run(say, async (stage) => {
+    const plane = await startControlPlane(stage, { settleAfter });
+    const page = await openDashboard(stage, browser, plane.adminAddress);
+    await page.shows("No service has registered yet");
+    await page.check("without services");
+    const size = [String(scale.services), String(scale.instancesEach)];
+    const shop = stage.script("shop", SHOP, [plane.address, ...size]);
+    await said(shop, "calling");
+    const startedAtMs = performance.now();
+    await page.showsRate();
+    const seconds = (performance.now() - startedAtMs) / 1_000;
+    stage.note(`the first rate is shown ${seconds.toFixed(1)} s after the first request`);
+    await waitUntilSettled(plane);
+    const differences = await page.differences();
+    await checkViews(page);
+    const failures = [...differences, ...(await changeInstances(stage, plane, page))];
+    if (scale.pictures !== undefined) {
+      const sinceMs = performance.now() - startedAtMs;
+      await sleep(Math.max(0, PICTURES_AFTER_MS - sinceMs));
+      await takePictures(page, scale.pictures);
+    }
+    const figures = {
+      seconds_to_first_rate: Number(seconds.toFixed(2)),
+      console_errors: page.errors.length,
+      accessibility_violations: page.violations.length,
+    };
+    return runOf("dashboard", figures, [...failures, ...page.errors, ...page.violations]);
+  });
+}
+
+/** Every view, in both themes and on a narrow screen. */
+async function checkViews(page: ShownDashboard): Promise<void> {
+  const views = [
+    "#/",
+    `#/services/default/${SERVICE}`,
+    "#/topology",
+    "#/events",
+    "#/agents",
+    "#/check",
+  ];
+  for (const look of ["light", "dark", "narrow"] as const) {
+    await page.look(look);
+    for (const view of views) {
+      await page.open(view);
+      await page.check(`${view} ${look}`);
+    }
+  }
+  await page.look("light");
+}
+
+/** @returns what went wrong */
+async function changeInstances(
+  stage: Stage,
+  plane: ControlPlane,
+  page: ShownDashboard,
+): Promise<string[]> {
+  const killed = stage.script("killed", SHOP, [plane.address, SERVICE, "killed"]);
+  await said(killed, "registered");
+  await page.open(`#/services/default/${SERVICE}`);
+  const drained = await page.change("Drain", `${SERVICE}-1`, "Safe to stop");
+  await page.change("Evict", `${SERVICE}-2`, "It is gone");
+  await kill(killed);
+  stage.note(`${SERVICE}-1 is drained, ${SERVICE}-2 evicted, and another one killed`);
+  await waitUntil("the killed instance is gone", EXPIRY_MS, async () => {
+    return !(await page.instances()).some(({ id }) => id === "killed");
+  });
+  await waitUntil("the page finds what weir check finds", CHECK_MS, async () => {
+    const listed = await fetch(`http://${plane.adminAddress}/findings`);
+    const command = ["check", "--server", plane.address, "-o", "json"];
+    const { findings } = JSON.parse((await stage.command(command)).stdout) as Report;
+    return kindsOf((await listed.json()) as Report["findings"]) === kindsOf(findings);
+  });
+  const states = await statesOf(plane.adminAddress);
+  const shown = Object.fromEntries((await page.instances()).map(({ id, state }) => [id, state]));
+  await page.open("#/events");
+  const events = await page.events(3);
+  const expected = [`killed Expired`, `${SERVICE}-2 Evicted`, `${SERVICE}-1 Draining`];
+  return [
+    ...(drained.includes("let go of it") ? [] : [`the drain ended with: ${drained}`]),
+    ...(JSON.stringify(states) === JSON.stringify(shown)
+      ? []
+      : [`instances are ${JSON.stringify(states)}, but ${JSON.stringify(shown)} is shown`]),
+    ...(events.join() === expected.join() ? [] : [`events are ${events}, not ${expected}`]),
+  ];
+}
+
+interface Report {
+  readonly findings: readonly { readonly id: string; readonly subject: string }[];
+}
+
+function kindsOf(findings: Report["findings"]): string {
+  const kinds = findings.map(({ id, subject }) => `${id} ${subject}`);
+  return kinds.sort().join();
+}
+
+async function statesOf(admin: string): Promise<Record<string, string>> {
+  const page = await fetch(`http://${admin}/instances?service=${SERVICE}`);
+  const instances = (await page.json()) as { readonly id: string; readonly state: string }[];
+  return Object.fromEntries(instances.map(({ id, state }) => [id, state]));
+}
+
+async function takePictures(page: ShownDashboard, folder: string): Promise<void> {
+  const views = {
+    services: "#/",
+    service: `#/services/default/${SERVICE}`,
+    topology: "#/topology",
+    events: "#/events",
+  };
+  for (const [name, view] of Object.entries(views)) {
+    await page.open(view);
+    await page.picture(`${folder}/dashboard-${name}.webp`);
+  }
+}
+
+async function kill(program: Program): Promise<void> {
+  program.signal("SIGKILL");
+  await program.exited;
+}
+
+/** Resolves when a program prints a line. */
+function said({ child, exited }: Started, line: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let text = "";
+    child.stdout?.on("data", (piece: Buffer) => {
+      text += piece.toString();
+      if (text.includes(line)) resolve();
+    });
+    void exited.then((how) => reject(new Error(`it ended with ${how} before it said ${line}`)));
+    setTimeout(() => reject(new Error(`it did not say ${line} in time`)), START_MS).unref();
+  });
+}

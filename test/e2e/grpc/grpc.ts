@@ -1,0 +1,111 @@
+import { Protocol } from "../../../src/gen/weir/v1/types.ts";
+import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
+import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
+import type { Drain } from "../harness/drain-and-kill.ts";
+import { GrpcCaller, type GrpcReport } from "../harness/grpc-caller.ts";
+import { type GrpcInstance, replaceInstance, startInstance } from "../harness/grpc-instances.ts";
+import { type GrpcPrograms, goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import { Keeper } from "../harness/keeper.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+
+const SERVICE = "echo";
+const AUTHORITY = "echo.weir";
+
+/** How far an instance's share of calls on one connection may be from equal. */
+const MAX_SHARE_DEVIATION_PERCENT = 10;
+
+/**
+ * Clients of other languages call a gRPC service through one agent, unary and streaming, while its
+ * instances are drained and replaced one after another. Nobody repeats a call, and none may fail.
+ * Before that, calls on one connection must go to all instances alike, by `round_robin`.
+ */
+export function grpc(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const python = await pythonPrograms();
+    const go = scale.grpc.withGo ? await goIfPossible(stage) : undefined;
+    const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
+    const keeper = new Keeper(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
+    const olds: GrpcInstance[] = [];
+    for (let number = 1; number <= scale.grpc.instances; number++)
+      olds.push(await startInstance(stage, keeper, python, `old-${number}`));
+    const config = { subscribe: [SERVICE], policy: "round_robin", retries: { attempts: 0 } };
+    const agent = await startAgent(stage, { id: "agent", controlPlane: plane.address, config });
+    const callers = [python, ...(go === undefined ? [] : [go])].map(
+      (programs) => new GrpcCaller(stage, programs, new URL(agent.origin).host, AUTHORITY),
+    );
+    const equal: GrpcReport[] = [];
+    for (const caller of callers) equal.push(await caller.equal(scale.grpc.equalCalls));
+    stage.note(`${scale.grpc.equalCalls} calls on one connection: ${sharesInWords(equal)}`);
+    await waitUntilSettled(plane);
+    for (const caller of callers) await caller.start();
+    const drains: Drain[] = [];
+    const deployment = { stage, plane, service: SERVICE, keeper, callers };
+    for (const old of olds) drains.push(await replaceInstance(deployment, go ?? python, old));
+    const steady = await Promise.all(callers.map((caller) => caller.finish()));
+    return await summarise(scale, agent, { equal, steady, drains });
+  });
+}
+
+/** Nobody needs Go to work on this project. */
+function goIfPossible(stage: Stage): Promise<GrpcPrograms | undefined> {
+  return goPrograms().catch((error: unknown) => {
+    stage.note(`Go's client and servers are left out: ${error}`);
+    return undefined;
+  });
+}
+
+interface Outcome {
+  /** Of the calls that were to be shared equally, one for each client. */
+  readonly equal: readonly GrpcReport[];
+  /** Of the calls during replacements, one for each client. */
+  readonly steady: readonly GrpcReport[];
+  readonly drains: readonly Drain[];
+}
+
+async function summarise(
+  { grpc: { instances } }: Scale,
+  agent: Agent,
+  { equal, steady, drains }: Outcome,
+): Promise<Run> {
+  const all = [...equal, ...steady];
+  const failures = all.flatMap((report) => report.failures);
+  const ofKind = (kind: string) => sum(all.map(({ calls }) => calls[kind] ?? 0));
+  const deviation = Math.max(...equal.map((report) => deviationPercent(report, instances)));
+  const retries = await retriesOf([agent]);
+  const figures = {
+    requests: sum(all.flatMap(({ calls }) => Object.values(calls))),
+    failed: failures.length,
+    retries,
+    share_deviation_percent_max: Math.round(deviation * 100) / 100,
+    clients: steady.length,
+    replaced: drains.length,
+    long_messages: ofKind("Long"),
+    server_streams: ofKind("ServerStream"),
+    client_streams: ofKind("ClientStream"),
+    bidi_streams: ofKind("BidiStream"),
+    drain_ms_max: Math.round(Math.max(...drains.map(({ commandMs }) => commandMs))),
+  };
+  const shortfalls = failures.slice(0, 10);
+  if (!(deviation <= MAX_SHARE_DEVIATION_PERCENT))
+    shortfalls.push(`calls on one connection were not shared equally: ${sharesInWords(equal)}`);
+  if (retries !== 0) shortfalls.push(`${retries} retries, although they are switched off`);
+  return runOf("grpc", figures, shortfalls);
+}
+
+/** How far the instance that is farthest from an equal share is away from it. */
+function deviationPercent({ calls, answered }: GrpcReport, instances: number): number {
+  const equalShare = (calls["Unary"] ?? 0) / instances;
+  const counts = Object.values(answered);
+  // One that was never called is not in the list.
+  while (counts.length < instances) counts.push(0);
+  return Math.max(...counts.map((count) => (Math.abs(count - equalShare) / equalShare) * 100));
+}
+
+function sharesInWords(reports: readonly GrpcReport[]): string {
+  return reports.map(({ answered }) => JSON.stringify(answered)).join(", ");
+}
+
+function sum(counts: readonly number[]): number {
+  return counts.reduce((total, count) => total + count, 0);
+}

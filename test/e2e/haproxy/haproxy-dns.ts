@@ -1,0 +1,75 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { freePort } from "../../support/free-port.ts";
+import { findHaproxy, haproxyConfig } from "../../support/haproxy.ts";
+import { Load } from "../../support/load.ts";
+import type { Nginx } from "../../support/nginx.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
+import { Keeper } from "../harness/keeper.ts";
+import {
+  BODY_BYTES,
+  HOST,
+  POST_SHARE,
+  type Run,
+  runOf,
+  type Scale,
+  SERVICE,
+} from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+
+const SERVED_TIMEOUT_MS = 20_000;
+
+/** Nothing tells when HAProxy has let go of an instance that left DNS: docs/dns.md says within two seconds. */
+const GRACE_MS = 3_000;
+
+/** HAProxy finds the instances by DNS, while all of them are replaced. What fails is a figure, and no shortfall. */
+export function haproxyByDns(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const [port, dnsPort] = [await freePort(), await freePort()];
+    const plane = await startControlPlane(stage, {
+      settleAfter: scale.settleAfter,
+      flags: ["--dns", `127.0.0.1:${dnsPort}`],
+    });
+    const keeper = new Keeper(stage, plane, SERVICE);
+    const start = async (name: string): Promise<Nginx> => {
+      const nginx = await stage.nginx({ name });
+      await keeper.register(nginx);
+      return nginx;
+    };
+    const olds: Nginx[] = [];
+    for (let i = 1; i <= scale.instances; i++) olds.push(await start(`old-${i}`));
+    await waitUntilSettled(plane);
+    const config = join(stage.directory, "haproxy.cfg");
+    const socket = join(stage.directory, "haproxy.sock");
+    const byDns = `  server-template ${SERVICE} 30 _${SERVICE}._tcp.weir resolvers weir init-addr none check
+resolvers weir
+  nameserver weir1 127.0.0.1:${dnsPort}
+  accepted_payload_size 8192
+`;
+    await writeFile(config, haproxyConfig({ port, socket, backend: SERVICE }) + byDns);
+    stage.foreign("haproxy", [findHaproxy() ?? "haproxy", "-db", "-f", config]);
+    const origin = `http://127.0.0.1:${port}`;
+    await waitUntil("HAProxy answers", SERVED_TIMEOUT_MS, async () => (await fetch(origin)).ok);
+    const load = new Load({
+      targets: [{ name: "haproxy", origin }],
+      requestsPerSecond: scale.requestsPerSecond,
+      postShare: POST_SHARE,
+      slowShare: 0,
+      bodyBytes: BODY_BYTES,
+      host: HOST,
+    });
+    stage.onClose(() => load.stop() as undefined);
+    for (const old of olds) {
+      await start(old.name.replace("old", "new"));
+      await stage.command(["drain", SERVICE, old.name, "--server", plane.address]);
+      await sleep(GRACE_MS);
+      await old.kill();
+      await keeper.deregister(old);
+    }
+    const { requests, failed } = await load.finish();
+    stage.note(`by DNS, ${failed} of ${requests} requests failed`);
+    return runOf("haproxy by DNS", { dns_requests: requests, dns_failed: failed }, []);
+  });
+}

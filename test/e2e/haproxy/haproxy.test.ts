@@ -1,0 +1,14 @@
+import { expect, test } from "vitest";
+import { findHaproxy } from "../../support/haproxy.ts";
+import { findNginx } from "../../support/nginx.ts";
+import { SMALL_SCALE } from "../harness/scale.ts";
+import { haproxy } from "./haproxy.ts";
+
+test.skipIf(findHaproxy() === undefined || findNginx() === undefined)(
+  "a rolling deploy behind HAProxy, each instance killed when its drain is SAFE, fails no request",
+  async () => {
+    const { result, shortfalls } = await haproxy(SMALL_SCALE, () => undefined);
+    expect(shortfalls).toEqual([]);
+    expect(result.figures).toMatchObject({ failed: 0, replaced: SMALL_SCALE.instances });
+  },
+);

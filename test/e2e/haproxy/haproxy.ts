@@ -1,0 +1,160 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { freePort } from "../../support/free-port.ts";
+import { findHaproxy, haproxyConfig } from "../../support/haproxy.ts";
+import { Load } from "../../support/load.ts";
+import type { LoadReport } from "../../support/load-protocol.ts";
+import type { Nginx } from "../../support/nginx.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
+import {
+  type ControlPlane,
+  startControlPlane,
+  waitUntilSettled,
+} from "../harness/control-plane.ts";
+import { type Drain, drainAndKill } from "../harness/drain-and-kill.ts";
+import { Keeper } from "../harness/keeper.ts";
+import {
+  BODY_BYTES,
+  failureLines,
+  HOST,
+  POST_SHARE,
+  type Run,
+  rateShortfall,
+  runOf,
+  type Scale,
+  SERVICE,
+  SLOW_SHARE,
+} from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { haproxyByDns } from "./haproxy-dns.ts";
+
+/** Patience with a busy machine. */
+const SERVED_TIMEOUT_MS = 20_000;
+
+/** A generator that could not keep up proves less than it says. */
+const MIN_RATE_SHARE = 0.8;
+
+type Plane = Pick<ControlPlane, "address" | "registry">;
+
+interface Planes {
+  /** Takes registrations and drains. */
+  readonly plane: Plane;
+  /** Tells `weir haproxy` of them. */
+  readonly watched: Plane;
+  settled(): Promise<void>;
+  /** Kills the replica that `weir haproxy` is connected to. */
+  loseWatched(): Promise<void>;
+}
+
+interface Setting {
+  readonly stage: Stage;
+  readonly plane: Plane;
+  readonly keeper: Keeper;
+  readonly load: Load;
+}
+
+/**
+ * HAProxy alone stands before the instances, and `weir haproxy` keeps its servers. All instances are replaced one after
+ * another, each killed the instant that its drain is SAFE, while `weir haproxy` loses its replica. No request may fail. A full
+ * run repeats it with DNS instead, to compare.
+ */
+export async function haproxy(scale: Scale, say: (line: string) => void): Promise<Run> {
+  const { result, shortfalls } = await byRuntimeApi(scale, say);
+  const byDns = scale.replicaDies ? (await haproxyByDns(scale, say)).result.figures : {};
+  return { result: { ...result, figures: { ...result.figures, ...byDns } }, shortfalls };
+}
+
+function byRuntimeApi(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const { plane, watched, settled, loseWatched } = await startPlanes(stage, scale);
+    const keeper = new Keeper(stage, plane, SERVICE);
+    const olds: Nginx[] = [];
+    for (let number = 1; number <= scale.instances; number++) {
+      const nginx = await stage.nginx({ name: `old-${number}` });
+      await keeper.register(nginx);
+      olds.push(nginx);
+    }
+    const origin = await startHaproxy(stage, watched);
+    await settled();
+    await waitUntil("HAProxy answers", SERVED_TIMEOUT_MS, async () => (await fetch(origin)).ok);
+    const load = new Load({
+      targets: [{ name: "haproxy", origin }],
+      requestsPerSecond: scale.requestsPerSecond,
+      postShare: POST_SHARE,
+      slowShare: SLOW_SHARE,
+      bodyBytes: BODY_BYTES,
+      host: HOST,
+    });
+    stage.onClose(() => load.stop() as undefined);
+    const setting = { stage, plane, keeper, load };
+    const drains: Drain[] = [];
+    for (const [i, old] of olds.entries()) {
+      if (i === Math.floor(olds.length / 2)) await loseWatched();
+      drains.push(await replace(setting, old));
+    }
+    return summarise(scale, await load.finish(), drains);
+  });
+}
+
+/** Small runs have one replica and keep it: after the death of one, no drain is SAFE for half a minute. */
+async function startPlanes(stage: Stage, scale: Scale): Promise<Planes> {
+  const { settleAfter, replicaDies } = scale;
+  if (!replicaDies) {
+    const plane = await startControlPlane(stage, { settleAfter });
+    const settled = () => waitUntilSettled(plane);
+    return { plane, watched: plane, settled, loseWatched: async () => undefined };
+  }
+  const { replicas } = await startCluster(stage, { settleAfter });
+  const [watched, plane] = replicas as [Replica, Replica];
+  return {
+    ...{ plane, watched, settled: () => waitUntilAllSettled(replicas) },
+    async loseWatched() {
+      await watched.kill();
+      stage.note("the replica of `weir haproxy` is killed");
+    },
+  };
+}
+
+/** @returns where HAProxy takes requests */
+async function startHaproxy(stage: Stage, { address }: Plane): Promise<string> {
+  const port = await freePort();
+  const socket = join(stage.directory, "haproxy.sock");
+  const config = join(stage.directory, "haproxy.cfg");
+  await writeFile(config, haproxyConfig({ port, socket, backend: SERVICE }));
+  stage.foreign("haproxy", [findHaproxy() ?? "haproxy", "-db", "-f", config]);
+  stage.weir("weir-haproxy", ["haproxy", "--server", address, "--socket", socket, SERVICE]);
+  return `http://127.0.0.1:${port}`;
+}
+
+async function replace({ stage, plane, keeper, load }: Setting, old: Nginx): Promise<Drain> {
+  const replacement = await stage.nginx({ name: old.name.replace("old", "new") });
+  await keeper.register(replacement);
+  await waitUntil(`HAProxy sends to ${replacement.name}`, SERVED_TIMEOUT_MS, async () => {
+    const { served } = await load.report();
+    return served.some(({ instance }) => instance === replacement.name);
+  });
+  const drain = await drainAndKill(stage, plane, SERVICE, old);
+  await keeper.deregister(old);
+  stage.note(`${old.name}: SAFE after ${drain.waitedMs.toFixed(0)} ms, killed`);
+  return drain;
+}
+
+function summarise(scale: Scale, report: LoadReport, drains: readonly Drain[]): Run {
+  const figures = {
+    requests: report.requests,
+    failed: report.failed,
+    replaced: drains.length,
+    drain_wait_ms_max: Math.round(Math.max(...drains.map(({ waitedMs }) => waitedMs))),
+    requests_per_second: Math.round(report.requests / report.seconds),
+    latency_ms_p99: report.latencyMs.p99,
+  };
+  const shortfalls = [
+    ...failureLines(report),
+    ...rateShortfall(report, scale.requestsPerSecond * MIN_RATE_SHARE),
+    ...drains
+      .filter(({ agentCount }) => agentCount !== 1)
+      .map(({ agentCount }) => `a drain waited for ${agentCount} agents instead of HAProxy's`),
+  ];
+  return runOf("haproxy", figures, shortfalls);
+}

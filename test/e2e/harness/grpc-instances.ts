@@ -1,0 +1,66 @@
+import { waitUntil } from "../../support/wait-until.ts";
+import type { ControlPlane } from "./control-plane.ts";
+import { type Drain, drainAndKill, type Replaceable } from "./drain-and-kill.ts";
+import type { GrpcCaller } from "./grpc-caller.ts";
+import type { GrpcPrograms } from "./grpc-programs.ts";
+import type { Keeper, KeptProcess } from "./keeper.ts";
+import type { Stage } from "./stage.ts";
+
+const START_TIMEOUT_MS = 60_000;
+
+/** A new instance is called within milliseconds, unless it never will be. */
+const SERVED_TIMEOUT_MS = 20_000;
+
+export type GrpcInstance = KeptProcess & Replaceable;
+
+/** Starts a gRPC server, and registers it once it listens. */
+export async function startInstance(
+  stage: Stage,
+  keeper: Keeper,
+  programs: GrpcPrograms,
+  name: string,
+  more: Pick<KeptProcess, "weight" | "priority"> = {},
+): Promise<GrpcInstance> {
+  const program = stage.foreign(name, programs.serve(name));
+  let output = "";
+  program.child.stdout?.on("data", (text) => {
+    output += String(text);
+  });
+  const port = await waitUntil(`${name} listens`, START_TIMEOUT_MS, () => {
+    const [, digits] = /"port": (\d+)/.exec(output) ?? [];
+    return digits === undefined ? undefined : Number(digits);
+  });
+  const kill = (): Promise<unknown> => {
+    program.signal("SIGKILL");
+    return program.exited;
+  };
+  const instance = { name, port, pid: program.pid, kill, ...more };
+  await keeper.register(instance);
+  return instance;
+}
+
+/** A service under load whose instances are replaced. */
+export interface Deployment {
+  readonly stage: Stage;
+  readonly plane: ControlPlane;
+  readonly service: string;
+  readonly keeper: Keeper;
+  readonly callers: readonly GrpcCaller[];
+}
+
+/** Starts `new-N` for `old-N`, waits until every client calls it, and drains and kills the old one. */
+export async function replaceInstance(
+  { stage, plane, service, keeper, callers }: Deployment,
+  programs: GrpcPrograms,
+  old: GrpcInstance,
+): Promise<Drain> {
+  const { name } = await startInstance(stage, keeper, programs, old.name.replace("old", "new"));
+  await waitUntil(`${name} answers every client`, SERVED_TIMEOUT_MS, async () => {
+    const reports = await Promise.all(callers.map((caller) => caller.report()));
+    return reports.every(({ answered }) => name in answered);
+  });
+  const drain = await drainAndKill(stage, plane, service, old);
+  await keeper.deregister(old);
+  stage.note(`${old.name}: SAFE after ${drain.waitedMs.toFixed(0)} ms, killed`);
+  return drain;
+}

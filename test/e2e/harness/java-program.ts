@@ -1,0 +1,59 @@
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir, mkdtemp, readFile, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { runIn } from "../../support/npm.ts";
+
+/**
+ * Builds a program, unless it is there.
+ *
+ * @param sources a folder with the program and the `pom.xml` that names its packages.
+ * @param builds a folder that keeps the build for the next run.
+ * @param main its class.
+ * @param properties what its `pom.xml` leaves open.
+ * @returns how to start it.
+ * @throws Error where Maven or a JDK (17 or newer) is not installed, or Maven cannot reach its packages.
+ */
+export async function javaProgram(
+  sources: string,
+  builds: string,
+  main = "Client",
+  properties: Readonly<Record<string, string>> = {},
+): Promise<readonly string[]> {
+  const defined = Object.entries(properties).map(([name, value]) => `-D${name}=${value}`);
+  const hash = createHash("sha256").update(defined.join());
+  for (const name of ["pom.xml", `${main}.java`]) hash.update(await readFile(join(sources, name)));
+  const folder = join(builds, `java-${hash.digest("hex").slice(0, 16)}`);
+  if (!existsSync(join(folder, `${main}.class`))) {
+    const unfinished = await build(sources, builds, main, defined);
+    await rm(folder, { recursive: true, force: true });
+    await rename(unfinished, folder);
+  }
+  return ["java", "-cp", `${folder}:${join(folder, "*")}`, main];
+}
+
+/** Into a folder of its own first: two runs may build at the same time, and either may be ended. */
+async function build(
+  sources: string,
+  builds: string,
+  main: string,
+  defined: readonly string[],
+): Promise<string> {
+  await mkdir(builds, { recursive: true, mode: 0o700 });
+  const unfinished = await mkdtemp(join(builds, "unfinished-"));
+  const copy = ["dependency:copy-dependencies", "-DincludeScope=runtime"];
+  const mvn = ["--quiet", "--batch-mode", ...defined, ...copy, `-DoutputDirectory=${unfinished}`];
+  await runTool(sources, "mvn", mvn);
+  await runTool(sources, "javac", ["-cp", join(unfinished, "*"), "-d", unfinished, `${main}.java`]);
+  return unfinished;
+}
+
+async function runTool(cwd: string, command: string, args: readonly string[]): Promise<void> {
+  try {
+    await runIn(cwd, command, args);
+  } catch (error) {
+    const { cause } = error as { readonly cause: NodeJS.ErrnoException };
+    if (cause.code === "ENOENT") throw new Error(`${command} is not installed`, { cause });
+    throw error;
+  }
+}

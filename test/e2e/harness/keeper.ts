@@ -1,0 +1,115 @@
+import { status as Status } from "@grpc/grpc-js";
+import { LeaseResult, type RenewResponse } from "../../../src/gen/weir/v1/registry.ts";
+import type { Instance } from "../../../src/gen/weir/v1/types.ts";
+import { Health, Protocol } from "../../../src/gen/weir/v1/types.ts";
+import { answer, type ControlPlane } from "./control-plane.ts";
+import type { Stage } from "./stage.ts";
+
+/** A third of the default lease, as a client of the public API would renew. */
+const RENEW_INTERVAL_MS = 5_000;
+
+/** A process on this machine that takes requests. */
+export interface KeptProcess {
+  /** Unique in its service, and never used again. */
+  readonly name: string;
+  readonly port: number;
+  readonly pid: number;
+  /** Left out: the server's default. */
+  readonly weight?: number;
+  /** Default: 0. */
+  readonly priority?: number;
+}
+
+interface Kept {
+  readonly instance: Instance;
+  generation: bigint;
+}
+
+/** Registers instances through the public unary calls and keeps their leases, as a small client would. */
+export class Keeper {
+  readonly #plane: Pick<ControlPlane, "registry">;
+  readonly #service: string;
+  readonly #protocol: Protocol;
+  readonly #kept = new Map<string, Kept>();
+  readonly #timer: NodeJS.Timeout;
+
+  constructor(
+    stage: Stage,
+    plane: Pick<ControlPlane, "registry">,
+    service: string,
+    protocol: Protocol = Protocol.PROTOCOL_HTTP1,
+  ) {
+    this.#protocol = protocol;
+    this.#plane = plane;
+    this.#service = service;
+    this.#timer = setInterval(() => void this.#renew(), RENEW_INTERVAL_MS);
+    stage.onClose(() => {
+      clearInterval(this.#timer);
+      return undefined;
+    });
+  }
+
+  async register(one: KeptProcess): Promise<void> {
+    const instance = describe(this.#service, this.#protocol, one);
+    const kept: Kept = { instance, generation: 0n };
+    await this.#register(kept);
+    this.#kept.set(one.name, kept);
+  }
+
+  async deregister({ name }: KeptProcess): Promise<void> {
+    const kept = this.#kept.get(name);
+    this.#kept.delete(name);
+    if (kept === undefined) return;
+    await answer((callback) => this.#plane.registry.deregister({ lease: leaseOf(kept) }, callback));
+  }
+
+  async #register(kept: Kept): Promise<void> {
+    kept.generation += 1n;
+    const instance = { ...kept.instance, generation: kept.generation };
+    await answer((callback) =>
+      this.#plane.registry.register(
+        { instance, serviceDefaults: undefined, leaseToken: Buffer.alloc(0) },
+        callback,
+      ),
+    );
+  }
+
+  /** A dead server is no failure: the next interval tries again. */
+  async #renew(): Promise<void> {
+    const all = [...this.#kept.values()];
+    try {
+      const leases = all.map(leaseOf);
+      const { results } = await answer<RenewResponse>((callback) =>
+        this.#plane.registry.renew({ leases }, callback),
+      );
+      for (const [index, kept] of all.entries()) {
+        if (results[index] === LeaseResult.LEASE_RESULT_NOT_FOUND) await this.#register(kept);
+      }
+    } catch (error) {
+      if ((error as { code?: number }).code !== Status.UNAVAILABLE) throw error;
+    }
+  }
+}
+
+function leaseOf({ instance }: Kept) {
+  const { namespace, service, id, registrationId } = instance;
+  return { namespace, service, instanceId: id, registrationId };
+}
+
+function describe(service: string, protocol: Protocol, one: KeptProcess): Instance {
+  return {
+    namespace: "default",
+    service,
+    id: one.name,
+    address: { target: { $case: "ip", value: "127.0.0.1" } },
+    ports: [{ name: "main", port: one.port, protocol }],
+    priority: one.priority ?? 0,
+    weight: one.weight,
+    locality: undefined,
+    metadata: new Map(),
+    health: Health.HEALTH_HEALTHY,
+    registrationId: `${one.name}-${one.pid}`,
+    generation: 0n,
+    lease: { seconds: 15n, nanos: 0 },
+  };
+}

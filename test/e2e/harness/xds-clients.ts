@@ -1,0 +1,107 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { freePort } from "../../support/free-port.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import type { ControlPlane } from "./control-plane.ts";
+import { envoyBinary } from "./envoy-binary.ts";
+import { GrpcCaller } from "./grpc-caller.ts";
+import {
+  type GrpcPrograms,
+  goPrograms,
+  javaPrograms,
+  nodePrograms,
+  pythonPrograms,
+} from "./grpc-programs.ts";
+import type { Stage } from "./stage.ts";
+
+const START_TIMEOUT_MS = 60_000;
+
+const LIBRARIES: Readonly<Record<string, () => Promise<GrpcPrograms>>> = {
+  python: pythonPrograms,
+  node: nodePrograms,
+  go: goPrograms,
+  java: javaPrograms,
+};
+
+/** `python`, `node`, `go`, `java` or `envoy`. */
+export type XdsClientName = string;
+
+/**
+ * Starts clients that find a service by xDS, each told where the control plane is by what `weir xds` prints. Nothing in them
+ * is Weir's.
+ */
+export async function startXdsClients(
+  stage: Stage,
+  plane: ControlPlane,
+  service: string,
+  names: readonly XdsClientName[],
+): Promise<GrpcCaller[]> {
+  const callers: GrpcCaller[] = [];
+  for (const name of names) {
+    const isProxy = name === "envoy";
+    const programs = await (isProxy ? pythonPrograms() : library(name));
+    const target = isProxy ? await startProxy(stage, plane, service) : `xds:///${service}`;
+    const bootstrap = join(stage.directory, `${name}-bootstrap.json`);
+    await print(stage, plane, bootstrap, ["xds", "bootstrap", "--id", `${name}-client`]);
+    const call = (to: string, authority: string): readonly string[] => [
+      "env",
+      `GRPC_XDS_BOOTSTRAP=${bootstrap}`,
+      ...programs.call(to, authority),
+    ];
+    callers.push(new GrpcCaller(stage, { ...programs, language: name, call }, target, "any.host"));
+  }
+  return callers;
+}
+
+function library(name: string): Promise<GrpcPrograms> {
+  const programs = LIBRARIES[name];
+  if (programs === undefined) throw new Error(`no client is called ${name}`);
+  return programs();
+}
+
+/** @returns where Envoy listens for calls to the service */
+async function startProxy(stage: Stage, plane: ControlPlane, service: string): Promise<string> {
+  const listen = `127.0.0.1:${await freePort()}`;
+  await startEnvoy(
+    stage,
+    plane,
+    `{ gateway: edge, listen: "${listen}", routes: [{ service: ${service} }] }`,
+  );
+  return listen;
+}
+
+/** @param gateways documents for `weir xds listeners` */
+export async function startEnvoy(
+  stage: Stage,
+  plane: ControlPlane,
+  gateways: string,
+): Promise<void> {
+  const binary = await envoyBinary();
+  const [gateway, listeners, bootstrap] = ["gateway.yaml", "listeners.json", "envoy.json"].map(
+    (name) => join(stage.directory, name),
+  ) as [string, string, string];
+  await writeFile(gateway, gateways);
+  await print(stage, undefined, listeners, ["xds", "listeners", gateway]);
+  const options = ["--envoy", "--listeners", listeners, "--id", "edge"];
+  await print(stage, plane, bootstrap, ["xds", "bootstrap", ...options]);
+  // Several Envoys on one machine need different ids for their shared memory, and ports for their operators.
+  const adminPort = await freePort();
+  const admin = `admin: { address: { socket_address: { address: 127.0.0.1, port_value: ${adminPort} } } }`;
+  const apart = ["--base-id", String(adminPort), "--config-yaml", admin];
+  stage.foreign("envoy", [binary, "-c", bootstrap, ...apart, "-l", "warning"]);
+  await waitUntil("envoy is ready", START_TIMEOUT_MS, async () => {
+    return (await fetch(`http://127.0.0.1:${adminPort}/ready`)).ok;
+  });
+}
+
+async function print(
+  stage: Stage,
+  plane: ControlPlane | undefined,
+  path: string,
+  args: readonly string[],
+): Promise<void> {
+  const server = plane === undefined ? [] : ["--server", plane.address];
+  const { exit, stdout, stderr } = await stage.command([...args, ...server]);
+  if (exit !== 0) throw new Error(`weir ${args.join(" ")} ended with ${exit}: ${stderr}`);
+  await writeFile(path, stdout);
+}

@@ -1,0 +1,148 @@
+import { connect } from "node:net";
+import { freePort } from "../../support/free-port.ts";
+import { Load } from "../../support/load.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
+import {
+  type ControlPlane,
+  startControlPlane,
+  waitUntilSettled,
+} from "../harness/control-plane.ts";
+import {
+  BODY_BYTES,
+  failureLines,
+  HOST,
+  POST_SHARE,
+  type Run,
+  rateShortfall,
+  runOf,
+  type Scale,
+  SERVICE,
+  SLOW_SHARE,
+} from "../harness/scale.ts";
+import { waitUntilServed } from "../harness/served.ts";
+import { type Program, Stage } from "../harness/stage.ts";
+import { PLAIN_PROGRAMS, type WebProgram, webPrograms } from "./leave-programs.ts";
+
+/** Development servers are among them: what is too much for these tells nothing of leaving. */
+const MAX_RATE = 100;
+
+/** Agent and program, one after the other, while all others start, too. */
+const START_TIMEOUT_MS = 60_000;
+
+interface Running {
+  readonly web: WebProgram;
+  readonly port: number;
+  readonly agent: Program;
+}
+
+interface Setting {
+  readonly stage: Stage;
+  readonly plane: ControlPlane;
+  readonly load: Load;
+  readonly front: Agent;
+}
+
+/**
+ * Replaces programs of several kinds under load, without retries, and by nothing but SIGTERM to
+ * `weir agent -- COMMAND`. No request may fail, and none of their ports may stay in use.
+ */
+export function leave(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const { withInstalled, deploys } = scale.leave;
+    const webs = withInstalled ? await webPrograms() : PLAIN_PROGRAMS;
+    const plane = await startControlPlane(stage, { settleAfter: "1s" });
+    const config = {
+      subscribe: [SERVICE],
+      policy: "round_robin",
+      retries: { attempts: 0 },
+      // On a busy machine a program that has just started takes its time.
+      timeouts: { connect: "10s" },
+    };
+    const front = await startAgent(stage, { id: "front", controlPlane: plane.address, config });
+    let running = await Promise.all(webs.map((web) => start(stage, plane, web, 0)));
+    await waitUntilKnown(front, running);
+    await waitUntilSettled(plane);
+    const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_RATE);
+    const load = new Load({
+      targets: [{ name: front.id, origin: front.origin }],
+      requestsPerSecond,
+      postShare: POST_SHARE,
+      slowShare: SLOW_SHARE,
+      bodyBytes: BODY_BYTES,
+      host: HOST,
+    });
+    stage.onClose(() => load.stop() as undefined);
+    const setting = { stage, plane, load, front };
+    stage.note(`${requestsPerSecond} requests/s to ${running.length} programs`);
+    const leftBehind: string[] = [];
+    for (let deploy = 1; deploy <= deploys; deploy++) {
+      const replacements: Running[] = [];
+      for (const old of running) {
+        replacements.push(await replace(setting, old, deploy));
+        if (await isListening(old.port)) leftBehind.push(old.agent.name);
+      }
+      running = replacements;
+    }
+    const retries = await retriesOf([front]);
+    const report = await load.finish();
+    const figures = {
+      ...{ requests: report.requests, failed: report.failed, posts: report.posts, retries },
+      ...{ replaced: deploys * webs.length, left_behind: leftBehind.length },
+      latency_ms_p99: report.latencyMs.p99,
+    };
+    return runOf("leave", figures, [
+      ...failureLines(report),
+      ...rateShortfall(report, requestsPerSecond * 0.9),
+      ...leftBehind.map((name) => `${name} still listened when its agent had ended`),
+    ]);
+  });
+}
+
+async function start(
+  stage: Stage,
+  { address }: ControlPlane,
+  web: WebProgram,
+  deploy: number,
+): Promise<Running> {
+  const port = await freePort();
+  const name = `${web.kind}-${deploy}`;
+  const agent = stage.weir(name, [
+    ...["agent", "--control-plane", address, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"],
+    ...["--service", SERVICE, "--instance", name, "--port", `${port}`, "--health", "/"],
+    ...["--", "env", `NAME=${name}`, `PORT=${port}`, ...web.command(port)],
+  ]);
+  return { web, port, agent };
+}
+
+async function waitUntilKnown(front: Agent, programs: readonly Running[]): Promise<void> {
+  const names = programs.map(({ agent }) => agent.name);
+  await waitUntil(`the agent knows ${names.join(", ")}`, START_TIMEOUT_MS, async () => {
+    const page = await (await fetch(`${front.adminOrigin}/endpoints`)).text();
+    return names.every((name) => page.includes(`"${name}"`));
+  });
+}
+
+async function replace(
+  { stage, plane, load, front }: Setting,
+  old: Running,
+  deploy: number,
+): Promise<Running> {
+  const replacement = await start(stage, plane, old.web, deploy);
+  await waitUntilKnown(front, [replacement]);
+  await waitUntilServed(load, [front], [replacement.agent.name]);
+  old.agent.signal("SIGTERM");
+  const exit = await old.agent.exited;
+  stage.note(`${old.agent.name} was replaced; its agent ended with ${exit}`);
+  return replacement;
+}
+
+function isListening(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(port, "127.0.0.1", () => {
+      socket.destroy();
+      resolve(true);
+    });
+    socket.on("error", () => resolve(false));
+  });
+}

@@ -1,0 +1,107 @@
+import { mkdtemp } from "node:fs/promises";
+import { join } from "node:path";
+import { freePort } from "../../support/free-port.ts";
+import { Load } from "../../support/load.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { retriesOf, startAgent } from "../harness/agents.ts";
+import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
+import {
+  BODY_BYTES,
+  failureLines,
+  HOST,
+  POST_SHARE,
+  type Run,
+  rateShortfall,
+  runOf,
+  type Scale,
+  SERVICE,
+  SLOW_SHARE,
+} from "../harness/scale.ts";
+import { waitUntilServed } from "../harness/served.ts";
+import { Stage } from "../harness/stage.ts";
+import { type ProgramMaker, SIGNALLED_PROGRAMS } from "./signalled-programs.ts";
+
+/** gunicorn has 32 threads, and slow requests hold them. */
+const MAX_RATE = 200;
+
+const START_TIMEOUT_MS = 60_000;
+
+/** Longer than a slow request, so that each signal meets some. */
+const STEADY_MS = 3_000;
+
+/**
+ * Reloads and then stops nginx, gunicorn and a Node server under load, each by its own signals to `weir agent -- COMMAND`.
+ * No request may fail, every reload must take effect, and every agent must end with its program's exit code 0.
+ */
+export function programs(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const plane = await startControlPlane(stage, { settleAfter: "1s" });
+    const config = { subscribe: [SERVICE], policy: "round_robin", timeouts: { connect: "10s" } };
+    const front = await startAgent(stage, { id: "front", controlPlane: plane.address, config });
+    // One more of the last kind takes the requests when all others have stopped.
+    const makers = [...SIGNALLED_PROGRAMS, ...SIGNALLED_PROGRAMS.slice(-1)];
+    const all = await Promise.all(makers.map((make, i) => start(stage, plane.address, make, i)));
+    await waitUntil("the agent knows all programs", START_TIMEOUT_MS, async () => {
+      const page = await (await fetch(`${front.adminOrigin}/endpoints`)).text();
+      return all.every(({ agent }) => page.includes(`"${agent.name}"`));
+    });
+    await waitUntilSettled(plane);
+    const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_RATE);
+    const load = new Load({
+      targets: [{ name: front.id, origin: front.origin }],
+      requestsPerSecond,
+      postShare: POST_SHARE,
+      slowShare: SLOW_SHARE,
+      bodyBytes: BODY_BYTES,
+      host: HOST,
+    });
+    stage.onClose(() => load.stop() as undefined);
+    const serves = async (name: string): Promise<void> => {
+      await waitUntilServed(load, [front], [name]);
+      await new Promise((resolve) => setTimeout(resolve, STEADY_MS));
+    };
+    const wrongExits: string[] = [];
+    const tried = all.slice(0, -1);
+    for (const { program, agent } of tried) {
+      await serves(agent.name);
+      await program.configure(`${agent.name}-reloaded`);
+      agent.signal(program.reload);
+      await serves(`${agent.name}-reloaded`);
+      agent.signal(program.stop);
+      const exit = await agent.exited;
+      stage.note(
+        `${program.kind}: reloaded by ${program.reload}, stopped by ${program.stop}, exit code ${exit}`,
+      );
+      if (exit !== 0) wrongExits.push(`the agent of ${program.kind} ended with ${exit}`);
+    }
+    const retries = await retriesOf([front]);
+    const report = await load.finish();
+    const { requests, failed, posts } = report;
+    return runOf("programs", { programs: tried.length, requests, failed, posts, retries }, [
+      ...failureLines(report),
+      ...rateShortfall(report, requestsPerSecond * 0.9),
+      ...wrongExits,
+    ]);
+  });
+}
+
+async function start(stage: Stage, controlPlane: string, make: ProgramMaker, index: number) {
+  const port = await freePort();
+  const program = await make(await mkdtemp(join(stage.directory, "program-")), port);
+  const name = `${program.kind}-${index}`;
+  await program.configure(name);
+  const agent = stage.weir(name, [
+    ...[
+      "agent",
+      "--control-plane",
+      controlPlane,
+      "--listen",
+      "127.0.0.1:0",
+      "--admin",
+      "127.0.0.1:0",
+    ],
+    ...["--service", SERVICE, "--instance", name, "--port", `${port}`, "--health", "/"],
+    ...["--forward-sighup", "--", ...program.command],
+  ]);
+  return { program, agent };
+}

@@ -1,0 +1,145 @@
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { WebSocketServer } from "ws";
+import { Protocol } from "../../../src/gen/weir/v1/types.ts";
+import { freePort } from "../../support/free-port.ts";
+import { PostgresCopies } from "../../support/postgres.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { type Agent, metrics, startAgent } from "../harness/agents.ts";
+import {
+  type ControlPlane,
+  startControlPlane,
+  waitUntilSettled,
+} from "../harness/control-plane.ts";
+import { type Drain, drainAndKill, type Replaceable } from "../harness/drain-and-kill.ts";
+import { Keeper, type KeptProcess } from "../harness/keeper.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { Sessions } from "./sessions.ts";
+import { pgbenchSession, webSocketSession } from "./tcp-clients.ts";
+
+/** The agent hears of a new instance within milliseconds, unless it never will. */
+const KNOWN_TIMEOUT_MS = 20_000;
+
+/** Clients of each kind at once. */
+const CLIENTS = 2;
+
+type Instance = KeptProcess & Replaceable;
+
+/** A service whose instances are replaced one after another. */
+interface Fleet {
+  readonly service: string;
+  readonly keeper: Keeper;
+  readonly start: (name: string) => Promise<Instance>;
+  readonly olds: readonly Instance[];
+}
+
+/**
+ * Replaces databases and chat servers while clients ask the ones and talk to the others, each killed the
+ * instant that `weir drain` answers SAFE. No new connection may fail, and none may be cut that could end by itself.
+ */
+export function tcp(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
+    const databases = await PostgresCopies.create();
+    stage.onClose(() => databases.remove());
+    const count = scale.instances;
+    const start = (name: string) => databases.start(name);
+    const fleets = [
+      await startFleet(stage, plane, { service: "postgres", start, count }),
+      await startFleet(stage, plane, { service: "chat", start: startChat, count }),
+    ];
+    const port = await freePort();
+    const config = {
+      subscribe: ["chat"],
+      retries: { attempts: 0 },
+      tcp: [{ listen: `127.0.0.1:${port}`, service: "postgres" }],
+    };
+    const agent = await startAgent(stage, { id: "agent", controlPlane: plane.address, config });
+    await waitUntilSettled(plane);
+    const clients = [
+      () => pgbenchSession(databases.pgbench, port, true),
+      () => pgbenchSession(databases.pgbench, port, false),
+      () => webSocketSession(agent.origin, "chat.weir"),
+    ];
+    const sessions = new Sessions(Array.from({ length: CLIENTS }, () => clients).flat());
+    const drains: Drain[] = [];
+    for (let number = 0; number < count; number++) {
+      for (const fleet of fleets) {
+        const old = fleet.olds[number];
+        if (old !== undefined) drains.push(await replace({ stage, plane, agent, fleet }, old));
+      }
+    }
+    await sessions.finish();
+    return summarise(sessions, drains);
+  });
+}
+
+interface FleetPlan extends Pick<Fleet, "service" | "start"> {
+  readonly count: number;
+}
+
+async function startFleet(
+  stage: Stage,
+  plane: ControlPlane,
+  { service, start, count }: FleetPlan,
+): Promise<Fleet> {
+  const protocol = service === "postgres" ? Protocol.PROTOCOL_TCP : Protocol.PROTOCOL_HTTP1;
+  const keeper = new Keeper(stage, plane, service, protocol);
+  const olds: Instance[] = [];
+  for (let number = 1; number <= count; number++) {
+    const old = await start(`old-${number}`);
+    stage.onClose(() => old.kill());
+    await keeper.register(old);
+    olds.push(old);
+  }
+  return { service, keeper, start, olds };
+}
+
+interface Setting {
+  readonly stage: Stage;
+  readonly plane: ControlPlane;
+  readonly agent: Agent;
+  readonly fleet: Fleet;
+}
+
+async function replace({ stage, plane, agent, fleet }: Setting, old: Instance): Promise<Drain> {
+  const { service, keeper, start } = fleet;
+  const replacement = await start(old.name.replace("old", "new"));
+  stage.onClose(() => replacement.kill());
+  await keeper.register(replacement);
+  await waitUntil(`${service} ${replacement.name} is known`, KNOWN_TIMEOUT_MS, async () => {
+    const labels = `{service="default/${service}",endpoint="${replacement.name}"}`;
+    const samples = await metrics(agent);
+    return samples.some((sample) => sample.labels === labels);
+  });
+  const drain = await drainAndKill(stage, plane, service, old);
+  await keeper.deregister(old);
+  stage.note(`${service} ${old.name}: SAFE after ${drain.waitedMs.toFixed(0)} ms, killed`);
+  return drain;
+}
+
+/** A WebSocket server that this project did not write; it sends back what it hears. */
+async function startChat(name: string): Promise<Instance> {
+  const server = createServer();
+  const sockets = new WebSocketServer({ server });
+  sockets.on("connection", (socket) => socket.on("message", (data) => socket.send(data)));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  const kill = async (): Promise<void> => {
+    for (const socket of sockets.clients) socket.terminate();
+    server.close();
+    server.closeAllConnections();
+  };
+  return { name, port, pid: process.pid, kill };
+}
+
+function summarise({ requests, failed, errors }: Sessions, drains: readonly Drain[]): Run {
+  const figures = {
+    requests,
+    failed,
+    replaced: drains.length,
+    drain_wait_ms_max: Math.round(Math.max(...drains.map(({ waitedMs }) => waitedMs))),
+  };
+  return runOf("tcp", figures, errors.slice(0, 10));
+}

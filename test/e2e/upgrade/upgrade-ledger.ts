@@ -1,0 +1,119 @@
+/** What was confirmed to users during an upgrade, and whether the mesh still has it. */
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { SERVICE } from "../harness/scale.ts";
+import type { Stage } from "../harness/stage.ts";
+import { ask, type UpgradedAgent, type UpgradedReplica } from "./upgrade-processes.ts";
+
+const SLOW_MS = 2_000;
+
+interface AgentEndpoints {
+  readonly services: readonly {
+    readonly policy: string;
+    readonly endpoints: readonly { readonly id: string; readonly state: string }[];
+  }[];
+}
+
+export class Ledger {
+  /** By what was lost: where and when it was first missed. */
+  readonly lost = new Map<string, string>();
+  readonly #stage: Stage;
+  readonly #instances = new Set<string>();
+  readonly #drained = new Set<string>();
+  readonly #policies = new Map<string, string>();
+  /** The replica that keeps each registration of Consul's API. */
+  readonly #kept = new Map<string, UpgradedReplica>();
+
+  constructor(stage: Stage) {
+    this.#stage = stage;
+  }
+
+  get size(): number {
+    return this.#instances.size + this.#drained.size + this.#policies.size + this.#kept.size;
+  }
+
+  /** Starts the program of an instance, which the caller registers. @returns its port */
+  async instance(id: string): Promise<number> {
+    const server = createServer((request, response) => {
+      if (request.url !== "/healthz" && this.#drained.has(id))
+        this.lose(`drain of ${id}`, "it got a request");
+      const answer = () => response.setHeader("x-instance", id).end("ok");
+      request
+        .resume()
+        .on("end", () => (request.url === "/slow" ? setTimeout(answer, SLOW_MS) : answer()));
+    });
+    // Its own idle timeout would race with requests, whatever the mesh does.
+    server.keepAliveTimeout = 0;
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    this.#stage.onClose(() => void server.close().closeAllConnections());
+    this.#instances.add(id);
+    return (server.address() as AddressInfo).port;
+  }
+
+  async registerWithConsul(replica: UpgradedReplica, id: string): Promise<void> {
+    const Port = await this.instance(id);
+    const Check = { HTTP: `http://127.0.0.1:${Port}/healthz`, Interval: "2s", Status: "passing" };
+    const service = { ID: id, Name: SERVICE, Address: "127.0.0.1", Port, Check };
+    await ask(replica.consul, "/v1/agent/service/register", "PUT", service);
+    this.#kept.set(id, replica);
+  }
+
+  /** Waits until the drain is SAFE: from then on, a request to the instance is a loss. */
+  async drain({ admin }: UpgradedReplica, instance: string): Promise<void> {
+    const answer = await ask<{ outcome: string }>(admin, "/drain", "POST", {
+      service: SERVICE,
+      instance,
+    });
+    if (answer.outcome !== "safe")
+      throw new Error(`the drain of ${instance}: ${JSON.stringify(answer)}`);
+    this.#drained.add(instance);
+  }
+
+  async applyPolicy({ admin }: UpgradedReplica, service: string, balancing: string): Promise<void> {
+    await ask(admin, "/policy", "POST", { service, balancing });
+    this.#policies.set(service, balancing);
+  }
+
+  lose(what: string, where: string): void {
+    if (this.lost.has(what)) return;
+    this.lost.set(what, where);
+    this.#stage.note(`lost: ${what}: ${where}`);
+  }
+
+  /** @returns what the replica lacks now */
+  async missingAtReplica(replica: UpgradedReplica): Promise<string[]> {
+    const listed = await ask<{ id: string; draining: boolean }[]>(
+      replica.admin,
+      `/instances?service=${SERVICE}`,
+    );
+    const missing = this.#missing(new Map(listed.map(({ id, draining }) => [id, draining])));
+    for (const [service, balancing] of this.#policies) {
+      const policy = await ask<{ balancing?: string }>(replica.admin, `/policy?service=${service}`);
+      if (policy.balancing !== balancing) missing.push(`policy of ${service}`);
+    }
+    const kept = await ask<object>(replica.consul, "/v1/agent/services");
+    for (const [id, keeper] of this.#kept)
+      if (keeper === replica && !(id in kept)) missing.push(`Consul's registration of ${id}`);
+    return missing;
+  }
+
+  /** @returns what the agent lacks now */
+  async missingAtAgent({ admin }: UpgradedAgent): Promise<string[]> {
+    const [service] = (await ask<AgentEndpoints>(admin, `/endpoints?service=default/${SERVICE}`))
+      .services;
+    const states = (service?.endpoints ?? []).map(
+      ({ id, state }) => [id, state === "draining"] as const,
+    );
+    const isInForce = service?.policy === this.#policies.get(SERVICE);
+    return [...this.#missing(new Map(states)), ...(isInForce ? [] : [`policy of ${SERVICE}`])];
+  }
+
+  #missing(isDraining: ReadonlyMap<string, boolean>): string[] {
+    return [
+      ...[...this.#instances].filter((id) => !isDraining.has(id)).map((id) => `instance ${id}`),
+      ...[...this.#drained]
+        .filter((id) => isDraining.get(id) === false)
+        .map((id) => `drain of ${id}`),
+    ];
+  }
+}

@@ -1,0 +1,130 @@
+/** Replicas and agents that can be replaced by another release, as docs/upgrading.md describes it. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { freePort } from "../../support/free-port.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import type { Program, Stage } from "../harness/stage.ts";
+import type { Release } from "./upgrade-release.ts";
+
+/** A restarted replica settles after its longest restored lease; the rest is patience with a busy machine. */
+const START_LIMIT_MS = 90_000;
+
+const ANSWER_LIMIT_MS = 30_000;
+
+const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
+
+/** @throws Error for any status but 2xx */
+export async function ask<Answer>(
+  at: string,
+  path: string,
+  method = "GET",
+  body?: object,
+): Promise<Answer> {
+  const response = await fetch(`http://${at}${path}`, {
+    method,
+    // A pooled connection may belong to the process that was just replaced.
+    headers: { "content-type": "application/json", connection: "close" },
+    signal: AbortSignal.timeout(ANSWER_LIMIT_MS),
+    ...(body && { body: JSON.stringify(body) }),
+  });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${method} ${path} at ${at}: ${response.status} ${text}`);
+  return /^[[{]/.test(text) ? JSON.parse(text) : (text as Answer);
+}
+
+async function stop(program: Program | undefined): Promise<void> {
+  program?.signal("SIGTERM");
+  const exit = (await program?.exited) ?? 0;
+  if (exit !== 0) throw new Error(`${program?.name} ended with ${exit} after SIGTERM`);
+}
+
+function until(program: Program, what: string, check: () => Promise<boolean>): Promise<unknown> {
+  const ended = program.exited.then((exit) => {
+    throw new Error(`${program.name} ended with ${exit} before it was ${what}`);
+  });
+  return Promise.race([ended, waitUntil(`${program.name} is ${what}`, START_LIMIT_MS, check)]);
+}
+
+export interface Replaceable {
+  readonly id: string;
+  /** Of the running process. */
+  readonly admin: string;
+  /** Starts it, or replaces the running process, and waits until the next one may be replaced. */
+  run(release: Release): Promise<void>;
+}
+
+export interface UpgradedReplica extends Replaceable {
+  readonly grpc: string;
+  readonly consul: string;
+  readonly stateDir: string;
+}
+
+export async function newReplica(stage: Stage, id: string, nats: string): Promise<UpgradedReplica> {
+  const [grpc, admin, consul] = [await address(), await address(), await address()];
+  const stateDir = join(stage.directory, id);
+  const args = [
+    "server",
+    "--replica-id",
+    id,
+    "--listen",
+    grpc,
+    "--advertise",
+    grpc,
+    "--admin",
+    admin,
+  ];
+  args.push("--consul", consul, "--nats", nats, "--state-dir", stateDir, "--settle-after", "5s");
+  let program: Program | undefined;
+  return {
+    ...{ id, grpc, admin, consul, stateDir },
+    async run({ main, version }) {
+      await stop(program);
+      program = stage.script(id, main, args);
+      await until(program, `settled with ${version}`, async () => {
+        const status = await ask<{ isSettled: boolean; softwareVersion: string }>(admin, "/status");
+        return status.isSettled && status.softwareVersion === version;
+      });
+    },
+  };
+}
+
+export interface UpgradedAgent extends Replaceable {
+  readonly origin: string;
+}
+
+export async function newAgent(stage: Stage, id: string, settings: object): Promise<UpgradedAgent> {
+  const listen = await address();
+  const config = join(stage.directory, `${id}.yaml`);
+  writeFileSync(
+    config,
+    JSON.stringify({ id, listen, stateDir: join(stage.directory, id), ...settings }),
+  );
+  let program: Program | undefined;
+  let admin = "";
+  return {
+    ...{ id, origin: `http://${listen}` },
+    get admin() {
+      return admin;
+    },
+    async run({ main }) {
+      // An admin port of its own, because on a shared one the old process may answer for the new one.
+      const next = await address();
+      const args = [
+        "agent",
+        "--config",
+        config,
+        "--admin",
+        next,
+        ...(program ? ["--take-over"] : []),
+      ];
+      const [former, successor] = [program, stage.script(id, main, args)];
+      await until(successor, "ready, with its instances registered", async () => {
+        await ask(next, "/ready");
+        const { instances } = await ask<{ instances: { status: string }[] }>(next, "/instances");
+        return instances.every(({ status }) => status === "registered");
+      });
+      [program, admin] = [successor, next];
+      await stop(former);
+    },
+  };
+}

@@ -1,0 +1,91 @@
+/** Builds the command of an earlier release. */
+import { execFileSync } from "node:child_process";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+import type { Stage } from "../harness/stage.ts";
+
+/** Release 0.1.0. */
+const RELEASE_COMMIT = "97a7109";
+
+const ROOT = join(import.meta.dirname, "../../..");
+const PROGRAM = "dist/apps/cli/main.js";
+
+export interface Release {
+  readonly version: string;
+  /** The script of its command. */
+  readonly main: string;
+}
+
+/** @param main the bundled command, below the folder of its package.json */
+export function releaseAt(main: string): Release {
+  const { version } = JSON.parse(
+    readFileSync(join(dirname(main), "../../../package.json"), "utf8"),
+  );
+  return { version, main };
+}
+
+/** @param checkout with its packages installed; it is not changed. Default: the release in the git history, built once. */
+export function earlierRelease(stage: Stage, checkout: string | undefined): Release {
+  if (checkout !== undefined) {
+    const needed = ["node_modules", "scripts/build-program.mjs"].find(
+      (path) => !existsSync(join(checkout, path)),
+    );
+    if (needed !== undefined)
+      throw new Error(
+        `--checkout: ${checkout} has no ${needed}; name a checkout of ${RELEASE_COMMIT} or later, after npm ci`,
+      );
+    return build(resolve(checkout), join(stage.directory, "release"));
+  }
+  const cached = join(ROOT, "node_modules/.cache/weir-releases", RELEASE_COMMIT);
+  if (!existsSync(cached)) {
+    stage.note(`building ${RELEASE_COMMIT} from the git history, once`);
+    const sources = mkdtempSync(join(tmpdir(), "weir-release-"));
+    const fresh = `${cached}.${process.pid}`;
+    try {
+      execFileSync("tar", ["-x", "-C", sources], { input: archive() });
+      execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"], {
+        cwd: sources,
+        stdio: ["ignore", 2, 2],
+      });
+      build(sources, fresh);
+      renameSync(fresh, cached);
+    } finally {
+      for (const folder of [sources, fresh]) rmSync(folder, { recursive: true, force: true });
+    }
+  }
+  return releaseAt(join(cached, PROGRAM));
+}
+
+function archive(): Buffer {
+  try {
+    return execFileSync("git", ["archive", RELEASE_COMMIT], {
+      cwd: ROOT,
+      maxBuffer: 2 ** 28,
+      stdio: "pipe",
+    });
+  } catch (cause) {
+    throw new Error(
+      `the git history has no commit ${RELEASE_COMMIT}: run git fetch --unshallow, or name a checkout of it with --checkout FOLDER`,
+      { cause },
+    );
+  }
+}
+
+function build(checkout: string, target: string): Release {
+  mkdirSync(target, { recursive: true });
+  cpSync(join(checkout, "package.json"), join(target, "package.json"));
+  execFileSync(process.execPath, [
+    join(checkout, "scripts/build-program.mjs"),
+    join(target, "dist"),
+  ]);
+  return releaseAt(join(target, PROGRAM));
+}

@@ -1,0 +1,164 @@
+import { expect, type TestContext, test } from "vitest";
+import { waitUntil } from "../../support/wait-until.ts";
+import { envoyBinary } from "../harness/envoy-binary.ts";
+import { EnvoyFleet } from "../harness/envoy-fleet.ts";
+import { runOf } from "../harness/scale.ts";
+import { smallFleetEnvoy } from "../harness/small-fleet-envoy.ts";
+import { Stage } from "../harness/stage.ts";
+
+async function needEnvoy(context: TestContext) {
+  // With CI=true a missing tool is a failure.
+  if (process.env["CI"] === "true") return;
+  const failure = await envoyBinary().then(() => undefined, String);
+  context.skip(failure !== undefined, `Envoy cannot be had: ${failure}`);
+}
+
+function withEnvoy(name: string, body: (fleet: EnvoyFleet, stage: Stage) => Promise<void>) {
+  test(name, async (context) => {
+    await needEnvoy(context);
+    await Stage.run(
+      () => undefined,
+      async (stage) => {
+        await body(await EnvoyFleet.start(stage, ["app", "cart"]), stage);
+        return runOf(name, {}, []);
+      },
+    );
+  });
+}
+
+const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, 20_000, isTrue);
+
+/** Who responds to so many requests, in alphabetical order. */
+async function reached(request: (i: number) => Promise<{ body: string }>, count = 30) {
+  const names = new Set<string>();
+  for (let i = 0; i < count; i++) names.add((await request(i)).body);
+  return [...names].sort().join();
+}
+
+function aBrowser(fleet: EnvoyFleet) {
+  const jar = new Map<string, string>();
+  const get = async (path = "/app", headers: Record<string, string> = {}) => {
+    const response = await fleet.get(path, { ...headers, cookie: [...jar.values()].join("; ") });
+    for (const line of response.headers.getSetCookie()) {
+      jar.set(line.split("=")[0] ?? "", line.split(";")[0] ?? "");
+    }
+    return response;
+  };
+  return { jar, get };
+}
+
+async function aBrowserAt(fleet: EnvoyFleet, name: string) {
+  const browser = aBrowser(fleet);
+  await until(`a session at ${name}`, async () => {
+    browser.jar.clear();
+    return (await browser.get()).body === name && browser.jar.size > 0;
+  });
+  return browser;
+}
+
+test("no request fails while one of three instances has crashed and is still listed", async (context) => {
+  await needEnvoy(context);
+  expect(await smallFleetEnvoy()).toEqual({ requests: 1_000, failed: 0 });
+});
+
+withEnvoy(
+  "one of two instances that fails is ejected, and used again when it is the last",
+  async (fleet) => {
+    const [, b] = await fleet.join("app", ["a", "b"]);
+    const failing = () => fleet.get("/app", { "x-fail": "a" });
+    await until("a is ejected", async () => (await reached(failing)) === "b");
+    await b?.keeper.deregister(b);
+    await until("b has left", async () => (await fleet.get("/app")).body !== "b");
+    expect(await reached(() => fleet.get("/app"), 5)).toBe("a");
+  },
+);
+
+withEnvoy(
+  "idempotent requests in flight survive the crash of one of two instances",
+  async (fleet) => {
+    const [a] = await fleet.join("app", ["a", "b"]);
+    const slow = Array.from({ length: 60 }, () => fleet.get("/app", { "x-delay-ms": "1500" }));
+    await reached(() => fleet.get("/app"), 5);
+    await a?.crash();
+    expect((await Promise.all(slow)).filter(({ status }) => status !== 200)).toEqual([]);
+  },
+);
+
+withEnvoy(
+  "sessions of two services behind one host stay, also through one user's errors",
+  async (fleet) => {
+    const [a] = await fleet.join("app", ["a", "b", "c"]);
+    await fleet.join("cart", ["x", "y"]);
+    for (const service of ["cart", "app"])
+      await fleet.apply(service, { policy: "adaptive", session: "cookie:home" });
+    const [user, unlucky] = [await aBrowserAt(fleet, "a"), await aBrowserAt(fleet, "a")];
+    expect(await reached((i) => user.get(i % 2 ? "/app" : "/cart"))).toMatch(/^a,[xy]$/);
+    expect([...user.jar.keys()]).toEqual(["home.default.app.xds", "home.default.cart.xds"]);
+
+    expect(await reached(() => unlucky.get("/app", { "x-fail": "a" }), 6)).toBe("a");
+    await until(
+      "new users avoid a",
+      async () => (await reached(() => fleet.get("/app"))) === "b,c",
+    );
+    expect(await reached(() => user.get())).toBe("a");
+
+    await a?.crash();
+    expect(await reached(() => user.get())).toMatch(/^[bc]$/);
+  },
+);
+
+withEnvoy("a session in a header stays at weight 0, and ends with the policy", async (fleet) => {
+  const instances = await fleet.join("app", ["a", "b"]);
+  await fleet.apply("app", { policy: "round_robin", session: "header:X-Home" });
+  await until("sessions", async () => (await fleet.get("/app")).headers.has("x-home"));
+  const { body, headers } = await fleet.get("/app");
+  const again = () => fleet.get("/app", { "x-home": headers.get("x-home") ?? "" });
+  const home = instances.find(({ name }) => name === body);
+  await home?.keeper.register({ ...home, weight: 0 });
+  await until("no new users", async () => !(await reached(() => fleet.get("/app"))).includes(body));
+  expect(await reached(again)).toBe(body);
+  await fleet.apply("app", { policy: "round_robin" });
+  await until("no sessions", async () => (await again()).body !== body);
+});
+
+withEnvoy(
+  "sessions stay at a draining instance for sessionDrain, and the drain waits",
+  async (fleet, stage) => {
+    await fleet.join("app", ["a", "b"]);
+    await fleet.apply("app", { policy: "adaptive", session: "cookie:home", sessionDrain: "6s" });
+    const user = await aBrowserAt(fleet, "a");
+    const { stdout } = await stage.command(["check", "--server", fleet.plane.address]);
+    expect(stdout).toContain("xds-policy-unsupported");
+    expect(stdout).not.toContain("xds-no-session-filter");
+    const drain = stage.command(["drain", "app", "a", "--server", fleet.plane.address]);
+    await until("no new users", async () => (await reached(() => fleet.get("/app"))) === "b");
+    expect(await reached(() => user.get(), 5)).toBe("a");
+    expect((await drain).stdout).toContain("SAFE");
+    expect(await reached(() => user.get())).toBe("b");
+  },
+);
+
+withEnvoy("hashOn chooses the key, and maxLoad spreads a busy one", async (fleet) => {
+  await fleet.join("app", ["a", "b", "c"]);
+  const requests = {
+    "header:X-User": (key: number, i: number) => fleet.get(`/app/${i}`, { "x-user": `u${key}` }),
+    "cookie:user": (key: number, i: number) =>
+      fleet.get("/app", { cookie: `n=${i}; user=u${key}` }),
+    path: (key: number, i: number) => fleet.get(`/app/${key}?n=${i}`),
+  };
+  for (const [hashOn, request] of Object.entries(requests)) {
+    await fleet.apply("app", { policy: "source_hash", hashOn });
+    await until(`hashing on ${hashOn}`, async () => {
+      const ofOneKey = await reached((i) => request(7, i));
+      return ofOneKey.length === 1 && (await reached((i) => request(i, 0), 60)) === "a,b,c";
+    });
+    expect(await reached(() => fleet.get("/app"))).toHaveLength(1);
+  }
+  const busy = async () => {
+    const all = Array.from({ length: 30 }, () => fleet.get("/app", { "x-delay-ms": "300" }));
+    return new Set((await Promise.all(all)).map(({ body }) => body)).size;
+  };
+  expect(await busy()).toBe(1);
+  await fleet.apply("app", { policy: "source_hash", hashOn: "path", maxLoad: 1.25 });
+  await until("the load is bounded", async () => (await busy()) === 3);
+});

@@ -1,0 +1,106 @@
+import { execFileSync } from "node:child_process";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { ask } from "../../support/http-client.ts";
+import { runIn } from "../../support/npm.ts";
+import { fencesIn } from "../../support/text-fences.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { startControlPlane } from "../harness/control-plane.ts";
+import { envoyBinary } from "../harness/envoy-binary.ts";
+import { runOf } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { startEnvoy } from "../harness/xds-clients.ts";
+
+const START_TIMEOUT_MS = 60_000;
+
+/** What a request with the header `x_user`, and one for `/a%2Fb`, get under each setting. */
+const VARIANTS = [
+  { settings: "", underscore: "400", slash: "307 /a/b" },
+  {
+    settings: "underscores_in_headers: allow\nescaped_slashes: keep",
+    underscore: "hello / ann",
+    slash: "hello /a%2Fb",
+  },
+  {
+    settings: "underscores_in_headers: drop\nescaped_slashes: decode",
+    underscore: "hello /",
+    slash: "hello /a/b",
+  },
+  { settings: "escaped_slashes: reject", underscore: "400", slash: "400" },
+];
+
+function outcomeOf({ status, headers, body }: Awaited<ReturnType<typeof ask>>): string {
+  return status === 200 ? String(body) : `${status} ${headers.location ?? ""}`.trim();
+}
+
+test("Envoy routes what comes from outside as docs/grpc.md writes it down", async (context) => {
+  // With CI=true a missing tool is a failure.
+  if (process.env["CI"] !== "true") {
+    const failure = await envoyBinary().then(() => undefined, String);
+    context.skip(failure !== undefined, `Envoy cannot be had: ${failure}`);
+  }
+  await Stage.run(
+    () => undefined,
+    async (stage) => {
+      const plane = await startControlPlane(stage, { settleAfter: "1s" });
+      for (const service of ["hello", "shop/orders"]) await serve(stage, plane.address, service);
+      const [plain, secure] = [await freePort(), await freePort()];
+      const shown = fencesIn("docs/grpc.md", "gateway").get("edge.yaml") ?? "";
+      const own = shown.replace("0.0.0.0:8080", `127.0.0.1:${plain}`);
+      const tls = `tls: { certificate: ${stage.directory}/edge.crt, key: ${stage.directory}/edge.key }`;
+      makeCertificate(stage.directory);
+      const other = own.replace("edge", "secure").replace(String(plain), String(secure));
+      const variants = await Promise.all(
+        VARIANTS.map(async (variant) => ({ ...variant, port: await freePort() })),
+      );
+      const more = variants.map(
+        ({ settings, port }) =>
+          `---\ngateway: at-${port}\nlisten: 127.0.0.1:${port}\nroutes: [{ service: hello }]\n${settings}\n`,
+      );
+      await startEnvoy(stage, plane, `${own}---\n${other}${tls}\n${more.join("")}`);
+      const answerTo = async (host: string, path: string): Promise<string> => {
+        const { status, body } = await ask({ port: plain }, { path, headers: { host } });
+        return `${status} ${body}`;
+      };
+      await waitUntil("both services are known", START_TIMEOUT_MS, async () => {
+        const answers = [await answerTo("shop.example.com", "/orders"), await answerTo("x", "/")];
+        return answers.every((answer) => answer.startsWith("200"));
+      });
+      expect(await answerTo("shop.example.com", "/orders/7?a=1")).toBe("200 shop/orders /7?a=1");
+      expect(await answerTo("shop.example.com:8080", "/orders")).toBe("200 shop/orders /");
+      expect(await answerTo("shop.example.com", "/cart")).toBe("200 hello /cart");
+      expect(await answerTo("other.example.com", "/orders/7")).toBe("200 hello /orders/7");
+      const args = ["-sk", "-H", "Host: x", `https://127.0.0.1:${secure}/b`];
+      expect(await runIn(stage.directory, "curl", args)).toBe("hello /b");
+      for (const { settings, port, underscore, slash } of variants) {
+        const withHeader = await ask({ port }, { path: "/", headers: { x_user: "ann" } });
+        expect(outcomeOf(withHeader), settings).toBe(underscore);
+        expect(outcomeOf(await ask({ port }, { path: "/a%2Fb" })), settings).toBe(slash);
+      }
+      return runOf("gateway", {}, []);
+    },
+  );
+});
+
+/** An instance that answers with its service, the path that it was asked for, and the header `x_user`. */
+async function serve(stage: Stage, controlPlane: string, service: string): Promise<void> {
+  const server = createServer(({ url, headers }, response) =>
+    response.end(`${service} ${url} ${headers["x_user"] ?? ""}`.trim()),
+  );
+  const port = await freePort();
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
+  stage.onClose(async () => {
+    server.closeAllConnections();
+    server.close();
+  });
+  const args = ["register", service, `127.0.0.1:${port}`, "--server", controlPlane];
+  stage.weir(service.replace("/", "-"), args);
+}
+
+function makeCertificate(directory: string): void {
+  const files = ["-keyout", join(directory, "edge.key"), "-out", join(directory, "edge.crt")];
+  const kind = ["-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=edge"];
+  execFileSync("openssl", ["req", ...kind, ...files], { stdio: "ignore" });
+}

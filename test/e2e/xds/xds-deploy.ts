@@ -1,0 +1,45 @@
+import { Protocol } from "../../../src/gen/weir/v1/types.ts";
+import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
+import type { Drain } from "../harness/drain-and-kill.ts";
+import { type GrpcInstance, replaceInstance, startInstance } from "../harness/grpc-instances.ts";
+import { pythonPrograms } from "../harness/grpc-programs.ts";
+import { Keeper } from "../harness/keeper.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { startXdsClients } from "../harness/xds-clients.ts";
+
+const SERVICE = "echo";
+
+/**
+ * Clients that find a service by xDS call it, unary and streaming, while its instances are drained and replaced one after
+ * another. Nothing repeats a call in the libraries, and none may fail.
+ */
+export function xdsDeploy(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const python = await pythonPrograms();
+    const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
+    const keeper = new Keeper(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
+    const olds: GrpcInstance[] = [];
+    for (let number = 1; number <= scale.xds.instances; number++)
+      olds.push(await startInstance(stage, keeper, python, `old-${number}`));
+    await waitUntilSettled(plane);
+    const callers = await startXdsClients(stage, plane, SERVICE, scale.xds.clients);
+    for (const caller of callers) await caller.start();
+    const drains: Drain[] = [];
+    const deployment = { stage, plane, service: SERVICE, keeper, callers };
+    for (const old of olds) drains.push(await replaceInstance(deployment, python, old));
+    const reports = await Promise.all(callers.map((caller) => caller.finish()));
+    const failures = reports.flatMap((report, i) =>
+      report.failures.map((failure) => `${callers[i]?.name}: ${failure}`),
+    );
+    const counts = reports.flatMap(({ calls }) => Object.values(calls));
+    const figures = {
+      requests: counts.reduce((total, count) => total + count, 0),
+      failed: failures.length,
+      clients: callers.length,
+      replaced: drains.length,
+      drain_ms_max: Math.round(Math.max(...drains.map(({ commandMs }) => commandMs))),
+    };
+    return runOf("xds-deploy", figures, failures.slice(0, 10));
+  });
+}

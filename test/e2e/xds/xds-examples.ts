@@ -1,0 +1,43 @@
+import { cp } from "node:fs/promises";
+import { join } from "node:path";
+import { runIn, terminalEnvironment } from "../../support/npm.ts";
+import { fencesIn, repositoryFile } from "../../support/text-fences.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import type { ControlPlane } from "../harness/control-plane.ts";
+import type { Stage } from "../harness/stage.ts";
+
+const START_TIMEOUT_MS = 60_000;
+
+/** Runs the programs of docs/grpc.md as the page says. @returns what was wrong */
+export async function runExamples(
+  stage: Stage,
+  plane: ControlPlane,
+  languages: readonly string[],
+): Promise<string[]> {
+  const server = ["--server", plane.address];
+  stage.weir("orders", ["register", "orders", plane.address, "--protocol", "grpc", ...server]);
+  await waitUntil("orders is registered", START_TIMEOUT_MS, async () => {
+    return (await stage.command(["endpoints", "orders", "--wait", "1", ...server])).exit === 0;
+  });
+  const folder = join(stage.directory, "examples");
+  await cp(repositoryFile("examples/xds"), folder, { recursive: true });
+  const lines = fencesIn("docs/grpc.md", "run");
+  const packages = join(folder, "packages");
+  const environment = terminalEnvironment({
+    GRPC_XDS_BOOTSTRAP: join(stage.directory, "python-bootstrap.json"),
+    PIP_TARGET: packages,
+    PYTHONPATH: packages,
+  });
+  const problems: string[] = [];
+  for (const language of languages) {
+    const commands = lines.get(language);
+    if (commands === undefined) continue;
+    const output = await runIn(join(folder, language), "sh", ["-ec", commands], environment).catch(
+      String,
+    );
+    const isRight = String(output).includes("SERVING");
+    stage.note(`the example in ${language}: ${isRight ? "as it should be" : output}`);
+    if (!isRight) problems.push(`the example in ${language}: ${output}`);
+  }
+  return problems;
+}

@@ -1,0 +1,214 @@
+import { Protocol } from "../../../src/gen/weir/v1/types.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { applyPolicy } from "../harness/apply-policy.ts";
+import {
+  type ControlPlane,
+  startControlPlane,
+  waitUntilSettled,
+} from "../harness/control-plane.ts";
+import { drainAndKill } from "../harness/drain-and-kill.ts";
+import type { GrpcCaller, GrpcReport } from "../harness/grpc-caller.ts";
+import { type GrpcInstance, startInstance } from "../harness/grpc-instances.ts";
+import { type GrpcPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import { Keeper } from "../harness/keeper.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { startXdsClients } from "../harness/xds-clients.ts";
+import { runExamples } from "./xds-examples.ts";
+
+const SERVICE = "echo";
+
+/** Everything that changes reaches a client within milliseconds, or seconds where it has to connect again. */
+const CHANGE_TIMEOUT_MS = 20_000;
+
+/** Calls that look for a change, and those that must all be right after it. */
+const LOOK = 20;
+const PROOF = 400;
+
+/** How far a share may be from what weights say. Clients of gRPC choose localities at random. */
+const MAX_DEVIATION = 0.1;
+
+interface Setting {
+  readonly stage: Stage;
+  readonly plane: ControlPlane;
+  readonly keeper: Keeper;
+  readonly python: GrpcPrograms;
+  readonly clients: readonly GrpcCaller[];
+  readonly shortfalls: string[];
+  situations: number;
+}
+
+/** What each instance should answer of all calls, from 0 to 1. */
+type Shares = Readonly<Record<string, number>>;
+
+/**
+ * Clients that were not made for Weir find a service by xDS while what users do happens to it: it starts, grows, changes
+ * weights, fails over, drains, vanishes and returns, and its control plane dies.
+ */
+export function xds(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const plane = await startControlPlane(stage, { settleAfter: "1s" });
+    await waitUntilSettled(plane);
+    const keeper = new Keeper(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
+    const python = await pythonPrograms();
+    const clients = await startXdsClients(stage, plane, SERVICE, scale.xds.clients);
+    const setting: Setting = {
+      ...{ stage, plane, keeper, python, clients },
+      shortfalls: [],
+      situations: 0,
+    };
+    await growsAndFailsOver(setting);
+    await vanishesAndReturns(setting);
+    await ejectsAnOutlier(setting);
+    await losesItsControlPlane(setting);
+    await hashes(setting);
+    const { situations, shortfalls } = setting;
+    shortfalls.push(...(await runExamples(stage, plane, scale.xds.clients)));
+    const figures = { clients: clients.length, situations, failed: shortfalls.length };
+    return runOf("xds", figures, shortfalls);
+  });
+}
+
+async function growsAndFailsOver(setting: Setting): Promise<void> {
+  const { stage, plane, keeper } = setting;
+  await expectNoInstance(setting, "before the first instance");
+  const a = await start(setting, "a");
+  await expectShares(setting, "with one instance", { a: 1 });
+  const b = await start(setting, "b");
+  await expectShares(setting, "with two instances", { a: 0.5, b: 0.5 });
+  await keeper.register({ ...b, weight: 300 });
+  await expectShares(setting, "with weights 1:3", { a: 0.25, b: 0.75 });
+  await apply(setting, "random");
+  await expectShares(setting, "with another policy", { a: 0.25, b: 0.75 });
+  await start(setting, "backup", { priority: 1 });
+  await expectShares(setting, "with a backup", { a: 0.25, b: 0.75 });
+  const { waitedMs } = await drainAndKill(stage, plane, SERVICE, a);
+  stage.note(`drained within ${(waitedMs / 1_000).toFixed(1)} s`);
+  await expectShares(setting, "after a drain", { b: 1 });
+  await keeper.deregister(a);
+  await keeper.deregister(b);
+  await expectShares(setting, "when only the backup is left", { backup: 1 });
+}
+
+async function vanishesAndReturns(setting: Setting): Promise<void> {
+  const { keeper } = setting;
+  await keeper.deregister({ name: "backup", port: 0, pid: 0 });
+  await expectNoInstance(setting, "after the last instance left");
+  await start(setting, "c");
+  await expectShares(setting, "when an instance is back", { c: 1 });
+}
+
+/** The control plane stands in for a broken instance: it accepts connections, and knows none of the methods. */
+async function ejectsAnOutlier(setting: Setting): Promise<void> {
+  const { keeper, plane } = setting;
+  const broken = { name: "broken", port: Number(plane.address.split(":").at(-1)), pid: 0 };
+  const when = "when one of two instances fails every call";
+  await keeper.register(broken);
+  await expectAll(setting, when, async (client) => {
+    await until(client, when, ({ failures }) => failures.length > 0);
+    // Java is sent no outlier detection.
+    if (client.name === "java-client") return undefined;
+    await until(client, when, ({ failures }) => failures.length === 0);
+    return undefined;
+  });
+  await keeper.deregister(broken);
+  await expectShares(setting, "after the outlier left", { c: 1 });
+}
+
+/** Calls without the key are hashed by their client. No client rejects parameters that it cannot follow. */
+async function hashes(setting: Setting): Promise<void> {
+  await apply(setting, "source_hash?hashOn=header:x-user&session=cookie:home");
+  const when = "with source_hash";
+  await expectAll(setting, when, async (client) => {
+    await until(
+      client,
+      when,
+      ({ answered, failures }) => failures.length === 0 && Object.keys(answered).length === 1,
+    );
+    return undefined;
+  });
+}
+
+async function losesItsControlPlane(setting: Setting): Promise<void> {
+  const { plane } = setting;
+  const program = plane.program();
+  program.signal("SIGKILL");
+  await program.exited;
+  await expectShares(setting, "without a control plane", { c: 1 });
+  await plane.restart();
+  await start(setting, "d");
+  await expectShares(setting, "after the control plane is back", { c: 0.5, d: 0.5 });
+}
+
+function start(
+  { stage, keeper, python }: Setting,
+  name: string,
+  more: Parameters<typeof startInstance>[4] = {},
+): Promise<GrpcInstance> {
+  return startInstance(stage, keeper, python, name, more);
+}
+
+function apply({ stage, plane }: Setting, balancing: string): Promise<void> {
+  return applyPolicy(stage, plane, SERVICE, balancing);
+}
+
+/** Every client's calls fail at once, and say that the service is not there. */
+function expectNoInstance(setting: Setting, when: string): Promise<void> {
+  const isRefused = ({ failures }: GrpcReport): boolean =>
+    failures.length === LOOK && failures.every((line) => /unavailable/i.test(line));
+  return expectAll(setting, when, async (client) => {
+    await until(client, when, isRefused);
+    return undefined;
+  });
+}
+
+/** Every client calls these instances and no others, each as often as it should, and no call fails. */
+function expectShares(setting: Setting, when: string, shares: Shares): Promise<void> {
+  const isRight = ({ answered, failures }: GrpcReport): boolean =>
+    failures.length === 0 &&
+    Object.keys(answered).sort().join() === Object.keys(shares).sort().join();
+  return expectAll(setting, when, async (client) => {
+    await until(client, when, isRight);
+    const report = await client.equal(PROOF);
+    const isEqual = Object.entries(shares).every(
+      ([name, share]) => Math.abs((report.answered[name] ?? 0) / PROOF - share) < MAX_DEVIATION,
+    );
+    return isRight(report) && isEqual ? undefined : inWords(report);
+  });
+}
+
+async function until(
+  client: GrpcCaller,
+  when: string,
+  isRight: (report: GrpcReport) => boolean,
+): Promise<void> {
+  let last: GrpcReport | undefined;
+  await waitUntil(`${client.name} ${when}`, CHANGE_TIMEOUT_MS, async () => {
+    last = await client.equal(LOOK);
+    return isRight(last);
+  }).catch((error: unknown) => {
+    throw new Error(`${error}: ${last && inWords(last)}`);
+  });
+}
+
+/** @param check returns what is wrong, or rejects */
+async function expectAll(
+  setting: Setting,
+  when: string,
+  check: (client: GrpcCaller) => Promise<string | undefined>,
+): Promise<void> {
+  setting.situations++;
+  const found = await Promise.all(
+    setting.clients.map(async (client) => {
+      const problem = await check(client).catch(String);
+      return problem === undefined ? [] : [`${client.name} ${when}: ${problem}`];
+    }),
+  );
+  const problems = found.flat();
+  setting.shortfalls.push(...problems);
+  setting.stage.note(problems.length === 0 ? `${when}: as it should be` : problems.join("\n"));
+}
+
+function inWords({ answered, failures }: GrpcReport): string {
+  return `${JSON.stringify(answered)}, ${failures.length} failed: ${failures[0] ?? ""}`;
+}

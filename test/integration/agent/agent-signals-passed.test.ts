@@ -1,0 +1,34 @@
+import { describe, expect, test } from "vitest";
+import { deliveries, diedOf, hasPython, table, underLoad } from "../../support/signalled-agent.ts";
+
+describe.skipIf(!hasPython)("with a program", () => {
+  const PASSED = table([["SIGUSR1"], ["SIGUSR2"], ["SIGALRM"], ["SIGHUP", "--forward-sighup"]]);
+  const NOT_DEADLY = table([["SIGWINCH"], ["SIGTTIN"], ["SIGTSTP"]]).filter(
+    ({ reaction }) => reaction === "handles",
+  );
+
+  test.each([...PASSED, ...NOT_DEADLY])(
+    "$signal reaches a program that $reaction it, without a drain",
+    async ({ signal, flags, reaction }) => {
+      const { agent, states, answer } = await underLoad(flags, [signal, reaction, "false"]);
+      agent.child.kill(signal);
+      if (reaction === "handles") await agent.line(/^got /m);
+      if (reaction !== "dies") {
+        expect(await states()).toEqual(["healthy"]);
+        agent.child.kill("SIGVTALRM");
+      }
+      expect(await answer()).toBe(200);
+      expect(await agent.exited).toBe(reaction === "dies" ? diedOf(signal) : 9);
+      expect(deliveries(agent)).toEqual(reaction === "handles" ? [`got ${signal}`] : []);
+      expect(agent.stderr).not.toMatch(/Debugger|drained/);
+    },
+  );
+
+  test("by default, SIGHUP only reloads the agent", async () => {
+    const { agent, answer } = await underLoad([], ["SIGHUP", "dies", "false"]);
+    agent.child.kill("SIGHUP");
+    await agent.line(/SIGHUP: reloaded/);
+    await answer();
+    expect(await agent.end("SIGTERM")).toBe(diedOf("SIGTERM"));
+  });
+});

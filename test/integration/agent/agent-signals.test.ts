@@ -1,0 +1,128 @@
+import { spawnSync } from "node:child_process";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { RunningProcess } from "../../support/running-process.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import {
+  deliveries,
+  diedOf,
+  hasPython,
+  PORTS,
+  table,
+  underLoad,
+} from "../../support/signalled-agent.ts";
+import { MAIN, WeirProcess } from "../../support/weir-process.ts";
+
+describe.skipIf(!hasPython)("with a program", () => {
+  test.each(
+    table([["SIGTERM"], ["SIGINT"], ["SIGQUIT"], ["SIGUSR1", "--stop-signals", "SIGUSR1"]]),
+  )(
+    "$signal drains first, and then reaches a program that $reaction it",
+    async ({ signal, flags, reaction }) => {
+      const timeout = reaction === "ignores" ? ["--stop-timeout", "200ms"] : [];
+      const { agent, states, answer } = await underLoad(
+        [...flags, ...timeout],
+        [signal, reaction, "true"],
+      );
+      agent.child.kill(signal);
+      await expect.poll(states).toEqual(["draining"]);
+      expect(deliveries(agent)).toEqual([]);
+      expect(await answer()).toBe(200);
+      const exitCode = { handles: 3, ignores: diedOf("SIGKILL"), dies: diedOf(signal) }[reaction];
+      expect(await agent.exited).toBe(exitCode);
+      expect(deliveries(agent)).toEqual(reaction === "handles" ? [`got ${signal}`] : []);
+      expect(agent.stderr.includes(`200ms of ${signal}, so it is killed`)).toBe(
+        reaction === "ignores",
+      );
+      expect(await states()).toEqual([]);
+    },
+  );
+});
+
+test.each(["server", "agent"])(
+  "SIGUSR1 opens no debugger in weir %s, and SIGQUIT stops it cleanly",
+  async (program) => {
+    const env = {
+      NODE_OPTIONS: "--inspect-port=0",
+      WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}`,
+    };
+    const weir = new WeirProcess([program, ...PORTS], { cwd: scratchFolder(), env });
+    onTestFinished(() => void weir.end("SIGKILL"));
+    await weir.line(/Try next/);
+    weir.child.kill("SIGUSR1");
+    weir.child.kill("SIGHUP");
+    await weir.line(/SIGHUP: reloaded/);
+    weir.child.kill("SIGQUIT");
+    expect(await weir.exited).toBe(0);
+    expect(weir.stderr).not.toContain("Debugger");
+  },
+);
+
+test("an agent that is stopped before it is ready does not start its command", async () => {
+  const env = { WEIR_SUBSCRIBE: "orders", WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}` };
+  const agent = new WeirProcess(["agent", ...PORTS, "--", "echo", "started"], {
+    cwd: scratchFolder(),
+    env,
+  });
+  onTestFinished(() => void agent.end("SIGKILL"));
+  await agent.line(/the agent is up/);
+  expect(await agent.end("SIGTERM")).toBe(0);
+  expect(agent.stdout).not.toContain("started");
+});
+
+test.each([
+  { between: "a shell that waits for it", line: "sh -c 'echo up; exec sleep 600'; true" },
+  {
+    between: "a shell that started it with SIGINT ignored",
+    line: "sh -c 'echo up; exec sleep 600' & wait",
+  },
+])("SIGINT ends a program behind $between, without a kill", async ({ line }) => {
+  const env = { WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}` };
+  const agent = new WeirProcess(["agent", ...PORTS, "--", "sh", "-c", line], {
+    cwd: scratchFolder(),
+    env,
+  });
+  onTestFinished(() => void agent.end("SIGKILL"));
+  await agent.line(/^up$/m);
+  expect(await agent.end("SIGINT")).toBe(diedOf("SIGINT"));
+  expect(agent.stderr).not.toContain("killed");
+});
+
+const AS_PROCESS_1 = ["--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc"];
+const canUnshare = spawnSync("unshare", [...AS_PROCESS_1, "true"]).status === 0;
+
+/** Leaves an orphan, and has process 1 signalled once that is reaped. */
+const LEAVES_ORPHAN = `
+const orphan = require("child_process").execSync("sleep 0.1 >/dev/null 2>&1 & echo $!").toString().trim();
+process.on("SIGUSR1", () => process.kill(1, "SIGQUIT"));
+process.on("SIGQUIT", () => { console.log(process.env["discovery.type"]); process.exit(3); });
+let isReaped = false;
+setInterval(() => {
+  if (isReaped || require("fs").existsSync("/proc/" + orphan)) return;
+  isReaped = process.kill(1, "SIGUSR1");
+}, 20);`;
+
+test.skipIf(!canUnshare)(
+  "as process 1, orphans are reaped, and signals, variables and the exit code pass",
+  async () => {
+    const plane = ["--control-plane", `127.0.0.1:${await freePort()}`];
+    const weir = [
+      process.execPath,
+      MAIN,
+      "agent",
+      ...PORTS,
+      ...plane,
+      "--",
+      process.execPath,
+      "-e",
+      LEAVES_ORPHAN,
+    ];
+    const env = ["env", "discovery.type=single-node"];
+    const container = new RunningProcess("unshare", [...AS_PROCESS_1, ...env, ...weir], {
+      cwd: scratchFolder(),
+    });
+    onTestFinished(() => void container.end("SIGKILL"));
+    expect(await container.exited).toBe(3);
+    expect(container.stdout).toMatch(/^single-node$/m);
+  },
+);

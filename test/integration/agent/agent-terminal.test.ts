@@ -1,0 +1,87 @@
+import { spawnSync } from "node:child_process";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { RunningProcess } from "../../support/running-process.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { MAIN } from "../../support/weir-process.ts";
+
+const canRun = ["python3", "bash"].every((tool) => spawnSync(tool, ["--version"]).status === 0);
+
+/** Runs a command as a job of a shell at a new terminal. Each step waits for a text, and then types keys or resizes. */
+const USER = `
+import fcntl, json, os, pty, struct, sys, termios
+pid, terminal = pty.fork()
+if pid == 0:
+    script = 'set -m; "$@"; code=$?; if [ $code = 148 ]; then echo "suspended: $(ps -o stat= -p $(cat pid))"; fg >/dev/null; code=$?; fi; echo "exit $code."'
+    os.execvp("bash", ["bash", "-c", script, "bash"] + sys.argv[2:])
+said = b""
+for text, keys in json.loads(sys.argv[1]):
+    while text.encode() not in said:
+        more = os.read(terminal, 4096)
+        os.write(1, more)
+        said += more
+    if keys == "resize": fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", 30, 111, 0, 0))
+    else: os.write(terminal, keys.encode())`;
+
+/** Echoes lines; the line "prompt" reads one from /dev/tty, as a password prompt does. */
+const PROGRAM = `
+import os, signal, sys
+say = lambda text: os.write(1, (text + "\\n").encode())
+open("pid", "w").write(str(os.getpid()))
+signal.signal(signal.SIGWINCH, lambda *_: say(f"{os.get_terminal_size().columns} columns"))
+signal.signal(signal.SIGINT, lambda *_: say("interrupted"))
+say("reading")
+for line in iter(sys.stdin.readline, ""):
+    if line == "prompt\\n": say("secret " + open("/dev/tty").readline().strip())
+    elif line == "quit\\n": sys.exit(5)
+    else: say("heard " + line.strip())`;
+
+async function typed(flags: readonly string[], steps: readonly (readonly [string, string])[]) {
+  const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
+  const plane = ["--control-plane", `127.0.0.1:${await freePort()}`];
+  const weir = [process.execPath, MAIN, "agent", ...ports, ...plane, ...flags];
+  const args = ["-c", USER, JSON.stringify(steps), ...weir, "--", "python3", "-c", PROGRAM];
+  const user = new RunningProcess("python3", args, { cwd: scratchFolder() });
+  onTestFinished(() => void user.end("SIGKILL"));
+  expect(await user.exited, user.stdout).toBe(0);
+  return user.stdout;
+}
+
+const ORDINARY = [
+  ["reading", "one\n"],
+  ["heard one", "resize"],
+  ["111 columns", "\x1a"],
+  ["suspended: T", "two\n"],
+] as const;
+
+test.skipIf(!canRun)(
+  "a service reads its terminal, and follows its size, Ctrl-Z and Ctrl-C",
+  async () => {
+    const joins = ["--service", "orders", "--port", `${await freePort()}`];
+    const said = await typed(joins, [
+      ...ORDINARY,
+      ["heard two", "\x03"],
+      ["interrupted", "quit\n"],
+      ["exit 5.", ""],
+    ]);
+    expect(said.match(/interrupted/g)).toHaveLength(1);
+  },
+);
+
+test.skipIf(!canRun).each([false, true])(
+  "a program that shares the terminal has /dev/tty, and outlives Ctrl-C; as a service: %s",
+  async (isService) => {
+    const joins = ["--service", "orders", "--port", `${await freePort()}`, "--share-terminal"];
+    const said = await typed(
+      [...(isService ? joins : []), "--stop-timeout", "100ms"],
+      [
+        ...ORDINARY,
+        ["heard two", "\x03"],
+        ["interrupted", "prompt\nword\n"],
+        ["secret word", "quit\n"],
+        ["exit 5.", ""],
+      ],
+    );
+    expect(said.match(/interrupted/g)).toHaveLength(1);
+  },
+);

@@ -1,0 +1,55 @@
+import { spawnSync } from "node:child_process";
+import { expect, onTestFinished, test } from "vitest";
+import { aControlPlaneServer, aServer, registered } from "../../support/mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+const hasPython = spawnSync("python3", ["--version"]).status === 0;
+
+/** Real clients that know nothing of the mesh. */
+const CLIENTS = [
+  {
+    client: "Node's fetch and http.get",
+    isThere: true,
+    program: (url: string) =>
+      `'${process.execPath}' -e 'fetch("${url}").then((a) => a.text()).then((text) => {
+        process.stdout.write(text);
+        require("http").get("${url}", (answer) => answer.pipe(process.stdout));
+      })'`,
+  },
+  {
+    client: "Python's urllib",
+    isThere: hasPython,
+    program: (url: string) =>
+      `python3 -c 'import urllib.request as u; [print(u.urlopen("${url}").read().decode(), end="") for _ in "12"]'`,
+  },
+];
+
+for (const { client, isThere, program } of CLIENTS) {
+  test.skipIf(!isThere)(
+    `behind an agent, ${client} reach services by name, and other hosts as before`,
+    async () => {
+      const { address } = await aControlPlaneServer();
+      const inside = await aServer((request, answer) => answer.end(`${request.headers.host};`));
+      const outside = await aServer((request, answer) => answer.end(`outside ${request.url};`));
+      await registered(address, "one", inside.port);
+      const ports = [
+        "--listen",
+        "127.0.0.1:0",
+        "--admin",
+        "127.0.0.1:0",
+        "--control-plane",
+        address,
+      ];
+      // This machine stands for a host elsewhere, which no_proxy does not name.
+      const line = `${program("http://orders.weir/")}; no_proxy= NO_PROXY= ${program(`http://127.0.0.1:${outside.port}/a?b`)}`;
+      const agent = new WeirProcess(["agent", ...ports, "--", "sh", "-c", line], {
+        cwd: scratchFolder(),
+      });
+      onTestFinished(() => void agent.end("SIGKILL"));
+      expect(await agent.exited).toBe(0);
+      expect(agent.stdout).toContain("orders.weir;orders.weir;outside /a?b;outside /a?b;");
+      expect(agent.stderr).not.toContain("Warning");
+    },
+  );
+}

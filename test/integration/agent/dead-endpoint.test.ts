@@ -1,0 +1,103 @@
+import { once } from "node:events";
+import { expect, onTestFinished, test } from "vitest";
+import type { Protocol } from "../../../src/core/model/instance.ts";
+import { ask } from "../../support/http-client.ts";
+import { Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
+import {
+  closedPort,
+  endpointAt,
+  startProxy,
+  startServer,
+  type TestProxy,
+} from "../../support/proxy.ts";
+import { clientOf } from "../../support/relayed-grpc.ts";
+import { openEntrance } from "../../support/tcp-entrance.ts";
+import { tcpService, textOf } from "../../support/tcp-service.ts";
+import { textServer } from "../../support/text-server.ts";
+import { connectThrough } from "../../support/tunnel.ts";
+
+/** A client, and the service that it speaks to. Everything answers "alive". */
+interface Way {
+  readonly name: string;
+  readonly protocol: Protocol;
+  serve(): Promise<number>;
+  /** @returns a function that asks once, and resolves with the answer. */
+  client(proxy: TestProxy): Promise<() => Promise<string>>;
+}
+
+async function serveHttp1(): Promise<number> {
+  const { port, stop } = await startServer((_request, response) => response.end("alive"));
+  onTestFinished(stop);
+  return port;
+}
+
+const serveTcp = async () => (await tcpService((socket) => socket.end("alive"))).port;
+
+const WAYS: readonly Way[] = [
+  {
+    name: "HTTP/1.1",
+    protocol: "http1",
+    serve: serveHttp1,
+    client: async (proxy) => async () => (await ask(proxy)).body,
+  },
+  {
+    name: "HTTP/2",
+    protocol: "http2",
+    serve: async () =>
+      (await startHttp2Server((_request, response) => void response.end("alive"))).port,
+    async client(proxy) {
+      const client = new Http2Client(proxy);
+      return async () => (await client.ask({})).body;
+    },
+  },
+  {
+    name: "gRPC",
+    protocol: "grpc",
+    serve: async () => (await textServer({ unary: (_call, reply) => reply(null, "alive") })).port,
+    async client(proxy) {
+      const client = clientOf(proxy);
+      return () => client.say();
+    },
+  },
+  {
+    name: "a tunnel",
+    protocol: "tcp",
+    serve: serveTcp,
+    client: async (proxy) => async () => {
+      const { socket } = await connectThrough(proxy.port, "orders.weir:80");
+      return textOf(socket, "alive");
+    },
+  },
+  {
+    name: "a TCP port",
+    protocol: "tcp",
+    serve: serveTcp,
+    async client(proxy) {
+      const entrance = await openEntrance(proxy);
+      return async () => {
+        const socket = entrance.open();
+        const text = textOf(socket, "alive");
+        await once(socket, "connect");
+        return text;
+      };
+    },
+  },
+];
+
+test.each(WAYS)(
+  "$name: of four endpoints three are dead, and each of them costs one attempt",
+  async ({ protocol, serve, client }) => {
+    const alive = await serve();
+    const dead = [await closedPort(), await closedPort(), await closedPort()];
+    const endpoints = [...dead, alive].map((port, i) =>
+      endpointAt(`orders-${i}`, port, undefined, protocol),
+    );
+    const proxy = await startProxy(endpoints, { settings: { policy: "random" } });
+    onTestFinished(() => proxy.stop());
+    const askOnce = await client(proxy);
+    for (let i = 0; i < 20; i++) expect(await askOnce()).toBe("alive");
+    const attempts = Array.from(proxy.service.loads, (load) => proxy.service.stats.of(load).begun);
+    expect(Math.max(...attempts.slice(0, 3))).toBe(1);
+    expect(attempts[3]).toBe(20);
+  },
+);

@@ -1,0 +1,79 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { networkInterfaces } from "node:os";
+import { expect, onTestFinished, test } from "vitest";
+import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { runAgent } from "../../../src/apps/agent/main.ts";
+import { withMachineTag } from "../../../src/core/model/machine-tag.ts";
+import type { RegistrationId } from "../../../src/core/model/names.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { systemNetwork } from "../../../src/io/local-network.ts";
+import { anInstance } from "../../support/builders.ts";
+import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+const WITHIN = { timeout: 20_000 };
+
+const hasIpv6 = Object.values(networkInterfaces()).some((entries) =>
+  entries?.some(({ address }) => address === "::1"),
+);
+
+async function onIpv6(): Promise<number> {
+  const server = createServer((_, response) => response.end("served")).listen(0, "::1");
+  onTestFinished(() => void server.close().closeAllConnections());
+  await once(server, "listening");
+  return (server.address() as AddressInfo).port;
+}
+
+async function caller(controlPlane: string): Promise<() => Promise<string>> {
+  const mesh = await aMesh(controlPlane);
+  return () =>
+    mesh.fetch("http://orders.weir/").then(
+      (response) => response.text(),
+      (error: Error) => `${error} ${error.cause}`,
+    );
+}
+
+test.skipIf(!hasIpv6).each([{}, { health: "/" }, { inbound: "auto" }, { address: "auto" }])(
+  "an agent with %j serves a program that listens on ::1 only",
+  async (more) => {
+    const { address } = await aControlPlaneServer();
+    const own = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", stateDir: scratchFolder() };
+    const flags = {
+      ...own,
+      controlPlane: address,
+      service: "orders",
+      port: await onIpv6(),
+      ...more,
+    };
+    const agent = await runAgent(agentConfigFrom({ flags, env: {} }));
+    onTestFinished(() => agent.leave(0).then(() => agent.stop()));
+    await expect.poll(await caller(address), WITHIN).toBe("served");
+  },
+);
+
+test.skipIf(!hasIpv6)("the library registers a server that listens on ::1 only", async () => {
+  const { address } = await aControlPlaneServer();
+  const { local } = await (await aMesh(address)).register({
+    service: "orders",
+    port: await onIpv6(),
+  });
+  expect(local.instance.address.value).toBe("::1");
+  await expect.poll(await caller(address), WITHIN).toBe("served");
+});
+
+test.skipIf(systemNetwork.machine === "")(
+  "loopback of another machine does not lead to a program of this one",
+  async () => {
+    const { address } = await aControlPlaneServer();
+    const { port } = await aServer((_, response) => response.end("another program"));
+    const api = connectApi(address);
+    onTestFinished(() => api.close());
+    const registrationId = withMachineTag("p1", "0") as RegistrationId;
+    const ports = [{ name: "http", port, protocol: "http1" as const }];
+    const instance = anInstance({ service: "orders", ports, registrationId });
+    await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    await expect.poll(await caller(address), WITHIN).toContain("127.0.0.1 of another machine");
+  },
+);

@@ -1,0 +1,103 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/core/alarm-rules.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
+import { natsServer } from "../../support/nats-bus.ts";
+import { findNatsServer } from "../../support/nats-server.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** Only ends a wait for what never comes. */
+const LIMIT_MS = 60_000;
+
+interface Alert {
+  readonly status: string;
+  readonly labels: { readonly alertname: string; readonly subject: string };
+}
+
+/** A webhook, and the file that sends all alarms there: after two looks instead of minutes. */
+async function aWebhook() {
+  const messages: string[] = [];
+  const { port } = await aServer(async (request, response) => {
+    const chunks = await request.toArray();
+    const { alerts } = JSON.parse(Buffer.concat(chunks).toString()) as { alerts: Alert[] };
+    const names = alerts.map(
+      ({ status, labels }) => `${status} ${labels.alertname} ${labels.subject}`,
+    );
+    messages.push(names.join(", "));
+    response.end();
+  });
+  const path = join(scratchFolder(), "alarms.yaml");
+  const settings = {
+    webhook: { url: `http://127.0.0.1:${port}/` },
+    groupWait: "0s",
+    resolveAfter: "5s",
+    rules: Object.fromEntries(ALARM_RULES.map(({ id }) => [id, { for: "1s" }])),
+  };
+  writeFileSync(path, JSON.stringify(settings));
+  const told = (count: number) =>
+    waitUntil(`${count} messages`, LIMIT_MS, () => messages.length >= count);
+  return { alarms: path, messages, told };
+}
+
+test("an instance that dies is one alarm, which its return resolves", async () => {
+  const { alarms, messages, told } = await aWebhook();
+  const { address, adminAddress } = await aControlPlaneServer({ alarms });
+  const { server, port } = await aServer((_request, response) => response.end());
+  const mesh = await aMesh(address);
+  const probe = { http: "/", interval: "100ms", fall: 2, rise: 1 };
+  await mesh.register({ service: "orders", port, probe });
+  server.closeAllConnections();
+  server.close();
+  await told(1);
+  const page = await (await fetch(`http://${adminAddress}/alarms`)).json();
+  expect(page).toMatchObject({ isSending: true, alarms: [{ subject: "orders" }] });
+  const metrics = await (await fetch(`http://${adminAddress}/metrics`)).text();
+  expect(metrics).toContain('weir_alarms{rule="service-without-endpoints",severity="error"} 1\n');
+  server.listen(port, "127.0.0.1");
+  await told(2);
+  expect(messages).toEqual([
+    "firing service-without-endpoints orders",
+    "resolved service-without-endpoints orders",
+  ]);
+}, 180_000);
+
+describe.skipIf(findNatsServer() === undefined)("in a cluster", () => {
+  test("one replica tells people, and the next leader goes on", async () => {
+    const { alarms, messages, told } = await aWebhook();
+    const { port } = await natsServer({ hasJetStream: true });
+    const nats = `nats://127.0.0.1:${port}`;
+    const one = await aControlPlaneServer({ alarms, nats, replicaId: "one" });
+    const two = await aControlPlaneServer({ alarms, nats, replicaId: "two" });
+    const apis = [connectApi(one.address), connectApi(two.address)] as const;
+    onTestFinished(() => {
+      for (const api of apis) api.close();
+    });
+    const leader = await waitUntil("a leader", LIMIT_MS, async () => {
+      const { leader: name, members } = await apis[0].listMembers();
+      return members.length === 2 && name !== "" ? name : undefined;
+    });
+    const [led, other] = leader === "one" ? [one, two] : [two, one];
+    const { server, port: instancePort } = await aServer((_request, response) => response.end());
+    const mesh = await aMesh(other.address);
+    const probe = { http: "/", interval: "100ms", fall: 2, rise: 1 };
+    await mesh.register({ service: "orders", port: instancePort, probe });
+    server.closeAllConnections();
+    server.close();
+    await told(1);
+    await led.stop();
+    const isSending = async () => {
+      const page = await fetch(`http://${other.adminAddress}/alarms`);
+      return ((await page.json()) as { isSending: boolean }).isSending;
+    };
+    await waitUntil("the other one sends", LIMIT_MS, isSending);
+    server.listen(instancePort, "127.0.0.1");
+    await told(2);
+    expect(messages).toEqual([
+      "firing service-without-endpoints orders",
+      "resolved service-without-endpoints orders",
+    ]);
+  }, 240_000);
+});

@@ -1,0 +1,126 @@
+import { request as httpRequest } from "node:http";
+import { connect } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { WebSocket, WebSocketServer } from "ws";
+import { ask } from "../../support/http-client.ts";
+import { inboundTo } from "../../support/inbound.ts";
+import { aServer } from "../../support/mesh.ts";
+import {
+  closedPort,
+  endpointAt,
+  sendRaw,
+  startProxy,
+  type TestProxyOptions,
+} from "../../support/proxy.ts";
+import { always, rawEndpoint } from "../../support/raw-endpoint.ts";
+import { clientOf, proxyToGrpc } from "../../support/relayed-grpc.ts";
+import { textServer } from "../../support/text-server.ts";
+
+/** What passes through two agents, that of the client and that of the service. */
+
+async function proxyTo(ports: readonly number[], options?: TestProxyOptions) {
+  const endpoints = ports.map((port, i) => endpointAt(`orders-${i}`, port));
+  const proxy = await startProxy(endpoints, options);
+  onTestFinished(() => proxy.stop());
+  return proxy;
+}
+
+test("interim responses, chunks and trailers arrive as they were sent", async () => {
+  const answer =
+    "HTTP/1.1 103 Early Hints\r\nlink: </a>\r\n\r\nHTTP/1.1 200 Fine\r\nA: b\r\nTransfer-Encoding: chunked\r\n\r\n" +
+    "3\r\nabc\r\n0\r\nsum: 1\r\n\r\n";
+  const { port } = await rawEndpoint(always(answer));
+  const proxy = await proxyTo([await inboundTo(port)]);
+  const got = await sendRaw(
+    proxy.port,
+    "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n",
+  );
+  expect(got).toBe(answer.replace("chunked\r\n", "chunked\r\nconnection: close\r\n"));
+});
+
+test("a body is sent when the program itself asks for it", async () => {
+  const { port } = await aServer((request, response) => request.pipe(response));
+  const proxy = await proxyTo([await inboundTo(port)]);
+  const steps: string[] = [];
+  await new Promise<void>((resolve, reject) => {
+    const headers = { host: "orders.weir", expect: "100-continue", "content-length": "4" };
+    const request = httpRequest({ port: proxy.port, method: "POST", headers });
+    request.on("error", reject);
+    request.on("continue", () => {
+      steps.push("continue");
+      request.end("body");
+    });
+    request.on("response", (response) => {
+      response.on("data", (bytes: Buffer) => steps.push(bytes.toString()));
+      response.on("end", resolve);
+    });
+    request.flushHeaders();
+  });
+  expect(steps).toEqual(["continue", "body"]);
+});
+
+test("a WebSocket carries messages both ways", async () => {
+  const { server, port } = await aServer((_, response) => response.end());
+  new WebSocketServer({ server }).on("connection", (socket) =>
+    socket.on("message", (data) => socket.send(data)),
+  );
+  const proxy = await proxyTo([await inboundTo(port)]);
+  const socket = new WebSocket(`ws://${proxy.address}/`, { headers: { host: "orders.weir" } });
+  onTestFinished(() => socket.terminate());
+  socket.on("open", () => socket.send("hello"));
+  const heard = await new Promise((resolve) => socket.on("message", (data) => resolve(`${data}`)));
+  expect(heard).toBe("hello");
+});
+
+test("a client that leaves ends its request at the program", async () => {
+  let end = (_: string) => {};
+  const ended = new Promise<string>((resolve) => {
+    end = resolve;
+  });
+  const { port } = await aServer((_, response) => {
+    response.on("close", () => end("closed"));
+    client.destroy();
+  });
+  const proxy = await proxyTo([await inboundTo(port)]);
+  const client = connect(proxy.port, "127.0.0.1");
+  client.write("GET / HTTP/1.1\r\nhost: orders.weir\r\n\r\n");
+  expect(await ended).toBe("closed");
+});
+
+test("a request that the program breaks off is repeated where that is safe", async () => {
+  const breaking = await rawEndpoint((socket) => socket.resetAndDestroy());
+  const { port } = await aServer((_, response) => response.end("answered"));
+  const ports = [await inboundTo(breaking.port), await inboundTo(port)];
+  const statusOf = async (method: string) => {
+    const proxy = await proxyTo(ports);
+    const text = await sendRaw(
+      proxy.port,
+      `${method} / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n`,
+    );
+    return text.slice(9, 12);
+  };
+  expect([await statusOf("GET"), await statusOf("POST")]).toEqual(["200", "502"]);
+});
+
+test("a client that asks gets one report, whatever the program says of itself", async () => {
+  const { port } = await aServer((_, response) => {
+    response.setHeader("endpoint-load-metrics", "TEXT cpu_utilization:0.5").end();
+  });
+  const asking = { headers: { "endpoint-load-metrics-format": "TEXT" } };
+  const { headers } = await ask({ port: await inboundTo(port) }, asking);
+  expect(headers["endpoint-load-metrics"]).toMatch(/^TEXT application_utilization:[^ ]+$/);
+});
+
+test("a port for requests is no proxy", async () => {
+  const { port } = await aServer((_, response) => response.end());
+  const tunnel = "CONNECT orders.weir:80 HTTP/1.1\r\nhost: orders.weir\r\n\r\n";
+  expect(await sendRaw(await inboundTo(port), tunnel)).toContain("HTTP/1.1 405 ");
+});
+
+test("a gRPC call goes elsewhere when its program is down", async () => {
+  const server = await textServer({ unary: ({ request }, reply) => reply(null, request) });
+  const ports = [await closedPort(), server.port];
+  const inbound = await Promise.all(ports.map((port) => inboundTo(port, "grpc")));
+  const client = clientOf(await proxyToGrpc(inbound.map((port) => ({ port }))));
+  for (let i = 0; i < 10; i++) expect(await client.say("hello")).toBe("hello");
+});

@@ -1,0 +1,128 @@
+import type { IncomingHttpHeaders } from "node:http2";
+import { Metadata, type ServerOptions } from "@grpc/grpc-js";
+import { expect, onTestFinished, test } from "vitest";
+import { reportLoadInterceptor } from "../../../src/apps/library/main.ts";
+import type { Protocol } from "../../../src/core/model/instance.ts";
+import { ChannelMesh, endpointOf } from "../../support/channel-mesh.ts";
+import { EchoClient } from "../../support/echo-client.ts";
+import { ECHO_METHODS } from "../../support/echo-server.ts";
+import { ask } from "../../support/http-client.ts";
+import { Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
+import { inboundTo } from "../../support/inbound.ts";
+import { endpointAt, startProxy } from "../../support/proxy.ts";
+import { clientOf } from "../../support/relayed-grpc.ts";
+import { textServer } from "../../support/text-server.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+const REPORT = "endpoint-load-metrics";
+const WISH = "endpoint-load-metrics-format";
+const GRPC_REPORT = "endpoint-load-metrics-bin";
+
+async function anAgent(port: number, protocol: Protocol) {
+  const endpoint = endpointAt("orders-0", port, undefined, protocol);
+  const proxy = await startProxy([endpoint], { settings: { policy: "adaptive" } });
+  onTestFinished(() => proxy.stop());
+  return { proxy, reports: () => [...proxy.service.loads].flatMap(({ report }) => report ?? []) };
+}
+
+test.each([
+  { what: "text", report: "TEXT cpu_utilization:0.5" },
+  { what: "JSON", report: 'JSON {"cpu_utilization":0.5}' },
+])("an agent asks HTTP/2 instances, and reads $what", async ({ report }) => {
+  const seen: (string | string[] | undefined)[] = [];
+  const { port } = await startHttp2Server(({ headers }, response) => {
+    seen.push(headers[WISH]);
+    response.setHeader(REPORT, report);
+    response.end();
+  });
+  const { proxy, reports } = await anAgent(port, "http2");
+  const client = new Http2Client(proxy);
+  const headersOf = async (headers: Record<string, string>): Promise<IncomingHttpHeaders> =>
+    (await client.ask({ headers })).headers;
+  expect((await headersOf({}))[REPORT]).toBeUndefined();
+  expect(reports()).toMatchObject([{ inFlight: 1 }]);
+  expect((await headersOf({ [WISH]: "JSON" }))[REPORT]).toBe(report);
+  expect((await ask(proxy)).headers[REPORT]).toBeUndefined();
+  expect((await ask(proxy, { headers: { [WISH]: "JSON" } })).headers[REPORT]).toBe(report);
+  expect(seen).toEqual(["TEXT", "JSON", "TEXT", "JSON"]);
+});
+
+test("HTTP/2 programs behind their agent report, too", async () => {
+  const { port } = await startHttp2Server(({ headers }, response) => {
+    response.end(String(headers[WISH]));
+  });
+  const client = new Http2Client({ url: `http://127.0.0.1:${await inboundTo(port, "http2")}` });
+  const { headers, body } = await client.ask({ headers: { [WISH]: "TEXT" } });
+  expect([headers[REPORT], body]).toEqual([expect.stringMatching(/in_flight:0[.,]/), "undefined"]);
+  expect((await client.ask()).headers[REPORT]).toBeUndefined();
+});
+
+/** Answers after some time, with its name. */
+async function aGrpcServer(name: string, delayMs: number, options: ServerOptions = {}) {
+  const unary = (_: unknown, reply: (error: null, answer: string) => void) =>
+    void setTimeout(() => reply(null, name), delayMs);
+  return (await textServer({ unary }, options)).port;
+}
+
+/** The trailers of a call. */
+function trailersOf({ client }: EchoClient, metadata = new Metadata()): Promise<Metadata> {
+  const { path, requestSerialize, responseDeserialize } = ECHO_METHODS.unary;
+  return new Promise((resolve) => {
+    client
+      .makeUnaryRequest(path, requestSerialize, responseDeserialize, "hello", metadata, () => {})
+      .on("status", ({ metadata: trailers }) => resolve(trailers));
+  });
+}
+
+test("an agent reads the reports of gRPC servers, and passes them on", async () => {
+  const port = await aGrpcServer("a", 0, { interceptors: [reportLoadInterceptor()] });
+  const { proxy, reports } = await anAgent(port, "grpc");
+  const client = clientOf(proxy);
+  expect((await trailersOf(client)).get(GRPC_REPORT)).toEqual([expect.any(Buffer)]);
+  expect(reports()).toMatchObject([{ errorRate: 0 }]);
+  const asking = new Metadata();
+  asking.set(WISH, "BIN");
+  expect((await trailersOf(client, asking)).get(GRPC_REPORT)).toEqual([expect.any(Buffer)]);
+});
+
+test("text in the trailers of a call is a report as well", async () => {
+  const trailers = new Metadata();
+  trailers.set(REPORT, "TEXT cpu_utilization=0.5");
+  const { port } = await textServer({ unary: (_, reply) => reply(null, "a", trailers) });
+  const { proxy, reports } = await anAgent(port, "grpc");
+  expect((await trailersOf(clientOf(proxy))).get(REPORT)).toEqual([]);
+  expect(reports()).toMatchObject([{ inFlight: 1 }]);
+});
+
+test("the library's gRPC channels read them, too", async () => {
+  const port = await aGrpcServer("a", 0, { interceptors: [reportLoadInterceptor()] });
+  const mesh = new ChannelMesh("adaptive");
+  mesh.open();
+  mesh.has([endpointOf({ name: "a", port })]);
+  expect(await new EchoClient("weir:orders").say()).toBe("a");
+  expect([...mesh.upstream().loads][0]?.report).toMatchObject({ errorRate: 0 });
+});
+
+test.each([
+  {
+    what: "servers that report",
+    start: (name: string, delayMs: number) =>
+      aGrpcServer(name, delayMs, { interceptors: [reportLoadInterceptor()] }),
+  },
+  {
+    what: "servers behind their agents",
+    start: async (name: string, delayMs: number) =>
+      inboundTo(await aGrpcServer(name, delayMs), "grpc"),
+  },
+])("gRPC's weighted_round_robin prefers the quicker of $what", async ({ start }) => {
+  const ports = [await start("slow", 50), await start("quick", 1)];
+  // Both must have answered before weights count: docs/findings/grpc-js-weighted-round-robin-newcomer.sh.
+  const policy = { weighted_round_robin: { blackout_period: "2s", weight_update_period: "0.1s" } };
+  const client = new EchoClient(`ipv4:${ports.map((port) => `127.0.0.1:${port}`).join()}`, {
+    "grpc.service_config": JSON.stringify({ loadBalancingConfig: [policy] }),
+  });
+  await waitUntil("most calls go to the quicker one", 40_000, async () => {
+    const { quick = 0 } = await client.tally(200);
+    return quick >= 140;
+  });
+});

@@ -1,0 +1,108 @@
+import type { RequestListener } from "node:http";
+import { request } from "undici";
+import { expect, onTestFinished, test } from "vitest";
+import { reportLoad } from "../../../src/apps/library/main.ts";
+import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
+import { aControlPlaneServer, aMesh, registered } from "../../support/mesh.ts";
+import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
+
+const REPORT = "endpoint-load-metrics";
+const WISH = "endpoint-load-metrics-format";
+
+/** A server that reports its load. */
+async function reporting(listener: RequestListener): Promise<number> {
+  const { server, port, stop } = await startServer(listener);
+  reportLoad(server);
+  onTestFinished(stop);
+  return port;
+}
+
+/** @param zone the agent's; the first endpoint is in zone `a`, the others in `b` */
+async function anAgent(
+  ports: readonly number[],
+  policy: "adaptive" | "random" = "adaptive",
+  zone = "",
+) {
+  const endpoints = ports.map((port, i) => ({
+    ...endpointAt(`e${i}`, port),
+    locality: { ...NO_LOCALITY, zone: i === 0 ? "a" : "b" },
+  }));
+  const settings = { policy, locality: { ...NO_LOCALITY, zone } };
+  const proxy: TestProxy = await startProxy(endpoints, { settings });
+  onTestFinished(() => proxy.stop());
+  const ask = async (headers: Record<string, string> = {}) => {
+    const answer = await request(proxy.url, { headers: { host: "orders.weir", ...headers } });
+    return { headers: answer.headers, text: await answer.body.text() };
+  };
+  return { proxy, ask };
+}
+
+test("an agent asks for reports, uses them, and hands out none", async () => {
+  const port = await reporting((incoming, response) => response.end(incoming.headers[WISH]));
+  const { proxy, ask } = await anAgent([port, port]);
+  const { headers, text } = await ask();
+  expect(text).toBe("TEXT");
+  expect(headers[REPORT]).toBeUndefined();
+  const reports = [...proxy.service.loads].flatMap(({ report }) => report ?? []);
+  expect(reports).toHaveLength(1);
+  expect(reports[0]).toMatchObject({ errorRate: 0 });
+});
+
+test("a client that asks for a report gets it", async () => {
+  const port = await reporting((_incoming, response) => response.writeHead(200, { a: "b" }).end());
+  const { headers } = await (await anAgent([port])).ask({ [WISH]: "TEXT" });
+  expect(headers[REPORT]).toMatch(/^TEXT .*named_metrics\.in_flight:0[.,]/);
+});
+
+test("policies without use for reports do not ask", async () => {
+  const port = await reporting((incoming, response) =>
+    response.end(incoming.headers[WISH] ?? "no"),
+  );
+  expect((await (await anAgent([port], "random")).ask()).text).toBe("no");
+});
+
+test.each([
+  { zone: "", before: "go anywhere", least: 0 },
+  { zone: "a", before: "stay in their zone", least: 90 },
+])("requests $before until other clients keep an instance busy", async ({ zone, least }) => {
+  const waiting: (() => void)[] = [];
+  const counts = [0, 0, 0];
+  const ports = await Promise.all(
+    counts.map((_, i) =>
+      reporting((incoming, response) => {
+        if (incoming.url === "/wait") waiting.push(() => response.end());
+        else {
+          counts[i] = (counts[i] ?? 0) + 1;
+          response.end();
+        }
+      }),
+    ),
+  );
+  const { ask } = await anAgent(ports, "adaptive", zone);
+  for (let i = 0; i < 100; i++) await ask();
+  expect(counts[0]).toBeGreaterThanOrEqual(least);
+  counts.fill(0);
+  // Another client, which this agent knows nothing of.
+  const busy = Array.from({ length: 20 }, () => request(`http://127.0.0.1:${ports[0]}/wait`));
+  await expect.poll(() => waiting.length).toBe(20);
+  for (let i = 0; i < 100; i++) await ask();
+  expect(counts[0]).toBeLessThan(15);
+  for (const end of waiting) end();
+  await Promise.all(busy.map(async (answer) => (await answer).body.dump()));
+});
+
+test("the library asks for reports, too, and its program sees none", async () => {
+  const { address } = await aControlPlaneServer();
+  const port = await reporting((incoming, response) => response.end(incoming.headers[WISH]));
+  await registered(address, "a", port);
+  const mesh = await aMesh(address);
+  const fetched = await mesh.fetch("http://orders.weir/");
+  expect(await fetched.text()).toBe("TEXT");
+  expect(fetched.headers.get(REPORT)).toBeNull();
+  const asked = await mesh.fetch("http://orders.weir/", { headers: { [WISH]: "TEXT" } });
+  expect(asked.headers.get(REPORT)).toMatch(/^TEXT /);
+  await asked.text();
+  const { headers, body } = await request("http://orders.weir/", { dispatcher: mesh.dispatcher });
+  expect(headers[REPORT]).toBeUndefined();
+  await body.dump();
+});

@@ -1,0 +1,20 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { runDemo } from "../../../src/apps/demo/main.ts";
+
+test("the demo loses no request by a crash and a deploy, and says so", async () => {
+  // The demo would set it for the whole process.
+  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  let told = "";
+  const tell = (text: string): void => {
+    told += text;
+  };
+  const demo = await runDemo("1.0.0", tell, 500);
+  try {
+    expect(await demo.ended).toBe(0);
+  } finally {
+    await demo.stop();
+  }
+  expect(told).toMatch(/In all, \d+ requests, and none failed/);
+  expect(told).toContain("said SAFE");
+});

@@ -1,0 +1,72 @@
+import { cpSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { runIn } from "../../support/npm.ts";
+import { repositoryFile } from "../../support/text-fences.ts";
+
+/** What `npx weir` runs in a checkout: a small one, whose program says where it comes from. */
+const SOURCE = "src/apps/cli/main.ts";
+const BUILT = "dist/apps/cli/main.js";
+
+let checkout: string;
+
+beforeEach(() => {
+  checkout = mkdtempSync(join(tmpdir(), "weir-command-"));
+  for (const name of ["weir.mjs", "node-version.mjs", "program.mjs"]) {
+    cpSync(repositoryFile(`scripts/${name}`), join(checkout, "scripts", name));
+  }
+  write("node_modules/.package-lock.json", "{}");
+  write("node_modules/rolldown/package.json", "{}");
+  write("package.json", '{ "type": "module" }');
+  write("package-lock.json", "{}");
+  write(SOURCE, 'const from: string = "sources";\nconsole.log(from);');
+});
+
+afterEach(() => rmSync(checkout, { recursive: true, force: true }));
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(join(checkout, path)), { recursive: true });
+  writeFileSync(join(checkout, path), text);
+}
+
+function build(): void {
+  write(BUILT, 'console.log("built");');
+  changed(BUILT, 60);
+}
+
+/** @param inSeconds from now. */
+function changed(path: string, inSeconds: number): void {
+  const at = Date.now() / 1_000 + inSeconds;
+  utimesSync(join(checkout, path), at, at);
+}
+
+async function run(): Promise<string> {
+  return (await runIn(checkout, process.execPath, ["scripts/weir.mjs"])).trim();
+}
+
+test("the sources, where nothing was built", async () => {
+  expect(await run()).toBe("sources");
+});
+
+test("what was built, as long as it is newer than the sources", async () => {
+  build();
+  expect(await run()).toBe("built");
+});
+
+test.each([
+  { change: "a source was saved since", path: SOURCE },
+  { change: "a source left since", path: "src/apps/cli" },
+  { change: "packages changed since", path: "package-lock.json" },
+])("the sources, when $change", async ({ path }) => {
+  build();
+  changed(path, 120);
+  expect(await run()).toBe("sources");
+});
+
+test("what was built, in a folder that was only installed from: its sources lack their packages", async () => {
+  build();
+  changed(SOURCE, 120);
+  rmSync(join(checkout, "node_modules/rolldown"), { recursive: true });
+  expect(await run()).toBe("built");
+});

@@ -1,0 +1,48 @@
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
+import { runServer } from "../../../src/apps/control-plane/main.ts";
+import { aServer } from "../../support/mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { writeTokens } from "../../support/secure-server.ts";
+
+const TOKEN = "0123456789abcdef0123456789abcdef";
+
+/** Consul's API of a real server, with a token. @returns asks it; `stop` ends the server */
+async function aConsul(folder: string) {
+  const ports = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", consul: "127.0.0.1:0" };
+  const tokenFile = writeTokens(join(folder, "tokens"), `shop:${TOKEN}`);
+  const flags = { ...ports, stateDir: folder, settleAfter: "0s", tokenFile };
+  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
+  onTestFinished(() => server.stop());
+  const ask = (path: string, init: RequestInit = {}) =>
+    fetch(`http://${server.doors.consul}/v1/${path}`, {
+      ...{ headers: { "x-consul-token": TOKEN, "content-type": "text/plain" } },
+      ...init,
+    });
+  return { ask, stop: () => server.stop() };
+}
+
+test("a program registers once, is probed, is found by those that wait, and is there after a restart", async () => {
+  const folder = scratchFolder();
+  const program = await aServer((_request, response) => response.end("{}"));
+  const { ask, stop } = await aConsul(folder);
+  expect((await ask("catalog/services", { headers: {} })).status).toBe(403);
+  const before = await ask("health/service/http-service?passing=1");
+  expect(await before.json()).toEqual([]);
+  const index = before.headers.get("x-consul-index");
+  const waiting = ask(`health/service/http-service?passing=1&wait=60s&index=${index}`);
+  const check = { http: `http://127.0.0.1:${program.port}/api/data`, interval: "10s" };
+  const body = JSON.stringify({ name: "http-service", port: program.port, check });
+  expect((await ask("agent/service/register", { method: "PUT", body })).status).toBe(200);
+  expect(await (await waiting).json()).toMatchObject([
+    { Service: { ID: "http-service", Port: program.port }, Checks: [{ Status: "passing" }] },
+  ]);
+  await stop();
+
+  const restarted = await aConsul(folder);
+  const services = await (await restarted.ask("agent/services")).json();
+  expect(services).toMatchObject({ "http-service": { Port: program.port } });
+  await restarted.ask("agent/service/deregister/http-service", { method: "PUT" });
+  expect(await (await restarted.ask("agent/services")).json()).toEqual({});
+});

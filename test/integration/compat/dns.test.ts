@@ -1,0 +1,113 @@
+import { execFile, spawnSync } from "node:child_process";
+import { Resolver } from "node:dns/promises";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { ask } from "../../support/http-client.ts";
+import { aControlPlaneServer, aServer, registered } from "../../support/mesh.ts";
+import { RunningProcess } from "../../support/running-process.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { fencesIn } from "../../support/text-fences.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** DNS with clients of other projects, which know nothing of Weir. */
+
+const hasDig = spawnSync("dig", ["-v"]).status === 0;
+
+const HAPROXY = ["/usr/sbin/haproxy", "/usr/local/sbin/haproxy", "/opt/homebrew/bin/haproxy"].find(
+  (path) => existsSync(path),
+);
+
+/** Only ends a wait for what never comes. HAProxy asks every second. */
+const WITHIN_MS = 30_000;
+
+const run = promisify(execFile);
+
+/** A control plane that answers DNS, with these instances of `orders` on this machine. */
+async function aMeshWith(ports: readonly number[]) {
+  const {
+    address,
+    adminAddress,
+    doors: { dns: dnsAddress = "" },
+  } = await aControlPlaneServer({ dns: "127.0.0.1:0" });
+  for (const port of ports) await registered(address, `o-${port}`, port);
+  const resolver = new Resolver();
+  resolver.setServers([dnsAddress]);
+  return { address, adminAddress, dnsAddress, resolver };
+}
+
+test("Node finds instances by the names of Weir and of Consul", async () => {
+  const { resolver, adminAddress } = await aMeshWith([8081, 8082]);
+  expect(await resolver.resolve4("orders.weir")).toEqual(["127.0.0.1"]);
+  const records = await resolver.resolveSrv("orders.service.dc1.consul");
+  expect(records.map(({ port }) => port).sort()).toEqual([8081, 8082]);
+  expect(await resolver.resolve4(records[0]?.name ?? "")).toEqual(["127.0.0.1"]);
+  await expect(resolver.resolve4("none.weir")).rejects.toMatchObject({ code: "ENOTFOUND" });
+  await expect(resolver.resolve6("orders.weir")).rejects.toMatchObject({ code: "ENODATA" });
+  await expect(resolver.resolve4("example.com")).rejects.toMatchObject({ code: "EREFUSED" });
+  const metrics = await (await fetch(`http://${adminAddress}/metrics`)).text();
+  expect(metrics).toContain('weir_dns_answers_total{code="REFUSED"}');
+});
+
+test("a replica that has just started says of no name that it does not exist", async () => {
+  const {
+    doors: { dns: dnsAddress = "" },
+  } = await aControlPlaneServer({ dns: "127.0.0.1:0", settleAfter: "1h" });
+  const resolver = new Resolver();
+  resolver.setServers([dnsAddress]);
+  await expect(resolver.resolve4("orders.weir")).rejects.toMatchObject({ code: "ESERVFAIL" });
+});
+
+test.skipIf(!hasDig)("dig gets what does not fit into a datagram by TCP", async () => {
+  const ports = Array.from({ length: 40 }, (_, i) => 9_000 + i);
+  const { dnsAddress } = await aMeshWith(ports);
+  const at = ["@127.0.0.1", "-p", dnsAddress.split(":").at(-1) ?? ""];
+  const { stdout } = await run("dig", [...at, "+short", "SRV", "_orders._tcp.service.consul"]);
+  const lines = stdout.split("\n").filter((line) => line.startsWith("0 25600 "));
+  expect(lines.map((line) => Number(line.split(" ")[2])).sort()).toEqual(ports);
+  const { stdout: whole } = await run("dig", [...at, "SOA", "weir"]);
+  expect(whole).toContain("status: NOERROR");
+  expect(whole).not.toContain("malformed");
+});
+
+test.skipIf(HAPROXY === undefined)(
+  "HAProxy, configured as documented, follows instances that come and leave",
+  async () => {
+    const named = (name: string) => aServer((_request, response) => response.end(name));
+    const [{ port: a }, { port: b }] = [await named("a"), await named("b")];
+    const { address, dnsAddress } = await aMeshWith([a]);
+    const port = await freePort();
+    const documented = fencesIn("docs/dns.md", "dns").get("haproxy") ?? "";
+    const file = join(scratchFolder(), "haproxy.cfg");
+    writeFileSync(
+      file,
+      `defaults
+  mode http
+  timeout connect 5s
+  timeout client 5s
+  timeout server 5s
+frontend all
+  bind 127.0.0.1:${port}
+  default_backend orders
+${documented.replace("127.0.0.1:8600", dnsAddress)}`,
+    );
+    const proxy = new RunningProcess(HAPROXY ?? "", ["-db", "-f", file], {});
+    onTestFinished(async () => void (await proxy.end("SIGKILL")));
+    const answering = async (): Promise<string> => {
+      const answers = [];
+      for (let i = 0; i < 6; i++) answers.push(await ask({ port }));
+      return [...new Set(answers.map(({ status, body }) => `${status} ${body}`))].sort().join();
+    };
+    const becomes = (what: string) =>
+      waitUntil(what, WITHIN_MS, async () => (await answering()) === what);
+    await becomes("200 a");
+    const api = await registered(address, "o-b", b);
+    await becomes("200 a,200 b");
+    const registrationId = `o-${a}-process`;
+    const lease = { namespace: "default", service: "orders", instanceId: `o-${a}`, registrationId };
+    await api.deregister(lease);
+    await becomes("200 b");
+  },
+);

@@ -1,0 +1,50 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+/** Requests as Eureka's clients send them; `npm run test:clients` runs the clients themselves. */
+
+function anInstance(port: number): string {
+  const address = { hostName: "127.0.0.1", ipAddr: "127.0.0.1", port: { $: port } };
+  return JSON.stringify({ instance: { instanceId: "greeter-1", status: "UP", ...address } });
+}
+
+test("programs with a Eureka client and those with Weir's find each other", async () => {
+  const server = await aControlPlaneServer({ eureka: "127.0.0.1:0" });
+  const { port } = await aServer((_request, response) => response.end("hello"));
+  const url = `http://${server.doors.eureka}/eureka/apps`;
+  const answer = await fetch(`${url}/GREETER`, { method: "POST", body: anInstance(port) });
+  expect(answer.status).toBe(204);
+
+  const mesh = await aMesh(server.address);
+  expect(await (await mesh.fetch("http://greeter.weir/")).text()).toBe("hello");
+
+  await registered(server.address, "o-1", 5001);
+  const list = await fetch(url);
+  expect(list.headers.get("content-encoding")).toBe("gzip");
+  expect(await list.text()).toContain("<instanceId>o-1</instanceId><app>ORDERS</app>");
+});
+
+test("a server that lost its instances gives no list, and one that kept them does at once", async () => {
+  const settings = { eureka: "127.0.0.1:0", stateDir: scratchFolder(), settleAfter: "30s" };
+  const first = await aControlPlaneServer(settings);
+  const url = `http://${first.doors.eureka}/eureka/apps`;
+  await fetch(`${url}/GREETER`, { method: "POST", body: anInstance(5001) });
+  expect((await fetch(url)).status).toBe(503);
+  await first.stop();
+  const second = await aControlPlaneServer(settings);
+  const list = await fetch(`http://${second.doors.eureka}/eureka/apps`);
+  expect(await list.text()).toContain("<instanceId>greeter-1</instanceId>");
+});
+
+test("the password in a Eureka URL is a token", async () => {
+  const tokenFile = join(scratchFolder(), "tokens");
+  writeFileSync(tokenFile, "shop:a-long-and-secret-token\n", { mode: 0o600 });
+  const server = await aControlPlaneServer({ eureka: "127.0.0.1:0", tokenFile });
+  const url = `http://${server.doors.eureka}/eureka/apps`;
+  expect((await fetch(url)).status).toBe(403);
+  const authorization = `Basic ${btoa("weir:a-long-and-secret-token")}`;
+  expect((await fetch(url, { headers: { authorization } })).status).toBe(200);
+});

@@ -1,0 +1,89 @@
+import { credentials } from "@grpc/grpc-js";
+import { expect, onTestFinished, test } from "vitest";
+import {
+  BiRequestStreamClient,
+  type Payload,
+  RequestClient,
+} from "../../../src/gen/nacos/nacos_grpc_service.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** Messages as Nacos' clients send them; `npm run test:clients` runs the clients themselves. */
+
+function toPayload(type: string, body: object): Payload {
+  return { metadata: { type }, body: { typeUrl: "", value: Buffer.from(JSON.stringify(body)) } };
+}
+
+const fromPayload = ({ body }: Payload) => JSON.parse(Buffer.from(body?.value ?? []).toString());
+
+/** One connection for requests and the stream. */
+function aClient(address = "") {
+  const requests = new RequestClient(address, credentials.createInsecure());
+  const channelOverride = requests.getChannel();
+  const streams = new BiRequestStreamClient(address, credentials.createInsecure(), {
+    channelOverride,
+  });
+  onTestFinished(() => requests.close());
+  const stream = streams.requestBiStream();
+  const hosts: number[] = [];
+  stream.on("error", () => undefined);
+  stream.on("data", (payload: Payload) => {
+    const { serviceInfo } = fromPayload(payload);
+    hosts.splice(0, hosts.length, ...serviceInfo.hosts.map(({ port }: { port: number }) => port));
+  });
+  stream.write(toPayload("ConnectionSetupRequest", { clientVersion: "test" }));
+  const ask = (type: string, body: object) =>
+    new Promise<{ resultCode: number }>((resolve, reject) => {
+      requests.request(toPayload(type, body), (error, answer) =>
+        error === null ? resolve(fromPayload(answer)) : reject(error),
+      );
+    });
+  const close = () => {
+    stream.cancel();
+    requests.close();
+  };
+  return { ask, hosts, close };
+}
+
+test("programs with a Nacos client and those with Weir's find each other, until one leaves", async () => {
+  const server = await aControlPlaneServer({ nacos: "127.0.0.1:0" });
+  const { port } = await aServer((_request, response) => response.end("hello"));
+  const client = aClient(server.doors.nacos);
+  expect(await client.ask("ServerCheckRequest", {})).toMatchObject({ resultCode: 200 });
+  const instance = { ip: "127.0.0.1", port };
+  const registration = { type: "registerInstance", serviceName: "greeter", instance };
+  expect(await client.ask("InstanceRequest", registration)).toMatchObject({ resultCode: 200 });
+  const mesh = await aMesh(server.address);
+  expect(await (await mesh.fetch("http://greeter.weir/")).text()).toBe("hello");
+
+  await client.ask("SubscribeServiceRequest", { serviceName: "orders", subscribe: true });
+  await registered(server.address, "o-1", 5001);
+  await waitUntil("a push names the new instance", 20_000, async () => client.hosts[0] === 5001);
+
+  client.close();
+  const api = connectApi(server.address);
+  onTestFinished(() => api.close());
+  await waitUntil("the instance is gone with its client", 20_000, async () => {
+    return (await api.listInstances("default", "greeter", new Map())).length === 0;
+  });
+});
+
+test("a server that restarts still has the instances of its Nacos clients", async () => {
+  const settings = { nacos: "127.0.0.1:0", stateDir: scratchFolder() };
+  const first = await aControlPlaneServer(settings);
+  const client = aClient(first.doors.nacos);
+  const instance = { ip: "127.0.0.1", port: 5001 };
+  const registration = { type: "registerInstance", serviceName: "greeter", instance };
+  await client.ask("InstanceRequest", registration);
+  await first.stop();
+  const api = connectApi((await aControlPlaneServer(settings)).address);
+  onTestFinished(() => api.close());
+  expect(await api.listInstances("default", "greeter", new Map())).toHaveLength(1);
+});
+
+test("a server whose Nacos clients could show neither token nor certificate does not start", async () => {
+  const settings = { nacos: "127.0.0.1:0", tokenFile: "tokens" };
+  await expect(aControlPlaneServer(settings)).rejects.toThrow("add --tls-client-ca");
+});

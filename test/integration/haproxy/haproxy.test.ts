@@ -1,0 +1,106 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { haproxyAt } from "../../../src/apps/haproxy/io/runtime-api.ts";
+import { askHaproxy } from "../../../src/apps/haproxy/io/stats-socket.ts";
+import { type HaproxySettings, runHaproxy } from "../../../src/apps/haproxy/main.ts";
+import { freePort } from "../../support/free-port.ts";
+import { findHaproxy, haproxyConfig } from "../../support/haproxy.ts";
+import { aControlPlaneServer, registered } from "../../support/mesh.ts";
+import { RunningProcess } from "../../support/running-process.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { fencesIn } from "../../support/text-fences.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+const WITHIN_MS = 20_000;
+
+const isMissing = findHaproxy() === undefined;
+
+/** A real HAProxy that can be restarted. @param edit changes its configuration. */
+async function aHaproxy(edit: (config: string) => string = (config) => config) {
+  const folder = scratchFolder();
+  const socket = join(folder, "admin.sock");
+  const config = join(folder, "haproxy.cfg");
+  await writeFile(config, edit(haproxyConfig({ port: await freePort(), socket, backend: "shop" })));
+  const api = haproxyAt(socket, "");
+  const start = async () => {
+    const process = new RunningProcess(findHaproxy() ?? "", ["-db", "-f", config], {});
+    onTestFinished(async () => void (await process.end("SIGKILL")));
+    await waitUntil("HAProxy answers", WITHIN_MS, async () => askHaproxy(socket, "show version"));
+    return process;
+  };
+  const has = (...names: string[]) =>
+    waitUntil(`HAProxy has ${names.join(", ")}`, WITHIN_MS, async () => {
+      const servers = await api.servers("shop");
+      const ready = servers.filter(({ state }) => state === "ready").map(({ name }) => name);
+      return ready.sort().join() === names.sort().join();
+    });
+  return { socket, process: await start(), start, has };
+}
+
+function settingsOf(controlPlane: string, socket: string): HaproxySettings {
+  return {
+    controlPlane: [controlPlane],
+    access: {},
+    sockets: [socket],
+    backends: [{ namespace: "default", service: "orders", backend: "shop" }],
+    serverOptions: "",
+    port: undefined,
+    logFormat: "json",
+  };
+}
+
+test.skipIf(isMissing)(
+  "HAProxy keeps its servers, whichever of HAProxy, control plane and `weir haproxy` restarts",
+  async () => {
+    const former = await aControlPlaneServer();
+    const haproxy = await aHaproxy((config) => `${config}  server own 127.0.0.1:1\n`);
+    const stop = await runHaproxy(settingsOf(former.address, haproxy.socket), "test");
+    await registered(former.address, "a", 8081);
+    await registered(former.address, "b", 8082);
+    await haproxy.has("own", "weir:a", "weir:b");
+
+    await former.stop();
+    await haproxy.process.end();
+    await haproxy.start();
+    await haproxy.has("own", "weir:a", "weir:b");
+
+    stop();
+    const next = await aControlPlaneServer({ settleAfter: "10m" });
+    onTestFinished(await runHaproxy(settingsOf(next.address, haproxy.socket), "test"));
+    await registered(next.address, "c", 8083);
+    await haproxy.has("own", "weir:a", "weir:b", "weir:c");
+  },
+);
+
+test.skipIf(isMissing).each([
+  ["level admin", "level operator", "write `stats socket"],
+  ["balance roundrobin", "balance source", "hash-type consistent"],
+  ["backend shop", "backend other", "SERVICE=BACKEND"],
+])("with %j changed to %j, it says what to write in haproxy.cfg", async (line, wrong, help) => {
+  const { socket } = await aHaproxy((config) => config.replaceAll(line, wrong));
+  await expect(runHaproxy(settingsOf("127.0.0.1:1", socket), "test")).rejects.toThrow(help);
+});
+
+/** For those configurations of the documentation that show a backend only. */
+const FRONTEND = `
+defaults
+  mode http
+  timeout connect 5s
+  timeout client 60s
+  timeout server 60s
+frontend test
+  bind 127.0.0.1:1
+`;
+
+test.skipIf(isMissing).each([...fencesIn("docs/haproxy.md", "haproxy")])(
+  "HAProxy accepts the configuration %j of docs/haproxy.md",
+  async (_, config) => {
+    const folder = scratchFolder();
+    const files = [join(folder, "frontend.cfg"), join(folder, "haproxy.cfg")];
+    for (const [i, text] of [FRONTEND, config].entries()) await writeFile(files[i] ?? "", text);
+    const args = ["-c", ...files.flatMap((file) => ["-f", file])];
+    const check = new RunningProcess(findHaproxy() ?? "", args, {});
+    expect([await check.exited, check.stderr]).toEqual([0, ""]);
+  },
+);

@@ -1,0 +1,155 @@
+import { PassThrough, Readable, Stream } from "node:stream";
+import { request, FormData as UndiciForm, Request as UndiciRequest } from "undici";
+import { expect, test } from "vitest";
+import { aMeshOf, echo, type SeenRequest } from "../../support/mesh-service.ts";
+
+const URL_OF_ECHO = "http://echo.weir/";
+const POST = { method: "POST" };
+
+/** What a service needs of a body: [type, length, text]. Without a length it comes in chunks. */
+type Arrived = readonly [type: string | undefined, length: string | undefined, text: string];
+
+function arrived({ headers, body }: SeenRequest): Arrived {
+  const { "content-type": type, "content-length": length } = headers;
+  if (length !== undefined) expect(Number(length)).toBe(Buffer.byteLength(body));
+  // Each form has another boundary.
+  const boundary = /boundary=(.*)/.exec(type ?? "")?.[1] ?? "no boundary";
+  const text = body.replaceAll(boundary, "B").replaceAll("\r\n", "|");
+  return [type?.replace(boundary, "B").toLowerCase(), length && "known", text];
+}
+
+const TEXT = "text/plain;charset=utf-8";
+const PARAMETERS = "application/x-www-form-urlencoded;charset=utf-8";
+const FORM = "multipart/form-data; boundary=b";
+const FORM_TEXT =
+  '--B|Content-Disposition: form-data; name="note"||zwölf|' +
+  '--B|Content-Disposition: form-data; name="file"; filename="a.txt"|' +
+  "Content-Type: text/css||hello|--B--|";
+
+function filled<T extends FormData | UndiciForm>(form: T): T {
+  form.append("note", "zwölf");
+  form.append("file", new File(["hello"], "a.txt", { type: "text/css" }));
+  return form;
+}
+
+const bytes = new TextEncoder().encode("hello");
+const chunks = () => new Blob(["hello"]).stream();
+const ended = () => {
+  const stream = new PassThrough();
+  stream.end("hello");
+  return stream;
+};
+
+/** A stream as Node had them before version 4: events and `pipe`, nothing to iterate over. */
+function oldStream(): Stream {
+  const stream = Object.assign(new Stream(), { readable: true, pause() {}, resume() {} });
+  setImmediate(() => {
+    stream.emit("data", Buffer.from("hello"));
+    stream.emit("end");
+  });
+  return stream;
+}
+
+test("fetch sends each kind of body with its type and its length", async () => {
+  const mesh = await aMeshOf({ echo });
+  const kinds: readonly [string, RequestInit, Arrived][] = [
+    ["text", { body: "zwölf" }, [TEXT, "known", "zwölf"]],
+    ["no text", { body: "" }, [TEXT, "known", ""]],
+    ["nothing", {}, [undefined, "known", ""]],
+    [
+      "parameters",
+      { body: new URLSearchParams({ a: "ä b" }) },
+      [PARAMETERS, "known", "a=%C3%A4+b"],
+    ],
+    ["a form", { body: filled(new FormData()) }, [FORM, "known", FORM_TEXT]],
+    [
+      "a form of undici",
+      { body: filled(new UndiciForm()) as unknown as FormData },
+      [FORM, "known", FORM_TEXT],
+    ],
+    ["a blob", { body: new Blob(["hello"]) }, [undefined, "known", "hello"]],
+    [
+      "a blob of a type",
+      { body: new Blob(["a"], { type: "text/css" }) },
+      ["text/css", "known", "a"],
+    ],
+    ["bytes", { body: bytes }, [undefined, "known", "hello"]],
+    ["a part of bytes", { body: bytes.subarray(1, 3) }, [undefined, "known", "el"]],
+    ["a buffer", { body: bytes.buffer }, [undefined, "known", "hello"]],
+    ["a view", { body: new DataView(bytes.buffer, 1) }, [undefined, "known", "ello"]],
+    ["a stream", { body: chunks(), duplex: "half" }, [undefined, undefined, "hello"]],
+    [
+      "a type of its own",
+      { body: "{}", headers: { "Content-Type": "a/b" } },
+      ["a/b", "known", "{}"],
+    ],
+  ];
+  for (const [kind, init, expected] of kinds) {
+    const answer = await mesh.fetch(URL_OF_ECHO, { ...POST, ...init });
+    expect(arrived((await answer.json()) as SeenRequest), kind).toEqual(expected);
+  }
+});
+
+test("fetch takes a Request of the platform and of undici, also as options and with others", async () => {
+  const mesh = await aMeshOf({ echo });
+  const init = { method: "PUT", headers: { "x-a": "1" }, body: "one item" };
+  const made = () => new Request(`${URL_OF_ECHO}a?b`, init);
+  const another = () => new UndiciRequest(`${URL_OF_ECHO}a?b`, init) as unknown as Request;
+  const answers: readonly [string, Response, Arrived][] = [
+    ["of the platform", await mesh.fetch(made()), [TEXT, "known", "one item"]],
+    ["of undici", await mesh.fetch(another()), [TEXT, "known", "one item"]],
+    // The platform reads the options' body as a stream, and so do we.
+    ["as options", await mesh.fetch(made().url, made()), [TEXT, undefined, "one item"]],
+    [
+      "of undici as options",
+      await mesh.fetch(made().url, another()),
+      [TEXT, undefined, "one item"],
+    ],
+    ["with a body", await mesh.fetch(made(), { body: "another" }), [TEXT, "known", "another"]],
+  ];
+  for (const [kind, answer, expected] of answers) {
+    const seen = (await answer.json()) as SeenRequest;
+    expect(seen, kind).toMatchObject({ method: "PUT", url: "/a?b", headers: { "x-a": "1" } });
+    expect(arrived(seen), kind).toEqual(expected);
+  }
+});
+
+test("undici's request sends each kind of body with its type and its length", async () => {
+  const mesh = await aMeshOf({ echo });
+  type Options = NonNullable<Parameters<typeof request>[1]>;
+  const kinds: readonly [string, () => unknown, Arrived][] = [
+    ["text", () => "zwölf", [undefined, "known", "zwölf"]],
+    ["parameters", () => new URLSearchParams({ a: "ä b" }), [PARAMETERS, "known", "a=%C3%A4+b"]],
+    ["a form", () => filled(new FormData()), [FORM, "known", FORM_TEXT]],
+    ["a form of undici", () => filled(new UndiciForm()), [FORM, "known", FORM_TEXT]],
+    ["a blob of a type", () => new Blob(["a"], { type: "text/css" }), ["text/css", "known", "a"]],
+    ["bytes", () => bytes, [undefined, "known", "hello"]],
+    ["a stream", () => Readable.from([bytes]), [undefined, undefined, "hello"]],
+    ["a stream that has all it will have", ended, [undefined, "known", "hello"]],
+    ["a stream of the platform", chunks, [undefined, undefined, "hello"]],
+    ["an old stream", oldStream, [undefined, undefined, "hello"]],
+    ["texts", () => ["hel", "lo"], [undefined, undefined, "hello"]],
+  ];
+  for (const [kind, body, expected] of kinds) {
+    const { dispatcher } = mesh;
+    const options = { dispatcher, method: "POST", body: body() } as Options;
+    const answer = await request(URL_OF_ECHO, options);
+    expect(arrived((await answer.body.json()) as SeenRequest), kind).toEqual(expected);
+  }
+});
+
+test("a stream goes out with the length that the program gives it", async () => {
+  const mesh = await aMeshOf({ echo });
+  const headers = { "content-length": "5" };
+  const { dispatcher } = mesh;
+  const body = Readable.from([bytes]);
+  const sent = await request(URL_OF_ECHO, { dispatcher, method: "POST", headers, body });
+  expect(arrived((await sent.body.json()) as SeenRequest)).toEqual([undefined, "known", "hello"]);
+  const answer = await mesh.fetch(URL_OF_ECHO, {
+    ...POST,
+    headers,
+    body: chunks(),
+    duplex: "half",
+  });
+  expect(arrived((await answer.json()) as SeenRequest)).toEqual([undefined, "known", "hello"]);
+});

@@ -1,0 +1,118 @@
+import type { RequestListener } from "node:http";
+import { interceptors, request } from "undici";
+import { expect, test } from "vitest";
+import { aServer } from "../../support/mesh.ts";
+import { aMeshOf, echo, type SeenRequest } from "../../support/mesh-service.ts";
+
+/** Answers `/STATUS?to=LOCATION` with that redirect, and everything else with what it was asked. */
+const moved: RequestListener = (request, response) => {
+  const url = new URL(request.url ?? "", "http://moved.weir");
+  const status = Number(url.pathname.slice(1));
+  if (!(status > 0)) return echo(request, response);
+  const to = url.searchParams.get("to");
+  request.resume().on("end", () => {
+    response.writeHead(status, to === null ? {} : { location: to }).end("moved");
+  });
+};
+
+const STATUSES = [301, 302, 303, 307, 308];
+const SERVICES = { moved, other: echo };
+
+function from(status: number, to: string): string {
+  return `http://moved.weir/${status}?to=${encodeURIComponent(to)}`;
+}
+
+test("each redirect is followed to another service, with the method and the body that its status asks for", async () => {
+  const mesh = await aMeshOf(SERVICES);
+  const methods = { GET: "", HEAD: "", POST: "item", PUT: "item" };
+  const arrived: Record<string, string> = {};
+  for (const status of STATUSES) {
+    for (const [method, body] of Object.entries(methods)) {
+      const init = body === "" ? { method } : { method, body };
+      const answer = await mesh.fetch(from(status, "http://other.weir/there?a=1"), init);
+      expect([answer.status, answer.redirected, answer.url]).toEqual([
+        ...[200, true, "http://other.weir/there?a=1"],
+      ]);
+      if (method === "HEAD") continue;
+      const seen = (await answer.json()) as SeenRequest;
+      expect(seen.headers.host).toBe("other.weir");
+      expect(seen.headers["content-type"] === undefined).toBe(seen.body === "");
+      arrived[`${status} ${method}`] = `${seen.method} ${seen.body}`.trim();
+    }
+  }
+  expect(arrived).toEqual({
+    ...{ "301 GET": "GET", "301 POST": "GET", "301 PUT": "PUT item" },
+    ...{ "302 GET": "GET", "302 POST": "GET", "302 PUT": "PUT item" },
+    ...{ "303 GET": "GET", "303 POST": "GET", "303 PUT": "GET" },
+    ...{ "307 GET": "GET", "307 POST": "POST item", "307 PUT": "PUT item" },
+    ...{ "308 GET": "GET", "308 POST": "POST item", "308 PUT": "PUT item" },
+  });
+});
+
+test("a redirect leads out of the mesh, and from there into it", async () => {
+  const { port } = await aServer(moved);
+  const mesh = await aMeshOf(SERVICES);
+  const outside = `http://127.0.0.1:${port}`;
+  const out = await mesh.fetch(from(302, `${outside}/there`), { headers: { authorization: "a" } });
+  expect(out.url).toBe(`${outside}/there`);
+  const { headers } = (await out.json()) as SeenRequest;
+  expect(headers.host).toBe(`127.0.0.1:${port}`);
+  // Another origin must not learn it.
+  expect(headers.authorization).toBeUndefined();
+  const back = await mesh.fetch(`${outside}/307?to=http://other.weir/back`);
+  expect(((await back.json()) as SeenRequest).headers.host).toBe("other.weir");
+});
+
+test("a relative address means the same service, and a status without an address is the answer", async () => {
+  const mesh = await aMeshOf(SERVICES);
+  const relative = await mesh.fetch(`${from(302, "../there?b")}#part`);
+  expect(relative.url).toBe("http://moved.weir/there?b");
+  expect(((await relative.json()) as SeenRequest).url).toBe("/there?b");
+  for (const status of [...STATUSES, 300, 304]) {
+    const answer = await mesh.fetch(`http://moved.weir/${status}`);
+    expect([answer.status, answer.redirected]).toEqual([status, false]);
+  }
+});
+
+test("the program can have the redirect itself, or none", async () => {
+  const mesh = await aMeshOf(SERVICES);
+  for (const status of STATUSES) {
+    const manual = await mesh.fetch(from(status, "/there"), { redirect: "manual" });
+    expect([manual.status, manual.headers.get("location")]).toEqual([status, "/there"]);
+    await expect(mesh.fetch(from(status, "/there"), { redirect: "error" })).rejects.toMatchObject({
+      name: "TypeError",
+      message: "fetch failed: unexpected redirect",
+    });
+  }
+  expect(mesh.inFlight).toBe(0);
+});
+
+test("redirects that cannot be followed say why", async () => {
+  const mesh = await aMeshOf({
+    ...SERVICES,
+    circle: (_, response) => response.writeHead(302, { location: "/" }).end(),
+  });
+  const body = new Blob(["once"]).stream();
+  const cases: readonly [string, RequestInit, object][] = [
+    ["http://circle.weir/", {}, { message: "fetch failed: redirect count exceeded" }],
+    [from(302, "http://nobody.weir/"), {}, { code: "NO_ENDPOINT" }],
+    [from(302, "https://other.weir/"), {}, { code: "INVALID_ARGUMENT" }],
+    [from(302, "ftp://other.weir/"), {}, { name: "TypeError" }],
+    // What was read once cannot be sent again.
+    [from(307, "/there"), { method: "POST", body, duplex: "half" }, { name: "TypeError" }],
+  ];
+  for (const [url, init, expected] of cases) {
+    await expect(mesh.fetch(url, init), url).rejects.toMatchObject(expected);
+  }
+  expect(mesh.inFlight).toBe(0);
+});
+
+test("undici's own redirects work with the dispatcher", async () => {
+  const mesh = await aMeshOf(SERVICES);
+  const dispatcher = mesh.dispatcher.compose(interceptors.redirect({ maxRedirections: 2 }));
+  const options = { dispatcher, method: "POST", body: "item" } as const;
+  const answer = await request(from(307, "http://other.weir/there"), options);
+  const seen = (await answer.body.json()) as SeenRequest;
+  expect(seen).toMatchObject({ method: "POST", url: "/there", body: "item" });
+  expect(seen.headers.host).toBe("other.weir");
+});

@@ -1,0 +1,105 @@
+import { expect, onTestFinished, test } from "vitest";
+import { aControlPlaneServer, registered } from "../../support/mesh.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+/**
+ * A mesh of its own is the registry that a team leaves: real clients take it for Consul and Eureka. `npm run test:clients --
+ * migrate` has the real servers.
+ */
+
+/** Only ends a wait for what never comes. */
+const WITHIN_MS = 20_000;
+
+const SHOP = { Name: "Shop_Users", ID: "users-1", Address: "127.0.0.1", Port: 7001, Tags: ["v1"] };
+
+function aMigration(args: readonly string[]): WeirProcess {
+  const migration = new WeirProcess(["migrate", ...args]);
+  onTestFinished(async () => void (await migration.end("SIGKILL")));
+  return migration;
+}
+
+/** Consul's API at an address. */
+function consulAt(address = "") {
+  const put = async (path: string, body?: object) => {
+    const url = `http://${address}/v1/agent/service/${path}`;
+    const { ok } = await fetch(url, { method: "PUT", body: JSON.stringify(body) });
+    expect(ok).toBe(true);
+  };
+  return {
+    register: () => put("register", SHOP),
+    deregister: () => put(`deregister/${SHOP.ID}`),
+    /** `port tags` of all instances that may get requests. */
+    async find(service: string): Promise<string> {
+      const answer = await fetch(`http://${address}/v1/health/service/${service}?passing`);
+      const found = (await answer.json()) as { Service: { Port: number; Tags: string[] } }[];
+      return found.map(({ Service }) => [Service.Port, ...Service.Tags].join(" ")).join();
+    },
+  };
+}
+
+/** Registers `ORDER_SERVICE` as Eureka's clients do. */
+async function registerWithEureka(url: string): Promise<void> {
+  const texts = { instanceId: "o1", hostName: "127.0.0.1", vipAddress: "order_service" };
+  const port = { $: 7001, "@enabled": "true" };
+  const body = JSON.stringify({ instance: { ...texts, status: "UP", port } });
+  const headers = { "content-type": "application/json" };
+  const { status } = await fetch(`${url}/apps/ORDER_SERVICE`, { method: "POST", headers, body });
+  expect(status).toBe(204);
+}
+
+test("programs find each other while one moves from Consul to Weir and back", async () => {
+  const [old, weir] = await Promise.all([
+    aControlPlaneServer({ consul: "127.0.0.1:0" }),
+    aControlPlaneServer({ consul: "127.0.0.1:0" }),
+  ]);
+  const [there, here] = [consulAt(old.doors.consul), consulAt(weir.doors.consul)];
+  const both = (wanted: string, service = SHOP.Name) =>
+    waitUntil(`both list "${wanted}" of ${service}`, WITHIN_MS, async () => {
+      return (await there.find(service)) === wanted && (await here.find(service)) === wanted;
+    });
+  await there.register();
+  await registered(weir.address, "a", 8081);
+  const flags = ["--from", `http://${old.doors.consul}`, "--server", weir.address];
+  const migration = aMigration(["consul", ...flags, "--run"]);
+  await both("7001 v1");
+  await both("8081", "orders");
+  await migration.line(/1 of 2 instances still register with Consul: Shop_Users \(1\)/);
+
+  await here.register();
+  await there.deregister();
+  await migration.line(/all instances \(2\) register with Weir/);
+  await both("7001 v1");
+  await there.register();
+  await here.deregister();
+  await both("7001 v1");
+
+  await migration.end("SIGTERM");
+  expect(await aMigration(["consul", ...flags, "--remove"]).exited).toBe(0);
+  expect([await there.find(SHOP.Name), await here.find(SHOP.Name)]).toEqual(["7001 v1", ""]);
+  expect([await there.find("orders"), await here.find("orders")]).toEqual(["", "8081"]);
+});
+
+test("Eureka's clients find the instances of both sides, under the names that they know", async () => {
+  const doors = { eureka: "127.0.0.1:0" };
+  const [old, weir] = await Promise.all([aControlPlaneServer(doors), aControlPlaneServer(doors)]);
+  const [there, here] = [old, weir].map((one) => `http://${one.doors.eureka}/eureka`);
+  /** `vipAddress port` of all instances. */
+  const listed = async (url = "") => {
+    const text = await (await fetch(`${url}/apps/`)).text();
+    const found = [...text.matchAll(/<port [^>]*>(\d+)<.*?<vipAddress>([^<]+)/gs)];
+    return found.map(([, port, vip]) => `${vip} ${port}`).sort();
+  };
+  await registerWithEureka(there ?? "");
+  await registered(weir.address, "a", 8081);
+  const command = ["eureka", "--from", there ?? "", "--server", weir.address];
+  const migration = aMigration([...command, "--run"]);
+  const all = ["order_service 7001", "orders 8081"];
+  await waitUntil("both sides list both services", WITHIN_MS, async () => {
+    const lists = [await listed(there), await listed(here)];
+    return lists.every((list) => list.join() === all.join());
+  });
+  await migration.end("SIGTERM");
+  expect(await aMigration([...command, "--remove"]).exited).toBe(0);
+  expect([await listed(there), await listed(here)]).toEqual([[all[0]], [all[1]]]);
+});

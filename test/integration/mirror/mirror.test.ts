@@ -1,0 +1,90 @@
+import { expect, onTestFinished, test } from "vitest";
+import { aControlPlaneServer, registered } from "../../support/mesh.ts";
+import { anEtcd, aZookeeper, hasEtcd, hasZookeeper } from "../../support/other-registries.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+/** Mirrors between a real control plane and real registries. `npm run test:clients -- mirror` adds real programs. */
+
+/** Only ends a wait for what never comes. */
+const WITHIN_MS = 20_000;
+
+const REGISTRIES = [
+  {
+    kind: "etcd",
+    isInstalled: hasEtcd,
+    start: anEtcd,
+    folder: "shop",
+    theirs: '{"Addr":"127.0.0.1:5000"}',
+  },
+  {
+    kind: "zookeeper",
+    isInstalled: hasZookeeper,
+    start: aZookeeper,
+    folder: "/services/shop",
+    theirs: '{"name":"shop","id":"x","address":"127.0.0.1","port":5000}',
+  },
+];
+
+async function aMirror(args: readonly string[]): Promise<WeirProcess> {
+  const mirror = new WeirProcess(["mirror", ...args]);
+  onTestFinished(async () => void (await mirror.end("SIGKILL")));
+  await mirror.line(/connected to the other registry/);
+  return mirror;
+}
+
+for (const { kind, isInstalled, start, folder, theirs } of REGISTRIES) {
+  test.skipIf(!isInstalled)(`${kind}: both lists are alike, whichever part dies`, async () => {
+    const [other, server] = await Promise.all([start(), aControlPlaneServer()]);
+    const api = await registered(server.address, "a", 8081);
+    await registered(server.address, "b", 8082);
+    await other.put(`${folder}/x`, theirs);
+    const pair = ["--to", other.address, `orders=${folder}`];
+
+    const inWeir = async () => {
+      const instances = await api.listInstances("default", "orders", new Map());
+      return instances.map(({ instance }) => instance.id).join(" ");
+    };
+    const inOther = async () =>
+      Object.keys(await other.list(folder))
+        .sort()
+        .join(" ");
+    const become = (weir: string, entries: string) =>
+      waitUntil(`Weir lists ${weir}, ${kind} lists ${entries}`, WITHIN_MS, async () => {
+        return (await inWeir()) === weir && (await inOther()) === entries;
+      });
+    const mark = "weir:default.orders:";
+    const lease = (instanceId: string) => ({
+      namespace: "default",
+      service: "orders",
+      instanceId,
+      registrationId: "",
+    });
+
+    const first = await aMirror([kind, "--server", server.address, ...pair]);
+    await become(`a b ${kind}:x`, `${mark}a ${mark}b x`);
+    await first.end("SIGKILL");
+    expect([await inWeir(), await inOther()]).toEqual([`a b ${kind}:x`, `${mark}a ${mark}b x`]);
+
+    // The next one goes on with what the first one wrote; another one beside it does no harm.
+    const next = () => aMirror([kind, "--server", server.address, ...pair]);
+    await Promise.all([next(), next()]);
+    await registered(server.address, "c", 8083);
+    await become(`a b c ${kind}:x`, `${mark}a ${mark}b ${mark}c x`);
+    await api.drain(lease("a"), 0);
+    await api.deregister(lease("b"));
+    await api.deregister(lease("c"));
+    await become(`a ${kind}:x`, "x");
+
+    await other.kill();
+    await api.undrain(lease("a"));
+    expect(await inWeir()).toBe(`a ${kind}:x`);
+    await other.start();
+    await become(`a ${kind}:x`, `${mark}a x`);
+
+    await other.remove(`${folder}/x`);
+    await become("a", `${mark}a`);
+    await other.put(`${folder}/x`, theirs);
+    await become(`a ${kind}:x`, `${mark}a x`);
+  });
+}

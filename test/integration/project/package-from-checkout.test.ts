@@ -1,0 +1,127 @@
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { aCollector } from "../../support/collector.ts";
+import { loadedFiles } from "../../support/dashboard-files.ts";
+import { freePort } from "../../support/free-port.ts";
+import { freshClone } from "../../support/fresh-clone.ts";
+import { ask } from "../../support/http-client.ts";
+import { aServer, registered } from "../../support/mesh.ts";
+import { runIn, terminalEnvironment } from "../../support/npm.ts";
+import { RunningProcess } from "../../support/running-process.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { repositoryFile } from "../../support/text-fences.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** Each way of docs/installing.md, from a clone in which nothing is installed or built. */
+
+/** Installing and compiling on a busy machine. */
+const INSTALL_TIMEOUT_MS = 600_000;
+const WITHIN_MS = 60_000;
+
+const QUIET = ["--prefer-offline", "--no-audit", "--no-fund"];
+
+const TRACE = "0af7651916cd43dd8448eb211c80319c";
+
+/** Installs `what` into an empty project. */
+async function install(what: string): Promise<{ project: string; weir: string }> {
+  const project = scratchFolder();
+  writeFileSync(join(project, "package.json"), '{ "private": true, "type": "module" }\n');
+  await runIn(project, "npm", ["install", ...QUIET, what]);
+  return { project, weir: join(project, "node_modules", ".bin", "weir") };
+}
+
+/** Installs `what` below a prefix of the test's own. @returns the command. */
+async function installGlobally(what: string): Promise<string> {
+  const prefix = scratchFolder();
+  await runIn(prefix, "npm", ["install", "--global", "--prefix", prefix, ...QUIET, what]);
+  return join(prefix, "bin", "weir");
+}
+
+function start(weir: string, args: readonly string[]): RunningProcess {
+  const options = { cwd: scratchFolder(), env: terminalEnvironment(), detached: true };
+  const process = new RunningProcess(weir, args, options);
+  onTestFinished(async () => void (await process.end("SIGKILL")));
+  return process;
+}
+
+/** The command runs a mesh that serves its dashboard, relays a request and sends its span. @returns the control plane. */
+async function expectCommandWorks(weir: string): Promise<string> {
+  const [server, admin, listen] = [await freePort(), await freePort(), await freePort()];
+  const controlPlane = `127.0.0.1:${server}`;
+  const ports = ["--listen", controlPlane, "--admin", `127.0.0.1:${admin}`];
+  await start(weir, ["server", ...ports, "--settle-after", "0s"]).line(/dashboard/);
+  const files = await loadedFiles(`http://127.0.0.1:${admin}`);
+  expect(Object.keys(files)).toContain("/dashboard/packages/preact.js");
+  expect(new Set(Object.values(files))).toEqual(new Set([200]));
+
+  const { port } = await aServer((_, response) => response.end("served"));
+  await registered(controlPlane, "a", port);
+  const collector = await aCollector();
+  start(weir, [
+    ...["agent", "--control-plane", controlPlane, "--state-dir", scratchFolder()],
+    ...["--listen", `127.0.0.1:${listen}`, "--admin", "127.0.0.1:0", "--traces", collector.url],
+  ]);
+  const headers = { host: "orders.weir", traceparent: `00-${TRACE}-b7ad6b7169203331-01` };
+  await waitUntil("the agent relays", WITHIN_MS, async () => {
+    return (await ask({ port: listen }, { headers })).body === "served";
+  });
+  await waitUntil("a span", WITHIN_MS, () => collector.spans.length > 0);
+  expect(collector.spans[0]).toMatchObject({ traceId: TRACE, serviceName: "weir-agent" });
+  return controlPlane;
+}
+
+/** A program compiles against the package's types, and reaches a service through the library. */
+async function expectLibraryWorks(project: string, controlPlane: string): Promise<void> {
+  const text = `import { Mesh } from "weir-mesh";
+    const mesh = await Mesh.connect({ controlPlane: ["${controlPlane}"] });
+    console.log(await (await mesh.fetch("http://orders.weir/")).text());
+    await mesh.close();`;
+  writeFileSync(join(project, "program.ts"), text);
+  const options = ["--module", "NodeNext", "--target", "ES2022", "--strict", "program.ts"];
+  await runIn(project, repositoryFile("node_modules/.bin/tsc"), ["--ignoreConfig", ...options]);
+  expect(await runIn(project, process.execPath, ["program.js"])).toBe("served\n");
+}
+
+test(
+  "npm pack of a fresh clone gives a tarball that works without the clone, in a project and globally",
+  async () => {
+    const [clone, folder] = [freshClone(), scratchFolder()];
+    const name = await runIn(clone, "npm", ["pack", "--silent", "--pack-destination", folder]);
+    const tarball = join(folder, name.trim());
+    rmSync(clone, { recursive: true });
+    const { project, weir } = await install(tarball);
+    await expectLibraryWorks(project, await expectCommandWorks(weir));
+    const global = await installGlobally(tarball);
+    await expectCommandWorks(global);
+    await start(global, ["demo"]).line(/Three services are running/, WITHIN_MS);
+  },
+  INSTALL_TIMEOUT_MS,
+);
+
+test(
+  "npm install of a fresh clone's folder gives a package that works",
+  async () => {
+    const clone = freshClone();
+    const { project, weir } = await install(clone);
+    await expectLibraryWorks(project, await expectCommandWorks(weir));
+    // No developers' tools are left in it.
+    expect(existsSync(join(clone, "node_modules", "typescript"))).toBe(false);
+  },
+  INSTALL_TIMEOUT_MS,
+);
+
+test(
+  "so does npm install of its git address",
+  async () => {
+    const clone = freshClone();
+    const author = ["-c", "user.name=a", "-c", "user.email=a@localhost"];
+    await runIn(clone, "git", ["init", "--quiet"]);
+    await runIn(clone, "git", ["add", "."]);
+    await runIn(clone, "git", [...author, "commit", "--quiet", "-m", "all"]);
+    const { project, weir } = await install(`git+file://${clone}`);
+    rmSync(clone, { recursive: true });
+    await expectLibraryWorks(project, await expectCommandWorks(weir));
+  },
+  INSTALL_TIMEOUT_MS,
+);

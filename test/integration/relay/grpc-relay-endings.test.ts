@@ -1,0 +1,199 @@
+import { once } from "node:events";
+import { type ServerDuplexStream, type ServerUnaryCall, status } from "@grpc/grpc-js";
+import { expect, test } from "vitest";
+import type { EchoClient } from "../../support/echo-client.ts";
+import { echoServers } from "../../support/echo-server.ts";
+import { startHttp2Server } from "../../support/http2-programs.ts";
+import { closedPort, type TestProxy } from "../../support/proxy.ts";
+import { clientOf, proxyToGrpc } from "../../support/relayed-grpc.ts";
+import { textServer } from "../../support/text-server.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** How gRPC calls through the agent end when not all is well, and who gets them. */
+
+const PATIENCE_MS = 20_000;
+
+function nothingInFlight(proxy: TestProxy): Promise<unknown> {
+  return waitUntil("nothing is in flight", PATIENCE_MS, () => proxy.path.inFlight === 0);
+}
+
+function sayOften(client: EchoClient, count: number, request = "hello"): Promise<string[]> {
+  return Promise.all(Array.from({ length: count }, () => client.say(request)));
+}
+
+/** A server that never answers, and what it was asked. */
+async function silentServer() {
+  const calls: (ServerUnaryCall<string, string> | ServerDuplexStream<string, string>)[] = [];
+  const server = await textServer({
+    unary: (call) => void calls.push(call),
+    bidi: (call) => {
+      calls.push(call);
+      call.on("error", () => undefined);
+      call.resume();
+    },
+  });
+  return { ...server, calls };
+}
+
+test("a deadline that passes ends the call at the client and at the service", async () => {
+  const server = await silentServer();
+  const proxy = await proxyToGrpc([server]);
+  const answer = clientOf(proxy).say("hello", { deadlineMs: 2_000 });
+  expect(await answer).toMatch(/^4: /);
+  await nothingInFlight(proxy);
+  await waitUntil("the service gives up", PATIENCE_MS, () => server.calls[0]?.cancelled);
+  expect(proxy.service.stats).toMatchObject({ failed: 1, cancelled: 0 });
+});
+
+test("an answer without a gRPC status counts as what the client takes it for", async () => {
+  const { port } = await startHttp2Server((_request, response) => {
+    response.writeHead(404).end();
+  });
+  const proxy = await proxyToGrpc([{ port }]);
+  expect(await clientOf(proxy).say()).toMatch(/^12: /);
+  await nothingInFlight(proxy);
+  expect(proxy.service.stats).toMatchObject({ succeeded: 0, failed: 1 });
+});
+
+test("a unary call that its client cancels ends at the service", async () => {
+  const server = await silentServer();
+  const proxy = await proxyToGrpc([server]);
+  const answer = new Promise<string>((resolve) => {
+    const call = clientOf(proxy).start("hello", resolve);
+    void waitUntil("it arrived", PATIENCE_MS, () => server.calls.length === 1).then(() =>
+      call.cancel(),
+    );
+  });
+  expect(await answer).toMatch(/^1: /);
+  await waitUntil("the service hears it", PATIENCE_MS, () => server.calls[0]?.cancelled);
+  await nothingInFlight(proxy);
+  expect(proxy.service.stats).toMatchObject({ failed: 0, cancelled: 1 });
+});
+
+test("a stream that its client cancels ends at the service", async () => {
+  const server = await silentServer();
+  const proxy = await proxyToGrpc([server]);
+  const call = clientOf(proxy).bidi();
+  call.on("error", () => undefined);
+  call.write("hello");
+  await waitUntil("it arrived", PATIENCE_MS, () => server.calls.length === 1);
+  call.cancel();
+  await waitUntil("the service hears it", PATIENCE_MS, () => server.calls[0]?.cancelled);
+  await nothingInFlight(proxy);
+});
+
+test("a client that goes away takes its calls with it", async () => {
+  const server = await silentServer();
+  const proxy = await proxyToGrpc([server]);
+  const client = clientOf(proxy);
+  const call = client.bidi();
+  call.on("error", () => undefined);
+  call.write("hello");
+  await waitUntil("it arrived", PATIENCE_MS, () => server.calls.length === 1);
+  call.cancel();
+  client.client.close();
+  await waitUntil("the service hears it", PATIENCE_MS, () => server.calls[0]?.cancelled);
+  await nothingInFlight(proxy);
+});
+
+test("calls to an endpoint that refuses connections go to another one", async () => {
+  const [a] = await echoServers("a");
+  const proxy = await proxyToGrpc([{ port: await closedPort() }, a]);
+  const answers = await sayOften(clientOf(proxy), 20);
+  expect(answers).toEqual(answers.map(() => "a"));
+});
+
+test("where no endpoint takes connections the client hears which one was tried", async () => {
+  const proxy = await proxyToGrpc([{ port: await closedPort() }]);
+  const answer = await clientOf(proxy).say();
+  expect(answer).toMatch(/^14: .*orders-0 at 127\.0\.0\.1:\d+.*Check that the instance runs/);
+});
+
+test("a service without endpoints is unavailable, and the client hears why", async () => {
+  const proxy = await proxyToGrpc([]);
+  expect(await clientOf(proxy).say()).toBe(`14: 503: ${proxy.service.whyEmpty()}.`);
+  await nothingInFlight(proxy);
+});
+
+test.each([
+  { authority: "nobody.weir", says: "Service default/nobody is not known" },
+  { authority: "127.0.0.1:80", says: 'No route for host "127.0.0.1:80"' },
+])("a call to $authority is told what is wrong with it", async ({ authority, says }) => {
+  const [a] = await echoServers("a");
+  const client = clientOf(await proxyToGrpc([a]), { "grpc.default_authority": authority });
+  const answer = await client.say();
+  expect(answer).toMatch(/^14: /);
+  expect(answer).toContain(says);
+});
+
+test("calls at once on one connection go to all endpoints alike", async () => {
+  const servers = await echoServers("a", "b", "c", "d");
+  const proxy = await proxyToGrpc(servers);
+  const answers = sayOften(clientOf(proxy), 100, "hold");
+  const held = () => servers.map(({ heldCount }) => heldCount);
+  await waitUntil("all have arrived", PATIENCE_MS, () => held().reduce((a, b) => a + b) === 100);
+  expect(held()).toEqual([25, 25, 25, 25]);
+  for (const server of servers) server.release();
+  expect((await answers).toSorted()).toEqual(
+    servers.flatMap(({ name }) => Array.from({ length: 25 }, () => name)),
+  );
+  await nothingInFlight(proxy);
+});
+
+test("a server that shuts down gracefully loses no call, before, while and after it does", async () => {
+  const held: (() => void)[] = [];
+  const leaving = await textServer({
+    unary: ({ request }, reply) => {
+      if (request === "hold") held.push(() => reply(null, "held"));
+      else reply(null, "leaving");
+    },
+  });
+  const [staying] = await echoServers("staying");
+  const proxy = await proxyToGrpc([leaving, staying]);
+  const client = clientOf(proxy);
+  const slow = sayOften(client, 10, "hold");
+  await waitUntil("calls are under way", PATIENCE_MS, () => held.length + staying.heldCount === 10);
+  const quick: Promise<string[]>[] = [];
+  const gone = new Promise<unknown>((resolve) => leaving.server.tryShutdown(resolve));
+  for (let round = 0; round < 20; round++) {
+    quick.push(sayOften(client, 10));
+    await new Promise(setImmediate);
+  }
+  const answers = (await Promise.all(quick)).flat();
+  expect(answers.filter((answer) => !["leaving", "staying"].includes(answer))).toEqual([]);
+  for (const answer of held) answer();
+  staying.release();
+  expect((await slow).toSorted()).toEqual([
+    ...Array.from({ length: 5 }, () => "held"),
+    ...Array.from({ length: 5 }, () => "staying"),
+  ]);
+  expect(await gone).toBeUndefined();
+});
+
+test("an endpoint that dies ends its calls, and the next ones go elsewhere", async () => {
+  const [a, b] = await echoServers("a", "b");
+  const proxy = await proxyToGrpc([a, b]);
+  const client = clientOf(proxy);
+  const held = sayOften(client, 2, "hold");
+  await waitUntil("both are asked", PATIENCE_MS, () => a.heldCount === 1 && b.heldCount === 1);
+  a.kill();
+  // Nobody knows whether it was carried out: only its client may repeat it.
+  const { length } = await sayOften(client, 20).then((all) => all.filter((one) => one === "b"));
+  expect(length).toBe(20);
+  b.release();
+  const [broken, whole] = (await held).toSorted();
+  expect(broken).toMatch(/^14: .*orders-0/);
+  expect(whole).toBe("b");
+  await nothingInFlight(proxy);
+});
+
+test("a stream whose endpoint dies ends with an error, and not as if it were whole", async () => {
+  const [a] = await echoServers("a");
+  const proxy = await proxyToGrpc([a]);
+  const call = clientOf(proxy).serverStream("hold");
+  expect(await once(call, "data")).toEqual(["a 1"]);
+  a.kill();
+  const [error] = (await once(call, "error")) as [{ code: status }];
+  expect(error.code).toBe(status.UNAVAILABLE);
+  await nothingInFlight(proxy);
+});

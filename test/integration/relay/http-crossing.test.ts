@@ -1,0 +1,204 @@
+import { randomBytes } from "node:crypto";
+import type { RequestListener } from "node:http";
+import { request as httpRequest, type IncomingMessage } from "node:http";
+import { connect } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { MAX_HEAD_BYTES } from "../../../src/io/http1/request-head.ts";
+import { ask, echo } from "../../support/http-client.ts";
+import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
+import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
+import { rawEndpoint } from "../../support/raw-endpoint.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** Clients and services that speak different versions of HTTP. */
+
+const PATIENCE_MS = 20_000;
+
+async function proxyTo(port: number, protocol: "http1" | "http2"): Promise<TestProxy> {
+  const proxy = await startProxy([endpointAt("orders-0", port, undefined, protocol)]);
+  onTestFinished(() => proxy.stop());
+  return proxy;
+}
+
+/** A client of HTTP/2 before a service of HTTP/1.1. */
+async function newToOld(listener: RequestListener): Promise<Http2Client> {
+  const { port, stop } = await startServer(listener);
+  onTestFinished(stop);
+  return new Http2Client(await proxyTo(port, "http1"));
+}
+
+/** An agent that takes clients of HTTP/1.1 to a service of HTTP/2. */
+async function oldToNew(listener: Parameters<typeof startHttp2Server>[0]): Promise<TestProxy> {
+  const { port } = await startHttp2Server(listener);
+  return proxyTo(port, "http2");
+}
+
+test("HTTP/2 to HTTP/1.1: the service sees a request as its own clients write it", async () => {
+  const client = await newToOld(echo);
+  const { status, body } = await client.ask({ path: "/a?b=c", headers: { cookie: "a=1; b=2" } });
+  expect(status).toBe(200);
+  const { headers, ...rest } = JSON.parse(body);
+  expect(rest).toEqual({ method: "GET", url: "/a?b=c", body: "" });
+  expect(headers).toMatchObject({
+    host: "orders.weir",
+    cookie: "a=1; b=2",
+    "x-forwarded-for": "127.0.0.1",
+  });
+  expect(Object.keys(headers).filter((name) => name.startsWith(":"))).toEqual([]);
+});
+
+test.each([
+  { body: "short", length: "5" },
+  { body: randomBytes(500_000).toString("hex"), length: "1000000" },
+  { body: randomBytes(500_000).toString("hex"), length: undefined },
+])("HTTP/2 to HTTP/1.1: a body with length $length arrives whole", async ({ body, length }) => {
+  const client = await newToOld((request, response) => void request.pipe(response));
+  const headers = length === undefined ? {} : { "content-length": length };
+  const answer = await client.ask({ method: "POST", headers, body });
+  expect(answer.status).toBe(200);
+  expect(answer.body === body).toBe(true);
+});
+
+test.each([
+  { method: "HEAD", status: 200, headers: { "content-length": "1234" } },
+  { method: "GET", status: 204, headers: {} },
+  { method: "GET", status: 304, headers: { etag: '"a"' } },
+])("HTTP/2 to HTTP/1.1: $method answered by $status has no body", async (wanted) => {
+  const client = await newToOld((_request, response) => {
+    response.writeHead(wanted.status, wanted.headers);
+    response.end();
+  });
+  const { method, status, headers } = wanted;
+  const answer = await client.ask({ method });
+  expect(answer).toMatchObject({ status, headers, body: "" });
+  // HTTP/2 has no such headers, and clients refuse an answer with them.
+  for (const name of ["connection", "keep-alive", "transfer-encoding"])
+    expect(answer.headers).not.toHaveProperty(name);
+});
+
+test("HTTP/2 to HTTP/1.1: trailers follow the body", async () => {
+  const client = await newToOld((_request, response) => {
+    response.writeHead(200, { trailer: "x-sum" });
+    response.write("text");
+    response.addTrailers({ "x-sum": "42" });
+    response.end();
+  });
+  expect(await client.ask()).toMatchObject({ body: "text", trailers: { "x-sum": "42" } });
+});
+
+test("HTTP/2 to HTTP/1.1: the largest head that a service may send arrives", async () => {
+  const value = "a".repeat(MAX_HEAD_BYTES - "HTTP/1.1 200 OK\r\nx: ".length);
+  const client = await newToOld(({ socket }) => {
+    // Its body has no length: the relay says so in a line of its own.
+    socket.end(`HTTP/1.1 200 OK\r\nx: ${value}\r\n\r\ntext`);
+  });
+  const { headers, body } = await client.ask();
+  expect(headers["x"] === value).toBe(true);
+  expect(body).toBe("text");
+});
+
+test("HTTP/2 to HTTP/1.1: an answer before the end of its request ends it", async () => {
+  // Unlike Node's server it keeps the connection, and waits for the rest.
+  const { port } = await rawEndpoint((socket, text) => {
+    if (text.endsWith("\r\n\r\n"))
+      socket.write("HTTP/1.1 413 No\r\ncontent-length: 8\r\n\r\ntoo much");
+  });
+  const settings = { requestTimeoutMs: 600_000 };
+  const proxy = await startProxy([endpointAt("orders-0", port)], { settings });
+  onTestFinished(() => proxy.stop());
+  const upload = new Http2Client(proxy).start({ method: "POST" });
+  expect(Buffer.concat(await upload.toArray()).toString()).toBe("too much");
+  await waitUntil("nothing is in flight", PATIENCE_MS, () => proxy.path.inFlight === 0);
+});
+
+test("HTTP/2 to HTTP/1.1: nothing is kept of requests that failed", async () => {
+  const client = await newToOld(({ socket }) => void socket.destroy());
+  const timers = () => process.getActiveResourcesInfo().filter((name) => name === "Timeout").length;
+  const before = timers();
+  for (let count = 0; count < 50; count++) {
+    expect((await client.ask({ method: "POST", body: "text" })).status).toBe(502);
+  }
+  expect(timers()).toBeLessThan(before + 25);
+});
+
+test("HTTP/1.1 to HTTP/2: the service sees a request as its own clients write it", async () => {
+  const proxy = await oldToNew(echoHttp2);
+  const { status, body } = await ask(proxy, {
+    path: "/a?b=c",
+    headers: { "X-Mixed-Case": "Kept As It Is", connection: "x-private", "x-private": "1" },
+  });
+  expect(status).toBe(200);
+  const { headers, ...rest } = JSON.parse(body);
+  expect(rest).toEqual({ method: "GET", url: "/a?b=c", trailers: {}, body: "" });
+  expect(headers).toMatchObject({
+    ":authority": "orders.weir",
+    ":scheme": "http",
+    "x-mixed-case": "Kept As It Is",
+    "x-forwarded-for": "127.0.0.1",
+  });
+  for (const name of ["connection", "x-private", "transfer-encoding"])
+    expect(headers).not.toHaveProperty(name);
+});
+
+test.each([
+  { body: "short", headers: {} },
+  { body: randomBytes(500_000).toString("hex"), headers: {} },
+  { body: randomBytes(500_000).toString("hex"), headers: { "transfer-encoding": "chunked" } },
+])("HTTP/1.1 to HTTP/2: a body with $headers arrives whole", async ({ body, headers }) => {
+  const proxy = await oldToNew((request, response) => void request.pipe(response));
+  const answer = await ask(proxy, { method: "POST", headers, body });
+  expect(answer.status).toBe(200);
+  expect(answer.body === body).toBe(true);
+});
+
+test.each([
+  { method: "HEAD", status: 200, headers: { "content-length": "1234" } },
+  { method: "GET", status: 204, headers: {} },
+  { method: "GET", status: 304, headers: { etag: '"a"' } },
+])("HTTP/1.1 to HTTP/2: $method answered by $status has no body", async (wanted) => {
+  const proxy = await oldToNew((_request, response) => {
+    response.writeHead(wanted.status, wanted.headers);
+    response.end();
+  });
+  const { method, status, headers } = wanted;
+  expect(await ask(proxy, { method })).toMatchObject({ status, headers, body: "" });
+});
+
+test("HTTP/1.1 to HTTP/2: trailers follow the body", async () => {
+  const proxy = await oldToNew((_request, response) => {
+    response.addTrailers({ "x-sum": "42" });
+    response.end("text");
+  });
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    const headers = { host: "orders.weir", te: "trailers" };
+    const request = httpRequest({ port: proxy.port, host: "127.0.0.1", headers, agent: false });
+    request.on("response", resolve).on("error", reject).end();
+  });
+  expect(Buffer.concat(await response.toArray()).toString()).toBe("text");
+  expect(response.trailers).toEqual({ "x-sum": "42" });
+});
+
+test("a service that speaks another version than it was registered with is told so", async () => {
+  const old = await startServer(echo);
+  onTestFinished(old.stop);
+  const grpc = { method: "POST", headers: { "content-type": "application/grpc" } };
+  const { headers } = await new Http2Client(await proxyTo(old.port, "http1")).ask(grpc);
+  expect(headers["grpc-message"]).toContain("it speaks HTTP/1.1 on this port, and no HTTP/2");
+  const { port } = await startHttp2Server(echoHttp2);
+  expect((await ask(await proxyTo(port, "http1"))).body).toContain("with protocol: grpc, or http2");
+});
+
+test("HTTP/1.1 to HTTP/2: a response before the end of its request keeps the connection", async () => {
+  const proxy = await oldToNew(({ url }, response) => void response.end(`got ${url}`));
+  const socket = connect(proxy.port, "127.0.0.1");
+  onTestFinished(() => void socket.destroy());
+  let received = "";
+  socket.on("data", (piece: Buffer) => {
+    received += piece;
+  });
+  socket.write("POST /a HTTP/1.1\r\nhost: orders.weir\r\ncontent-length: 1\r\n\r\n");
+  await waitUntil("the first is answered", PATIENCE_MS, () => received.endsWith("0\r\n\r\n"));
+  socket.write("xGET /b HTTP/1.1\r\nhost: orders.weir\r\n\r\n");
+  await waitUntil("the second is answered", PATIENCE_MS, () => received.includes("got /b"));
+  expect(received.match(/200 OK/g)).toHaveLength(2);
+});

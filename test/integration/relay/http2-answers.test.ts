@@ -1,0 +1,122 @@
+import { expect, onTestFinished, test } from "vitest";
+import {
+  DATA,
+  END_HEADERS,
+  END_STREAM,
+  HEADERS,
+  RST_STREAM,
+} from "../../../src/io/proxy/http2/frames.ts";
+import { responseBlock } from "../../../src/io/proxy/http2/response-block.ts";
+import { ask } from "../../support/http-client.ts";
+import type { Frame } from "../../support/http2-frames.ts";
+import { Http2Client } from "../../support/http2-programs.ts";
+import { endpointAt, startProxy, type TestProxy } from "../../support/proxy.ts";
+import { rawHttp2Endpoint } from "../../support/raw-http2-endpoint.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** Answers of HTTP/2 that no program of good faith gives. */
+
+const PATIENCE_MS = 20_000;
+
+type Part = Omit<Frame, "id">;
+
+function headers(fields: Readonly<Record<string, string>>, isEnd = false): Part {
+  const flags = END_HEADERS | (isEnd ? END_STREAM : 0);
+  return { type: HEADERS, flags, payload: responseBlock(Object.entries(fields)) };
+}
+
+function data(text: string, isEnd = false): Part {
+  return { type: DATA, flags: isEnd ? END_STREAM : 0, payload: Buffer.from(text) };
+}
+
+/** Soon over: some of these answers never end. */
+const settings = { requestTimeoutMs: 1_500, idleTimeoutMs: 1_500 };
+
+async function proxyTo(answer: readonly Part[]) {
+  const endpoint = await rawHttp2Endpoint(answer);
+  const orders = endpointAt("orders-0", endpoint.port, undefined, "http2");
+  const proxy = await startProxy([orders], { settings });
+  onTestFinished(() => proxy.stop());
+  return { proxy, endpoint };
+}
+
+/** The head of a RST_STREAM frame. */
+const RESET_OF_FIRST = "\0\0\x04\x03\0\0\0\0\x01";
+
+const OK = { ":status": "200" };
+
+test.each([
+  { what: "a body before its head", answer: [data("HTTP/1.1 200 OK\r\n\r\n"), headers(OK, true)] },
+  { what: "trailers only", answer: [headers({ "x-sum": "1" }, true)] },
+  {
+    what: "an answer before the answer that ends it",
+    answer: [headers({ ":status": "103" }, true)],
+  },
+  { what: "a status that is none", answer: [headers({ ":status": "2e2" }, true)] },
+  {
+    what: "a length and no body",
+    answer: [headers({ ...OK, "content-length": "5" }, true)],
+  },
+])("$what is no answer, whatever the client speaks", async ({ answer }) => {
+  const { proxy } = await proxyTo(answer);
+  expect(await ask(proxy)).toMatchObject({ status: 502 });
+  expect(await new Http2Client(proxy).ask()).toMatchObject({ status: 502 });
+  expect(proxy.path.inFlight).toBe(0);
+});
+
+test.each([
+  {
+    what: "a body that is too short, before trailers",
+    answer: [headers({ ...OK, "content-length": "5" }), data("abc"), headers({ a: "b" }, true)],
+  },
+  {
+    what: "a body that is too short",
+    answer: [headers({ ...OK, "content-length": "5" }), data("abc", true)],
+  },
+  {
+    what: "trailers before the end",
+    answer: [headers(OK), data("abc"), headers({ a: "b" }), data("def", true)],
+  },
+  {
+    what: "a second head",
+    answer: [headers(OK), data("abc"), headers(OK, true)],
+  },
+])("$what is not taken for a whole answer, whatever the client speaks", async ({ answer }) => {
+  const { proxy } = await proxyTo(answer);
+  const isWhole = ({ status }: { readonly status: number }) => status === 200;
+  const isBroken = () => false;
+  expect(await ask(proxy).then(isWhole, isBroken)).toBe(false);
+  expect(await new Http2Client(proxy).ask().then(isWhole, isBroken)).toBe(false);
+  await waitUntil("nothing is in flight", PATIENCE_MS, () => proxy.path.inFlight === 0);
+});
+
+test.each([
+  { what: "a body", answer: [headers({ ...OK, "content-length": "5" }), data("hello")] },
+  { what: "no body", answer: [headers({ ...OK, "content-length": "0" })] },
+  { what: "a body without a length", answer: [headers(OK), data("hello")] },
+])("a stream with $what that the endpoint leaves open is closed", async ({ answer }) => {
+  const { proxy, endpoint } = await proxyTo(answer);
+  await ask(proxy).catch(() => undefined);
+  const isClosed = () => endpoint.received.includes(RESET_OF_FIRST);
+  await waitUntil("the endpoint is told", PATIENCE_MS, isClosed);
+  expect(proxy.path.inFlight).toBe(0);
+});
+
+const CALM = Buffer.from([0, 0, 0, 11]);
+
+test.each([
+  { what: "holds as much as it will", answer: [{ type: RST_STREAM, flags: 0, payload: CALM }] },
+  { what: "says nothing any more", answer: [] },
+])("an endpoint that $what is asked on another connection", async ({ answer }) => {
+  const askOnce = [
+    (proxy: TestProxy) => ask(proxy, { method: "POST" }),
+    (proxy: TestProxy) => new Http2Client(proxy).ask({ method: "POST" }),
+  ];
+  for (const once of askOnce) {
+    const { proxy, endpoint } = await proxyTo(answer);
+    for (let count = 0; count < 3; count++) {
+      expect((await once(proxy)).status).toBeGreaterThanOrEqual(502);
+    }
+    expect(endpoint.connectionCount).toBe(3);
+  }
+});

@@ -1,0 +1,266 @@
+import { once } from "node:events";
+import {
+  type ClientHttp2Stream,
+  constants,
+  type Http2ServerRequest,
+  type Http2ServerResponse,
+} from "node:http2";
+import { setTimeout as delay } from "node:timers/promises";
+import { Metadata } from "@grpc/grpc-js";
+import { expect, onTestFinished, test } from "vitest";
+import { ECHO_METHODS, echoServers } from "../../support/echo-server.ts";
+import { ask } from "../../support/http-client.ts";
+import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
+import { endpointAt, startProxy, type TestProxy } from "../../support/proxy.ts";
+import { rawHttp2Endpoint } from "../../support/raw-http2-endpoint.ts";
+import { clientOf, proxyToGrpc } from "../../support/relayed-grpc.ts";
+import { textServer } from "../../support/text-server.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** Many clients share the agent's connections to an endpoint, and must not feel each other. */
+
+const PATIENCE_MS = 20_000;
+
+/** More than any window: somebody has to wait for the reader. */
+const LONG = "x".repeat(16 * 1024 * 1024);
+
+async function proxyTo(
+  listener: (request: Http2ServerRequest, response: Http2ServerResponse) => void,
+): Promise<TestProxy> {
+  const { port } = await startHttp2Server(listener);
+  const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
+  onTestFinished(() => proxy.stop());
+  return proxy;
+}
+
+test("a client that reads slowly holds back no other client", async () => {
+  const proxy = await proxyTo((request, response) => {
+    response.end(request.url === "/long" ? LONG : LONG.slice(0, 300_000));
+  });
+  const slow = Array.from({ length: 10 }, () => new Http2Client(proxy).start({ path: "/long" }));
+  for (const stream of slow) stream.end();
+  await Promise.all(slow.map((stream) => once(stream, "response")));
+  const client = new Http2Client(proxy);
+  for (let count = 0; count < 20; count++) expect((await client.ask()).body.length).toBe(300_000);
+  for (const stream of slow) {
+    const bytes = Buffer.concat(await stream.toArray());
+    expect(bytes.length).toBe(LONG.length);
+  }
+});
+
+test("a body that its service does not read holds back no other one", async () => {
+  const waiting: Http2ServerRequest[] = [];
+  const proxy = await proxyTo((request, response) => {
+    if (request.url === "/long") waiting.push(request);
+    else request.resume();
+    request.on("end", () => response.end("all of it"));
+  });
+  const slow = Array.from({ length: 10 }, () =>
+    new Http2Client(proxy).ask({ method: "POST", path: "/long", body: LONG }),
+  );
+  await waitUntil("all have begun", PATIENCE_MS, () => waiting.length === slow.length);
+  const client = new Http2Client(proxy);
+  for (let count = 0; count < 20; count++) {
+    const answer = await client.ask({ method: "POST", body: LONG.slice(0, 300_000) });
+    expect(answer.body).toBe("all of it");
+  }
+  for (const request of waiting) request.resume();
+  expect((await Promise.all(slow)).map(({ body }) => body)).toEqual(slow.map(() => "all of it"));
+});
+
+test("a client that leaves in the middle of its answer takes nothing from the others", async () => {
+  const proxy = await proxyTo((_request, response) => response.end(LONG));
+  for (let count = 0; count < 50; count++) {
+    const client = new Http2Client(proxy);
+    const stream = client.start();
+    stream.on("error", () => undefined);
+    stream.end();
+    await once(stream, "response");
+    // By turns: it gives the answer up, or goes away altogether.
+    if (count % 2 === 0) stream.close(constants.NGHTTP2_CANCEL);
+    else client.session.destroy();
+  }
+  expect((await new Http2Client(proxy).ask()).body.length).toBe(LONG.length);
+  await waitUntil("nothing is in flight", PATIENCE_MS, () => proxy.path.inFlight === 0);
+});
+
+test.each([
+  { connection: "a new", isWarm: false },
+  { connection: "a known", isWarm: true },
+])("on $connection connection a server gets no more calls than it takes at a time", async (way) => {
+  const held: (() => void)[] = [];
+  const server = await textServer(
+    {
+      unary: ({ request }, reply) => {
+        if (request === "hold") held.push(() => reply(null, "held"));
+        else reply(null, "done");
+      },
+    },
+    { "grpc.max_concurrent_streams": 2 },
+  );
+  const client = clientOf(await proxyToGrpc([server]));
+  if (way.isWarm) await client.say();
+  let isOver = false;
+  const answers = Promise.all(Array.from({ length: 20 }, () => client.say("hold"))).finally(() => {
+    isOver = true;
+  });
+  await waitUntil("all are answered", PATIENCE_MS, () => {
+    for (const answer of held.splice(0)) answer();
+    return isOver;
+  });
+  expect(await answers).toEqual(Array.from({ length: 20 }, () => "held"));
+});
+
+test("headers that need more than one frame arrive", async () => {
+  let received = "";
+  const server = await textServer({
+    unary: ({ metadata }, reply) => {
+      received = String(metadata.get("long"));
+      const trailing = new Metadata();
+      trailing.set("long", received);
+      reply(null, "done", trailing);
+    },
+  });
+  const { client } = clientOf(await proxyToGrpc([server]));
+  const { path, requestSerialize, responseDeserialize } = ECHO_METHODS.unary;
+  const metadata = new Metadata();
+  const text = "0123456789".repeat(2_500);
+  metadata.set("long", text);
+  const call = client.makeUnaryRequest(
+    path,
+    requestSerialize,
+    responseDeserialize,
+    "hello",
+    metadata,
+    () => undefined,
+  );
+  const [status] = await once(call, "status");
+  expect(status.code).toBe(0);
+  expect(received).toBe(text);
+  expect(String(status.metadata.get("long"))).toBe(text);
+});
+
+test("a call without a deadline may take longer than a request", async () => {
+  const server = await textServer({
+    clientStream: (_call, reply) => void delay(300).then(() => reply(null, "done")),
+  });
+  const proxy = await proxyToGrpc([server], { settings: { requestTimeoutMs: 50 } });
+  expect(await clientOf(proxy).clientStream(["hello"])).toBe("done");
+});
+
+test("an agent that hands its port over fails no call", async () => {
+  const [a] = await echoServers("a");
+  const listen = { takeOver: true };
+  const old = await proxyToGrpc([a], listen);
+  const client = clientOf(old);
+  const held = Array.from({ length: 5 }, () => client.say("hold"));
+  await waitUntil("calls are under way", PATIENCE_MS, () => a.heldCount === 5);
+  await proxyToGrpc([a], { ...listen, listen: old.address });
+  const stopped = old.listener.stop(PATIENCE_MS);
+  const answers: string[] = [];
+  for (let round = 0; round < 50; round++) answers.push(await client.say());
+  expect(answers.filter((answer) => answer !== "a")).toEqual([]);
+  a.release();
+  expect(await Promise.all(held)).toEqual(held.map(() => "a"));
+  await stopped;
+});
+
+test("a client that reads none of its answers is refused more of them, until it does", async () => {
+  const answer = "x".repeat(60_000);
+  const proxy = await proxyTo((_request, response) => void response.end(answer));
+  const client = new Http2Client(proxy, { initialWindowSize: 0 });
+  const unread: ClientHttp2Stream[] = [];
+  let isRefused = false;
+  while (!isRefused && unread.length < 2_000) {
+    const streams = Array.from({ length: 50 }, () => client.start());
+    for (const stream of streams) stream.on("error", () => undefined).end();
+    const begun = await Promise.all(
+      streams.map((stream) =>
+        once(stream, "response").then(
+          () => true,
+          () => false,
+        ),
+      ),
+    );
+    unread.push(...streams.filter((_stream, index) => begun[index]));
+    isRefused = begun.includes(false);
+  }
+  expect(isRefused).toBe(true);
+  client.session.settings({ initialWindowSize: 1_000_000 });
+  for (const stream of unread) {
+    expect(Buffer.concat(await stream.toArray())).toHaveLength(answer.length);
+  }
+  expect((await client.ask()).status).toBe(200);
+});
+
+test("a head above the instance's own limit is not sent, whatever the client speaks", async () => {
+  const { port, sessions } = await startHttp2Server(echoHttp2, { maxHeaderListSize: 8_192 });
+  const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
+  onTestFinished(() => proxy.stop());
+  const client = new Http2Client(proxy);
+  const large = { headers: { large: "x".repeat(9_000) } };
+  for (const { status, body } of [await client.ask(large), await ask(proxy, large)]) {
+    expect(status).toBe(431);
+    expect(body).toContain("it accepts 8192 bytes of headers");
+  }
+  expect((await client.ask({ headers: { large: "x".repeat(7_000) } })).status).toBe(200);
+  expect(sessions.size).toBe(1);
+  expect(proxy.service.stats.failed).toBe(0);
+});
+
+test("a client that cancels thousands of requests ends no stream of another one", async () => {
+  let count = 0;
+  const proxy = await proxyTo((request, response) => {
+    count++;
+    if (request.method === "POST") echoHttp2(request, response);
+  });
+  const other = new Http2Client(proxy).start({ method: "POST" });
+  other.write("still ");
+  // Node's server closes a connection after 1,000 resets.
+  for (let round = 0; round < 25; round++) {
+    const client = new Http2Client(proxy);
+    for (let at = 0; at < 50; at++) client.start().on("error", () => undefined);
+    await waitUntil("all have arrived", PATIENCE_MS, () => count === 1 + 50 * (round + 1));
+    client.session.destroy();
+  }
+  other.end("here");
+  expect(Buffer.concat(await other.toArray()).toString()).toContain("still here");
+});
+
+test("a frozen instance ends the calls of a client with keepalive, and no others", async () => {
+  const endpoint = await rawHttp2Endpoint([]);
+  const orders = endpointAt("orders-0", endpoint.port, undefined, "grpc");
+  const proxy = await startProxy([orders], { settings: { idleTimeoutMs: 300_000 } });
+  onTestFinished(() => proxy.stop());
+  const patient = clientOf(proxy).say();
+  const pinging = clientOf(proxy, { "grpc.keepalive_time_ms": 20 }).say();
+  await waitUntil("both have arrived", PATIENCE_MS, () => proxy.service.stats.inFlight === 2);
+  const target = proxy.service.targetOf(orders, "grpc");
+  const pool = target && proxy.pools.http2.poolFor(target);
+  // Each sweep is a second.
+  await waitUntil("one has ended", PATIENCE_MS, () => {
+    pool?.sweep();
+    return proxy.service.stats.inFlight < 2;
+  });
+  expect(await pinging).toMatch(/^14: .*did not answer a keepalive probe/);
+  expect(proxy.service.stats.inFlight).toBe(1);
+  for (let seconds = 0; seconds < 300; seconds++) pool?.sweep();
+  expect(await patient).toMatch(/^14: .*did not answer a keepalive probe/);
+});
+
+test("a silent instance that answers probes keeps its calls", async () => {
+  const { port, sessions } = await startHttp2Server(() => undefined);
+  const orders = endpointAt("orders-0", port, undefined, "grpc");
+  const proxy = await startProxy([orders]);
+  onTestFinished(() => proxy.stop());
+  void clientOf(proxy, { "grpc.keepalive_time_ms": 20 }).say();
+  await waitUntil("it is connected", PATIENCE_MS, () => sessions.size === 1);
+  let probeCount = 0;
+  for (const session of sessions) session.on("remoteSettings", () => probeCount++);
+  const target = proxy.service.targetOf(orders, "grpc");
+  await waitUntil("a minute has passed", PATIENCE_MS, () => {
+    if (target !== undefined) proxy.pools.http2.poolFor(target).sweep();
+    return probeCount >= 10;
+  });
+  expect(proxy.service.stats).toMatchObject({ inFlight: 1, failed: 0 });
+});

@@ -1,0 +1,199 @@
+import { connect, type Socket } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { openListenerSecurity } from "../../../src/io/listener-security.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { quietLog } from "../../support/control-plane.ts";
+import { endpointAt, sendRaw, startProxy, type TestProxyOptions } from "../../support/proxy.ts";
+import { always, rawEndpoint } from "../../support/raw-endpoint.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+async function proxyTo(port: number, options?: TestProxyOptions) {
+  const proxy = await startProxy([endpointAt("orders-0", port)], options);
+  onTestFinished(() => proxy.stop());
+  return proxy;
+}
+
+/** A client that keeps what it gets; it reads nothing while it is paused. */
+function client(port: number, allowHalfOpen = false): { socket: Socket; received: () => string } {
+  const socket = connect({ port, host: "127.0.0.1", allowHalfOpen });
+  let text = "";
+  socket.on("error", () => {});
+  socket.on("data", (bytes: Buffer) => {
+    text += bytes.toString("latin1");
+  });
+  onTestFinished(() => void socket.destroy());
+  return { socket, received: () => text };
+}
+
+const closed = (socket: Socket) => new Promise((resolve) => socket.once("close", resolve));
+
+const HOST = "Host: orders.weir\r\n";
+const GET = `GET / HTTP/1.1\r\n${HOST}\r\n`;
+const OK = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
+
+test("a client that leaves while it waits leaves no connection behind", async () => {
+  const endpoint = await rawEndpoint((socket) => socket.on("end", () => socket.end()));
+  const proxy = await proxyTo(endpoint.port);
+  const { socket } = client(proxy.port, true);
+  socket.end(GET);
+  // Its half of the connection is still open: only the agent can end this.
+  await closed(socket.resume().once("end", () => socket.destroy()));
+  await expect.poll(() => proxy.path.inFlight).toBe(0);
+});
+
+test("requests that a client sent before it closed its side are all answered", async () => {
+  const endpoint = await rawEndpoint(always(OK));
+  const proxy = await proxyTo(endpoint.port);
+  const { socket, received } = client(proxy.port, true);
+  socket.end(GET + GET + GET);
+  await closed(socket.once("end", () => socket.destroy()));
+  expect(received().match(/HTTP\/1\.1 200/g)).toHaveLength(3);
+});
+
+test("what comes behind an early answer reaches no client", async () => {
+  const endpoint = await rawEndpoint((socket, text) => {
+    if (!text.endsWith("half")) return;
+    socket.write(OK);
+    setTimeout(() => socket.end("HTTP/1.1 408 Request Timeout\r\nContent-Length: 0\r\n\r\n"), 30);
+  });
+  const proxy = await proxyTo(endpoint.port);
+  const { socket, received } = client(proxy.port);
+  socket.write(`POST / HTTP/1.1\r\n${HOST}Content-Length: 10\r\n\r\nhalf`);
+  await closed(socket);
+  expect(received()).toMatch(/^HTTP\/1\.1 200 OK/);
+  expect(received()).not.toContain("408");
+});
+
+test("an endpoint that refuses an upload and closes is heard", async () => {
+  const endpoint = await rawEndpoint((socket) => {
+    socket.pause();
+    socket.end("HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: 3\r\n\r\nbig");
+    setTimeout(() => socket.destroy(), 20);
+  });
+  const proxy = await proxyTo(endpoint.port);
+  for (let i = 0; i < 5; i++) {
+    const { socket, received } = client(proxy.port);
+    socket.write(`POST / HTTP/1.1\r\n${HOST}Content-Length: 20000000\r\n\r\n`);
+    const sending = setInterval(() => socket.writable && socket.write("x".repeat(200_000)), 1);
+    await expect.poll(received).toMatch(/^HTTP\/1\.1 413 Too Large[\s\S]*big$/);
+    clearInterval(sending);
+    socket.destroy();
+  }
+  expect(proxy.service.stats.failed).toBe(0);
+});
+
+test("a slow client gets the end of an answer that closes the connection", async () => {
+  const body = "x".repeat(8_000_000);
+  const endpoint = await rawEndpoint(
+    always(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`),
+  );
+  const proxy = await proxyTo(endpoint.port);
+  const { socket, received } = client(proxy.port);
+  socket.once("data", () => {
+    socket.pause();
+    setTimeout(() => socket.resume(), 2_500);
+  });
+  socket.write(`GET / HTTP/1.1\r\n${HOST}Connection: close\r\n\r\n`);
+  await closed(socket);
+  expect(received().endsWith(body)).toBe(true);
+});
+
+test("a connection that waited for a slow client serves the next one", async () => {
+  const body = "x".repeat(8_000_000);
+  const endpoint = await rawEndpoint((socket, text) => {
+    if (text.endsWith("half")) {
+      socket.write(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+    } else if (text.endsWith("\r\n\r\n")) socket.write(OK);
+  });
+  const proxy = await proxyTo(endpoint.port, { settings: { requestTimeoutMs: 2_000 } });
+  const slow = client(proxy.port);
+  slow.socket.write(`POST / HTTP/1.1\r\n${HOST}Content-Length: 8\r\n\r\nhalf`);
+  await new Promise((resolve) => slow.socket.once("data", resolve));
+  slow.socket.pause();
+  slow.socket.write("rest");
+  setTimeout(() => slow.socket.resume(), 50);
+  await expect.poll(() => slow.received().endsWith(body)).toBe(true);
+  const answer = await sendRaw(
+    proxy.port,
+    GET.replace("\r\n\r\n", "\r\nConnection: close\r\n\r\n"),
+  );
+  expect(answer).toMatch(/^HTTP\/1\.1 200 OK/);
+});
+
+test("a tunnel goes on when its client reads again, and breaks when its endpoint does", async () => {
+  const bytes = 20_000_000;
+  const endpoint = await rawEndpoint((socket, text) => {
+    if (text.endsWith("\r\n\r\n")) {
+      socket.write("HTTP/1.1 101 Switching\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n");
+      socket.write("y".repeat(bytes));
+    } else socket.resetAndDestroy();
+  });
+  const proxy = await proxyTo(endpoint.port);
+  const { socket, received } = client(proxy.port);
+  const broke = new Promise<Error>((resolve) => socket.once("error", resolve));
+  socket.write(`GET / HTTP/1.1\r\n${HOST}Connection: Upgrade\r\nUpgrade: x\r\n\r\n`);
+  await new Promise((resolve) => socket.once("data", resolve));
+  socket.pause();
+  setTimeout(() => socket.resume(), 300);
+  await expect.poll(() => received().length).toBeGreaterThan(bytes);
+  socket.write("break");
+  expect((await broke).message).toContain("ECONNRESET");
+  await expect.poll(() => proxy.path.inFlight).toBe(0);
+});
+
+test("a listener with TLS ends although a client never shook hands", async () => {
+  const { cert, key } = new TestCa(scratchFolder()).issue();
+  const security = openListenerSecurity({ tls: { cert, key } }, systemClock, quietLog);
+  onTestFinished(() => security.stop());
+  const proxy = await proxyTo(1, { listener: { security } });
+  const { socket } = client(proxy.port);
+  await new Promise((resolve) => socket.once("connect", resolve));
+  await proxy.listener.stop(100);
+});
+
+test.each([
+  { what: "OPTIONS *", request: `OPTIONS * HTTP/1.1\r\n${HOST}`, sent: OK, got: OK.slice(0, 15) },
+  {
+    what: "the protocol that a 426 asks for",
+    request: `GET / HTTP/1.1\r\n${HOST}`,
+    sent: "HTTP/1.1 426 Upgrade\r\nUpgrade: x/2\r\nConnection: upgrade\r\nContent-Length: 0\r\n\r\n",
+    got: "upgrade: x/2",
+  },
+])("$what passes", async ({ request, sent, got }) => {
+  const endpoint = await rawEndpoint(always(sent));
+  const proxy = await proxyTo(endpoint.port);
+  const received = await sendRaw(proxy.port, `${request}Connection: close\r\n\r\n`);
+  expect(received).toContain(got);
+  expect(endpoint.received.split("\r\n")[0]).toBe(request.split("\r\n")[0]);
+});
+
+test("an endpoint that closes behind every answer gets each request on a connection of its own", async () => {
+  const endpoint = await rawEndpoint((socket, text) => {
+    if (text.endsWith("once")) socket.end(OK);
+  });
+  const proxy = await proxyTo(endpoint.port);
+  const post = `POST / HTTP/1.1\r\n${HOST}Content-Length: 4\r\n`;
+  const statuses: string[] = [];
+  for (let i = 0; i < 20; i++) {
+    statuses.push((await sendRaw(proxy.port, `${post}Connection: close\r\n\r\nonce`)).slice(9, 12));
+  }
+  // The first end tells the agent; before that one request may meet it.
+  expect(statuses.slice(2).every((status) => status === "200")).toBe(true);
+});
+
+test("a POST that meets the end of a kept connection is asked again by its client, not by the agent", async () => {
+  const endpoint = await rawEndpoint((socket, text) => {
+    if (text.endsWith("first")) socket.write(OK);
+    else if (text.endsWith("again")) socket.resetAndDestroy();
+  });
+  const proxy = await proxyTo(endpoint.port);
+  const { socket, received } = client(proxy.port);
+  const post = `POST / HTTP/1.1\r\n${HOST}Content-Length: 5\r\n\r\n`;
+  socket.write(`${post}first`);
+  await expect.poll(received).toMatch(/ok$/);
+  socket.write(`${post}again`);
+  await closed(socket);
+  expect(received().match(/HTTP\/1\.1/g)).toHaveLength(1);
+  expect(endpoint.received.match(/again/g)).toHaveLength(1);
+});

@@ -1,0 +1,104 @@
+import { connect, type Socket } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import type { ServiceSettings } from "../../../src/data-plane/upstream/upstream-service.ts";
+import { ask } from "../../support/http-client.ts";
+import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
+
+async function proxyTo(
+  listener: Parameters<typeof startServer>[0],
+  settings: Partial<ServiceSettings>,
+): Promise<TestProxy> {
+  const server = await startServer(listener);
+  onTestFinished(() => server.stop());
+  const proxy = await startProxy([endpointAt("orders-0", server.port)], { settings });
+  onTestFinished(() => proxy.stop());
+  return proxy;
+}
+
+const HEAD = "POST / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n";
+
+/** Sends pieces at a steady pace, and resolves with the answer. */
+function drip(proxy: TestProxy, bytes: number, piece: string, everyMs: number): Promise<string> {
+  const socket: Socket = connect(proxy.port, "127.0.0.1").setEncoding("latin1");
+  let received = "";
+  let left = bytes;
+  socket.write(`${HEAD}Content-Length: ${bytes}\r\n\r\n`);
+  const timer = setInterval(() => {
+    if (left > 0 && socket.writable) socket.write(piece);
+    left -= piece.length;
+  }, everyMs);
+  return new Promise((resolve, reject) => {
+    socket.on("data", (text: string) => {
+      received += text;
+    });
+    socket.on("error", reject);
+    socket.on("close", () => {
+      clearInterval(timer);
+      resolve(received);
+    });
+  });
+}
+
+test("an upload that moves on may take longer than a request, however short it is", async () => {
+  const listener: Parameters<typeof startServer>[0] = (request, response) => {
+    let bytes = 0;
+    request.on("data", (chunk: Buffer) => {
+      bytes += chunk.length;
+    });
+    request.on("end", () => response.end(`got ${bytes}`));
+  };
+  const proxy = await proxyTo(listener, { requestTimeoutMs: 1_000 });
+  expect(await drip(proxy, 30_000, "x".repeat(500), 30)).toMatch(/got 30000$/);
+});
+
+test("an upload that drips ends, and is not the endpoint's failure", async () => {
+  const proxy = await proxyTo((request) => request.resume(), { requestTimeoutMs: 100 });
+  expect(await drip(proxy, 5_000, "x", 20)).toMatch(/^HTTP\/1\.1 408 /);
+  expect(proxy.service.stats).toMatchObject({ failed: 0, cancelled: 1 });
+});
+
+test("a request that finds all connections in use is told so, and others wait for their turn", async () => {
+  const waiting: (() => void)[] = [];
+  const proxy = await proxyTo((_request, response) => waiting.push(() => response.end("late")), {
+    maxConnectionsPerEndpoint: 1,
+    connectTimeoutMs: 1_000,
+    retryAttempts: 0,
+  });
+  const first = ask(proxy);
+  await expect.poll(() => waiting.length).toBe(1);
+  const { status, headers, body } = await ask(proxy);
+  expect(status).toBe(503);
+  expect(headers["x-weir-reason"]).toBe("UO");
+  expect(body).toContain("pool.maxConnectionsPerEndpoint");
+  const third = ask(proxy);
+  for (const answer of waiting.splice(0)) answer();
+  expect((await first).body).toBe("late");
+  await expect.poll(() => waiting.length).toBe(1);
+  for (const answer of waiting.splice(0)) answer();
+  expect((await third).body).toBe("late");
+});
+
+test("an answer that stops in the middle breaks off", async () => {
+  const proxy = await proxyTo(
+    (_request, response) => {
+      response.writeHead(200, { "content-length": "1000000" });
+      response.write("x".repeat(50_000));
+    },
+    { idleTimeoutMs: 100 },
+  );
+  await expect(ask(proxy)).rejects.toThrow("aborted");
+  expect(proxy.accessLines).toContainEqual(expect.objectContaining({ flags: "UR", status: 200 }));
+  await expect.poll(() => proxy.path.inFlight).toBe(0);
+});
+
+test("a short answer that comes slowly comes whole", async () => {
+  const proxy = await proxyTo(
+    (_request, response) => {
+      response.writeHead(200, { "content-length": "10" });
+      response.write("first");
+      setTimeout(() => response.end("later"), 1_500);
+    },
+    { requestTimeoutMs: 1_000 },
+  );
+  expect((await ask(proxy)).body).toBe("firstlater");
+});

@@ -1,0 +1,211 @@
+import { once } from "node:events";
+import type { Socket } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { nothingIsLeft } from "../../support/nothing-left.ts";
+import {
+  closedPort,
+  endpointAt,
+  startProxy,
+  type TestProxy,
+  type TestProxyOptions,
+} from "../../support/proxy.ts";
+import { openEntrance } from "../../support/tcp-entrance.ts";
+import { allOf, echo, tcpService, textOf } from "../../support/tcp-service.ts";
+
+/** More than all buffers on the way. */
+const MANY_BYTES = 10 * 1024 * 1024;
+
+test("connections go where the fewest are open, and what is refused goes elsewhere", async () => {
+  const services = [await tcpService(greet), await tcpService(greet)];
+  const proxy = await proxyTo([await closedPort(), ...services.map(({ port }) => port)]);
+  const { open } = await openEntrance(proxy);
+  const sockets: Socket[] = [];
+  for (let i = 0; i < 6; i++) {
+    const socket = open();
+    sockets.push(socket);
+    await textOf(socket, "ready");
+  }
+  for (const { sockets: opened } of services) expect(opened.size).toBeGreaterThanOrEqual(2);
+  for (const socket of sockets) socket.end();
+  await nothingIsLeft(proxy);
+  for (const { sockets: opened } of services) expect(opened.size).toBe(0);
+  expect(proxy.accessLines).toContainEqual(
+    expect.objectContaining({ host: "orders.default.weir", service: "default/orders", status: 0 }),
+  );
+});
+
+test.each([
+  { when: "no instance is there", ports: async () => [], says: "has no endpoints" },
+  {
+    when: "no instance accepts",
+    ports: async () => [await closedPort(), await closedPort()],
+    says: "ECONNREFUSED",
+  },
+])("a client is cut off when $when, and the log says why", async ({ ports, says }) => {
+  const proxy = await proxyTo(await ports());
+  const { open, warnings } = await openEntrance(proxy);
+  for (let i = 0; i < 2; i++) await expect(allOf(open())).rejects.toThrow("ECONNRESET");
+  // Once: nobody reads thousands of lines.
+  expect(warnings).toEqual([expect.objectContaining({ why: expect.stringContaining(says) })]);
+  await nothingIsLeft(proxy);
+});
+
+test("each side may end first, and hears the rest of the other", async () => {
+  const answering = await tcpService((socket) => {
+    allOf(socket).then((all) => socket.end(`heard ${all}`), raise);
+  });
+  const telling = await tcpService((socket) => {
+    socket.end("bye");
+    allOf(socket).then((all) => heard.push(String(all)), raise);
+  });
+  const heard: string[] = [];
+  const first = (await openEntrance(await proxyTo([answering.port]))).open();
+  first.end("question");
+  expect(String(await allOf(first))).toBe("heard question");
+  const proxy = await proxyTo([telling.port]);
+  const second = (await openEntrance(proxy)).open();
+  expect(String(await allOf(second))).toBe("bye");
+  second.end("late");
+  await expect.poll(() => heard).toEqual(["late"]);
+  await nothingIsLeft(proxy);
+});
+
+test("an instance that dies in the middle is a failure for its client, and none elsewhere", async () => {
+  const service = await tcpService(greet);
+  const proxy = await proxyTo([service.port]);
+  const socket = (await openEntrance(proxy)).open();
+  await textOf(socket, "ready");
+  const ended = allOf(socket);
+  for (const open of service.sockets) open.resetAndDestroy();
+  await expect(ended).rejects.toThrow("ECONNRESET");
+  await nothingIsLeft(proxy);
+  expect(service.acceptedCount).toBe(1);
+  expect(proxy.accessLines).toEqual([expect.objectContaining({ flags: "UR", attempts: 1 })]);
+});
+
+test("an instance hears that its client broke off", async () => {
+  const endings: string[] = [];
+  const service = await tcpService((socket) => {
+    greet(socket);
+    socket.on("error", ({ message }) => endings.push(message));
+  });
+  const proxy = await proxyTo([service.port]);
+  const socket = (await openEntrance(proxy)).open();
+  await textOf(socket, "ready");
+  socket.resetAndDestroy();
+  await expect.poll(() => endings).toEqual([expect.stringContaining("ECONNRESET")]);
+  await nothingIsLeft(proxy);
+});
+
+test("10 MB each way wait for slow readers", async () => {
+  const bytes = Buffer.alloc(MANY_BYTES, "0123456789");
+  const received: Buffer[] = [];
+  const service = await tcpService((socket) => {
+    socket.end(bytes);
+    readSlowly(socket).then((all) => received.push(all), raise);
+  });
+  const proxy = await proxyTo([service.port]);
+  const socket = (await openEntrance(proxy)).open();
+  socket.end(bytes);
+  const answer = await readSlowly(socket);
+  await expect.poll(() => received.length).toBe(1);
+  for (const all of [answer, ...received]) expect(all.equals(bytes)).toBe(true);
+  await nothingIsLeft(proxy);
+});
+
+test("a connection outlives its instance's place in the mesh", async () => {
+  const service = await tcpService(echo);
+  const proxy = await proxyTo([service.port]);
+  const socket = (await openEntrance(proxy)).open();
+  socket.write("before");
+  await textOf(socket, "before");
+  proxy.service.update([]);
+  proxy.retire("orders-0");
+  socket.write("after");
+  await textOf(socket, "after");
+  expect(proxy.service.inFlightOf("orders-0", "orders-0-run")).toBe(1);
+  socket.end();
+  await nothingIsLeft(proxy);
+});
+
+test("an instance gets no more connections than it may have", async () => {
+  const service = await tcpService(greet);
+  const proxy = await proxyTo([service.port], { settings: { maxConnectionsPerEndpoint: 1 } });
+  const { open, warnings } = await openEntrance(proxy);
+  const first = open();
+  await textOf(first, "ready");
+  await expect(allOf(open())).rejects.toThrow("ECONNRESET");
+  expect(warnings).toEqual([
+    expect.objectContaining({ why: expect.stringContaining("maxConnectionsPerEndpoint") }),
+  ]);
+  first.end();
+  await nothingIsLeft(proxy);
+  await textOf(open(), "ready");
+});
+
+test("who stops closes the port at once, and lets connections end", async () => {
+  const proxy = await proxyTo([(await tcpService(echo)).port]);
+  const entrance = await openEntrance(proxy);
+  const socket = entrance.open();
+  socket.write("1");
+  await textOf(socket, "1");
+  const stopped = entrance.listener.stop(60_000);
+  await expect(allOf(entrance.open())).rejects.toThrow("ECONNREFUSED");
+  socket.write("2");
+  await textOf(socket, "2");
+  socket.end();
+  await stopped;
+});
+
+test("who stops cuts what does not end", async () => {
+  const proxy = await proxyTo([(await tcpService(greet)).port]);
+  const entrance = await openEntrance(proxy);
+  const socket = entrance.open();
+  await textOf(socket, "ready");
+  const closed = once(socket, "close");
+  await entrance.listener.stop(1);
+  socket.end();
+  await closed;
+  await nothingIsLeft(proxy);
+});
+
+test.runIf(process.platform === "linux")("a successor takes the port over", async () => {
+  const old = await openEntrance(await proxyTo([(await tcpService(greet)).port]));
+  const proxy = await proxyTo([(await tcpService(greet)).port]);
+  const listen = `127.0.0.1:${old.port}`;
+  await expect(openEntrance(proxy, { listen })).rejects.toThrow("another process holds it");
+  const successor = await openEntrance(proxy, { listen }, true);
+  await old.listener.stop(0);
+  await textOf(successor.open(), "ready");
+  expect(proxy.path.inFlight).toBe(1);
+});
+
+function greet(socket: Socket): void {
+  socket.write("ready");
+  socket.resume();
+  socket.on("end", () => socket.end());
+}
+
+/** Pauses after each piece, so that everything before it fills up. */
+function readSlowly(socket: Socket): Promise<Buffer> {
+  socket.on("data", () => {
+    socket.pause();
+    setTimeout(() => socket.resume(), 1);
+  });
+  return allOf(socket);
+}
+
+async function proxyTo(
+  ports: readonly number[],
+  options: TestProxyOptions = {},
+): Promise<TestProxy> {
+  const endpoints = ports.map((port, i) => endpointAt(`orders-${i}`, port, undefined, "tcp"));
+  const settings = { policy: "least_request", ...options.settings } as const;
+  const proxy = await startProxy(endpoints, { ...options, settings });
+  onTestFinished(proxy.stop);
+  return proxy;
+}
+
+function raise(error: unknown): never {
+  throw error;
+}

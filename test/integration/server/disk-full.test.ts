@@ -1,0 +1,83 @@
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { canMount, SmallDisk } from "../../support/small-disk.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+/** Only ends a wait for what never comes. */
+const LIMIT_MS = 20_000;
+
+async function weir(...args: string[]): Promise<{ code: number | string; said: string }> {
+  const process = new WeirProcess(args);
+  const code = await process.exited;
+  return { code, said: `${process.stdout}${process.stderr}` };
+}
+
+async function aServer(stateDir: string): Promise<{ process: WeirProcess; at: string[] }> {
+  const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
+  const process = new WeirProcess(["server", ...ports, "--state-dir", stateDir]);
+  onTestFinished(async () => {
+    await process.end("SIGKILL");
+  });
+  const [, address = ""] = await process.line(/gRPC API +(\S+)/);
+  return { process, at: ["--server", address] };
+}
+
+async function idsAt(at: readonly string[]): Promise<string[]> {
+  const { said } = await weir("endpoints", "orders", ...at, "-o", "json");
+  const { endpoints } = JSON.parse(said) as { endpoints: { id: string }[] };
+  return endpoints.map(({ id }) => id).sort();
+}
+
+test.skipIf(!canMount())(
+  "a server whose disk is full serves on, says so, damages nothing, and goes on when there is room",
+  async () => {
+    const disk = join(scratchFolder(), "disk");
+    const small = new SmallDisk(disk);
+    onTestFinished(() => small.unmount());
+    const stateDir = join(disk, "state");
+    const { process, at } = await aServer(stateDir);
+    const register = (id: string, port: string) =>
+      weir(
+        "register",
+        "orders",
+        `127.0.0.1:${port}`,
+        "--id",
+        id,
+        "--once",
+        "--lease",
+        "300s",
+        ...at,
+      );
+    await register("a", "8081");
+    await register("b", "8082");
+    expect((await weir("evict", "orders", "b", ...at)).code).toBe(0);
+    // The journal's last page has room for a few entries even on a full disk: the next one needs a page of its own.
+    await waitUntil("a snapshot has all of the journal", LIMIT_MS, () =>
+      readdirSync(stateDir).every((name) => !name.startsWith("journal-")),
+    );
+    small.fill();
+
+    expect((await register("c", "8083")).code).toBe(0);
+    const refused = await weir("evict", "orders", "a", ...at);
+    expect(refused.said).toMatch(/disk is full/);
+    expect(refused.code).not.toBe(0);
+    await waitUntil("it says that it is degraded", LIMIT_MS, async () => {
+      const { code, said } = await weir("health", ...at);
+      return code !== 0 && /disk is full/.test(said);
+    });
+    // Done here, and not promised: a restart could have brought it back.
+    expect(await idsAt(at)).toEqual(["c"]);
+    expect(process.child.exitCode).toBeNull();
+
+    small.free();
+    await waitUntil("it is well again", LIMIT_MS, async () => {
+      return (await weir("health", ...at)).code === 0;
+    });
+    await process.end("SIGKILL");
+    const again = await aServer(stateDir);
+    expect(await idsAt(again.at)).toEqual(["c"]);
+  },
+);

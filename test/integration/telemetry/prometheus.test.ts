@@ -1,0 +1,169 @@
+import { readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { runAgent } from "../../../src/apps/agent/main.ts";
+import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
+import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
+import type { RegistrationId } from "../../../src/core/model/names.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import type { ControlPlaneApi } from "../../../src/ports/control-plane-api.ts";
+import { anInstance } from "../../support/builders.ts";
+import { dashboardsIn, type Variable } from "../../support/grafana-dashboards.ts";
+import { ask } from "../../support/http-client.ts";
+import { aServer } from "../../support/mesh.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
+import { findPrometheus, Prometheus } from "../../support/prometheus.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { repositoryFile } from "../../support/text-fences.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** packaging/prometheus and packaging/grafana with a real Prometheus, two replicas, an agent and its requests. */
+
+/** Only ends a wait for what never comes. */
+const WITHIN_MS = 40_000;
+
+const FOLDER = repositoryFile("packaging/prometheus");
+
+async function aReplica(replicaId: string, nats: string): Promise<RunningServer> {
+  const flags = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s", replicaId, nats };
+  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
+  onTestFinished(() => server.stop());
+  return server;
+}
+
+/** An agent with an instance that has metrics of its own. @returns the port for requests */
+async function anAgent(controlPlane: string): Promise<{ port: number }> {
+  const { port } = await aServer((_request, response) => {
+    response.setHeader("content-type", "text/plain; version=0.0.4").end("app_greetings_total 7\n");
+  });
+  const fileText = `
+subscribe: [orders, changing]
+instances:
+  - { service: orders, id: o-1, port: ${port}, metadata: { metrics: /stats } }
+`;
+  const flags = { controlPlane, listen: "127.0.0.1:0", admin: "127.0.0.1:0" };
+  const all = { ...flags, stateDir: scratchFolder(), drainDeadline: "0s" };
+  const agent = await runAgent(agentConfigFrom({ flags: all, env: {}, fileText }), "test");
+  onTestFinished(() => agent.stop());
+  return { port: Number(agent.listenAddress.split(":").at(-1)) };
+}
+
+/** An instance on no port of a service that gets no requests. */
+function aRegistration(id: string, weight = 100) {
+  const registrationId = `${id}-process` as RegistrationId;
+  const about = { id, weight, registrationId, service: "changing", leaseMs: 300_000 };
+  return { instance: anInstance(about), defaults: undefined, leaseToken: new Uint8Array() };
+}
+
+/** Until the test ends: requests, and changes that the agent acknowledges. */
+function keepBusy(agent: { port: number }, api: ControlPlaneApi): void {
+  let isOver = false;
+  const work = (async () => {
+    for (let round = 0; !isOver; round++) {
+      await ask(agent);
+      if (round % 10 === 0) await api.register(aRegistration(`c-${round}`));
+      await delay(20);
+    }
+  })();
+  onTestFinished(async () => {
+    isOver = true;
+    await work;
+  });
+}
+
+/** The documented configuration, for these replicas. */
+function configFor(replicas: readonly RunningServer[]): string {
+  const admins = replicas.map(({ adminAddress }) => adminAddress);
+  const text = readFileSync(`${FOLDER}/prometheus.yml`, "utf8")
+    .replaceAll("15s", "1s")
+    .replace("alerts.yml", `${FOLDER}/alerts.yml`)
+    .replace('"127.0.0.1:7401"', admins.map((address) => `"${address}"`).join(", "))
+    .replace(/^( *- url: http:\/\/)127\.0\.0\.1:7401(.*\n.*)$/m, (_all, before, after) =>
+      admins.map((address) => `${before}${address}${after}`).join("\n"),
+    );
+  expect(text).not.toContain("7401");
+  return text;
+}
+
+/** As Grafana fills it in when everything is selected. */
+function filledIn(expression: string): string {
+  return expression
+    .replaceAll(/\$(?:job|instance)\b/g, ".+")
+    .replaceAll("$service", "default/orders")
+    .replaceAll("$__rate_interval", "6s");
+}
+
+/** The values that a variable offers. */
+async function choices(prometheus: Prometheus, { query }: Variable): Promise<string[]> {
+  const text = typeof query === "string" ? query : query.query;
+  const [, series = "", label = ""] = /^label_values\((.+), (\w+)\)$/.exec(text) ?? [];
+  return await prometheus.get(`label/${label}/values`, { "match[]": filledIn(series) });
+}
+
+beforeEach(() => {
+  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+  });
+});
+
+const isInstalled = findPrometheus("prometheus") !== undefined && findNatsServer() !== undefined;
+
+describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-server)", () => {
+  test("finds everything, fills every panel, and raises no alarm about a healthy mesh", async () => {
+    const nats = await NatsServerProcess.start({ hasJetStream: true });
+    onTestFinished(() => nats.stop());
+    const replicas = [await aReplica("one", nats.url), await aReplica("two", nats.url)];
+    const controlPlane = replicas[0]?.grpcAddress ?? "";
+    const agent = await anAgent(controlPlane);
+    await waitUntil("its instance answers", WITHIN_MS, async () => {
+      return (await ask(agent)).status === 200;
+    });
+    const api = connectApi(controlPlane);
+    onTestFinished(() => api.close());
+    await expect(api.register(aRegistration("heavy", 20_000))).rejects.toThrow(/weight/);
+    keepBusy(agent, api);
+    const prometheus = await Prometheus.start(scratchFolder(), configFor(replicas));
+    onTestFinished(() => prometheus.end());
+
+    const targets = async () => {
+      const { activeTargets } = await prometheus.get<{
+        activeTargets: { labels: { job: string }; health: string }[];
+      }>("targets");
+      return activeTargets.map(({ labels, health }) => `${labels.job} ${health}`).sort();
+    };
+    const all = ["orders up", "weir up", "weir up", "weir-agent up"];
+    await expect.poll(targets, { timeout: WITHIN_MS }).toEqual(all);
+    expect(await prometheus.query("app_greetings_total")).toMatchObject([
+      { value: 7, metric: { job: "orders", instance_id: "o-1", namespace: "default" } },
+    ]);
+
+    const dashboards = dashboardsIn();
+    const empty = async () => {
+      const queries = dashboards.flatMap(({ panels }) => panels.flatMap(({ targets }) => targets));
+      const answers = await Promise.all(
+        queries.map(({ expr }) => prometheus.query(filledIn(expr))),
+      );
+      return queries.filter((_, i) => answers[i]?.length === 0).map(({ expr }) => expr);
+    };
+    await expect.poll(empty, { timeout: WITHIN_MS }).toEqual([]);
+    const variables = dashboards.flatMap(({ templating }) => templating.list);
+    for (const variable of variables.filter(({ type }) => type === "query")) {
+      expect(await choices(prometheus, variable), variable.name).not.toEqual([]);
+    }
+
+    const alarms = async () => {
+      const { groups } = await prometheus.get<{
+        groups: { rules: { name: string; state?: string; health: string; lastError?: string }[] }[];
+      }>("rules");
+      const rules = groups.flatMap((group) => group.rules);
+      expect(rules.length).toBeGreaterThan(20);
+      // Recording rules have no state.
+      return rules.filter(({ state = "inactive", health }) => {
+        return state !== "inactive" || health !== "ok";
+      });
+    };
+    await expect.poll(alarms, { timeout: WITHIN_MS }).toEqual([]);
+  });
+});
