@@ -1,3 +1,4 @@
+import { hostOf, joinHostPort, parseHostPort, splitHostPort } from "../core/model/host-port.ts";
 import type { Random } from "../core/model/random.ts";
 import type { Destination, ReplicaAddress } from "../ports/destination.ts";
 
@@ -7,7 +8,6 @@ const MAX_TOLD = 64;
 /** Limits the addresses of one name; more indicate a mistake in DNS. */
 const MAX_ADDRESSES_A_NAME = 64;
 
-const HOST_AND_PORT = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9][-A-Za-z0-9._]{0,253}):\d{1,5}$/;
 const IPV4 = /^\d+\.\d+\.\d+\.\d+:/;
 
 interface Target extends Destination {
@@ -96,7 +96,9 @@ export class ReplicaList {
    * @returns the first time that some are not used, which ones; otherwise none.
    */
   told(replicas: readonly ReplicaAddress[]): readonly string[] {
-    const valid = replicas.filter(({ address }) => HOST_AND_PORT.test(address)).slice(0, MAX_TOLD);
+    const valid = replicas
+      .filter(({ address }) => parseHostPort(address) !== undefined)
+      .slice(0, MAX_TOLD);
     const mayUse = (address: string) => this.#usesListed || this.#names.has(address);
     this.#take(valid.filter(({ address }) => mayUse(address)));
     const others = valid.flatMap(({ address }) => (mayUse(address) ? [] : [address]));
@@ -124,10 +126,10 @@ export class ReplicaList {
   resolved(name: string, hosts: readonly string[]): void {
     const entry = this.#names.get(name);
     if (entry === undefined || hosts.length === 0) return;
-    const port = name.slice(name.lastIndexOf(":"));
+    const { port } = splitHostPort(name);
     const addresses = [...new Set(hosts)]
       .slice(0, MAX_ADDRESSES_A_NAME)
-      .map((host) => `${host.includes(":") ? `[${host}]` : host}${port}`);
+      .map((host) => joinHostPort(host, port));
     entry.targets = addresses.map(
       (address) =>
         entry.targets.find((target) => target.address === address) ??
@@ -153,7 +155,7 @@ export class ReplicaList {
 /** @returns the host in `host:port` that needs a DNS lookup; `undefined` for an address. */
 export function hostToResolve(name: string): string | undefined {
   if (name.startsWith("unix:") || name.startsWith("[") || IPV4.test(name)) return undefined;
-  return name.slice(0, name.lastIndexOf(":"));
+  return hostOf(name);
 }
 
 /** For display: the name, and the address in use. */

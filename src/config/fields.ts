@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { parseHostPort } from "../core/model/host-port.ts";
 
 /** Building blocks of settings: each parses user input, and its error names the expected format. */
 
@@ -26,7 +27,7 @@ export function durationText(ms: number): string {
 }
 
 /** `127.0.0.1:7400`, `[::1]:7400` or `host:7400`. */
-export const address = z.string().refine(isAddress, {
+export const address = z.string().refine((text) => parseHostPort(text) !== undefined, {
   error: ({ input }) => `${input} is not an address; write HOST:PORT, for example 127.0.0.1:7400`,
 });
 
@@ -50,10 +51,4 @@ function splitCommas(value: unknown): unknown {
 function switched(value: unknown): unknown {
   if (value === "true" || value === "1") return true;
   return value === "false" || value === "0" ? false : value;
-}
-
-function isAddress(text: string): boolean {
-  const match =
-    /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9]([-A-Za-z0-9.]{0,252}[A-Za-z0-9])?):(\d{1,5})$/.exec(text);
-  return match !== null && Number(match[3]) <= 65_535;
 }

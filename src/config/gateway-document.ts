@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { parseHostPort } from "../core/model/host-port.ts";
 import type { FieldViolation } from "../core/model/mesh-error.ts";
 import { clusterName, parseResourceName } from "../core/xds/resource-name.ts";
 import { type DocumentKind, parseDocuments } from "./yaml-documents.ts";
@@ -65,9 +66,8 @@ export function parseGateways(path: string, text: string): Gateway[] {
   return parseDocuments(path, text, GATEWAY, (document) => {
     const { gateway, listen, tls = [], routes } = document;
     const violations: FieldViolation[] = [];
-    const colon = listen.lastIndexOf(":");
-    const port = Number(listen.slice(colon + 1));
-    if (colon < 1 || !Number.isInteger(port) || port < 1 || port > 65_535) {
+    const { host = "", port = 0 } = parseHostPort(listen) ?? {};
+    if (port === 0) {
       violations.push({
         field: "listen",
         description: "write ADDRESS:PORT, for example 0.0.0.0:8080",
@@ -86,7 +86,7 @@ export function parseGateways(path: string, text: string): Gateway[] {
     });
     const result = {
       name: gateway,
-      address: listen.slice(0, colon).replace(/^\[|\]$/g, ""),
+      address: host,
       port,
       certificates: [tls].flat(),
       underscoresInHeaders: document.underscores_in_headers,

@@ -3,6 +3,7 @@ import type { ProbePlan } from "../client/health-monitor.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO, LOOPBACK } from "../client/own-address.ts";
 import type { SettingViolation } from "../config/parse-settings.ts";
+import { withoutBrackets } from "../core/model/host-port.ts";
 import type { Address, Locality, Port, ServiceDefaults } from "../core/model/instance.ts";
 import { NO_METADATA } from "../core/model/instance.ts";
 import type { InstanceId, RegistrationId } from "../core/model/names.ts";
@@ -75,7 +76,7 @@ function localInstance(
 function addressOf(text: string): Address {
   if (text.startsWith("unix:")) return { kind: "unix", value: text.slice("unix:".length) };
   if (text.startsWith("/")) return { kind: "unix", value: text };
-  const bare = text.replace(/^\[(.*)\]$/, "$1");
+  const bare = withoutBrackets(text);
   return isIP(bare) === 0 ? { kind: "hostname", value: text } : { kind: "ip", value: bare };
 }
 

@@ -1,5 +1,6 @@
 import { ecsFormat } from "@elastic/ecs-pino-format";
 import { type DestinationStream, type Level, pino } from "pino";
+import { withoutPort } from "../core/model/host-port.ts";
 import type { Log, RequestFields } from "../ports/log.ts";
 import { isSecret, loggedJson } from "./logged-json.ts";
 
@@ -95,7 +96,7 @@ function requestFields(fields: RequestFields): object {
     "http.request.method": method || undefined,
     "http.response.status_code": status || undefined,
     "http.response.body.bytes": bytes,
-    "url.domain": host.replace(/:\d+$/, "") || undefined,
+    "url.domain": withoutPort(host) || undefined,
     "url.path": path || undefined,
     "trace.id": traceId,
     "span.id": spanId,

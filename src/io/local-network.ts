@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readFileSync, readlinkSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
+import { splitHostPort } from "../core/model/host-port.ts";
 import { isThisMachine } from "../core/model/loopback.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 import { systemNameResolver } from "./host-lookup.ts";
@@ -14,12 +15,11 @@ export const systemNetwork: LocalNetwork = {
   has: hasAddress,
 
   async routeTo(destination) {
-    const colon = destination.lastIndexOf(":");
-    const host = destination.slice(0, colon).replace(/^\[|\]$/g, "");
+    const { host, port } = splitHostPort(destination);
     let failure: unknown;
     for (const ip of await systemNameResolver.addresses(host)) {
       try {
-        const source = await sourceOf(ip, Number(destination.slice(colon + 1)));
+        const source = await sourceOf(ip, port);
         return { source, isLocal: isThisMachine(source) || hasAddress(ip) };
       } catch (error) {
         failure = error;

@@ -3,7 +3,7 @@ import type { Protocol } from "../../src/core/model/instance.ts";
 import { InboundPath } from "../../src/data-plane/request/inbound-path.ts";
 import { AccessLog } from "../../src/data-plane/telemetry/access-log.ts";
 import { EndpointPools } from "../../src/io/proxy/endpoint-pools.ts";
-import { InboundListeners } from "../../src/io/proxy/inbound-listeners.ts";
+import { ProxyListener } from "../../src/io/proxy/proxy-listener.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import { anInstance } from "./builders.ts";
 import { quietLog } from "./control-plane.ts";
@@ -19,11 +19,11 @@ export async function inboundTo(port: number, protocol: Protocol = "http1"): Pro
     connectTimeoutMs: 1_000,
   });
   const pools = new EndpointPools();
-  const listeners = new InboundListeners(pools);
+  const listener = new ProxyListener({ handler, pools });
   onTestFinished(async () => {
-    await listeners.stop(0);
+    await listener.stop(0);
     pools.destroy();
   });
-  const [address = ""] = await listeners.listen([{ listen: "127.0.0.1:0", handler }], false);
+  const address = await listener.listen("127.0.0.1:0");
   return Number(address.slice(address.lastIndexOf(":") + 1));
 }

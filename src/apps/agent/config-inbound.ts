@@ -1,6 +1,7 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
 import { AUTO, LOOPBACK } from "../../client/own-address.ts";
 import type { SettingViolation } from "../../config/parse-settings.ts";
+import { splitHostPort, withoutPort } from "../../core/model/host-port.ts";
 import type { AgentInstanceSettings } from "./config-schema.ts";
 
 /** A local instance, and where the agent takes the requests for it. */
@@ -14,7 +15,7 @@ export function advertised(entry: AgentInstanceSettings): AgentInstanceSettings 
   const { inbound, address = LOOPBACK } = entry;
   if (inbound === undefined || inbound === AUTO) return entry;
   const isOpen = address === LOOPBACK || (address === AUTO && !isAnyAddress(inbound));
-  return isOpen ? { ...entry, address: hostOf(inbound) } : entry;
+  return isOpen ? { ...entry, address: withoutPort(inbound) } : entry;
 }
 
 /** Probes go to the program itself, which may accept connections of this machine only. */
@@ -33,7 +34,7 @@ export function behindInbound(local: LocalInstance, inbound: string | undefined)
 export function registeredAt(local: AgentInstance, bound: string | undefined): LocalInstance {
   if (bound === undefined) return local;
   const { instance } = local;
-  const port = Number(bound.slice(bound.lastIndexOf(":") + 1));
+  const { port } = splitHostPort(bound);
   return {
     ...local,
     instance: { ...instance, ports: instance.ports.map((of) => ({ ...of, port })) },
@@ -62,11 +63,7 @@ function protocolOf({ ports, defaults }: AgentInstanceSettings) {
   return ports?.[0]?.protocol ?? defaults?.protocol;
 }
 
-function hostOf(inbound: string): string {
-  return inbound.slice(0, inbound.lastIndexOf(":"));
-}
-
 /** Accepts connections at all addresses of the machine. */
 function isAnyAddress(inbound: string): boolean {
-  return /^(?:0\.0\.0\.0|\[[0:]+\])$/.test(hostOf(inbound));
+  return /^(?:0\.0\.0\.0|\[[0:]+\])$/.test(withoutPort(inbound));
 }

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { proberByKind } from "../../client/prober-by-kind.ts";
 import { newFastRandom } from "../../core/model/fast-random.ts";
+import { portOf } from "../../core/model/host-port.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { controlPlaneAccess } from "../../io/control-plane-access.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
@@ -16,10 +17,8 @@ import { systemNetwork } from "../../io/local-network.ts";
 import { httpProber } from "../../io/probe/http-prober.ts";
 import { tcpProber } from "../../io/probe/tcp-prober.ts";
 import { programLog } from "../../io/program-log.ts";
+import { openAgentPorts } from "../../io/proxy/agent-ports.ts";
 import { EndpointPools } from "../../io/proxy/endpoint-pools.ts";
-import { InboundListeners } from "../../io/proxy/inbound-listeners.ts";
-import { ProxyListener } from "../../io/proxy/proxy-listener.ts";
-import { TcpListeners } from "../../io/proxy/tcp/tcp-listeners.ts";
 import { releaseStartMemory } from "../../io/release-memory.ts";
 import { systemClock } from "../../io/system-clock.ts";
 import { sessionSigner } from "../../io/tls/session-signer.ts";
@@ -121,23 +120,17 @@ async function startAgent(
     spans: await openOtlpSpanWriter({ url: config.traces, softwareVersion, log }),
     ...poolControl(pools),
   });
-  const { takeOver } = config;
-  const listener = new ProxyListener({ handler: agent.handler, pools, security });
-  const tcp = new TcpListeners({ handler: agent.handler, pools, log });
-  const inbound = new InboundListeners(pools);
-  const adminOptions = { takeOver, mayMove: movable.has("admin"), security };
+  const adminOptions = { takeOver: config.takeOver, mayMove: movable.has("admin"), security };
   const admin = await startAdmin(config.admin, agent.pages, adminOptions);
-  const open = async () => ({
-    bound: await bindAll(listener, tcp, config, movable),
-    inboundAddresses: await inbound.listen(agent.inbound, takeOver),
-  });
-  const { bound, inboundAddresses } = await open().catch(async (error: unknown) => {
-    await Promise.all([listener.stop(0), tcp.stop(0), inbound.stop(0), admin.stop()]);
+  const shared = { handler: agent.handler, inbound: agent.inbound, pools, log, security };
+  const opened = openAgentPorts({ ...config, ...shared, mayMove: movable.has("listen") });
+  const bound = await opened.catch(async (error: unknown) => {
+    await admin.stop();
     pools.destroy();
     throw error;
   });
   const id = config.id === "" ? defaultId(bound.listenAddress) : config.id;
-  const ports = { admin: admin.address, inbound: inboundAddresses };
+  const ports = { admin: admin.address, inbound: bound.inboundAddresses };
   agent.start(id, ports);
   releaseStartMemory();
   log.info({ id, listen: bound.listenAddress, ...ports }, "the agent is up");
@@ -157,11 +150,7 @@ async function startAgent(
     leave,
     async stop() {
       await leave();
-      await Promise.all([
-        listener.stop(STOP_GRACE_MS, IDLE_GRACE_MS),
-        tcp.stop(STOP_GRACE_MS),
-        inbound.stop(STOP_GRACE_MS, IDLE_GRACE_MS),
-      ]);
+      await bound.stop(STOP_GRACE_MS, IDLE_GRACE_MS);
       await agent.stop();
       pools.destroy();
       await admin.stop();
@@ -172,18 +161,6 @@ async function startAgent(
 
 function poolControl(pools: EndpointPools) {
   return { retirePool: pools.retire.bind(pools), cutPool: pools.cut.bind(pools) };
-}
-
-async function bindAll(
-  listener: ProxyListener,
-  tcp: TcpListeners,
-  config: AgentConfig,
-  movable: ReadonlySet<string>,
-) {
-  const { takeOver } = config;
-  const mayMove = movable.has("listen");
-  const listenAddress = await listener.listen(config.listen, { takeOver, mayMove });
-  return { listenAddress, tcpAddresses: await tcp.listen(config.tcp, takeOver) };
 }
 
 function accessOf({ controlPlaneTls, controlPlaneTokenFile, insecure }: AgentConfig, log: Log) {
@@ -201,8 +178,7 @@ function readinessOf(pages: PlainRoutes): { isReady: boolean; text: string } {
 
 /** The same after a restart, and unique among all agents. */
 function defaultId(listenAddress: string): string {
-  const port = listenAddress.slice(listenAddress.lastIndexOf(":") + 1);
-  return `${hostPartOfId(hostname(), "agent")}:${port}`;
+  return `${hostPartOfId(hostname(), "agent")}:${portOf(listenAddress)}`;
 }
 
 function processFigures() {

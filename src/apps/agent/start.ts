@@ -1,5 +1,6 @@
 import { type DrainWorld, drainInstance } from "../../client/drain-instance.ts";
 import type { LocalInstance } from "../../client/local-instance.ts";
+import { withoutPort } from "../../core/model/host-port.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
 import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
 import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
@@ -135,9 +136,5 @@ function tracingOf({ traceRate: rate }: AgentConfig, { spans, clock, random }: A
 
 function routeHostsOf({ tls, routeHosts, listen }: AgentConfig): readonly string[] {
   // Browsers read nothing from a port whose certificate is for another name than the page's.
-  return tls.cert === undefined ? [...routeHosts, hostOf(listen)] : [ANY_HOST];
-}
-
-function hostOf(address: string): string {
-  return address.slice(0, address.lastIndexOf(":"));
+  return tls.cert === undefined ? [...routeHosts, withoutPort(listen)] : [ANY_HOST];
 }

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { parseHostPort as readHostPort } from "../../core/model/host-port.ts";
 import { DEFAULT_NAMESPACE } from "../../core/model/names.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
@@ -57,8 +58,7 @@ export function withAccess(command: Command): Command {
 
 /** Accepts `host:port` with a port from 1 to 65535. @throws InvalidArgumentError */
 export function parseHostPort(text: string): string {
-  const port = Number(/^(?:\[[^\]]+\]|[^:\s]+):(\d{1,5})$/.exec(text)?.[1] ?? 0);
-  if (port < 1 || port > 65_535) {
+  if (!readHostPort(text)?.port) {
     throw new InvalidArgumentError(`Write HOST:PORT, for example ${DEFAULT_SERVER}.`);
   }
   return text;

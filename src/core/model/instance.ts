@@ -1,3 +1,4 @@
+import { joinHostPort } from "./host-port.ts";
 import type { InstanceId, RegistrationId } from "./names.ts";
 
 /** Where an instance can be dialled. */
@@ -69,5 +70,5 @@ export interface ServiceDefaults {
 /** `10.0.0.7:80`, `[::1]:80`, `db.local:5432` or `unix:/run/x.sock`, for people and keys. */
 export function formatAddress(address: Address, port: number): string {
   if (address.kind === "unix") return `unix:${address.value}`;
-  return address.value.includes(":") ? `[${address.value}]:${port}` : `${address.value}:${port}`;
+  return joinHostPort(address.value, port);
 }

@@ -1,7 +1,9 @@
+import { hostOf, withoutBrackets } from "./host-port.ts";
+
 /** Whether only this machine can reach `host:port`. Names other than `localhost` depend on DNS and do not count. */
 export function isLoopback(address: string): boolean {
-  const host = address.slice(0, address.lastIndexOf(":"));
-  return host === "localhost" || host === "[::1]" || /^127(\.\d{1,3}){3}$/.test(host);
+  const host = hostOf(address);
+  return host === "localhost" || host === "::1" || /^127(\.\d{1,3}){3}$/.test(host);
 }
 
 /**
@@ -10,6 +12,6 @@ export function isLoopback(address: string): boolean {
  * @param host with or without brackets; also an IPv4 address as a peer's socket shows it, `::ffff:127.0.0.1`.
  */
 export function isThisMachine(host: string): boolean {
-  const bare = host.replace(/^\[|\]$/g, "");
+  const bare = withoutBrackets(host);
   return bare === "localhost" || bare === "::1" || /^(::ffff:)?127\./.test(bare);
 }

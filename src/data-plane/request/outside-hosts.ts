@@ -1,4 +1,5 @@
 import type { Endpoint } from "../../core/model/endpoint.ts";
+import { splitHostPort } from "../../core/model/host-port.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../core/model/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../core/model/names.ts";
 import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
@@ -39,12 +40,11 @@ export class OutsideHosts {
 }
 
 function endpointAt(authority: string): Endpoint {
-  const [, name = authority, portText = ""] = /^(.*?)(?::(\d+))?$/.exec(authority) ?? [];
-  const port = portText === "" ? HTTP_PORT : Number(portText);
+  const { host, port } = splitHostPort(authority, HTTP_PORT);
   return {
     id: authority as InstanceId,
     registrationId: "outside" as RegistrationId,
-    address: { kind: "hostname", value: name.replace(/^\[|\]$/g, "") },
+    address: { kind: "hostname", value: host },
     ports: [
       { name: "http", port, protocol: "http1" },
       { name: "tunnel", port, protocol: "tcp" },

@@ -1,3 +1,4 @@
+import { withoutPort } from "../../core/model/host-port.ts";
 import type { Protocol } from "../../core/model/instance.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
@@ -208,20 +209,16 @@ function noRoute({ host, path }: Exchange): string {
 
 /** Protects against web pages that point their own domain at this agent. */
 function foreignHost(host: string): string {
-  const name = nameOf(host);
+  const name = withoutPort(host);
   return (
     `This agent's routes do not answer to the name "${name}", because any web page could give it to this machine: ` +
     `use an IP address or localhost, or add the name to the agent's settings: routeHosts: ["${name}"]`
   );
 }
 
-function nameOf(host: string): string {
-  return host.replace(/:\d+$/, "");
-}
-
 /** The agent connects to instances only, so that its clients cannot reach the rest of the network through it. */
 function outsideMesh(host: string): string {
-  const name = nameOf(host);
+  const name = withoutPort(host);
   return (
     `"${name}" is not a service of the mesh (SERVICE.weir or SERVICE.NAMESPACE.weir), and this agent connects to nothing else. ` +
     `Name it in no_proxy, so that programs ask it without this agent: no_proxy=${name}`

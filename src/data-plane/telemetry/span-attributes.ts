@@ -1,3 +1,4 @@
+import { portOf, withoutPort } from "../../core/model/host-port.ts";
 import { grpcStatusName } from "../../core/resilience/grpc-status.ts";
 import { type AttemptEnd, outcomeOfCall } from "../../core/resilience/outcome.ts";
 import { withoutQuery } from "../../core/routing/request-target.ts";
@@ -102,6 +103,5 @@ function errorTypeOf({ kind, exchange, grpcStatus, status, end }: SpanFacts): st
 }
 
 function hostParts(host: string): { address: string; port: number | undefined } {
-  const [, address = "", port] = /^(.*?)(?::(\d+))?$/.exec(host) ?? [];
-  return { address, port: port === undefined ? undefined : Number(port) };
+  return { address: withoutPort(host), port: portOf(host) };
 }

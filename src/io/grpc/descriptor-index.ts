@@ -8,14 +8,14 @@ import {
 
 /** Finds descriptors by file name and by the full name of anything declared in a file. */
 export class DescriptorIndex {
-  /** Full names of the services, in the order of the files. */
+  /** Full names of the served services, in the order of the files. */
   readonly services: string[] = [];
   readonly #files = new Map<string, { imports: readonly string[]; bytes: Buffer }>();
   readonly #fileOfSymbol = new Map<string, string>();
 
-  /** @param set bytes of a `google.protobuf.FileDescriptorSet`. */
-  constructor(set: Uint8Array) {
-    for (const file of fromBinary(FileDescriptorSetSchema, set).file) this.#add(file);
+  /** @param set bytes of a `google.protobuf.FileDescriptorSet`. @param served full names; other services are left out */
+  constructor(set: Uint8Array, served: ReadonlySet<string>) {
+    for (const file of fromBinary(FileDescriptorSetSchema, set).file) this.#add(file, served);
   }
 
   /**
@@ -40,13 +40,14 @@ export class DescriptorIndex {
     return found;
   }
 
-  #add(file: FileDescriptorProto): void {
+  #add(file: FileDescriptorProto, served: ReadonlySet<string>): void {
     const bytes = Buffer.from(toBinary(FileDescriptorProtoSchema, file));
     this.#files.set(file.name, { imports: file.dependency, bytes });
     for (const message of file.messageType) this.#addMessage(file.package, message, file.name);
     this.#addNames(file.package, [...file.enumType, ...file.extension], file.name);
     for (const service of file.service) {
       const name = `${file.package}.${service.name}`;
+      if (!served.has(name)) continue;
       this.services.push(name);
       this.#fileOfSymbol.set(name, file.name);
       this.#addNames(name, service.method, file.name);

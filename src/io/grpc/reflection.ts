@@ -15,9 +15,19 @@ import { MAX_SMALL_MS, tooSlow } from "./server/small-calls.ts";
 /** This server's descriptors, so that `grpcurl` and `buf curl` work without `.proto` files. */
 const DESCRIPTORS = new URL("../../gen/weir.binpb", import.meta.url);
 
-/** Reflection v1, and v1alpha for older clients; both have the same messages. */
-export function reflectionServices(unexpected?: UnexpectedError): GrpcService[] {
-  const index = new DescriptorIndex(readFileSync(DESCRIPTORS));
+/**
+ * Reflection v1, and v1alpha for older clients; both have the same messages.
+ * @param served the other services of the port. The descriptors also hold services that Weir only calls.
+ */
+export function reflectionServices(
+  served: readonly GrpcService[],
+  unexpected?: UnexpectedError,
+): GrpcService[] {
+  const methods = [...served.map(({ definition }) => definition), V1, V1Alpha].flatMap(
+    Object.values,
+  );
+  const names = new Set<string>(methods.map(({ path }) => path.split("/")[1]));
+  const index = new DescriptorIndex(readFileSync(DESCRIPTORS), names);
   const serverReflectionInfo = duplex<ServerReflectionRequest, ServerReflectionResponse>(
     (stream) => {
       // Clients open another stream when they have more questions.

@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type {
   AdminChanges,
   AdminFiles,
@@ -7,16 +8,23 @@ import type {
 } from "../../ports/admin-http.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
-import { tokenHolder } from "../listener/bearer.ts";
-import type { BindOptions } from "../listener/bind.ts";
-import { ShownTokens, type TokenHolder } from "../shown-tokens.ts";
+import { ANONYMOUS, Authenticator } from "../listener/authenticator.ts";
+import { bearerToken, type Peer, peerOf } from "../listener/credentials.ts";
+import { type BindOptions, type Listener, listen } from "../listener/listen.ts";
+import { isOwnHost } from "../listener/own-host.ts";
 import { fieldsOf, refusalOfChange } from "./admin-change.ts";
 import { adminServer } from "./admin-server.ts";
-import { type Admitted, answerFor, failed, GONE, peerOf } from "./http-caller.ts";
-import { openPort, type RunningHttp } from "./http-port.ts";
+import { type Admitted, answerFor, failed, GONE } from "./http-caller.ts";
 
 /** Metrics and probes need few; more are a mistake or an attack. */
 const MAX_CONNECTIONS = 256;
+
+const PORT = {
+  name: "the admin port",
+  flag: "--admin",
+  protocols: ["http/1.1"],
+  maxConnections: MAX_CONNECTIONS,
+};
 
 /** Probes come from orchestrators that hold no token, and learn only whether this process is well. */
 const OPEN_PATHS: ReadonlySet<string> = new Set(["/healthz", "/readyz", "/ready"]);
@@ -30,25 +38,39 @@ const OPEN_PATHS: ReadonlySet<string> = new Set(["/healthz", "/readyz", "/ready"
  * @throws MeshError LISTEN_FAILED that says what to do.
  */
 export async function startAdmin(
-  listen: string,
+  address: string,
   routes: AdminRoutes,
   { security = {}, changes = {}, files, unreadMs, ...options }: AdminOptions = {},
-): Promise<RunningHttp> {
-  const host = listen.slice(0, listen.lastIndexOf(":"));
-  const shown = security.tokens && new ShownTokens(security.tokens);
-  const answerTo = (request: IncomingMessage, response: ServerResponse) => {
-    const holder = security.tokens && tokenHolder(request.headers.authorization, security.tokens);
+): Promise<Listener> {
+  const { certificates, tokens } = security;
+  const authenticator = new Authenticator(tokens);
+  const peers = new WeakMap<Socket, Peer>();
+  const server = adminServer((request, response) => {
+    // A web page cannot rebind its name to a port whose certificate is for another one.
+    if (certificates === undefined && !isOwnHost(request.headers.host ?? "", address))
+      return FOREIGN_HOST;
+    const early = refusalOfMethod(request, changes) ?? fileFor(request, files);
+    if (early !== undefined) return early;
+    const peer = peers.get(request.socket) ?? peerOf(request.socket);
+    peers.set(request.socket, peer);
+    const identity = authenticator.authenticate(peer, bearerToken(request.headers.authorization));
+    if (identity === undefined && !OPEN_PATHS.has(targetOf(request).path)) return noToken(request);
     const pages = request.method === "POST" ? changeRoute(request, changes) : routes;
-    return (
-      refusalOfMethod(request, host, security, changes) ??
-      fileFor(request, files) ??
-      refusalOfCaller(request, security, holder) ??
-      pageFor(request, response, pages, holder && shown && { holder, shown })
-    );
-  };
-  const port = { name: "the admin port", flag: "--admin", maxConnections: MAX_CONNECTIONS };
-  return openPort(adminServer(security, answerTo, unreadMs), listen, { ...options, ...port });
+    const admitted = { identity: identity ?? ANONYMOUS, peer: peer.address, authenticator };
+    return pageFor(request, response, pages, admitted);
+  }, unreadMs);
+  const port = { ...options, ...PORT, certificates };
+  const listener = await listen(address, port, server.accept).catch((error: unknown) => {
+    server.close();
+    throw error;
+  });
+  return { ...listener, stop: () => listener.stop().then(server.close) };
 }
+
+const FOREIGN_HOST: HttpAnswer = {
+  status: 403,
+  body: "use this machine's address or localhost as the host name\n",
+};
 
 export interface AdminOptions extends BindOptions {
   readonly security?: ListenerSecurity;
@@ -60,16 +82,7 @@ export interface AdminOptions extends BindOptions {
   readonly files?: AdminFiles;
 }
 
-function refusalOfMethod(
-  request: IncomingMessage,
-  listenHost: string,
-  { certificates }: ListenerSecurity,
-  changes: AdminChanges,
-): HttpAnswer | undefined {
-  // A web page cannot rebind its name to a port whose certificate is for another one.
-  if (certificates === undefined && !isOwnHost(request.headers.host ?? "", listenHost)) {
-    return { status: 403, body: "use this machine's address or localhost as the host name\n" };
-  }
+function refusalOfMethod(request: IncomingMessage, changes: AdminChanges): HttpAnswer | undefined {
   if (request.method === "GET" || request.method === "HEAD") return undefined;
   if (request.method === "POST" && Object.hasOwn(changes, targetOf(request).path)) {
     return refusalOfChange(request);
@@ -94,13 +107,7 @@ function changeRoute(request: IncomingMessage, changes: AdminChanges): AdminRout
   return { [path]: async (target) => change({ ...target, fields: await fieldsOf(request) }) };
 }
 
-function refusalOfCaller(
-  request: IncomingMessage,
-  { tokens }: ListenerSecurity,
-  holder: TokenHolder | undefined,
-): HttpAnswer | undefined {
-  if (tokens === undefined || holder !== undefined) return undefined;
-  if (OPEN_PATHS.has(targetOf(request).path)) return undefined;
+function noToken(request: IncomingMessage): HttpAnswer {
   const which = request.headers.authorization === undefined ? "a" : "another";
   const body = `give ${which} token that this program's --token-file accepts: Authorization: Bearer TOKEN\n`;
   return { status: 401, body };
@@ -117,7 +124,7 @@ function pageFor(
   request: IncomingMessage,
   response: ServerResponse,
   routes: AdminRoutes,
-  admitted: Admitted | undefined,
+  admitted: Admitted,
 ): HttpAnswer | Promise<HttpAnswer> {
   const target = targetOf(request);
   const route = Object.hasOwn(routes, target.path) ? routes[target.path] : undefined;
@@ -127,12 +134,5 @@ function pageFor(
   const gone = new AbortController();
   // Nothing waits after an answer, and an abort takes longer than many of them.
   response.once("close", () => response.writableFinished || gone.abort(GONE));
-  return answerFor(peerOf(request.socket), gone, admitted, (of) => route({ ...target, ...of }));
-}
-
-function isOwnHost(header: string, listenHost: string): boolean {
-  const host = header.replace(/:\d+$/, "").toLowerCase();
-  return (
-    host === "localhost" || host === listenHost || /^[\d.]+$/.test(host) || /^\[.*\]$/.test(host)
-  );
+  return answerFor(admitted, gone, (of) => route({ ...target, ...of }));
 }

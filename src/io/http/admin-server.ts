@@ -1,11 +1,8 @@
-import type { IncomingMessage, Server, ServerResponse } from "node:http";
-import { createServer as createTlsServer } from "node:https";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
-import type { ListenerSecurity } from "../../ports/listener-security.ts";
-import { followCertificates, tlsOptions } from "../listener/tls-options.ts";
 import { createServer } from "../node-http.ts";
-import { encodeAnswer } from "./encoded-answer.ts";
-import { PART_BYTES, UNREAD_MS } from "./http-port.ts";
+import { encodeAnswer, PART_BYTES, UNREAD_MS } from "./encoded-answer.ts";
 
 /** Nothing that is read here takes longer; slower peers hold sockets for nothing. */
 const REQUEST_TIMEOUT_MS = 5_000;
@@ -17,15 +14,19 @@ type AnswerTo = (
 ) => HttpAnswer | Promise<HttpAnswer>;
 
 /**
- * Node's HTTP server, with TLS if there are certificates.
+ * Node's HTTP server, for connections that a listener has accepted.
  * @param unreadMs how long a client may take nothing of its answer
  */
 export function adminServer(
-  { certificates }: ListenerSecurity,
   answerTo: AnswerTo,
   unreadMs = UNREAD_MS,
-): Server {
-  const listener = (request: IncomingMessage, response: ServerResponse): void => {
+): { accept(socket: Socket): void; close(): void } {
+  const limits = {
+    requestTimeout: REQUEST_TIMEOUT_MS,
+    headersTimeout: REQUEST_TIMEOUT_MS,
+    connectionsCheckingInterval: REQUEST_TIMEOUT_MS,
+  };
+  const server = createServer(limits, (request, response) => {
     const send = (ready: HttpAnswer): void => {
       const { fields, content } = encodeAnswer(ready, request.method === "HEAD");
       // Node closes the connection then. The next request on it starts without a limit.
@@ -35,12 +36,10 @@ export function adminServer(
     const answer = answerTo(request, response);
     if (answer instanceof Promise) answer.then(send, () => response.destroy());
     else send(answer);
-  };
-  const limits = { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS };
-  if (certificates === undefined) return createServer(limits, listener);
-  const server = createTlsServer({ ...limits, ...tlsOptions(certificates) }, listener);
-  followCertificates(server, certificates);
-  return server;
+  });
+  // Node begins to enforce the timeouts at this event.
+  server.emit("listening");
+  return { accept: (socket) => server.emit("connection", socket), close: () => server.close() };
 }
 
 /** Each part that the client takes restarts the timeout. */

@@ -2,6 +2,7 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import { get as httpsGet } from "node:https";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { ClientCertificate } from "../../ports/certificates.ts";
+import { clientContext } from "../listener/tls-options.ts";
 import { get as httpGet } from "../node-http.ts";
 
 /** An agent that takes longer is not well. */
@@ -49,10 +50,8 @@ function request(
     headers: authorization === undefined ? {} : { authorization },
   };
   if (certificate === undefined) return httpGet(`http://${where}`, options, onResponse);
-  const { ca, cert, key } = certificate;
   const tls = {
-    ...(ca && { ca }),
-    ...(cert && key && { cert, key }),
+    ...clientContext(certificate),
     ...(serverName && { servername: serverName }),
   };
   return httpsGet(`https://${where}`, { ...options, ...tls }, onResponse);

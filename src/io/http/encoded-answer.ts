@@ -1,5 +1,11 @@
 import type { HttpAnswer } from "../../ports/http-answer.ts";
-import { BEARER_CHALLENGE } from "../listener/bearer.ts";
+import { BEARER_CHALLENGE } from "../listener/credentials.ts";
+
+/** Timeout for a client that stops reading: its response would stay in memory. */
+export const UNREAD_MS = 30_000;
+
+/** Long responses are written in such parts, because a socket does not tell how much of one write its client has taken. */
+export const PART_BYTES = 256 * 1_024;
 
 const NOTHING = Buffer.alloc(0);
 

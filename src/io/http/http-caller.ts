@@ -1,13 +1,14 @@
-import type { Socket } from "node:net";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import type { Principal } from "../../ports/authorizer.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
-import type { ShownTokens, TokenHolder } from "../shown-tokens.ts";
+import type { Authenticator, Identity } from "../listener/authenticator.ts";
 
-/** The token that a request showed, and all that others showed. */
+/** An authenticated request's caller, and the authenticator of its port. */
 export interface Admitted {
-  readonly holder: TokenHolder;
-  readonly shown: ShownTokens;
+  readonly identity: Identity;
+  /** `address:port`. */
+  readonly peer: string;
+  readonly authenticator: Authenticator;
 }
 
 /** What an answer may ask about its request. */
@@ -26,17 +27,18 @@ export const GONE = "the caller waits no longer";
  * @param gone is aborted by the connection when the caller leaves
  */
 export function answerFor(
-  peer: string,
+  admitted: Admitted,
   gone: AbortController,
-  admitted: Admitted | undefined,
   answer: (of: HttpCaller) => HttpAnswer | Promise<HttpAnswer>,
 ): HttpAnswer | Promise<HttpAnswer> {
-  const caller = { name: admitted?.holder.name ?? "anonymous", peer };
+  const caller = { name: admitted.identity.name, peer: admitted.peer };
   try {
     const given = answer({ caller, signal: gone.signal });
     if (!(given instanceof Promise)) return given;
     const safe = given.catch(failed);
-    return admitted === undefined ? safe : unlessRevoked(safe, admitted, () => gone.abort());
+    return admitted.identity.token === undefined
+      ? safe
+      : unlessRevoked(safe, admitted, () => gone.abort());
   } catch (error) {
     return failed(error);
   }
@@ -45,19 +47,17 @@ export function answerFor(
 /** A page may wait for minutes, and its caller's token may be removed meanwhile. */
 function unlessRevoked(
   answer: Promise<HttpAnswer>,
-  { holder, shown }: Admitted,
+  { identity, authenticator }: Admitted,
   stop: () => void,
 ): Promise<HttpAnswer> {
   return new Promise((resolve) => {
-    const revoked = (): void => {
+    const grant = authenticator.hold(identity, () => {
       stop();
       resolve(REVOKED);
-    };
-    const use = { ...holder, isRevoked: false, revoked };
-    shown.opened(use);
+    });
     void answer.then((later) => {
-      shown.closed(use);
-      resolve(use.isRevoked ? REVOKED : later);
+      authenticator.release(grant);
+      resolve(grant.isRevoked ? REVOKED : later);
     });
   });
 }
@@ -66,11 +66,6 @@ const REVOKED: HttpAnswer = {
   status: 401,
   body: "the token of this request was removed from this program's --token-file: give another one that is in it\n",
 };
-
-/** The client's `address:port`. */
-export function peerOf({ remoteAddress, remotePort }: Socket): string {
-  return `${remoteAddress}:${remotePort}`;
-}
 
 const STATUS: Partial<Record<MeshErrorCode, number>> = {
   INVALID_ARGUMENT: 400,

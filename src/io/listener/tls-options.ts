@@ -1,27 +1,30 @@
-import type { Server as TlsServer } from "node:tls";
-import type { ServerCertificates } from "../../ports/certificates.ts";
+import { isIP } from "node:net";
+import type { ClientCertificate, ServerCertificates } from "../../ports/certificates.ts";
 
 /** A handshake takes two round trips, so a slower client only holds a socket. Node's default is 120 s. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** Options for a new server with the current certificate. */
-export function tlsOptions(certificates: ServerCertificates) {
-  const asksForCertificate = certificates.current().clientCa !== undefined;
-  return {
-    ...contextOf(certificates),
-    requestCert: asksForCertificate,
-    rejectUnauthorized: asksForCertificate,
-    handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-  };
+/** What stays the same for the life of a port. */
+export function handshakeOptions(certificates: ServerCertificates) {
+  const requestCert = certificates.current().clientCa !== undefined;
+  return { requestCert, rejectUnauthorized: requestCert, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
 }
 
-/** Applies replaced certificates to new connections; open ones keep theirs. */
-export function followCertificates(server: TlsServer, certificates: ServerCertificates): void {
-  const forget = certificates.onChange(() => server.setSecureContext(contextOf(certificates)));
-  server.once("close", forget);
-}
-
-function contextOf(certificates: ServerCertificates) {
+/** The current certificate of a port. */
+export function serverContext(certificates: ServerCertificates) {
   const { cert, key, clientCa } = certificates.current();
-  return clientCa === undefined ? { cert, key } : { cert, key, ca: clientCa };
+  return { cert, key, ...(clientCa !== undefined && { ca: clientCa }) };
+}
+
+/** What a client trusts and presents. Without a CA it trusts those of the system. */
+export function clientContext({ ca, cert, key }: Partial<ClientCertificate> = {}) {
+  return { ...(ca && { ca }), ...(cert && key && { cert, key }) };
+}
+
+/** Checks the server's certificate for `host`. Only a name may also be sent to the server. Source: RFC 6066, 3. */
+export function serverIdentity(host: string): {
+  readonly host: string;
+  readonly servername?: string;
+} {
+  return isIP(host) === 0 ? { host, servername: host } : { host };
 }

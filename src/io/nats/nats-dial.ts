@@ -1,11 +1,12 @@
 import type { ConnectionOptions } from "node:tls";
 import { connect, type NatsConnection } from "nats";
+import { joinHostPort } from "../../core/model/host-port.ts";
 import type { Random } from "../../core/model/random.ts";
 import type { ClientCertificates } from "../../ports/certificates.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { clientContext, serverIdentity } from "../listener/tls-options.ts";
 import { authenticatorFor } from "./nats-authenticator.ts";
 import { findServer } from "./nats-greeting.ts";
-import { isAddress } from "./nats-problem.ts";
 import type { NatsServer, NatsSettings } from "./nats-settings.ts";
 
 /** A server that is silent for this long is frozen or behind a firewall, and the next one is tried. */
@@ -48,7 +49,7 @@ export async function dialNats(
   const usesTls = certificates !== undefined || server.isTls || hasTls;
   const tls: object = { ...(usesTls && greeting.tls()), handshakeFirst: isTlsFirst };
   return await connect({
-    servers: `${address.includes(":") ? `[${address}]` : address}:${server.port}`,
+    servers: joinHostPort(address, server.port),
     name: options.name,
     inboxPrefix: options.inboxPrefix,
     timeout,
@@ -70,12 +71,6 @@ function tlsOptions(
   server: NatsServer,
   certificates: ClientCertificates | undefined,
 ): ConnectionOptions {
-  const { ca, cert, key } = certificates?.current() ?? {};
-  return {
-    // Without `host` the client checks the certificate of a server named by address for "localhost".
-    ...(isAddress(server.host) ? { host: server.host } : { servername: server.host }),
-    ...(ca !== undefined && { ca }),
-    ...(cert !== undefined && { cert }),
-    ...(key !== undefined && { key }),
-  };
+  // Without `host` the client checks the certificate of a server named by address for "localhost".
+  return { ...serverIdentity(server.host), ...clientContext(certificates?.current()) };
 }

@@ -1,8 +1,10 @@
 import { lookup } from "node:dns/promises";
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { joinHostPort } from "../../core/model/host-port.ts";
 import type { Random } from "../../core/model/random.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { dial } from "../listener/dial.ts";
 import { shuffled } from "./shuffled.ts";
 import { TimedOutError, withinTime } from "./within-time.ts";
 
@@ -76,7 +78,7 @@ function greet(
   { clock, tls }: GreetingOptions,
 ): Promise<{ readonly line: string; readonly isTlsFirst: boolean }> {
   return new Promise((resolve, reject) => {
-    const plain = connect(port, address);
+    const plain = dial(joinHostPort(address, port));
     let secure: Socket | undefined;
     let plainFailure: Error | undefined;
     let tlsFailure: Error | undefined;

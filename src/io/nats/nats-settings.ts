@@ -1,3 +1,4 @@
+import { withoutBrackets } from "../../core/model/host-port.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 
 /** NATS' default. Source: docs.nats.io. */
@@ -76,7 +77,7 @@ function parseServer(text: string): NatsServer {
   const password = url.password === "" ? undefined : decode(url.password, shown);
   return {
     url: `${url.protocol}//${url.hostname}:${port}`,
-    host: url.hostname.replace(/^\[|\]$/g, ""),
+    host: withoutBrackets(url.hostname),
     port,
     isTls: url.protocol === "tls:",
     user: password === undefined ? undefined : first,

@@ -1,13 +1,15 @@
 import { readFileSync } from "node:fs";
 import { request as httpsRequest } from "node:https";
-import { connect, isIP } from "node:net";
+import { isIP } from "node:net";
 import { checkServerIdentity, type PeerCertificate, connect as tlsConnect } from "node:tls";
+import { hostOf, splitHostPort } from "../../core/model/host-port.ts";
 import type {
   CertificateFacts,
   CheckProbe,
   PortAnswer,
   ProbeTrust,
 } from "../../ports/check-probe.ts";
+import { dial } from "../listener/dial.ts";
 import { request as httpRequest } from "../node-http.ts";
 
 /** Short, because a user waits; a healthy server answers within milliseconds. */
@@ -45,15 +47,14 @@ async function probePort(address: string): Promise<PortAnswer> {
   const answer = await knock(address);
   if (answer.kind !== "silent") return answer;
   // Some TLS servers close the connection on plaintext without an alert.
-  return (await handshake(address, split(address).host, undefined)) === undefined
+  return (await handshake(address, hostOf(address), undefined)) === undefined
     ? answer
     : { kind: "tls", detail: "it speaks TLS" };
 }
 
 function knock(address: string): Promise<PortAnswer> {
-  const { host, port } = split(address);
   return new Promise((resolve) => {
-    const socket = connect({ host, port });
+    const socket = dial(address);
     let isConnected = false;
     const settle = (answer: PortAnswer): void => {
       socket.destroy();
@@ -107,7 +108,7 @@ function handshake(
   serverName: string,
   ca: Buffer | undefined,
 ): Promise<Handshake | undefined> {
-  const { host, port } = split(address);
+  const { host, port } = splitHostPort(address);
   return new Promise((resolve) => {
     const socket = tlsConnect({
       host,
@@ -134,7 +135,7 @@ function handshake(
 
 async function certificate(
   address: string,
-  { caFile, serverName = split(address).host }: ProbeTrust,
+  { caFile, serverName = hostOf(address) }: ProbeTrust,
 ): Promise<CertificateFacts | undefined> {
   const ca = caFile === undefined ? undefined : readCa(caFile);
   const shaken = await handshake(address, serverName, ca);
@@ -178,7 +179,7 @@ function get(
   address: string,
   path: string,
 ): Promise<{ status: number; body: string } | undefined> {
-  const { host, port } = split(address);
+  const { host, port } = splitHostPort(address);
   const signal = AbortSignal.timeout(PAGE_TIMEOUT_MS);
   const options = { host, port, path, signal, rejectUnauthorized: false, agent: false };
   return new Promise((resolve) => {
@@ -194,10 +195,4 @@ function get(
     });
     call.on("error", fail).end();
   });
-}
-
-function split(address: string): { host: string; port: number } {
-  const colon = address.lastIndexOf(":");
-  const host = address.slice(0, colon).replace(/^\[|\]$/g, "");
-  return { host, port: Number(address.slice(colon + 1)) };
 }

@@ -1,13 +1,13 @@
 import { connect } from "node:net";
 import type { Prober, TcpProbeTarget } from "../../ports/prober.ts";
-import { lookupHost } from "../host-lookup.ts";
+import { dialOptions } from "../listener/dial.ts";
 import { settleProbe } from "../settle-probe.ts";
 
 /** Opens a connection and closes it at once. */
 export const tcpProber: Prober<TcpProbeTarget> = {
   probe(target, timeoutMs, signal) {
     return settleProbe(timeoutMs, signal, ({ settle, fail }) => {
-      const socket = connect({ host: target.host, port: target.port, lookup: lookupHost });
+      const socket = connect(dialOptions({ kind: "hostname", value: target.host }, target.port));
       socket.on("error", fail);
       socket.on("connect", () => settle(true, "connection accepted"));
       return () => socket.destroy();

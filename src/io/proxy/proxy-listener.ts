@@ -1,9 +1,13 @@
-import type { Server, Socket } from "node:net";
+import type { Socket } from "node:net";
 import type { ExchangeHandler } from "../../ports/exchange.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
-import { type BindOptions, bind } from "../listener/bind.ts";
-import { boundAddress, parseListenAddress } from "../listener/listen-address.ts";
-import { socketServer } from "../listener/socket-server.ts";
+import {
+  type BindOptions,
+  type Listener,
+  type ListenOptions,
+  listen,
+  sweepEvery,
+} from "../listener/listen.ts";
 import { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
 import { ClientConnection, KEEP_ALIVE_SECONDS } from "./http1/client-connection.ts";
@@ -22,19 +26,25 @@ export interface ProxyListenerOptions {
 
 const DEFAULT_HEAD_TIMEOUT_MS = 15_000;
 
-/** Timeouts of waiting connections are checked at this interval or more often. */
-const MAX_SWEEP_INTERVAL_MS = 1_000;
+const PORT = {
+  name: "requests",
+  flag: "--listen",
+  errorCode: "INVALID_ARGUMENT",
+  protocols: ["h2", "http/1.1"],
+  takeOver: false,
+} as const;
 
 /** Accepts client connections. Each starts as HTTP/1.1 and switches when the preface of HTTP/2 arrives. */
 export class ProxyListener {
   readonly #context: RelayContext;
   /** For connections inside tunnels, whose token was checked at the CONNECT. */
   readonly #tunnelContext: RelayContext;
-  readonly #server: Server;
+  readonly #certificates: ListenerSecurity["certificates"];
   readonly #headTimeoutMs: number;
   /** By socket. Connections get their relay after the TLS handshake. */
   readonly #relays = new Map<Socket, ClientRelay>();
-  readonly #sockets = new Set<Socket>();
+  #listener: Listener | undefined;
+  #stopSweep: (() => void) | undefined;
 
   constructor({ handler, pools, headTimeoutMs, security = {} }: ProxyListenerOptions) {
     const scheme = security.certificates === undefined ? "http" : "https";
@@ -58,11 +68,7 @@ export class ProxyListener {
       },
     };
     this.#headTimeoutMs = headTimeoutMs ?? DEFAULT_HEAD_TIMEOUT_MS;
-    this.#server = socketServer(security, ["h2", "http/1.1"], (socket) => this.#accept(socket));
-    this.#server.on("connection", (socket) => {
-      this.#sockets.add(socket);
-      socket.once("close", () => this.#sockets.delete(socket));
-    });
+    this.#certificates = security.certificates;
   }
 
   /**
@@ -70,10 +76,14 @@ export class ProxyListener {
    * @returns the address with the port that was bound.
    * @throws MeshError when it cannot be bound.
    */
-  async listen(address: string, options: BindOptions = {}): Promise<string> {
-    await bind(this.#server, parseListenAddress(address), options);
-    this.#sweepUntilClosed();
-    return boundAddress(this.#server);
+  async listen(
+    address: string,
+    options: BindOptions & Partial<Pick<ListenOptions, "flag">> = {},
+  ): Promise<string> {
+    const port = { ...PORT, ...options, certificates: this.#certificates };
+    this.#listener = await listen(address, port, (socket) => this.#accept(socket));
+    this.#stopSweep = sweepEvery(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));
+    return this.#listener.bound;
   }
 
   /**
@@ -94,19 +104,12 @@ export class ProxyListener {
       this.#tunnelContext.maxIdleMs = idleGraceMs;
       this.#sweep(0);
     }, idleGraceMs);
-    const cut = setTimeout(() => {
-      for (const socket of this.#sockets) socket.destroy();
-    }, graceMs);
-    await new Promise<void>((resolve) => {
-      this.#server.close(() => resolve());
-    });
+    await this.#listener?.stop(graceMs);
     clearTimeout(idle);
-    clearTimeout(cut);
+    this.#stopSweep?.();
   }
 
   #accept(socket: Socket): void {
-    // The `close` event is enough, but an unhandled `error` event would end the process.
-    socket.on("error", () => {});
     socket.once("close", () => this.#relays.delete(socket));
     this.#relays.set(socket, new ClientConnection(this.#context, socket));
   }
@@ -117,13 +120,6 @@ export class ProxyListener {
     };
     const tunnel = new TunnelConnection(this.#context, socket, host, bytes, speakHttp);
     this.#relays.set(socket, tunnel);
-  }
-
-  /** One timer checks all waiting connections, which is cheaper than a timer for each. */
-  #sweepUntilClosed(): void {
-    const intervalMs = Math.min(MAX_SWEEP_INTERVAL_MS, this.#headTimeoutMs);
-    const sweeper = setInterval(() => this.#sweep(intervalMs), intervalMs);
-    this.#server.once("close", () => clearInterval(sweeper));
   }
 
   #sweep(elapsedMs: number): void {

@@ -35,7 +35,7 @@ async function aPort(options: Partial<RegistryListenerOptions> = {}) {
   };
   const about = { name: "a test", flag: "--test", security: {}, ...options };
   const { address, stop } = await startRegistryHttp("127.0.0.1:0", api, about);
-  onTestFinished(stop);
+  onTestFinished(() => stop());
   const port = Number(address.split(":")[1]);
   const send = (bytes: string): Socket => {
     const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true }).on("error", () => {});

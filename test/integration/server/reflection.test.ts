@@ -7,9 +7,17 @@ import {
   ServerReflectionClient as V1,
 } from "../../../src/gen/grpc/reflection/v1/reflection.ts";
 import { ServerReflectionClient as V1Alpha } from "../../../src/gen/grpc/reflection/v1alpha/reflection.ts";
+import { AdminServiceService } from "../../../src/gen/weir/v1/admin.ts";
+import { DiscoveryServiceService } from "../../../src/gen/weir/v1/discovery.ts";
+import { RegistryServiceService } from "../../../src/gen/weir/v1/registry.ts";
 import { reflectionServices } from "../../../src/io/grpc/reflection.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import { connectForTest, serveForTest } from "../../support/grpc-test-server.ts";
+
+/** Only their names matter here. */
+const SERVED = [DiscoveryServiceService, RegistryServiceService, AdminServiceService].map(
+  (definition) => ({ definition, handlers: {} }),
+);
 
 async function bufCurl(args: readonly string[]): Promise<string> {
   const flags = ["curl", "--protocol", "grpc", "--http2-prior-knowledge"];
@@ -21,14 +29,16 @@ async function bufCurl(args: readonly string[]): Promise<string> {
 }
 
 test("buf curl lists the methods and calls one, without any proto file", async () => {
-  const address = await serveForTest([...reflectionServices(), new HealthRegistry().service()]);
+  const health = new HealthRegistry().service();
+  const address = await serveForTest([...reflectionServices([...SERVED, health]), health]);
   const listed = await bufCurl(["--list-methods", `http://${address}`]);
   const methods = listed.trim().split("\n");
   expect(methods).toContain("weir.v1.DiscoveryService/Watch");
   expect(methods).toContain("weir.v1.RegistryService/Register");
   expect(methods).toContain("weir.v1.AdminService/GetStatus");
-  const health = await bufCurl([`http://${address}/grpc.health.v1.Health/Check`]);
-  expect(JSON.parse(health)).toEqual({ status: "SERVING" });
+  expect(listed).not.toMatch(/etcdserverpb|PolicyService/);
+  const checked = await bufCurl([`http://${address}/grpc.health.v1.Health/Check`]);
+  expect(JSON.parse(checked)).toEqual({ status: "SERVING" });
 });
 
 type Question = ServerReflectionRequest["messageRequest"];
@@ -57,7 +67,7 @@ test.each([
 ])(
   "reflection $version answers files and symbols, and says what it does not know",
   async ({ Client }) => {
-    const address = await serveForTest(reflectionServices());
+    const address = await serveForTest(reflectionServices(SERVED));
     const answers = await ask(connectForTest(Client, address), [
       { $case: "listServices", value: "*" },
       { $case: "fileByFilename", value: "weir/v1/types.proto" },

@@ -1,5 +1,5 @@
+import { portOf } from "../../../core/model/host-port.ts";
 import { formatDuration } from "../duration.ts";
-import { portOf } from "./connection-rules.ts";
 import type { AgentPages, LocalAgentFacts } from "./facts.ts";
 import { type Found, onlyIf, type Rule } from "./rule.ts";
 

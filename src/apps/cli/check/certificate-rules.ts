@@ -1,6 +1,6 @@
+import { withoutPort } from "../../../core/model/host-port.ts";
 import type { CertificateFacts } from "../../../ports/check-probe.ts";
 import { formatDuration } from "../duration.ts";
-import { hostOf } from "./connection-rules.ts";
 import type { CheckFacts } from "./facts.ts";
 import { type Found, onlyIf, type Rule } from "./rule.ts";
 
@@ -78,8 +78,8 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
     find: ofCertificate(
       ({ hostProblem }) => hostProblem !== "",
       ({ names }, { target }) => ({
-        what: `The certificate is for ${names === "" ? "no host at all" : names}, not for ${hostOf(target.address)}.`,
-        fix: `weir check --server NAME:PORT    # use a name from the certificate; or issue one with subjectAltName ${hostOf(target.address)}`,
+        what: `The certificate is for ${names === "" ? "no host at all" : names}, not for ${withoutPort(target.address)}.`,
+        fix: `weir check --server NAME:PORT    # use a name from the certificate; or issue one with subjectAltName ${withoutPort(target.address)}`,
       }),
     ),
   },

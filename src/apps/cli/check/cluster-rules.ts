@@ -1,7 +1,7 @@
+import { withoutPort } from "../../../core/model/host-port.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
 import type { ClusterSummary, MemberSummary } from "../../../ports/cluster-api.ts";
 import { formatDuration } from "../duration.ts";
-import { hostOf } from "./connection-rules.ts";
 import type { CheckFacts } from "./facts.ts";
 import { type Found, onlyIf, type Rule, someOf, weir } from "./rule.ts";
 
@@ -191,7 +191,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     find: ofCluster(({ members }, { agents = [] }) => {
       const live = members.filter((member) => isLive(member) && member.address !== "");
       const [local, far] = [live.filter(isLocal), live.filter((member) => !isLocal(member))];
-      const agent = agents.find(({ peer }) => peer !== "" && !isThisMachine(hostOf(peer)));
+      const agent = agents.find(({ peer }) => peer !== "" && !isThisMachine(withoutPort(peer)));
       const elsewhere = far[0]?.address ?? agent?.peer;
       if (elsewhere === undefined) return [];
       return local.map(({ id, address }) => ({
@@ -222,7 +222,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
   },
 ];
 
-const isLocal = ({ address }: MemberSummary): boolean => isThisMachine(hostOf(address));
+const isLocal = ({ address }: MemberSummary): boolean => isThisMachine(withoutPort(address));
 
 /** The higher of two versions, compared number by number. */
 function newerOf(a: string, b: string): string {

@@ -1,3 +1,4 @@
+import { portOf, withoutPort } from "../../../core/model/host-port.ts";
 import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
 import type { CertificateFacts, PortAnswer } from "../../../ports/check-probe.ts";
 import { DEFAULT_SERVER } from "../connection.ts";
@@ -261,28 +262,19 @@ function isDistrusted(
 function grpcFix({ address }: TargetFacts): string {
   return portOf(address) === portOf(DEFAULT_SERVER)
     ? `ss -ltnp 'sport = :${portOf(address)}'    # shows the process; stop it, or use another port: weir server --listen 127.0.0.1:7500`
-    : `weir check --server ${hostOf(address)}:${portOf(DEFAULT_SERVER)}`;
+    : `weir check --server ${withoutPort(address)}:${portOf(DEFAULT_SERVER)}`;
 }
 
 function reachFix({ address, port }: TargetFacts): string {
   switch (port?.kind) {
     case "no-host":
-      return `getent hosts ${hostOf(address)}    # correct the host name, or: weir check --server HOST:PORT`;
+      return `getent hosts ${withoutPort(address)}    # correct the host name, or: weir check --server HOST:PORT`;
     case "timeout":
     case "unroutable":
-      return `nc -vz ${hostOf(address)} ${portOf(address)}    # allow it in firewalls, or: weir check --server HOST:PORT`;
+      return `nc -vz ${withoutPort(address)} ${portOf(address)}    # allow it in firewalls, or: weir check --server HOST:PORT`;
     default:
       return address === DEFAULT_SERVER
         ? "weir server --state-dir /var/lib/weir    # or: weir check --server HOST:PORT"
         : `weir server --listen ${address} --state-dir /var/lib/weir    # on that machine; or: weir check --server HOST:PORT`;
   }
-}
-
-/** Without the port. */
-export function hostOf(address: string): string {
-  return address.slice(0, address.lastIndexOf(":"));
-}
-
-export function portOf(address: string): string {
-  return address.slice(address.lastIndexOf(":") + 1);
 }

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { withoutPort } from "../../../core/model/host-port.ts";
 import type { CheckProbe } from "../../../ports/check-probe.ts";
 import type { AgentPages, LocalAgentFacts } from "./facts.ts";
 
@@ -83,7 +84,7 @@ async function listenerOf(
   listen: unknown,
 ): Promise<AgentPages["listener"]> {
   if (typeof listen !== "string" || listen.endsWith(":0")) return undefined;
-  const host = adminAddress.slice(0, adminAddress.lastIndexOf(":"));
+  const host = withoutPort(adminAddress);
   // An agent that listens on all addresses also listens on that of its admin port.
   const address = listen.replace(/^(0\.0\.0\.0|\[::\]):/, `${host}:`);
   return { address, port: await probe.port(address) };

@@ -1,7 +1,7 @@
+import { withoutPort } from "../../../core/model/host-port.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
 import type { CheckProbe } from "../../../ports/check-probe.ts";
 import type { ClusterSummary } from "../../../ports/cluster-api.ts";
-import { hostOf } from "./connection-rules.ts";
 import type { NatsServerFacts } from "./facts.ts";
 
 /** The default port of NATS' monitoring pages. Source: docs.nats.io. */
@@ -27,7 +27,7 @@ export async function gatherNats(
 /** A loopback address is useless when the control plane runs on another machine. */
 function besideTheBus(cluster: ClusterSummary | undefined, controlPlane: string): string[] {
   const host = URL.parse(cluster?.bus?.server ?? "")?.hostname ?? "";
-  const isElsewhere = isThisMachine(host) && !isThisMachine(hostOf(controlPlane));
+  const isElsewhere = isThisMachine(host) && !isThisMachine(withoutPort(controlPlane));
   return host === "" || isElsewhere ? [] : [`${host}:${MONITORING_PORT}`];
 }
 

@@ -1,3 +1,4 @@
+import { portOf, withoutPort } from "../../../core/model/host-port.ts";
 import { NO_METADATA } from "../../../core/model/instance.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
@@ -10,7 +11,6 @@ import type {
 import { clusterOf } from "../cluster-of.ts";
 import type { CliContext } from "../context.ts";
 import { operatorPolicies } from "../policy/operator-policies.ts";
-import { hostOf, portOf } from "./connection-rules.ts";
 import type {
   AdminPortFacts,
   CheckFacts,
@@ -216,10 +216,10 @@ async function gatherAdminPort(
 function reachableAdmin(target: string, server: ServerState | undefined): string | undefined {
   const listener = server?.listeners.find(({ name }) => name === "admin");
   if (listener === undefined) return undefined;
-  const host = hostOf(listener.address);
-  if (isThisMachine(host)) return isThisMachine(hostOf(target)) ? listener.address : undefined;
+  const host = withoutPort(listener.address);
+  if (isThisMachine(host)) return isThisMachine(withoutPort(target)) ? listener.address : undefined;
   const isEverywhere = host === "0.0.0.0" || host === "[::]";
-  return isEverywhere ? `${hostOf(target)}:${portOf(listener.address)}` : listener.address;
+  return isEverywhere ? `${withoutPort(target)}:${portOf(listener.address)}` : listener.address;
 }
 
 /** Ports that another program occupies; looked at only where Weir itself does not answer. */
@@ -229,12 +229,12 @@ async function gatherTakenPorts(
   hasServer: boolean,
   agent: LocalAgentFacts,
 ): Promise<readonly TakenPort[] | undefined> {
-  if (!isThisMachine(hostOf(target.address))) return undefined;
+  if (!isThisMachine(withoutPort(target.address))) return undefined;
   const { admin, agentAdmin, agentListen } = DEFAULT_PORTS;
   const wanted = [
     ...(hasServer ? [] : [admin]),
     ...(agent.pages === undefined ? [agentAdmin, agentListen] : []),
-  ].filter(({ port }) => String(port) !== portOf(target.address));
+  ].filter(({ port }) => port !== portOf(target.address));
   const found = await Promise.all(
     wanted.map(async (which): Promise<TakenPort[]> => {
       const address = `127.0.0.1:${which.port}`;

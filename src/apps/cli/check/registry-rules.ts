@@ -1,7 +1,7 @@
+import { withoutPort } from "../../../core/model/host-port.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
 import type { InstanceListing } from "../../../ports/control-plane-api.ts";
 import { formatDuration } from "../duration.ts";
-import { hostOf } from "./connection-rules.ts";
 import type { CheckFacts, ServiceFacts } from "./facts.ts";
 import { onlyIf, type Rule, someOf, weir } from "./rule.ts";
 import { idsOf, isSilent, nameOf } from "./service-rules.ts";
@@ -31,7 +31,8 @@ export const REGISTRY_RULES: readonly Rule[] = [
     find: (facts) => {
       if (facts.services === undefined || facts.agents === undefined) return undefined;
       const elsewhere = facts.agents.filter(
-        ({ role, peer }) => role === "data-plane" && peer !== "" && !isThisMachine(hostOf(peer)),
+        ({ role, peer }) =>
+          role === "data-plane" && peer !== "" && !isThisMachine(withoutPort(peer)),
       );
       if (elsewhere.length === 0) return [];
       return facts.services.flatMap((service) => {

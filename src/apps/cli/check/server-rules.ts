@@ -1,8 +1,8 @@
+import { withoutPort } from "../../../core/model/host-port.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
 import type { ServerState } from "../../../ports/control-plane-api.ts";
 import type { ProcessState } from "../../../ports/server-host.ts";
 import { formatDuration } from "../duration.ts";
-import { hostOf } from "./connection-rules.ts";
 import type { CheckFacts } from "./facts.ts";
 import { type Found, onlyIf, type Rule, weir } from "./rule.ts";
 
@@ -224,7 +224,7 @@ export const SERVER_RULES: readonly Rule[] = [
     find: ofServer(({ listeners }) => {
       if (listeners.length === 0) return undefined;
       return listeners
-        .filter(({ address, isTls }) => !isTls && !isThisMachine(hostOf(address)))
+        .filter(({ address, isTls }) => !isTls && !isThisMachine(withoutPort(address)))
         .map(({ name, address }) => ({
           subject: address,
           what: `The ${name} port ${address} speaks plaintext and is not on loopback.`,

@@ -1,5 +1,7 @@
 /** What a program prints once it is up: its addresses, and what to try next. */
+
 import type { DoorAddresses } from "../../../core/model/door.ts";
+import { joinHostPort, portOf, splitHostPort } from "../../../core/model/host-port.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 
 export interface ServerAddresses {
@@ -49,9 +51,8 @@ export function agentLines(
   wanted: { readonly listen: string; readonly admin: string },
   hasCommand: boolean,
 ): string[] {
-  const portOf = (address: string): string => address.slice(address.lastIndexOf(":"));
   const moved = (from: string, to: string): string =>
-    portOf(from) === portOf(to) || portOf(from) === ":0" ? "" : `   (another program uses ${from})`;
+    portOf(from) === portOf(to) || portOf(from) === 0 ? "" : `   (another program uses ${from})`;
   const listen = `${scheme(addresses)}://${addresses.listenAddress}`;
   const admin = `${scheme(addresses)}://${addresses.adminAddress}`;
   const curl = addresses.isTls ? "curl --cacert CA_FILE" : "curl";
@@ -125,8 +126,8 @@ function doorLines(server: ServerAddresses): (readonly [title: string, url: stri
 
 /** Clients of Nacos connect to the port that is higher by 1000 than the one they are given. */
 function nacosServer(address: string): string {
-  const colon = address.lastIndexOf(":");
-  return `${address.slice(0, colon)}:${Number(address.slice(colon + 1)) - 1_000}`;
+  const { host, port } = splitHostPort(address);
+  return joinHostPort(host, port - 1_000);
 }
 
 const DEFAULT_GRPC = "127.0.0.1:7400";

@@ -1,3 +1,4 @@
+import { splitHostPort } from "../../../core/model/host-port.ts";
 import type { ControlPlaneAccessSettings } from "../../../ports/control-plane-access.ts";
 
 /** What a client needs to reach control planes by xDS. */
@@ -122,7 +123,7 @@ function envoyTls(
   { ca, cert, key, serverName }: ControlPlaneAccessSettings,
   server: string,
 ): object {
-  const name = serverName ?? partsOf(server).host;
+  const name = serverName ?? splitHostPort(server).host;
   return {
     name: "tls",
     typed_config: {
@@ -146,14 +147,8 @@ function envoyTls(
 }
 
 function socketAddress(server: string): object {
-  const { host, port } = partsOf(server);
+  const { host, port } = splitHostPort(server);
   return { socket_address: { address: host, port_value: port } };
-}
-
-function partsOf(server: string): { readonly host: string; readonly port: number } {
-  const colon = server.lastIndexOf(":");
-  const host = server.slice(0, colon).replace(/^\[|\]$/g, "");
-  return { host, port: Number(server.slice(colon + 1)) };
 }
 
 function isAddress(host: string): boolean {

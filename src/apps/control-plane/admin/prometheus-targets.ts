@@ -1,3 +1,4 @@
+import { joinHostPort } from "../../../core/model/host-port.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { AgentView } from "../../../ports/registry-service.ts";
 
@@ -28,7 +29,11 @@ function instanceTarget({ instance }: InstanceRecord): TargetGroup[] {
   const [match, port = String(ports[0]?.port), path = "/metrics"] =
     METRICS.exec(instance.metadata.get("metrics") ?? "") ?? [];
   if (!match || address.kind === "unix") return [];
-  const host = address.value.includes(":") ? `[${address.value}]` : address.value;
   const labels = { job: service, namespace, instance_id: id, zone: locality.zone };
-  return [{ targets: [`${host}:${port}`], labels: { ...labels, __metrics_path__: path } }];
+  return [
+    {
+      targets: [joinHostPort(address.value, Number(port))],
+      labels: { ...labels, __metrics_path__: path },
+    },
+  ];
 }

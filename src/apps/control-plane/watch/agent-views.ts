@@ -1,3 +1,4 @@
+import { withoutPort } from "../../../core/model/host-port.ts";
 import { isLoopback } from "../../../core/model/loopback.ts";
 import type { AgentState, AgentView } from "../../../ports/registry-service.ts";
 import type { LostAgent } from "./lost-agents.ts";
@@ -38,15 +39,11 @@ export function agentView(watcher: Watcher, nowMs: number): AgentView {
 
 /** An agent's port on loopback answers here only when the agent runs on this machine. */
 function reachable(address: string, peer: string): string | undefined {
-  const host = hostOf(address);
+  const host = withoutPort(address);
   if (host === "") return undefined;
   const isAnywhere = host === "0.0.0.0" || host === "[::]";
-  if (isAnywhere) return `${hostOf(peer)}${address.slice(host.length)}`;
+  if (isAnywhere) return `${withoutPort(peer)}${address.slice(host.length)}`;
   return isLoopback(address) && !isLoopback(peer) ? undefined : address;
-}
-
-function hostOf(address: string): string {
-  return address.slice(0, Math.max(0, address.lastIndexOf(":")));
 }
 
 /** An agent whose stream broke a moment ago. */

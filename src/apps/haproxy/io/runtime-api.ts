@@ -1,3 +1,4 @@
+import { joinHostPort } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServerChange } from "../core/plan-changes.ts";
 import { isBackup } from "../core/server.ts";
@@ -56,9 +57,8 @@ function commandOf(
   const path = `${backend}/${name}`;
   switch (action) {
     case "add": {
-      const host = address.includes(":") ? `[${address}]` : address;
       const backup = isBackup(name) ? " backup" : "";
-      const add = `add server ${path} ${host}:${port} weight ${weight}${backup} ${serverOptions}`;
+      const add = `add server ${path} ${joinHostPort(address, port)} weight ${weight}${backup} ${serverOptions}`;
       // HAProxy does not begin to check it by itself.
       return / check( |$)/.test(add) ? `${add}; enable health ${path}` : add;
     }

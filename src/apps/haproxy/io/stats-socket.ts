@@ -1,5 +1,5 @@
-import { connect } from "node:net";
 import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
+import { dial } from "../../../io/listener/dial.ts";
 
 /** HAProxy answers within milliseconds; a process that takes this long hangs. */
 const ANSWER_TIMEOUT_MS = 5_000;
@@ -16,7 +16,7 @@ const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
  */
 export function askHaproxy(socket: string, commands: string): Promise<string> {
   return new Promise((resolve, reject) => {
-    const connection = connect(placeOf(socket));
+    const connection = dial(socket);
     const fail = (code: MeshErrorCode, why: string): void => {
       connection.destroy();
       reject(new MeshError(code, `HAProxy at ${socket}: ${why}`));
@@ -41,11 +41,4 @@ export function askHaproxy(socket: string, commands: string): Promise<string> {
     connection.on("end", () => resolve(answer.trim()));
     connection.write(`${commands}\n`);
   });
-}
-
-function placeOf(socket: string) {
-  if (socket.includes("/")) return { path: socket };
-  const colon = socket.lastIndexOf(":");
-  const host = socket.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
-  return { host, port: Number(socket.slice(colon + 1)) };
 }

@@ -1,3 +1,4 @@
+import { parseHostPort } from "../../../core/model/host-port.ts";
 import { type Address, type Metadata, NO_METADATA } from "../../../core/model/instance.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 
@@ -31,12 +32,10 @@ export interface EntryFormat {
   write(instance: StoredInstance, name: string, service: string): string;
 }
 
-const HOST_AND_PORT = /^(?:\[([^\]]+)\]|([^:/\s]+)):(\d{1,5})$/;
-
 /** Reads `10.0.0.7:80`, `[::1]:80` or `db.local:5432`. */
 export function hostAndPort(text: unknown): Place | undefined {
-  const [, ipv6, other, digits] = HOST_AND_PORT.exec(typeof text === "string" ? text : "") ?? [];
-  return placeOf(ipv6 ?? other, Number(digits));
+  const parsed = typeof text === "string" ? parseHostPort(text) : undefined;
+  return placeOf(parsed?.host, parsed?.port);
 }
 
 /** A host and a port from JSON, if they are valid. */

@@ -1,8 +1,9 @@
-import { connect as tcpConnect } from "node:net";
 import { connect, type PeerCertificate, type TLSSocket } from "node:tls";
+import { hostOf } from "../../../core/model/host-port.ts";
 import type { ClientCertificates } from "../../../ports/certificates.ts";
+import { dial } from "../../listener/dial.ts";
+import { clientContext, serverIdentity } from "../../listener/tls-options.ts";
 import type { AccessNames } from "./access-names.ts";
-import { hostOf, serverIdentity } from "./tls-credentials.ts";
 
 /** Limit for the whole diagnosis, because the report of a stream's failure waits for it. */
 const DIAGNOSIS_MS = 2_000;
@@ -120,18 +121,15 @@ async function handshake({
   certificates,
   serverName,
 }: FailedConnect): Promise<HandshakeResult> {
-  const { ca, cert, key } = certificates?.current() ?? {};
-  const port = Number(address.slice(address.lastIndexOf(":") + 1));
-  const plain = tcpConnect(port, hostOf(address));
+  const plain = dial(address);
   // With a socket given, `host` is only the name to check the certificate for.
   const socket = connect({
-    ...serverIdentity(address, serverName),
+    ...serverIdentity(serverName ?? hostOf(address)),
     socket: plain,
     ALPNProtocols: ["h2"],
     // Reports the problem instead of closing the connection. No data is sent over it.
     rejectUnauthorized: false,
-    ...(ca === undefined ? {} : { ca }),
-    ...(cert === undefined || key === undefined ? {} : { cert, key }),
+    ...clientContext(certificates?.current()),
   });
   plain.on("error", (error) => socket.destroy(error));
   try {

@@ -1,5 +1,6 @@
 import { type ClientHttp2Stream, connect, type IncomingHttpHeaders } from "node:http2";
 import { status } from "@grpc/grpc-js";
+import { joinHostPort } from "../../../core/model/host-port.ts";
 import {
   HealthCheckRequest,
   HealthCheckResponse,
@@ -24,12 +25,13 @@ const MAX_ANSWER_BYTES = 4_096;
 export const grpcProber: Prober<GrpcProbeTarget> = {
   probe(target, timeoutMs, signal) {
     return settleProbe(timeoutMs, signal, (probe) => {
-      const session = connect(`http://${authorityOf(target)}`, { lookup: lookupHost });
+      const address = joinHostPort(target.host, target.port);
+      const session = connect(`http://${address}`, { lookup: lookupHost });
       session.on("error", probe.fail);
       const stream = session.request({
         ":method": "POST",
         ":path": HealthService.check.path,
-        ":authority": target.authority ?? authorityOf(target),
+        ":authority": target.authority ?? address,
         "content-type": "application/grpc",
         te: "trailers",
       });
@@ -62,11 +64,6 @@ function readAnswer(stream: ClientHttp2Stream, service: string, { settle, fail }
     const serving = servingIn(answer);
     settle(serving === "SERVING", `the health service answered ${serving}`);
   });
-}
-
-/** IPv6 needs brackets. */
-function authorityOf({ host, port }: GrpcProbeTarget): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 function frameOf(service: string): Buffer {

@@ -6,6 +6,7 @@ import type {
   Metadata,
   ServiceError,
 } from "@grpc/grpc-js";
+import { withoutPort } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { Destination } from "../../../ports/destination.ts";
 import type { StreamEnd } from "../../../ports/stream-end.ts";
@@ -142,7 +143,7 @@ export function prepareStream(
   try {
     return {
       // Otherwise grpc-js makes a DNS resolver for each stream, which is a tenth of the work to connect.
-      target: isIPv4(address.slice(0, address.lastIndexOf(":"))) ? `ipv4:${address}` : address,
+      target: isIPv4(withoutPort(address)) ? `ipv4:${address}` : address,
       // An address looked up from a name is still checked for the name's certificate, and proxies route by it.
       channel:
         name === address

@@ -1,7 +1,8 @@
-import { isIP } from "node:net";
 import { connect, createSecureContext, type SecureContext } from "node:tls";
 import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";
+import { hostOf } from "../../../core/model/host-port.ts";
 import type { ClientCertificate } from "../../../ports/certificates.ts";
+import { clientContext, serverIdentity } from "../../listener/tls-options.ts";
 
 type CreateArguments = Parameters<ChannelCredentials["_createSecureConnector"]>;
 
@@ -14,13 +15,10 @@ export class TlsCredentials extends ChannelCredentials {
   readonly #serverName: string | undefined;
 
   /** @param serverName in the server's certificate, where it differs from the address. */
-  constructor({ ca, cert, key }: ClientCertificate, serverName: string | undefined) {
+  constructor(certificate: ClientCertificate, serverName: string | undefined) {
     super();
     this.#serverName = serverName;
-    this.#context = createSecureContext({
-      ...(ca === undefined ? {} : { ca }),
-      ...(cert === undefined || key === undefined ? {} : { cert, key }),
-    });
+    this.#context = createSecureContext(clientContext(certificate));
   }
 
   _isSecure(): boolean {
@@ -41,7 +39,7 @@ export class TlsCredentials extends ChannelCredentials {
     const options = {
       secureContext: this.#context,
       ALPNProtocols: ["h2"],
-      ...serverIdentity(name, this.#serverName),
+      ...serverIdentity(this.#serverName ?? hostOf(name)),
     };
     return {
       connect: (socket) =>
@@ -59,18 +57,4 @@ export class TlsCredentials extends ChannelCredentials {
       destroy: () => undefined,
     };
   }
-}
-
-/** The name that the certificate is checked for. It is also sent to the server, unless it is an IP address. */
-export function serverIdentity(
-  address: string,
-  serverName: string | undefined,
-): { readonly host: string; readonly servername?: string } {
-  const expected = serverName ?? hostOf(address);
-  return isIP(expected) === 0 ? { host: expected, servername: expected } : { host: expected };
-}
-
-/** `::1` of `[::1]:7400`. */
-export function hostOf(address: string): string {
-  return address.slice(0, address.lastIndexOf(":")).replace(/^\[|\]$/g, "");
 }

@@ -1,8 +1,6 @@
 import { ServerCredentials } from "@grpc/grpc-js";
 import type { ServerCertificates } from "../../../ports/certificates.ts";
-
-/** A handshake takes two round trips, so a slower client only holds a socket. Node's default is 120 s. */
-const HANDSHAKE_TIMEOUT_MS = 10_000;
+import { handshakeOptions, serverContext } from "../../listener/tls-options.ts";
 
 /** TLS with certificates that may be replaced at run time, or plaintext without certificates. */
 export function serverCredentials(certificates: ServerCertificates | undefined): ServerCredentials {
@@ -17,25 +15,12 @@ export function serverCredentials(certificates: ServerCertificates | undefined):
  */
 class ReplaceableCertificate extends ServerCredentials {
   constructor(certificates: ServerCertificates) {
-    const mustShowCertificate = certificates.current().clientCa !== undefined;
-    super(
-      {
-        requestCert: mustShowCertificate,
-        rejectUnauthorized: mustShowCertificate,
-        handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-      },
-      contextOf(certificates),
-    );
-    certificates.onChange(() => this.updateSecureContextOptions(contextOf(certificates)));
+    super(handshakeOptions(certificates), serverContext(certificates));
+    certificates.onChange(() => this.updateSecureContextOptions(serverContext(certificates)));
   }
 
   /** Never equal to others, since servers with equal credentials may share a port. */
   _equals(other: ServerCredentials): boolean {
     return this === other;
   }
-}
-
-function contextOf(certificates: ServerCertificates) {
-  const { cert, key, clientCa } = certificates.current();
-  return clientCa === undefined ? { cert, key } : { cert, key, ca: clientCa };
 }

@@ -1,6 +1,5 @@
 import type { Socket } from "node:net";
 import { Server, type ServiceDefinition } from "@grpc/grpc-js";
-import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import { authenticators } from "./authenticate.ts";
 import { FinishedCalls } from "./finished-calls.ts";
@@ -66,29 +65,20 @@ export async function startGrpcServer(
   // Connections pass a gate first, because grpc-js accepts any number of them at once.
   const injector = server.createConnectionInjector(serverCredentials(security.certificates));
   const open = (socket: Socket): void => injector.injectConnection(socket);
-  const listener = await listenGated(address, { open, handshakes }).catch((error: Error) => {
-    injector.destroy();
-    throw listenError(address, flag, error);
-  });
-  const host = address.slice(0, address.lastIndexOf(":"));
+  const port = { name: "gRPC", flag };
+  const listener = await listenGated(address, port, { open, handshakes }).catch(
+    (error: unknown) => {
+      injector.destroy();
+      throw error;
+    },
+  );
   return {
-    address: `${host}:${listener.port}`,
-    stop: () => {
-      listener.close();
+    address: listener.address,
+    stop() {
+      void listener.stop(SHUTDOWN_MS);
       return stop(server);
     },
   };
-}
-
-function listenError(address: string, flag: string, cause: Error): MeshError {
-  const isInUse = cause.message.includes("EADDRINUSE");
-  const why = isInUse ? "the port is in use" : cause.message;
-  const fix = isInUse
-    ? `stop what listens there, or choose another port with ${flag}`
-    : `choose an address of this machine with ${flag}`;
-  return new MeshError("LISTEN_FAILED", `cannot listen on ${address} for gRPC: ${why}; ${fix}`, {
-    cause,
-  });
 }
 
 /** `tryShutdown` also waits for streams that never end by themselves, so a timer limits it. */

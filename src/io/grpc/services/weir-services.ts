@@ -25,13 +25,13 @@ export function weirServices(options: {
   readonly health: HealthRegistry;
 }): GrpcService[] {
   const { registry, watches, admin, traffic, policies, health } = options;
-  return [
+  const served = [
     { definition: registryDefinition, handlers: registryHandlers(registry, watches.peers) },
     { definition: discoveryDefinition, handlers: discoveryHandlers(watches, registry) },
     { definition: AdminServiceService, handlers: adminHandlers(admin, registry, traffic) },
     { definition: PolicyServiceService, handlers: policyHandlers(policies) },
     health.service(),
     ...(options.others ?? []),
-    ...reflectionServices(),
   ];
+  return [...served, ...reflectionServices(served)];
 }

@@ -1,12 +1,13 @@
-import { isIP } from "node:net";
+import { hostOf } from "../../../core/model/host-port.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { RegistryApi } from "../../../ports/registry-http.ts";
 import { joined } from "../../http1/connection-options.ts";
 import { HeadFields } from "../../http1/head-fields.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
-import { holderOf } from "../../listener/bearer.ts";
-import { ShownTokens } from "../../shown-tokens.ts";
+import { Authenticator } from "../../listener/authenticator.ts";
+import { bearerOrBasicToken, type Peer } from "../../listener/credentials.ts";
+import { isOwnHost } from "../../listener/own-host.ts";
 import { answerFor } from "../http-caller.ts";
 
 /** Domains that no web page can have. Sources: RFC 2606, RFC 6762, RFC 8375, ICANN's `.internal`; `svc` is that of Kubernetes. */
@@ -17,10 +18,9 @@ export type AnswerTo = (body: string, gone: AbortController) => HttpAnswer | Pro
 
 /**
  * Decides by the head, so that no body of a stranger is kept.
- * @param peer the client's `address:port`
  * @returns a refusal, or what answers the request once its body is there
  */
-export type Admit = (head: RequestHead, peer: string) => HttpAnswer | AnswerTo;
+export type Admit = (head: RequestHead, peer: Peer) => HttpAnswer | AnswerTo;
 
 /**
  * Lets requests through to `api`. Clients show their token where they are used to: as a Bearer token, as the password of a
@@ -31,7 +31,7 @@ export function admissionTo(
   listen: string,
   { certificates, tokens }: ListenerSecurity,
 ): Admit {
-  const shown = tokens && new ShownTokens(tokens);
+  const authenticator = new Authenticator(tokens);
   const isOpen = certificates === undefined && tokens === undefined;
   const checkHost = isOpen ? hostCheck(listen) : undefined;
   return ({ method, target, host, text }, peer) => {
@@ -40,13 +40,13 @@ export function admissionTo(
     if (refusal !== undefined) return refusal;
     const [pathname, search] = split(target, "?");
     const query = search === undefined ? NO_QUERY : new URLSearchParams(search);
-    const holder = tokens && holderOf(tokenIn(headers, query) || undefined, tokens);
-    if (tokens !== undefined && holder === undefined) return NO_TOKEN;
+    const identity = authenticator.authenticate(peer, tokens && tokenIn(headers, query));
+    if (identity === undefined) return NO_TOKEN;
     const path = segmentsOf(pathname);
     if (path === undefined) return { status: 400, body: "the path has an invalid %-escape\n" };
     const { accept, acceptsGzip } = headers;
     return (body, gone) =>
-      answerFor(peer, gone, holder && shown && { holder, shown }, ({ caller, signal }) =>
+      answerFor({ identity, peer: peer.address, authenticator }, gone, ({ caller, signal }) =>
         api({ method, path, query, accept, acceptsGzip, body, caller, signal }),
       );
   };
@@ -98,20 +98,16 @@ function hostCheck(listen: string): (host: string) => HttpAnswer | undefined {
 
 /** A web page whose name was made to point here is known by that name. */
 function refusalOfHost(host: string, listen: string): HttpAnswer | undefined {
-  const name = host.replace(/:\d+$/, "").toLowerCase();
-  const isOwn = listen.startsWith(`${name}:`) || isIP(name.replace(/^\[|\]$/g, "")) > 0;
-  if (isOwn || !name.includes(".") || PRIVATE_DOMAIN.test(name)) return undefined;
+  const name = hostOf(host).toLowerCase();
+  if (isOwnHost(host, listen) || !name.includes(".") || PRIVATE_DOMAIN.test(name)) return undefined;
   const body = `a web page could have the name ${name}: use this machine's address, a name without dots, or set --token-file\n`;
   return { status: 403, body };
 }
 
 function tokenIn(headers: ReturnType<typeof headersOf>, query: URLSearchParams): string {
-  const [scheme = "", value = ""] = split(headers.authorization, " ");
-  if (scheme.toLowerCase() === "bearer") return value.trim();
-  if (scheme.toLowerCase() === "basic") {
-    return split(Buffer.from(value, "base64").toString(), ":")[1] ?? "";
-  }
-  return headers.consulToken || query.get("token") || "";
+  return (
+    bearerOrBasicToken(headers.authorization) || headers.consulToken || query.get("token") || ""
+  );
 }
 
 /** The part before the first `mark`, and the part after it. */

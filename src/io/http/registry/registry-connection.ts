@@ -2,7 +2,8 @@ import type { Socket } from "node:net";
 import { invariant } from "../../../core/model/invariant.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import { type HeadFault, MAX_HEAD_BYTES, RequestHead } from "../../http1/request-head.ts";
-import { GONE, peerOf } from "../http-caller.ts";
+import { type Peer, peerOf } from "../../listener/credentials.ts";
+import { GONE } from "../http-caller.ts";
 import type { Admit, AnswerTo } from "./admission.ts";
 import type { Batched, Batches } from "./batches.ts";
 import { RequestReader } from "./request-reader.ts";
@@ -33,7 +34,7 @@ type Phase = "idle" | "reading" | "complete" | "waiting" | "sending" | "closing"
 export class RegistryConnection implements Batched {
   readonly #context: ConnectionContext;
   readonly #socket: Socket;
-  readonly #peer: string;
+  readonly #peer: Peer;
   readonly #keepLines: string;
   readonly #reader = new RequestReader();
   #phase: Phase = "idle";
@@ -55,8 +56,6 @@ export class RegistryConnection implements Batched {
     this.#peer = peerOf(socket);
     const seconds = Math.floor(context.timeouts.idleMs / 1_000);
     this.#keepLines = `connection: keep-alive\r\nkeep-alive: timeout=${seconds}\r\n`;
-    // Also with TLS: a client may close its side right after its request.
-    socket.allowHalfOpen = true;
     socket.on("data", (bytes: Buffer) => this.#received(bytes));
     socket.on("end", () => context.batches.add(this));
     socket.on("error", () => socket.destroy());

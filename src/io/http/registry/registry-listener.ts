@@ -1,7 +1,7 @@
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { RegistryApi } from "../../../ports/registry-http.ts";
-import { socketServer } from "../../listener/socket-server.ts";
-import { type HttpPortOptions, openPort, type RunningHttp, UNREAD_MS } from "../http-port.ts";
+import { type Listener, type ListenOptions, listen, sweepEvery } from "../../listener/listen.ts";
+import { UNREAD_MS } from "../encoded-answer.ts";
 import { admissionTo } from "./admission.ts";
 import { Batches } from "./batches.ts";
 import { type ConnectionTimeouts, RegistryConnection } from "./registry-connection.ts";
@@ -17,10 +17,7 @@ const TIMEOUTS: ConnectionTimeouts = {
   unreadMs: UNREAD_MS,
 };
 
-/** Timeouts are checked at this interval or more often. */
-const MAX_SWEEP_INTERVAL_MS = 1_000;
-
-export interface RegistryListenerOptions extends Pick<HttpPortOptions, "name" | "flag"> {
+export interface RegistryListenerOptions extends Pick<ListenOptions, "name" | "flag"> {
   readonly security: ListenerSecurity;
   /** Defaults: 120 s idle, 15 s for a request, 30 s unread. */
   readonly timeouts?: Partial<ConnectionTimeouts>;
@@ -31,24 +28,29 @@ export interface RegistryListenerOptions extends Pick<HttpPortOptions, "name" | 
  * @throws MeshError LISTEN_FAILED that says what to do.
  */
 export async function startRegistryHttp(
-  listen: string,
+  address: string,
   api: RegistryApi,
   options: RegistryListenerOptions,
-): Promise<RunningHttp> {
+): Promise<Listener> {
   const { name, flag, security } = options;
   const timeouts = { ...TIMEOUTS, ...options.timeouts };
-  const context = { admit: admissionTo(api, listen, security), batches: new Batches(), timeouts };
+  const context = { admit: admissionTo(api, address, security), batches: new Batches(), timeouts };
   const connections = new Set<RegistryConnection>();
-  const server = socketServer(security, ["http/1.1"], (socket) => {
+  const { certificates } = security;
+  const port = {
+    name,
+    flag,
+    certificates,
+    protocols: ["http/1.1"],
+    maxConnections: MAX_CONNECTIONS,
+  };
+  const listener = await listen(address, port, (socket) => {
     const connection = new RegistryConnection(context, socket);
     connections.add(connection);
     socket.once("close", () => connections.delete(connection));
   });
-  const port = await openPort(server, listen, { name, flag, maxConnections: MAX_CONNECTIONS });
-  const intervalMs = Math.min(MAX_SWEEP_INTERVAL_MS, ...Object.values(timeouts));
-  const sweeper = setInterval(() => {
-    for (const connection of connections) connection.waited(intervalMs);
-  }, intervalMs);
-  server.once("close", () => clearInterval(sweeper));
-  return port;
+  const stopSweep = sweepEvery(Math.min(...Object.values(timeouts)), (elapsedMs) => {
+    for (const connection of connections) connection.waited(elapsedMs);
+  });
+  return { ...listener, stop: () => listener.stop().then(stopSweep) };
 }

@@ -1,8 +1,7 @@
 import type { Socket } from "node:net";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import { STATUS_CODES } from "../../node-http.ts";
-import { encodeAnswer } from "../encoded-answer.ts";
-import { PART_BYTES } from "../http-port.ts";
+import { encodeAnswer, PART_BYTES } from "../encoded-answer.ts";
 
 /**
  * Writes a response, up to its first part, with one system call. Nothing is copied, because many clients get the same list.

@@ -1,5 +1,5 @@
 import type { AttemptTarget } from "../../../ports/exchange.ts";
-import { lookupHost } from "../../host-lookup.ts";
+import { dialOptions } from "../../listener/dial.ts";
 import { EndpointSocket } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
 import { isFull, MAX_TEXT_BYTES } from "./socket-writer.ts";
@@ -78,13 +78,8 @@ export class EndpointConnection implements RequestCarrier {
 
   constructor({ address, port }: AttemptTarget, connectTimeoutMs: number, owner: ConnectionOwner) {
     this.#owner = owner;
-    const where =
-      address.kind === "unix"
-        ? { path: address.value }
-        : { host: address.value, port, lookup: lookupHost };
     const options = {
-      ...where,
-      noDelay: true,
+      ...dialOptions(address, port),
       keepAlive: true,
       keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
       allowHalfOpen: true,

@@ -6,7 +6,7 @@ import {
 } from "../../../core/routing/request-target.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import type { HeadFault } from "../../http1/request-head.ts";
-import { PROXY_CHALLENGE } from "../../listener/bearer.ts";
+import { PROXY_CHALLENGE } from "../../listener/credentials.ts";
 import type { ClientTokens } from "../client-tokens.ts";
 
 /** Each proxy appends an entry to X-Forwarded-For. More than this indicate a loop. */

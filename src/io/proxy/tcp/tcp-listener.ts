@@ -1,8 +1,7 @@
-import { createServer, type Server, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import type { ExchangeHandler } from "../../../ports/exchange.ts";
 import type { Log } from "../../../ports/log.ts";
-import { bind } from "../../listener/bind.ts";
-import { boundAddress, parseListenAddress } from "../../listener/listen-address.ts";
+import { type Listener, listen } from "../../listener/listen.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
 import type { EndpointPools } from "../endpoint-pools.ts";
 import { awaitProxyHeader } from "./await-proxy-header.ts";
@@ -36,40 +35,35 @@ const NOTHING = Buffer.alloc(0);
 export class TcpListener {
   readonly #options: TcpListenerOptions;
   readonly #entrance: TcpEntrance;
-  readonly #server: Server;
-  readonly #sockets = new Set<Socket>();
+  #listener: Listener | undefined;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(entrance: TcpEntrance, options: TcpListenerOptions) {
     this.#options = options;
     this.#entrance = entrance;
-    this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) =>
-      this.#accept(socket),
-    );
   }
 
   /** @returns the address with the port that was bound. @throws MeshError when it cannot be bound. */
   async listen(takeOver: boolean): Promise<string> {
-    await bind(this.#server, parseListenAddress(this.#entrance.listen), { takeOver });
-    return boundAddress(this.#server);
+    const { listen: address, host } = this.#entrance;
+    const port = {
+      name: host,
+      flag: "the setting tcp",
+      errorCode: "INVALID_ARGUMENT",
+      takeOver,
+    } as const;
+    this.#listener = await listen(address, port, (socket) => this.#accept(socket));
+    const { bound } = this.#listener;
+    this.#options.log.info({ listen: bound, service: host }, "forwarding TCP connections");
+    return bound;
   }
 
   /** Stops accepting connections. Resolves when all are closed. @param graceMs closes the rest after this time. */
   async stop(graceMs: number): Promise<void> {
-    const cut = setTimeout(() => {
-      for (const socket of this.#sockets) socket.destroy();
-    }, graceMs);
-    await new Promise<void>((resolve) => {
-      this.#server.close(() => resolve());
-    });
-    clearTimeout(cut);
+    await this.#listener?.stop(graceMs);
   }
 
   #accept(socket: Socket): void {
-    this.#sockets.add(socket);
-    // The `close` event is enough, but an unhandled `error` event would end the process.
-    socket.on("error", () => {});
-    socket.once("close", () => this.#sockets.delete(socket));
     if (!this.#entrance.acceptProxyProtocol) {
       this.#connect(socket, addressesOf(socket));
       return;

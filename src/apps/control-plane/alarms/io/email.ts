@@ -1,4 +1,5 @@
 import type { SMTPTransportOptions } from "nodemailer";
+import { splitHostPort } from "../../../../core/model/host-port.ts";
 import { errorText } from "../../../../io/error-text.ts";
 import type { AlarmNotice } from "../core/alarm.ts";
 import { noticeText, noticeTitle } from "../core/notice-text.ts";
@@ -49,11 +50,10 @@ export async function sendMail(
 }
 
 function transportOptions({ server, user, password, ...more }: MailServer): SMTPTransportOptions {
-  const colon = server.lastIndexOf(":");
-  const [host, port] = [server.slice(0, colon), Number(server.slice(colon + 1))];
+  const { host, port } = splitHostPort(server);
   const { requireTls = password !== undefined, ca, serverName } = more;
   return {
-    host: host.replace(/^\[|\]$/g, ""),
+    host,
     port,
     secure: port === TLS_PORT,
     requireTLS: requireTls,

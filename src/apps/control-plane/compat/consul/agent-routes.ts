@@ -1,3 +1,4 @@
+import { hostOf } from "../../../../core/model/host-port.ts";
 import { isLoopback } from "../../../../core/model/loopback.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
@@ -20,7 +21,7 @@ export function agentRoutes({ agent, host }: ConsulApiOptions): Record<string, C
   return {
     "PUT agent/service/register": async ({ caller, body, query }) => {
       const isWhole = isOn(query, "replace-existing-checks");
-      await agent.register(caller, readService(body, hostOf(caller, host)), isWhole);
+      await agent.register(caller, readService(body, programHost(caller, host)), isWhole);
       return DONE;
     },
     "PUT agent/service/deregister/": async ({ caller }, id) => {
@@ -36,7 +37,7 @@ export function agentRoutes({ agent, host }: ConsulApiOptions): Record<string, C
       return DONE;
     },
     "PUT agent/check/register": async ({ caller, body }) => {
-      const { serviceId, check } = readCheck(body, hostOf(caller, host));
+      const { serviceId, check } = readCheck(body, programHost(caller, host));
       await agent.addCheck(caller, serviceId, check);
       return DONE;
     },
@@ -55,8 +56,8 @@ export function agentRoutes({ agent, host }: ConsulApiOptions): Record<string, C
 }
 
 /** @param here the host at which others reach this machine */
-function hostOf({ peer }: Principal, here: string): ProgramHost {
-  const address = peer.slice(0, peer.lastIndexOf(":")).replace(/^::ffff:/, "");
-  const isHere = isLoopback(`${address.includes(":") ? `[${address}]` : address}:0`);
+function programHost({ peer }: Principal, here: string): ProgramHost {
+  const address = hostOf(peer).replace(/^::ffff:/, "");
+  const isHere = isLoopback(peer.replace(/^::ffff:/, ""));
   return { address: isHere ? here : address, isHere };
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { ProbePlan } from "../../../../client/health-monitor.ts";
+import { withoutBrackets } from "../../../../core/model/host-port.ts";
 import { isLoopback } from "../../../../core/model/loopback.ts";
 import type { ProbeTarget } from "../../../../ports/prober.ts";
 import { duration, object, readJson, text } from "./consul-json.ts";
@@ -171,5 +172,5 @@ function httpTarget(fields: CheckFields, from: ProgramHost): ProbeTarget | undef
 
 /** A program on another machine means itself by `localhost`, as it does when it asks an agent of its own. */
 function hostIn({ hostname }: URL, { address, isHere }: ProgramHost): string {
-  return isLoopback(`${hostname}:0`) && !isHere ? address : hostname.replace(/^\[|\]$/g, "");
+  return isLoopback(`${hostname}:0`) && !isHere ? address : withoutBrackets(hostname);
 }

@@ -1,3 +1,4 @@
+import { hostOf } from "../../../../core/model/host-port.ts";
 import type { RegistryApi } from "../../../../ports/registry-http.ts";
 import { ConsulAgent, type ConsulAgentOptions } from "./consul-agent.ts";
 import { consulApi } from "./consul-api.ts";
@@ -22,6 +23,6 @@ export function openConsulDoor(options: ConsulDoorOptions): ConsulDoor {
   }
   const agent = new ConsulAgent(options);
   agent.start();
-  const host = advertise.slice(0, advertise.lastIndexOf(":")).replace(/^\[|\]$/g, "");
+  const host = hostOf(advertise);
   return { api: consulApi({ ...options, agent, host }), stop: () => agent.stop() };
 }

@@ -1,4 +1,5 @@
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
+import { joinHostPort } from "../../../../core/model/host-port.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import { answerQuery } from "./blocking-query.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
@@ -35,7 +36,7 @@ export function queryRoutes(options: ConsulApiOptions): Record<string, ConsulRou
     return answerQuery(answer, request, clock);
   };
 
-  const leader = `${host.includes(":") ? `[${host}]` : host}:${SERVER_PORT}`;
+  const leader = joinHostPort(host, SERVER_PORT);
   return {
     "GET agent/self": constant(selfOf(options)),
     "GET agent/members": constant([memberOf(options)]),

@@ -1,8 +1,9 @@
+import { withoutPort } from "../../../../core/model/host-port.ts";
 import { MESH_DOMAIN } from "../../../../core/routing/match.ts";
 
 /** @returns host and port of a URL that names a service; `""` for any other URL. */
 export function meshHost(url: string): string {
   const host = URL.canParse(url) ? new URL(url).host : "";
-  const name = host.replace(/:\d+$/, "").replace(/\.$/, "");
+  const name = withoutPort(host).replace(/\.$/, "");
   return name.endsWith(`.${MESH_DOMAIN}`) ? host : "";
 }

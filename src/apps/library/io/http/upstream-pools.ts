@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import { buildConnector, Pool } from "undici";
+import { joinHostPort } from "../../../../core/model/host-port.ts";
 import { isSamePlace } from "../../../../core/routing/same-place.ts";
 import { hasMoved, lookupHost } from "../../../../io/host-lookup.ts";
 import type { AttemptLimits, AttemptTarget } from "../../../../ports/exchange.ts";
@@ -184,6 +185,5 @@ function newPool(
 
 function originOf({ address, port }: AttemptTarget): string {
   if (address.kind === "unix") return "http://localhost";
-  const host = address.value.includes(":") ? `[${address.value}]` : address.value;
-  return `http://${host}:${port}`;
+  return `http://${joinHostPort(address.value, port)}`;
 }

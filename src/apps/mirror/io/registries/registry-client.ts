@@ -1,6 +1,7 @@
 import { Agent, request } from "undici";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { errorParts } from "../../../../io/error-text.ts";
+import { clientContext } from "../../../../io/listener/tls-options.ts";
 import type { ClientCertificates } from "../../../../ports/certificates.ts";
 
 /** The API of another registry. */
@@ -41,14 +42,13 @@ export class RegistryClient {
   readonly #connections: Agent;
 
   constructor(access: RegistryAccess) {
-    const { ca, cert, key } = access.certificates?.current() ?? {};
     this.#access = access;
     this.#connections = new Agent({
       connections: MAX_CONNECTIONS,
       headersTimeout: ANSWER_MS,
       bodyTimeout: ANSWER_MS,
       maxResponseSize: MAX_ANSWER_BYTES,
-      connect: { ...(ca && { ca }), ...(cert && key && { cert, key }) },
+      connect: clientContext(access.certificates?.current()),
     });
   }
 

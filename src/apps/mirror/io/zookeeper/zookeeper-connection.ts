@@ -1,4 +1,5 @@
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
+import { dial } from "../../../../io/listener/dial.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { int, JuteReader } from "./jute.ts";
 
@@ -63,9 +64,7 @@ export class ZookeeperConnection {
   constructor(server: string, clock: Clock, listener: ConnectionListener) {
     this.#clock = clock;
     this.#listener = listener;
-    const colon = server.lastIndexOf(":");
-    const host = server.slice(0, colon).replace(/^\[|\]$/g, "");
-    this.#socket = connect({ host, port: Number(server.slice(colon + 1)), noDelay: true });
+    this.#socket = dial(server);
     this.#socket.setTimeout(OPENING_MS, () => this.#end(new Error("the server is silent")));
     this.#socket.on("error", (error) => this.#end(error));
     this.#socket.on("close", () => this.#end(new Error("the server closed the connection")));

@@ -1,17 +1,17 @@
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
-import { type AddressInfo, createServer, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { setImmediate } from "node:timers/promises";
-import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { type HostPort, splitHostPort } from "../../../../../core/model/host-port.ts";
 import type { Tally } from "../../../../../core/model/tally.ts";
-import { bind } from "../../../../../io/listener/bind.ts";
-import { boundAddress, parseListenAddress } from "../../../../../io/listener/listen-address.ts";
+import { peerOf } from "../../../../../io/listener/credentials.ts";
+import { listen, listenError } from "../../../../../io/listener/listen.ts";
 import type { DnsCode } from "../core/dns-answer.ts";
 import { DnsResponder, type ListedServices } from "./dns-responder.ts";
 
 /** Clients ask by TCP for what does not fit into a datagram, and then hang up. */
-const MAX_CONNECTIONS = 256;
+const PORT = { name: "DNS", flag: "--dns", maxConnections: 256 };
 const IDLE_MS = 10_000;
 
 /** A name has at most 255 bytes, and options are few. */
@@ -29,43 +29,28 @@ export interface RunningDns {
  * @throws MeshError LISTEN_FAILED that says what to do.
  */
 export async function startDns(
-  listen: string,
+  address: string,
   registry: ListedServices,
   answers: Tally<DnsCode>,
 ): Promise<RunningDns> {
-  const wanted = parseListenAddress(listen);
   const responder = new DnsResponder(registry, answers);
-  const connections = new Set<Socket>();
-  // A client may end its side once it has asked.
-  const tcp = createServer({ allowHalfOpen: true }, (socket) => {
-    connections.add(socket);
-    socket.once("close", () => connections.delete(socket));
-    void converse(socket, responder);
+  const tcp = await listen(address, PORT, (socket) => void converse(socket, responder));
+  const udp = await openUdp(splitHostPort(tcp.bound), responder).catch(async (error: unknown) => {
+    await tcp.stop();
+    throw listenError(address, PORT, error);
   });
-  tcp.maxConnections = MAX_CONNECTIONS;
-  try {
-    await bind(tcp, wanted);
-    const udp = await openUdp(tcp.address() as AddressInfo, responder);
-    return {
-      address: boundAddress(tcp),
-      async stop() {
-        udp.close();
-        for (const socket of connections) socket.destroy();
-        await new Promise((done) => tcp.close(done));
-      },
-    };
-  } catch (error) {
-    tcp.close();
-    throw listenError(listen, error instanceof MeshError ? error.cause : error);
-  }
+  return {
+    address: tcp.bound,
+    stop() {
+      udp.close();
+      return tcp.stop();
+    },
+  };
 }
 
-async function openUdp(
-  { address, family, port }: AddressInfo,
-  responder: DnsResponder,
-): Promise<UdpSocket> {
-  const udp = createSocket(family === "IPv6" ? "udp6" : "udp4");
-  udp.bind(port, address);
+async function openUdp({ host, port }: HostPort, responder: DnsResponder): Promise<UdpSocket> {
+  const udp = createSocket(host.includes(":") ? "udp6" : "udp4");
+  udp.bind(port, host);
   await once(udp, "listening");
   udp.on("error", (error) => process.emitWarning(`DNS by UDP: ${error.message}`));
   udp.on("message", (message, peer) => {
@@ -78,10 +63,8 @@ async function openUdp(
 
 /** Answers one query after the other, the next one when the client has taken the last answer. */
 async function converse(socket: Socket, responder: DnsResponder): Promise<void> {
-  // A client may hang up at any time, also after its last answer.
-  socket.on("error", () => undefined);
   socket.setTimeout(IDLE_MS, () => socket.destroy());
-  const peer = `${socket.remoteAddress}:${socket.remotePort}`;
+  const peer = peerOf(socket).address;
   const answers = async function* (chunks: AsyncIterable<Buffer>) {
     for await (const message of messagesOf(chunks)) {
       const response = responder.respond(message, peer, "tcp");
@@ -109,13 +92,4 @@ async function* messagesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer
       rest = rest.subarray(end);
     }
   }
-}
-
-function listenError(listen: string, cause: unknown): MeshError {
-  const code = cause instanceof Error && "code" in cause ? cause.code : undefined;
-  const why = code === "EADDRINUSE" ? "the port is in use" : String(cause);
-  const fix = "stop what listens there, or choose another one with --dns";
-  return new MeshError("LISTEN_FAILED", `cannot listen on ${listen} for DNS: ${why}; ${fix}`, {
-    cause,
-  });
 }

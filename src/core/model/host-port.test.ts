@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { joinHostPort, parseHostPort, splitHostPort } from "./host-port.ts";
+
+test.each([
+  ["127.0.0.1:0", "127.0.0.1", 0],
+  ["[::1]:65535", "::1", 65_535],
+  ["[fe80::1%eth0]:80", "fe80::1%eth0", 80],
+  ["shop_db_1.example.:5432", "shop_db_1.example.", 5_432],
+])("%s is read, split and written alike", (text, host, port) => {
+  expect(parseHostPort(text)).toEqual({ host, port });
+  expect(splitHostPort(text)).toEqual({ host, port });
+  expect(joinHostPort(host, port)).toBe(text);
+});
+
+test.each([
+  "",
+  "host",
+  ":80",
+  "host:",
+  "host:65536",
+  "::1:80",
+  "[host]:80",
+  "[1.2.3.4]:80",
+  "a b:80",
+  "-a:80",
+  "http://a:80",
+  "a:80\n",
+])("%j is not an address", (text) => expect(parseHostPort(text)).toBeUndefined());
+
+test("a Host header may lack its port, and a socket's peer its brackets", () => {
+  expect(splitHostPort("[::1]", 80)).toEqual({ host: "::1", port: 80 });
+  expect(splitHostPort("::ffff:10.0.0.1:4711")).toEqual({ host: "::ffff:10.0.0.1", port: 4_711 });
+});

@@ -1,0 +1,169 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer as createTlsServer } from "node:tls";
+import { type HostPort, joinHostPort, parseHostPort, portOf } from "../../core/model/host-port.ts";
+import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
+import { echo } from "../../core/model/text.ts";
+import type { ServerCertificates } from "../../ports/certificates.ts";
+import { handshakeOptions, serverContext } from "./tls-options.ts";
+
+/** Only Linux spreads connections over the sockets that share a port. */
+export const CAN_SHARE_PORTS = process.platform === "linux";
+
+/** Connections that the kernel accepts while the event loop is busy; 4,096 is its default maximum. */
+const BACKLOG = 4_096;
+
+/** What to do about a port in use; without an option it is an error. */
+export interface BindOptions {
+  /** Share the port with the process that holds it. Left out where the program has no `--take-over`. */
+  readonly takeOver?: boolean;
+  /** Use any free port instead. */
+  readonly mayMove?: boolean;
+}
+
+export interface ListenOptions extends BindOptions {
+  /** For errors: `the admin port`. */
+  readonly name: string;
+  /** The setting that moves it: `--admin`. */
+  readonly flag: string;
+  /** Default: LISTEN_FAILED. It decides the program's exit code. */
+  readonly errorCode?: MeshErrorCode;
+  /** Enables TLS. Replaced ones apply to new connections. */
+  readonly certificates?: ServerCertificates | undefined;
+  /** Offered by ALPN, the preferred one first. */
+  readonly protocols?: readonly string[];
+  /** Default: no limit. */
+  readonly maxConnections?: number;
+}
+
+export interface Listener {
+  /** `host:port` with the host as configured, and the port as bound. */
+  readonly address: string;
+  /** The same with the IP address of that host. */
+  readonly bound: string;
+  /** Stops accepting, and resolves when all connections are closed. @param graceMs closes the rest after this time */
+  stop(graceMs?: number): Promise<void>;
+}
+
+/**
+ * Opens a port, so that a successor can take it over while this process still serves it.
+ *
+ * @param accept gets each connection, after its TLS handshake. It stays writable when the client ends its side.
+ * @throws MeshError that names the address and the fix.
+ */
+export async function listen(
+  address: string,
+  options: ListenOptions,
+  accept: (socket: Socket) => void,
+): Promise<Listener> {
+  const wanted = parseHostPort(address);
+  if (wanted === undefined) {
+    const message = `cannot listen on ${echo(address)}: write HOST:PORT, for example 127.0.0.1:15001`;
+    throw new MeshError("INVALID_ARGUMENT", message);
+  }
+  const sockets = new Set<Socket>();
+  const server = newServer(options, (socket) => {
+    socket.allowHalfOpen = true;
+    // The `close` event is enough, but an unhandled `error` event would end the process.
+    socket.on("error", ignore);
+    accept(socket);
+  });
+  server.maxConnections = options.maxConnections ?? Number.POSITIVE_INFINITY;
+  server.on("connection", (socket) => {
+    sockets.add(socket);
+    socket.once("close", () => sockets.delete(socket));
+  });
+  await bind(server, wanted, options).catch((error: unknown) => {
+    server.close();
+    throw listenError(address, options, error);
+  });
+  // For example out of file descriptors: one connection is lost, but the listener keeps working.
+  server.on("error", (error) => process.emitWarning(error));
+  const { address: ip, port } = server.address() as AddressInfo;
+  return {
+    address: joinHostPort(wanted.host, port),
+    bound: joinHostPort(ip, port),
+    async stop(graceMs = 0) {
+      const cut = setTimeout(() => {
+        for (const socket of sockets) socket.destroy();
+      }, graceMs);
+      await new Promise((resolve) => server.close(resolve));
+      clearTimeout(cut);
+    },
+  };
+}
+
+/** Calls `sweep` at least once a second: one timer for the timeouts of all connections. @returns stops that */
+export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => void): () => void {
+  const intervalMs = Math.min(1_000, shortestMs);
+  const timer = setInterval(sweep, intervalMs, intervalMs);
+  return () => clearInterval(timer);
+}
+
+function newServer(
+  { certificates, protocols = [] }: ListenOptions,
+  accept: (socket: Socket) => void,
+): Server {
+  if (certificates === undefined) return createServer({ noDelay: true }, accept);
+  // Not half-open from the start, because a connection that ends during its handshake would never close.
+  const options = {
+    noDelay: true,
+    ALPNProtocols: [...protocols],
+    ...handshakeOptions(certificates),
+  };
+  const server = createTlsServer({ ...options, ...serverContext(certificates) }, accept);
+  // Node reports failed and slow handshakes, but leaves their sockets open.
+  server.on("tlsClientError", (_error, socket) => socket.destroy());
+  server.once(
+    "close",
+    certificates.onChange(() => server.setSecureContext(serverContext(certificates))),
+  );
+  return server;
+}
+
+async function bind(
+  server: Server,
+  address: HostPort,
+  { takeOver, mayMove }: BindOptions,
+): Promise<void> {
+  if (takeOver && !CAN_SHARE_PORTS)
+    throw new Error("taking over a port needs Linux: stop the running agent first");
+  const open = (one: Server, port: number, reusePort: boolean) =>
+    once(
+      one.listen({ ...address, port, reusePort, backlog: BACKLOG, exclusive: true }),
+      "listening",
+    );
+  try {
+    // Sharing would hide that another program uses the port, so a plain bind is tried first.
+    if (!takeOver && CAN_SHARE_PORTS && address.port !== 0) {
+      const probe = createServer((socket) => socket.destroy());
+      await open(probe, address.port, false);
+      await once(probe.close(), "close");
+    }
+    await open(server, address.port, CAN_SHARE_PORTS);
+  } catch (error) {
+    if (!mayMove || codeOf(error) !== "EADDRINUSE") throw error;
+    await open(server, 0, CAN_SHARE_PORTS);
+  }
+}
+
+/** @param cause Node's error */
+export function listenError(address: string, options: ListenOptions, cause: unknown): MeshError {
+  const { name, flag, takeOver, errorCode = "LISTEN_FAILED" } = options;
+  const orShare = takeOver === undefined ? "" : ", or take the port over with --take-over";
+  const foreign = `this machine does not have that address; choose one that it has with ${flag}`;
+  const advice: Readonly<Record<string, string>> = {
+    EADDRINUSE: `port ${portOf(address)} is in use, another process holds it; stop that one, or choose another port with ${flag}${orShare}`,
+    EACCES: `not permitted; choose a port above 1023 with ${flag}`,
+    EADDRNOTAVAIL: foreign,
+    ENOTFOUND: foreign,
+  };
+  const why = advice[codeOf(cause)] ?? (cause instanceof Error ? cause.message : String(cause));
+  return new MeshError(errorCode, `cannot listen on ${address} for ${name}: ${why}`, { cause });
+}
+
+function codeOf(error: unknown): string {
+  return error instanceof Error && "code" in error ? String(error.code) : "";
+}
+
+function ignore(): void {}

@@ -1,0 +1,47 @@
+import type { ExchangeHandler } from "../../ports/exchange.ts";
+import type { ListenerSecurity } from "../../ports/listener-security.ts";
+import type { BindOptions } from "../listener/listen.ts";
+import { ProxyListener } from "./proxy-listener.ts";
+import { type TcpEntrance, TcpListener, type TcpListenerOptions } from "./tcp/tcp-listener.ts";
+
+export interface AgentPortsOptions extends TcpListenerOptions, BindOptions {
+  /** The port for requests, which `security` and `mayMove` apply to. */
+  readonly listen: string;
+  readonly security: ListenerSecurity;
+  readonly tcp: readonly TcpEntrance[];
+  /** Each takes the requests for one local instance, in plaintext as the instance does. */
+  readonly inbound: readonly { readonly listen: string; readonly handler: ExchangeHandler }[];
+}
+
+/**
+ * Opens all ports that carry an agent's traffic.
+ * @returns their addresses as bound, in the order of the options; `stop` is that of `ProxyListener`
+ * @throws MeshError when one cannot be bound; the others are closed again
+ */
+export async function openAgentPorts(options: AgentPortsOptions) {
+  const { handler, pools, security, takeOver = false, mayMove = false } = options;
+  const open: { stop(graceMs: number, idleGraceMs?: number): Promise<void> }[] = [];
+  const kept = <One extends (typeof open)[number]>(listener: One): One => {
+    open.push(listener);
+    return listener;
+  };
+  const stop = async (graceMs: number, idleGraceMs?: number): Promise<void> => {
+    await Promise.all(open.map((listener) => listener.stop(graceMs, idleGraceMs)));
+  };
+  try {
+    const main = kept(new ProxyListener({ handler, pools, security }));
+    const listenAddress = await main.listen(options.listen, { takeOver, mayMove });
+    const tcpAddresses: string[] = [];
+    for (const port of options.tcp)
+      tcpAddresses.push(await kept(new TcpListener(port, options)).listen(takeOver));
+    const inboundAddresses: string[] = [];
+    for (const port of options.inbound) {
+      const listener = kept(new ProxyListener({ ...port, pools }));
+      inboundAddresses.push(await listener.listen(port.listen, { takeOver, flag: "--inbound" }));
+    }
+    return { listenAddress, tcpAddresses, inboundAddresses, stop };
+  } catch (error) {
+    await stop(0);
+    throw error;
+  }
+}
