@@ -12,6 +12,7 @@ import { serviceKey } from "../core/model/names.ts";
 import type { Random } from "../core/model/random.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
 import { type PathRoute, routeTable } from "../core/routing/match.ts";
+import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { AttachSource } from "../ports/attach-source.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { LastKnownGood } from "../ports/last-known-good.ts";
@@ -81,6 +82,8 @@ export interface DataPlaneOptions {
   readonly passesOutside?: boolean;
   /** Writes spans of requests. Default: none are written. */
   readonly tracing?: Tracing | undefined;
+  /** What local instances served since the last call. Default: it is not known. */
+  readonly takeServed?: () => readonly ServiceTraffic[];
   /** Called after every change of a local instance's registration. */
   readonly onRegistration?: (instance: RegistrationView) => void;
   /** Called when the Watch stream was opened or lost, or could not be opened. */
@@ -232,7 +235,10 @@ export class DataPlane {
 
   #tellTraffic(): void {
     this.#cancelTraffic = this.#world.clock.after(TRAFFIC_MS, () => {
-      this.#watch?.reportTraffic(() => this.#traffic.take(this.table.upstreams(), this.#source()));
+      // Taken also without a stream: later it could not be matched with what callers reported.
+      const served = this.#options.takeServed?.() ?? [];
+      const sent = () => this.#traffic.take(this.table.upstreams(), this.#source());
+      this.#watch?.reportTraffic(() => [...sent(), ...served]);
       this.#tellTraffic();
     });
   }

@@ -32,6 +32,7 @@ export interface FollowedServices {
   /** An agent of the service applied something, became idle, came or went. */
   progressed(service: ServiceKey): void;
   views(): ServiceView[];
+  find(service: ServiceKey): ServiceView | undefined;
   /** The view of a service that may never exist. It stays the same until as many `release` it as hold it. */
   hold(service: ServiceKey): ServiceView;
   release(service: ServiceKey): void;

@@ -1,6 +1,8 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
+import type { ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
 import { InboundPath, type InboundPathOptions } from "../../data-plane/request/inbound-path.ts";
+import { servedTraffic } from "../../data-plane/telemetry/traffic-reporter.ts";
 import type { ExchangeHandler } from "../../ports/exchange.ts";
 import type { AgentConfig } from "./config.ts";
 import { registeredAt } from "./config-inbound.ts";
@@ -14,6 +16,8 @@ export interface InboundPorts {
   registered(addresses: readonly string[]): LocalInstance[];
   /** Sends the requests for an instance to where its program was found. */
   located(local: LocalInstance): void;
+  /** What the instances served since the last call. */
+  takeServed(): ServiceTraffic[];
 }
 
 export function inboundPorts(
@@ -28,6 +32,8 @@ export function inboundPorts(
   }));
   return {
     entrances,
+    takeServed: () =>
+      entrances.flatMap(({ handler }) => servedTraffic(handler.program, handler.counter)),
     located({ key, programHost }) {
       if (programHost === undefined) return;
       entrances

@@ -66,8 +66,8 @@ export function assembleAgent(
     passesOutside,
     tracing,
   };
-  const plane = new DataPlane(options, world);
   const inbound = inboundPorts(config, { clock, accessLog, tracing });
+  const plane = new DataPlane({ ...options, takeServed: inbound.takeServed }, world);
   const pages = adminPages({
     agentId: () => agentId,
     version: softwareVersion,

@@ -33,6 +33,7 @@ import { reportLoadOf } from "./io/http/report-load.ts";
 import { UpstreamPools } from "./io/http/upstream-pools.ts";
 import { type HttpClients, type MeshWorld, OpenMesh } from "./mesh.ts";
 import { type MeshConfig, type MeshSettings, meshConfigFrom } from "./options.ts";
+import { ServedPorts } from "./served-ports.ts";
 
 export type { RegistrationView } from "../../client/local-registration.ts";
 export type { InstanceOptions } from "./options.ts";
@@ -43,6 +44,8 @@ export { MeshError };
 
 /** A control plane answers in milliseconds; the rest allows for one that is just starting. */
 const CONNECT_TIMEOUT_MS = 10_000;
+
+const servedPorts = new ServedPorts();
 
 export interface ConnectOptions extends MeshSettings {
   /** How long to wait for a control plane, in milliseconds. 10 s when left out. */
@@ -79,9 +82,10 @@ export const Mesh = {
 /**
  * Lets a server of this process report its load with its responses, to the agents and programs that ask for it: so requests go
  * to the instance that has the fewest from all clients. Express: `reportLoad(app.listen(80))`; Fastify: `reportLoad(app.server)`.
+ * If this process registers the instance, the control plane gets its figures too.
  */
 export function reportLoad(server: Pick<Server, "prependListener">): void {
-  reportLoadOf(server, systemClock);
+  reportLoadOf(server, systemClock, servedPorts.counterAt);
 }
 
 /**
@@ -89,7 +93,7 @@ export function reportLoad(server: Pick<Server, "prependListener">): void {
  * these reports, too.
  */
 export function reportLoadInterceptor(): ServerInterceptor {
-  return reportLoadInterceptorOn(systemClock);
+  return reportLoadInterceptorOn(systemClock, servedPorts.counterAt);
 }
 
 function meshWorld(config: MeshConfig, log: Log): MeshWorld<MeshFetch> {
@@ -108,6 +112,7 @@ function meshWorld(config: MeshConfig, log: Log): MeshWorld<MeshFetch> {
     log,
     newId: randomUUID,
     hostName,
+    servedPorts,
     stopSignal: () => stopSignal(["SIGINT", "SIGTERM"]),
     watchSource: grpcWatchSource(access),
     attachSource: grpcAttachSource(access),

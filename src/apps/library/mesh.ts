@@ -14,6 +14,7 @@ import { Picker, type PickOptions } from "./picker.ts";
 import { whenReady } from "./ready.ts";
 import type { Registration } from "./registration.ts";
 import { Registrations } from "./registrations.ts";
+import type { ServedPorts } from "./served-ports.ts";
 
 /** How long `close` waits for drains, and then again for requests in flight. */
 const CLOSE_BUDGET_MS = 10_000;
@@ -34,6 +35,7 @@ export interface HttpClients<Fetch> {
 /** What a mesh needs from outside. */
 export interface MeshWorld<Fetch> extends DataPlaneWorld, DrainWorld {
   readonly hostName: string;
+  readonly servedPorts: ServedPorts;
   /** Resolves at the first SIGTERM or SIGINT; a second one ends the process at once. */
   readonly stopSignal: () => Promise<unknown>;
   readonly openHttp: (handler: ExchangeHandler, identity: string) => HttpClients<Fetch>;
@@ -79,6 +81,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
         id: () => id,
         config,
         routes: [],
+        takeServed: () => world.servedPorts.take(this.#registrations.instances()),
         onRegistration: (view) => this.#registrationChanged(view),
         onConnection: (news) => this.#connectionChanged(news),
       },
@@ -142,6 +145,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     const { namespace, locality } = this.#config;
     const { hostName } = this.#world;
     const local = localInstanceFrom(options, { namespace, locality, hostName });
+    if (this.#registrations.instances().length === 0) this.#world.servedPorts.reset();
     return this.#registrations.add(local, signal);
   }
 

@@ -50,6 +50,10 @@ export class Registrations {
     }
   }
 
+  instances(): LocalInstance[] {
+    return Array.from(this.#open.values(), ({ local }) => local);
+  }
+
   /** Called by the data plane for every change. */
   changed(view: RegistrationView): void {
     this.#open.get(view.key)?.changed(view);

@@ -3,6 +3,8 @@
 /** Ended requests, by outcome and latency. */
 export interface TrafficCounts {
   readonly succeeded: number;
+  /** Of those that succeeded, the ones with a 4xx status. Default: 0. */
+  readonly refused?: number;
   readonly failed: number;
   readonly cancelled: number;
   /** Of those that succeeded or failed, by bucket of `LATENCY_BOUNDS_MS`; empty buckets at the end are left out. */
@@ -30,4 +32,6 @@ export interface ServiceTraffic {
   readonly retries: number;
   /** Requests that no endpoint could take. */
   readonly unavailable: number;
+  /** Counted beside the instances, for all of their callers, some of which report the same requests. */
+  readonly isServed?: boolean;
 }

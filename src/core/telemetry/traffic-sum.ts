@@ -4,6 +4,7 @@ import type { TrafficCounts } from "./traffic-report.ts";
 /** Adds up what several agents counted. */
 export class TrafficSum implements TrafficCounts {
   succeeded = 0;
+  refused = 0;
   failed = 0;
   cancelled = 0;
   /** Not 32 bits: a busy mesh sends more requests than that between two starts. */
@@ -14,7 +15,8 @@ export class TrafficSum implements TrafficCounts {
     return this.succeeded + this.failed + this.cancelled;
   }
 
-  add({ succeeded, failed, cancelled, latency, latencySumMs }: TrafficCounts): void {
+  add({ succeeded, refused = 0, failed, cancelled, latency, latencySumMs }: TrafficCounts): void {
+    this.refused += refused;
     this.succeeded += succeeded;
     this.failed += failed;
     this.cancelled += cancelled;
@@ -25,6 +27,7 @@ export class TrafficSum implements TrafficCounts {
 
   clear(): void {
     this.succeeded = 0;
+    this.refused = 0;
     this.failed = 0;
     this.cancelled = 0;
     this.latencySumMs = 0;

@@ -9,7 +9,8 @@ export class TrafficTally {
   #services = new Map<string, ServiceSum>();
 
   add(traffic: ServiceTraffic): void {
-    const key = `${traffic.source} ${traffic.namespace}/${traffic.service}`;
+    const side = traffic.isServed ? "served" : `from ${traffic.source}`;
+    const key = `${side} ${traffic.namespace}/${traffic.service}`;
     let sum = this.#services.get(key);
     if (sum === undefined) {
       sum = new ServiceSum(traffic);
@@ -30,11 +31,13 @@ class ServiceSum implements ServiceTraffic {
   readonly namespace: string;
   readonly service: string;
   readonly source: string;
+  readonly isServed: boolean;
   retries = 0;
   unavailable = 0;
   readonly #endpoints = new Map<string, EndpointSum>();
 
-  constructor({ namespace, service, source }: ServiceTraffic) {
+  constructor({ namespace, service, source, isServed = false }: ServiceTraffic) {
+    this.isServed = isServed;
     this.namespace = namespace;
     this.service = service;
     this.source = source;

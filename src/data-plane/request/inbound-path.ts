@@ -10,6 +10,7 @@ import {
   outcomeOfStatus,
 } from "../../core/resilience/outcome.ts";
 import { spokenOn } from "../../core/routing/port-choice.ts";
+import { ServedCounter } from "../../core/telemetry/served-counter.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type {
   AttemptLimits,
@@ -54,6 +55,8 @@ export class InboundPath implements ExchangeHandler {
   readonly clock: Clock;
   readonly accessLog: AccessLog;
   readonly served: ServedLoad;
+  /** For the control plane. */
+  readonly counter = new ServedCounter();
   readonly tracing: Tracing | undefined;
   #targets: ProgramTargets;
   #inFlight = 0;
@@ -141,6 +144,7 @@ class InboundRequest implements AttemptListener {
     this.#path = path;
     this.#exchange = exchange;
     this.#served = path.served.begin(path.clock.nowMs());
+    path.counter.begin();
     this.ownReport = path.report;
     this.#trace = path.tracing?.begin(exchange, "server", this.#served.startedAtMs);
     if (this.#trace === undefined) return;
@@ -162,12 +166,14 @@ class InboundRequest implements AttemptListener {
   responseBegan(): void {}
 
   attemptEnded(end: AttemptEnd, status: number, detail: string): void {
-    const { served, clock } = this.#path;
+    const { served, counter, clock } = this.#path;
     const nowMs = clock.nowMs();
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
     const elapsedMs = nowMs - this.#served.startedAtMs;
     this.#trace?.attemptEnded(end, status, nowMs);
-    served.end(this.#served, outcomeOfAttempt(end, status, timeoutMs, elapsedMs), nowMs);
+    const outcome = outcomeOfAttempt(end, status, timeoutMs, elapsedMs);
+    served.end(this.#served, outcome, nowMs);
+    counter.end(outcome, elapsedMs);
     this.#path.ended();
     if (end === "responded") {
       this.#end(status, undefined, nowMs);

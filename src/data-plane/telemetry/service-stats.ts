@@ -7,6 +7,8 @@ export class AttemptStats {
   /** Attempts begun. In flight is `begun - succeeded - failed - cancelled`. */
   begun = 0;
   succeeded = 0;
+  /** Of those that succeeded, the ones with a 4xx status. */
+  refused = 0;
   failed = 0;
   cancelled = 0;
   /** Of ended attempts that were not cancelled. */
@@ -27,6 +29,7 @@ export class AttemptStats {
     }
     if (outcome === "failure") this.failed += 1;
     else this.succeeded += 1;
+    if (outcome === "refused") this.refused += 1;
     this.latency.record(latencyMs);
   }
 }

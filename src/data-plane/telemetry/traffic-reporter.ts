@@ -1,5 +1,7 @@
+import type { LocalInstance } from "../../client/local-instance.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { splitServiceKey } from "../../core/model/names.ts";
+import type { ServedCounter } from "../../core/telemetry/served-counter.ts";
 import type { EndpointTraffic, ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { AttemptStats, ServiceStats } from "./service-stats.ts";
@@ -7,6 +9,7 @@ import type { AttemptStats, ServiceStats } from "./service-stats.ts";
 /** Counts that were told already. */
 interface Told {
   succeeded: number;
+  refused: number;
   failed: number;
   cancelled: number;
   readonly latency: Uint32Array;
@@ -63,13 +66,14 @@ export class TrafficReporter {
   }
 
   #endpoint(load: EndpointLoad, stats: AttemptStats): EndpointTraffic | undefined {
-    const { succeeded, failed, cancelled } = stats;
+    const { succeeded, refused, failed, cancelled } = stats;
     const { counts, sumMs: latencySumMs } = stats.latency;
     const former = this.#endpoints.get(stats);
     const isSilent = endedOf(stats) === (former === undefined ? 0 : endedOf(former));
     if (isSilent && load.inFlight === 0 && load.ejection === undefined) return undefined;
     this.#endpoints.set(stats, {
       succeeded,
+      refused,
       failed,
       cancelled,
       latency: counts.slice(),
@@ -78,6 +82,7 @@ export class TrafficReporter {
     return {
       id: load.endpoint.id,
       succeeded: succeeded - (former?.succeeded ?? 0),
+      refused: refused - (former?.refused ?? 0),
       failed: failed - (former?.failed ?? 0),
       cancelled: cancelled - (former?.cancelled ?? 0),
       latency: counts.map((count, i) => count - (former?.latency[i] ?? 0)),
@@ -86,6 +91,18 @@ export class TrafficReporter {
       ejectedBy: load.ejection === undefined ? 0 : 1,
     };
   }
+}
+
+/** What a local instance served since the last call: one report, or none. */
+export function servedTraffic(
+  { instance }: LocalInstance,
+  counter: ServedCounter,
+): ServiceTraffic[] {
+  const { namespace, service, id } = instance;
+  const served = counter.take(id);
+  if (served === undefined) return [];
+  const rest = { source: "", retries: 0, unavailable: 0, isServed: true };
+  return [{ namespace, service, endpoints: [served], ...rest }];
 }
 
 const NOTHING: ToldOfService = { ended: 0, retries: 0, unavailable: 0, loads: new Set() };

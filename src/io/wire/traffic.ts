@@ -5,39 +5,47 @@ import type { TrafficCodec } from "../../ports/traffic-codec.ts";
 /** One message on the bus holds at most a megabyte, and an endpoint takes up to 150 bytes. */
 const MAX_ENDPOINTS_A_MESSAGE = 5_000;
 
-export function trafficToWire(traffic: ServiceTraffic): ServiceMessage {
+/** What instances served has a field of its own: older replicas would count it a second time. */
+export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
+  return {
+    services: all.filter(({ isServed }) => !isServed).map(serviceToWire),
+    served: all.filter(({ isServed }) => isServed).map(serviceToWire),
+  };
+}
+
+function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
   return {
     ...traffic,
     endpoints: traffic.endpoints.map((endpoint) => ({
       ...endpoint,
+      refused: endpoint.refused ?? 0,
       latency: withoutEmptyEnd(endpoint.latency),
     })),
   };
 }
 
-/** Both sides have the same fields; a difference would be handled here. */
-export function trafficFromWire(message: ServiceMessage): ServiceTraffic {
-  return message;
+export function trafficFromWire({ services, served }: TrafficReport): ServiceTraffic[] {
+  return [...services, ...served.map((one) => ({ ...one, isServed: true }))];
 }
 
 /** The sums that replicas tell each other. */
 export const trafficCodec: TrafficCodec = {
   *encode(sums) {
-    let services: ServiceMessage[] = [];
+    let services: ServiceTraffic[] = [];
     let endpointCount = 0;
     for (const sum of sums) {
-      services.push(trafficToWire(sum));
+      services.push(sum);
       endpointCount += sum.endpoints.length;
       if (endpointCount < MAX_ENDPOINTS_A_MESSAGE) continue;
-      yield TrafficReport.encode({ services }).finish();
+      yield TrafficReport.encode(trafficToWire(services)).finish();
       services = [];
       endpointCount = 0;
     }
-    if (services.length > 0) yield TrafficReport.encode({ services }).finish();
+    if (services.length > 0) yield TrafficReport.encode(trafficToWire(services)).finish();
   },
   decode(bytes) {
     try {
-      return TrafficReport.decode(bytes).services.map(trafficFromWire);
+      return trafficFromWire(TrafficReport.decode(bytes));
     } catch {
       return [];
     }

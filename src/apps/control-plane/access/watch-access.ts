@@ -88,11 +88,15 @@ class GuardedWatch implements WatchSession {
     this.#session.reportInFlight(reports);
   }
 
-  /** What agents may not watch they cannot send requests to. */
+  /** What agents may not watch they cannot send requests to; what they may not register they cannot serve. */
   reportTraffic(traffic: readonly ServiceTraffic[]): void {
     limitBatch(traffic.length, "traffic.services");
-    for (const { namespace, service } of traffic) {
-      this.#guard.allow(this.#caller, "watch", serviceKey(namespace, service));
+    for (const { namespace, service, isServed } of traffic) {
+      this.#guard.allow(
+        this.#caller,
+        isServed ? "register" : "watch",
+        serviceKey(namespace, service),
+      );
     }
     this.#session.reportTraffic(traffic);
   }

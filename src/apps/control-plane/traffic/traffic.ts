@@ -4,6 +4,7 @@ import { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import { TrafficSum } from "../../../core/telemetry/traffic-sum.ts";
 import { TrafficTally } from "../../../core/telemetry/traffic-tally.ts";
+import { UnreportedTraffic } from "../../../core/telemetry/unreported-traffic.ts";
 import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { TrafficCodec } from "../../../ports/traffic-codec.ts";
@@ -21,13 +22,15 @@ export interface TrafficPeers {
   readonly codec: TrafficCodec;
 }
 
-/** The mesh's traffic during the last hour, as all agents see it. Replicas share sums, so that each knows everything. */
+/** The mesh's traffic during the last hour, as agents and instances see it. Replicas share sums, so that each knows everything. */
 export class Traffic {
   readonly book = new TrafficBook();
   readonly clock: Clock;
   readonly #replicaId: string;
   readonly #peers: TrafficPeers | undefined;
   readonly #own = new TrafficTally();
+  readonly #unreported = new UnreportedTraffic();
+  readonly #listeners: ((sum: ServiceTraffic) => void)[] = [];
   /** What the agents of this replica saw since its start; other replicas count their own. */
   readonly totals = new Map<ServiceKey, TrafficSum>();
 
@@ -55,6 +58,11 @@ export class Traffic {
     this.#own.add(traffic);
   }
 
+  /** `listener` gets the sums of all replicas: those of callers, and those of instances. */
+  listen(listener: (sum: ServiceTraffic) => void): void {
+    this.#listeners.push(listener);
+  }
+
   /** Records what the agents of other replicas saw. @returns how to stop */
   #hear({ bus, subjects, codec }: TrafficPeers): () => void {
     const subscription = bus.subscribe(subjects.all("traffic"), ({ payload }) => {
@@ -66,7 +74,9 @@ export class Traffic {
   #share(): void {
     const sums = this.#own.take();
     this.#record(sums);
-    for (const sum of sums) this.#count(sum);
+    const nowMs = this.clock.nowMs();
+    for (const rest of this.#unreported.take(nowMs)) this.book.record(rest, nowMs);
+    for (const sum of sums) if (!sum.isServed) this.#count(sum);
     if (this.#peers === undefined || sums.length === 0) return;
     const { bus, subjects, codec } = this.#peers;
     const subject = subjects.of("traffic", this.#replicaId);
@@ -83,6 +93,10 @@ export class Traffic {
 
   #record(sums: readonly ServiceTraffic[]): void {
     const nowMs = this.clock.nowMs();
-    for (const sum of sums) this.book.record(sum, nowMs);
+    for (const sum of sums) {
+      if (!sum.isServed) this.book.record(sum, nowMs);
+      this.#unreported.add(sum, nowMs);
+      for (const listener of this.#listeners) listener(sum);
+    }
   }
 }

@@ -84,7 +84,10 @@ export class OpenWatch implements WatchSession {
   reportTraffic(traffic: readonly ServiceTraffic[]): void {
     for (const one of traffic) {
       // Names that never existed would fill the memory.
-      if (this.#watcher.subscriptions.get(keyOf(one))?.view.exists) this.#context.traffic?.(one);
+      const view = one.isServed
+        ? this.#context.discovery.find(keyOf(one))
+        : this.#watcher.subscriptions.get(keyOf(one))?.view;
+      if (view?.exists) this.#context.traffic?.(one);
     }
   }
 

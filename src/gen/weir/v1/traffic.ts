@@ -15,6 +15,8 @@ export const protobufFileName = "weir/v1/traffic.proto";
 export interface TrafficReport {
   /** Services with requests since then, or in flight. */
   services: ServiceTraffic[];
+  /** What instances served, for all of their callers, as counted beside them. Without a source. */
+  served: ServiceTraffic[];
 }
 
 /** What one service got from another one. */
@@ -54,16 +56,21 @@ export interface EndpointTraffic {
   inFlight: number;
   /** How many agents leave it out now, because they cannot connect to it, or because it fails. */
   ejectedBy: number;
+  /** Of those that succeeded, the ones with a 4xx status or its gRPC equivalent. */
+  refused: number;
 }
 
 function createBaseTrafficReport(): TrafficReport {
-  return { services: [] };
+  return { services: [], served: [] };
 }
 
 export const TrafficReport: MessageFns<TrafficReport> = {
   encode(message: TrafficReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.services) {
       ServiceTraffic.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.served) {
+      ServiceTraffic.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -87,6 +94,14 @@ export const TrafficReport: MessageFns<TrafficReport> = {
             }
 
             message.services.push(ServiceTraffic.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.served.push(ServiceTraffic.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -204,7 +219,17 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
 };
 
 function createBaseEndpointTraffic(): EndpointTraffic {
-  return { id: "", succeeded: 0, failed: 0, cancelled: 0, latency: [], latencySumMs: 0, inFlight: 0, ejectedBy: 0 };
+  return {
+    id: "",
+    succeeded: 0,
+    failed: 0,
+    cancelled: 0,
+    latency: [],
+    latencySumMs: 0,
+    inFlight: 0,
+    ejectedBy: 0,
+    refused: 0,
+  };
 }
 
 export const EndpointTraffic: MessageFns<EndpointTraffic> = {
@@ -236,6 +261,9 @@ export const EndpointTraffic: MessageFns<EndpointTraffic> = {
     }
     if (message.ejectedBy !== 0) {
       writer.uint32(56).uint32(message.ejectedBy);
+    }
+    if (message.refused !== 0) {
+      writer.uint32(72).uint32(message.refused);
     }
     return writer;
   },
@@ -325,6 +353,14 @@ export const EndpointTraffic: MessageFns<EndpointTraffic> = {
             }
 
             message.ejectedBy = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.refused = reader.uint32();
             continue;
           }
         }

@@ -158,7 +158,7 @@ function watchStream(stream: StreamClient<WatchRequest>): WatchStream {
       stream.write({ message: { $case: "inFlight", value } });
     },
     reportTraffic(traffic) {
-      const value = { services: traffic.map(trafficToWire) };
+      const value = trafficToWire(traffic);
       stream.write({ message: { $case: "traffic", value } });
     },
     heartbeat(sequence) {

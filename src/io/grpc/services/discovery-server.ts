@@ -185,7 +185,7 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
     } else if (message.$case === "inFlight") {
       session.reportInFlight(message.value.endpoints.map(reportFrom));
     } else if (message.$case === "traffic") {
-      session.reportTraffic(message.value.services.map(trafficFromWire));
+      session.reportTraffic(trafficFromWire(message.value));
     }
   }
 

@@ -2,20 +2,35 @@ import { Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/
 import { ServedLoad } from "../../../../core/balancing/served-load.ts";
 import type { Outcome } from "../../../../core/model/outcome.ts";
 import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
+import type { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
 import { encodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 
 export type { ServerInterceptor };
 
-/** Reports the load of gRPC servers with each call. Servers that share it are one instance. */
-export function reportLoadInterceptorOn(clock: Clock): ServerInterceptor {
+const PROBES = "/grpc.health.v1.Health/";
+
+/**
+ * Reports the load of gRPC servers with each call. Servers that share it are one instance.
+ * @param counterAt counts by port, for the control plane
+ */
+export function reportLoadInterceptorOn(
+  clock: Clock,
+  counterAt: (port: number | undefined) => ServedCounter,
+): ServerInterceptor {
   const served = new ServedLoad(clock.nowMs());
-  return (_method, call) => {
+  return ({ path }, call) => {
     const begun = served.begin(clock.nowMs());
+    const { localPort } = call.getConnectionInfo();
+    const counter = path.startsWith(PROBES) ? undefined : counterAt(localPort);
+    counter?.begin();
     let isOver = false;
     const end = (outcome: Outcome): void => {
-      if (!isOver) served.end(begun, outcome, clock.nowMs());
+      if (isOver) return;
       isOver = true;
+      const nowMs = clock.nowMs();
+      served.end(begun, outcome, nowMs);
+      counter?.end(outcome, nowMs - begun.startedAtMs);
     };
     return new ServerInterceptingCall(call, {
       start: (next) =>

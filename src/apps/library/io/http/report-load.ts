@@ -4,17 +4,27 @@ import { orcaReport, REPORT_HEADER, REPORT_WISH } from "../../../../core/balanci
 import { ServedLoad } from "../../../../core/balancing/served-load.ts";
 import type { Outcome } from "../../../../core/model/outcome.ts";
 import { outcomeOfStatus } from "../../../../core/resilience/outcome.ts";
+import type { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 
-/** Lets a server report its load with its responses to those that ask for it. */
-export function reportLoadOf(server: Pick<Server, "prependListener">, clock: Clock): void {
+/** Lets a server report its load with its responses to those that ask for it. @param counterAt counts by port, for the control plane */
+export function reportLoadOf(
+  server: Pick<Server, "prependListener">,
+  clock: Clock,
+  counterAt?: (port: number | undefined) => ServedCounter,
+): void {
   const served = new ServedLoad(clock.nowMs());
   server.prependListener("request", (request, response) => {
     const begun = served.begin(clock.nowMs());
+    const isProbe = request.headers["user-agent"] === "weir-probe";
+    const counter = isProbe ? undefined : counterAt?.(request.socket.localPort);
+    counter?.begin();
     response.once("close", () => {
       const { writableFinished, statusCode } = response;
       const outcome: Outcome = writableFinished ? outcomeOfStatus(statusCode) : "cancelled";
-      served.end(begun, outcome, clock.nowMs());
+      const nowMs = clock.nowMs();
+      served.end(begun, outcome, nowMs);
+      counter?.end(outcome, nowMs - begun.startedAtMs);
     });
     if (request.headers[REPORT_WISH.name] === undefined) return;
     onHeaders(response, () => {

@@ -1,0 +1,102 @@
+import type { EndpointTraffic, ServiceTraffic } from "./traffic-report.ts";
+
+/** Both reports of a request wait up to a second in an agent, and another one in a replica. */
+const MAX_SKEW_MS = 3_000;
+
+interface Heard {
+  readonly traffic: ServiceTraffic;
+  readonly atMs: number;
+}
+
+/** Requests that callers reported, and that are not matched with an instance's report yet. */
+interface Unmatched {
+  succeeded: number;
+  /** A caller's timeout is a failure there, and a cancelled request at the instance. */
+  others: number;
+  inFlight: number;
+}
+
+/**
+ * Finds the requests of callers that report nothing: those that instances served beyond what callers reported at about
+ * the same time. So a request that both sides report counts once.
+ */
+export class UnreportedTraffic {
+  /** By service, oldest first. */
+  readonly #sent = new Map<string, Heard[]>();
+  #served: Heard[] = [];
+  readonly #unmatched = new WeakMap<EndpointTraffic, Unmatched>();
+
+  add(traffic: ServiceTraffic, nowMs: number): void {
+    const heard = { traffic, atMs: nowMs };
+    if (traffic.isServed) this.#served.push(heard);
+    else if (this.#sent.get(keyOf(traffic))?.push(heard) === undefined)
+      this.#sent.set(keyOf(traffic), [heard]);
+  }
+
+  /** Call it each second. @returns the unreported part of what instances served some seconds ago */
+  take(nowMs: number): ServiceTraffic[] {
+    const isDue = ({ atMs }: Heard): boolean => nowMs - atMs >= MAX_SKEW_MS;
+    const due = Map.groupBy(this.#served.filter(isDue), ({ traffic }) => keyOf(traffic));
+    this.#served = this.#served.filter((heard) => !isDue(heard));
+    const found = [...due].flatMap(([key, served]) => this.#unreported(key, served));
+    for (const [key, reports] of this.#sent) {
+      const kept = reports.filter(({ atMs }) => nowMs - atMs < 2 * MAX_SKEW_MS);
+      if (kept.length === 0) this.#sent.delete(key);
+      else this.#sent.set(key, kept);
+    }
+    return found;
+  }
+
+  #unreported(key: string, served: readonly Heard[]): ServiceTraffic[] {
+    const sent = (this.#sent.get(key) ?? []).flatMap(({ traffic }) => traffic.endpoints);
+    const sentTo = Map.groupBy(sent, ({ id }) => id);
+    return served.flatMap(({ traffic: { namespace, service, endpoints: all } }) => {
+      const endpoints = all.flatMap((one) => this.#rest(one, sentTo.get(one.id) ?? []) ?? []);
+      if (endpoints.length === 0) return [];
+      return { namespace, service, source: "", endpoints, retries: 0, unavailable: 0 };
+    });
+  }
+
+  /** Which requests are left is not known: they get the latencies of all. */
+  #rest(served: EndpointTraffic, sent: readonly EndpointTraffic[]): EndpointTraffic | undefined {
+    const all = countsOf(served);
+    const left = { ...all };
+    for (const report of sent) {
+      const unmatched = this.#unmatched.get(report) ?? countsOf(report);
+      this.#unmatched.set(report, unmatched);
+      for (const name of ["succeeded", "others", "inFlight"] as const) {
+        const matched = Math.min(left[name], unmatched[name]);
+        left[name] -= matched;
+        unmatched[name] -= matched;
+      }
+    }
+    const { succeeded, others, inFlight } = left;
+    // The two sides look at different moments: alone, a difference in flight proves no other caller.
+    if (succeeded + others === 0 && (sent.length > 0 || inFlight === 0)) return undefined;
+    const failed = Math.round((served.failed * others) / Math.max(1, all.others));
+    const share = (succeeded + failed) / Math.max(1, served.succeeded + served.failed);
+    return {
+      ...{ id: served.id, succeeded, failed, cancelled: others - failed, inFlight, ejectedBy: 0 },
+      latency: scaled(served.latency, share),
+      latencySumMs: served.latencySumMs * share,
+    };
+  }
+}
+
+function keyOf({ namespace, service }: ServiceTraffic): string {
+  return `${namespace}/${service}`;
+}
+
+function countsOf({ succeeded, failed, cancelled, inFlight }: EndpointTraffic): Unmatched {
+  return { succeeded, others: failed + cancelled, inFlight };
+}
+
+/** Whole counts whose running sum follows that of `counts` times `share`. */
+function scaled(counts: ArrayLike<number>, share: number): number[] {
+  let sum = 0;
+  return Array.from(counts, (count) => {
+    const before = Math.round(sum * share);
+    sum += count;
+    return Math.round(sum * share) - before;
+  });
+}
