@@ -1,8 +1,10 @@
 import type { ServiceView } from "../core/discovery/service-view.ts";
 import type { PendingAgent } from "../core/drains/drain-barrier.ts";
+import type { Endpoint } from "../core/model/endpoint.ts";
 import type { Health, Metadata } from "../core/model/instance.ts";
 import type { MeshError } from "../core/model/mesh-error.ts";
 import type { ServiceKey } from "../core/model/names.ts";
+import type { ExplainedWeight } from "../core/model/weight-source.ts";
 import type { RegisterInput } from "../core/registry/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../core/registry/record.ts";
 import type { LeaseKey, LeaseResult } from "../core/registry/registry.ts";
@@ -163,6 +165,10 @@ export interface RegistryService {
   ): Promise<ServiceState>;
   /** Milliseconds until the lease ends; negative while expiry is frozen. */
   leaseRemainingMs(record: InstanceRecord): number;
+  /** The weight that clients get for an endpoint that the caller may see. */
+  weightOf(service: ServiceKey, endpoint: Endpoint): ExplainedWeight;
+  /** How the weights of such a service follow load, for people; `""` when they are not meant to. */
+  describeWeights(service: ServiceKey): string;
 }
 
 export type AgentState = "synced" | "stale" | "held" | "nacked" | "disconnected";

@@ -15,6 +15,8 @@ export interface ServiceExplanation {
   readonly list: ListSource;
   /** How many picks of the policy the probabilities come from; 1 when a key was given. */
   readonly picks: number;
+  /** How weights follow load, or why they do not; `""` without `weights: auto`. Only a control plane says it. */
+  readonly weights?: string;
   /** Ordered by id. */
   readonly endpoints: readonly EndpointExplanation[];
 }
@@ -36,6 +38,10 @@ export interface EndpointExplanation {
   readonly address: string;
   readonly state: EndpointState;
   readonly weight: number;
+  /** What sets its static weight: `registration`, `instance` or `label`. Only a control plane says it. */
+  readonly weightSource?: string;
+  /** What its weight is made of, for people. */
+  readonly weightWhy?: string;
   readonly priority: number;
   /** That the next request goes there, 0 to 1. With a policy that takes turns: its share of them. */
   readonly probability: number;

@@ -23,18 +23,24 @@ const MEASURED: readonly ExplanationColumn[] = [
   { title: "ITS REPORT", text: reportText },
 ];
 
+const WEIGHT_SOURCE: ExplanationColumn = {
+  title: "WEIGHT FROM",
+  text: ({ weightWhy = "" }) => weightWhy,
+};
+
 const REASON: ExplanationColumn = { title: "WHY", text: reasonText };
 
 /** Its endpoints, with the agent's measurements if it has some. */
 export function explanationTable({ endpoints }: ServiceExplanation, hasColours: boolean): string {
   const isMeasured = endpoints.some(({ measured }) => measured !== null);
-  const columns = [...FIRST, ...(isMeasured ? MEASURED : []), REASON];
+  const sources = endpoints.some(({ weightWhy }) => weightWhy) ? [WEIGHT_SOURCE] : [];
+  const columns = [...FIRST, ...(isMeasured ? MEASURED : []), ...sources, REASON];
   return table(columns, endpoints, hasColours);
 }
 
 /** Where the facts come from, and how old they are. */
 export function explanationNotes(
-  { service, policy, hashOn, session, list, endpoints }: ServiceExplanation,
+  { service, policy, hashOn, session, list, endpoints, weights }: ServiceExplanation,
   { client, agent }: { readonly client?: string; readonly agent?: string },
 ): string[] {
   const by = hashOn === null ? policy : `${policy} of ${hashedText(hashOn)}`;
@@ -45,6 +51,7 @@ export function explanationNotes(
       ? "this is what an agent with default settings does before its first request; --agent HOST:PORT asks a running one"
       : `requests in flight and times to the first byte: measured by the agent at ${agent}; reports: by the endpoints themselves`,
   ];
+  if (weights) notes.push(weights);
   if (client !== undefined) {
     const picked = endpoints.find(({ probability }) => probability === 1);
     notes.push(`${client} gets ${picked ? `${picked.id} at ${picked.address}` : "no endpoint"}`);

@@ -29,6 +29,7 @@ import { StreamTurnover } from "./stream-turnover.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
 import type { WhenCaughtUp } from "./watch/deferred-subscriptions.ts";
 import { WatchSessions } from "./watch/watch-sessions.ts";
+import { Weights } from "./weights/weights.ts";
 import type { XdsEncoder } from "./xds/ports/xds-service.ts";
 import { XdsSessions } from "./xds/xds-sessions.ts";
 
@@ -89,6 +90,9 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   const sessions = new AttachSessions(registry, turnover, clock);
   const encoder = encoderOf(options.encoder, others.positions);
   const traffic = new Traffic(clock, replicaId, trafficPeers(options.cluster));
+  const weighing = { replicaId, clock: sharedClock, discovery, traffic, peers: options.cluster };
+  const weights = new Weights({ ...weighing, registry: registry.records });
+  registry.observe(weights);
   const told = (one: ServiceTraffic) => traffic.reported(one);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
   const watches = new WatchSessions({ ...streams, ...others });
@@ -111,6 +115,7 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
     turnover,
     events,
     traffic,
+    weights,
     watches,
     xds,
     policies,

@@ -20,6 +20,7 @@ import type { RegistryReplica } from "./registry-replica.ts";
 import type { StreamTurnover } from "./stream-turnover.ts";
 import type { Traffic } from "./traffic/traffic.ts";
 import type { WatchSessions } from "./watch/watch-sessions.ts";
+import type { Weights } from "./weights/weights.ts";
 import type { XdsSessions } from "./xds/xds-sessions.ts";
 
 /** Agents are asked to leave this long before streams end, so that they do not all reconnect at once. */
@@ -42,6 +43,7 @@ export interface ControlPlane {
   readonly admin: AdminViews;
   readonly policies: Policies;
   readonly traffic: Traffic;
+  readonly weights: Weights;
   /** Moves streams to a replica that joins. */
   readonly turnover: StreamTurnover;
   /** Sends all clients away, then ends streams; writes the last snapshot. */
@@ -57,7 +59,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
   const parts = assemble(options, epoch, settlesAtMs);
-  const { registry, cluster, discovery, watches, policies, replica, turnover } = parts;
+  const { registry, cluster, discovery, policies } = parts;
   const { records } = registry;
   const restoredCount = restore(
     records,
@@ -76,7 +78,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const rebalancer = newRebalancer(parts, clock, log);
   joinCluster(parts, rebalancer, (reason) => void stop().then(() => options.fenced?.(reason)));
   const endLeaderWork = startLeaderWork({ ...options, clock: parts.sharedClock });
-  const endTraffic = parts.traffic.start();
+  const ends = [parts.traffic.start(), parts.weights.start()];
   const cancelSettle = settleWhen(parts, clock, log, settlesAtMs - startedAtMs);
   let isDraining = false;
   const refusals = newRefusalTally();
@@ -90,7 +92,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const stop = once(async () => {
     isDraining = true;
     cancelSettle();
-    endTraffic();
+    for (const end of ends) end();
     reaper.stop();
     const termEnded = endLeaderWork();
     cluster?.leave();
@@ -100,8 +102,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     await Promise.all([termEnded, policies.close()]);
     await store.close();
   });
-  const { xds, traffic } = parts;
-  return { access, replica, discovery, watches, xds, admin, policies, traffic, turnover, stop };
+  return { ...parts, access, admin, stop };
 }
 
 function newRebalancer(

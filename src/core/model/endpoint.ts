@@ -15,7 +15,7 @@ export interface Endpoint {
   readonly address: Address;
   /** The first one is the default. */
   readonly ports: readonly Port[];
-  /** Effective static weight, 0..10000. */
+  /** 0..10000: as registered or as an operator set it, adjusted by load and slow start. */
   readonly weight: number;
   /** 0 serves first. */
   readonly priority: number;

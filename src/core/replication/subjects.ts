@@ -16,9 +16,17 @@ export const ONLY_SHARD = "0";
 /**
  * `delta`: batches of changes. `hb`: heartbeats. `pull`: requests for an origin's records. `ctl`: goodbyes.
  * `call`: requests that only the addressed replica can answer. `traffic`: what agents see of their requests.
- * `alarms`: problems that only one replica sees, and what people were told.
+ * `alarms`: problems that only one replica sees, and what people were told. `weights`: the factors of `weights: auto`.
  */
-export type SubjectKind = "delta" | "hb" | "pull" | "ctl" | "call" | "traffic" | "alarms";
+export type SubjectKind =
+  | "delta"
+  | "hb"
+  | "pull"
+  | "ctl"
+  | "call"
+  | "traffic"
+  | "alarms"
+  | "weights";
 
 const SUBJECT = /^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$/;
 const PATTERN = /^([A-Za-z0-9_-]+|\*)(\.([A-Za-z0-9_-]+|\*))*(\.>)?$/;

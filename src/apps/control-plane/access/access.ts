@@ -11,6 +11,7 @@ import type { Policies } from "../policies/policies.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
+import type { Weights } from "../weights/weights.ts";
 import type { XdsService } from "../xds/ports/xds-service.ts";
 import { XdsAccess } from "../xds/xds-access.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
@@ -41,6 +42,7 @@ export interface AccessOptions {
   readonly policies: Policies;
   readonly admin: AdminViews;
   readonly traffic: Traffic;
+  readonly weights: Weights;
   /** Counts refused registrations. */
   readonly refusals: Tally<MeshErrorCode>;
 }
@@ -49,7 +51,7 @@ export interface AccessOptions {
 export function openAccess(options: AccessOptions): GuardedPorts {
   const guard = new Guard(options.refusals, options.authorizer);
   return {
-    registry: new RegistryAccess(guard, options.replica, options.discovery),
+    registry: new RegistryAccess(guard, options.replica, options.discovery, options.weights),
     watches: new WatchAccess(guard, options.watches),
     xds: new XdsAccess(guard, options.xds),
     policies: new PolicyAccess(guard, options.policies),

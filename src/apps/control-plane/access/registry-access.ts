@@ -1,8 +1,10 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { Metadata } from "../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
+import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../../../core/registry/record.ts";
 import type { LeaseKey, LeaseResult } from "../../../core/registry/registry.ts";
@@ -20,6 +22,7 @@ import type {
 import { ChangeWaits } from "../discovery/change-waits.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
+import type { Weights } from "../weights/weights.ts";
 import { AttachAccess } from "./attach-access.ts";
 import type { Guard } from "./guard.ts";
 
@@ -34,8 +37,10 @@ export class RegistryAccess implements RegistryService {
   readonly #replica: RegistryReplica;
   readonly #discovery: Discovery;
   readonly #changes: ChangeWaits;
+  readonly #weights: Weights;
 
-  constructor(guard: Guard, replica: RegistryReplica, discovery: Discovery) {
+  constructor(guard: Guard, replica: RegistryReplica, discovery: Discovery, weights: Weights) {
+    this.#weights = weights;
     this.replicaId = replica.replicaId;
     this.#guard = guard;
     this.#replica = replica;
@@ -147,6 +152,14 @@ export class RegistryAccess implements RegistryService {
 
   leaseRemainingMs(record: InstanceRecord): number {
     return this.#replica.leaseRemainingMs(record);
+  }
+
+  weightOf(service: ServiceKey, endpoint: Endpoint): ExplainedWeight {
+    return this.#weights.explain(service, endpoint);
+  }
+
+  describeWeights(service: ServiceKey): string {
+    return this.#weights.describe(service);
   }
 
   #catalogOf(namespace: string): Catalog {

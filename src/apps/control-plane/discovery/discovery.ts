@@ -1,4 +1,5 @@
 import { ServiceView } from "../../../core/discovery/service-view.ts";
+import { asRegistered, withWeight } from "../../../core/discovery/weighted-endpoint.ts";
 import type { ServiceAgent } from "../../../core/drains/drain-barrier.ts";
 import type { Endpoint, Removal, RemovalReason } from "../../../core/model/endpoint.ts";
 import type { ServiceDefaults } from "../../../core/model/instance.ts";
@@ -9,6 +10,9 @@ import type { RegistryObserver } from "../../../core/registry/registry-listener.
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";
 import { Coalescer } from "./coalescer.ts";
+
+/** The weight that clients get for an endpoint as it was registered. */
+type Weigh = (key: ServiceKey, registered: Endpoint) => number;
 
 /** Turns the registry's changes into versions of services, and sends each to its followers. */
 export class Discovery implements RegistryObserver, FollowedServices {
@@ -26,6 +30,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
   readonly #progressListeners: ((service: ServiceKey) => void)[] = [];
   readonly #coalescer: Coalescer;
   #isUrgent = false;
+  #weigh: Weigh = (_key, { weight }) => weight;
 
   constructor(clock: Clock, epoch: number) {
     this.epoch = epoch;
@@ -66,6 +71,16 @@ export class Discovery implements RegistryObserver, FollowedServices {
     service.stageOverrides(overrides);
     // A policy alone does not make a service exist.
     if (service.view.exists) this.#staged.add(service);
+  }
+
+  weighWith(weigh: Weigh): void {
+    this.#weigh = weigh;
+  }
+
+  /** Asks for the weights of a service again. `publish` sends those that changed. */
+  reweigh(key: ServiceKey): void {
+    const service = this.#services.get(key);
+    if (service?.stageWeights(this.#weigh)) this.#staged.add(service);
   }
 
   /** Sends staged changes: at once, or within 2 ms together with later ones. Removals never wait. */
@@ -163,7 +178,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
     for (const service of this.#staged) {
       const { view } = service;
       const before = view.version;
-      service.commit(version);
+      service.commit(version, this.#weigh);
       for (const follower of this.#followers) {
         if (follower.changed(view, before)) isFollowed = true;
       }
@@ -204,11 +219,22 @@ class PublishedService {
     this.#hasNewDefaults = true;
   }
 
+  /** @returns whether any weight differs from the published one */
+  stageWeights(weigh: Weigh): boolean {
+    const { view } = this;
+    const outdated = view
+      .endpoints()
+      .filter((endpoint) => weigh(view.key, asRegistered(endpoint)) !== endpoint.weight);
+    // Before the changes that are staged already, which are newer.
+    this.#changes = [...outdated.map(asRegistered), ...this.#changes];
+    return outdated.length > 0;
+  }
+
   /** Publishes the staged changes as one version; the last of several changes to an id wins. */
-  commit(version: number): void {
+  commit(version: number, weigh: Weigh): void {
     for (const change of this.#changes) {
       if ("reason" in change) this.view.remove(change, version);
-      else this.view.upsert(change, version);
+      else this.view.upsert(withWeight(change, weigh(this.view.key, change)), version);
     }
     this.#changes = [];
     // The first registration of a service that already has a policy, without defaults of its own.

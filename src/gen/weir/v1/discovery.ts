@@ -449,6 +449,8 @@ export interface ExplainResponse {
    * are those of new clients.
    */
   session: string;
+  /** How weights follow load, or why they do not, for people; empty without `weights: auto`. */
+  weights: string;
 }
 
 /** What becomes of one endpoint. */
@@ -466,6 +468,10 @@ export interface ExplainedEndpoint {
   reason: string;
   /** The same for people. */
   why: string;
+  /** What sets its static weight: `registration`, or an operator by its id (`instance`) or by a `label`. */
+  weightSource: string;
+  /** What its weight is made of, for people. */
+  weightWhy: string;
 }
 
 function createBaseWatchRequest(): WatchRequest {
@@ -2468,7 +2474,7 @@ export const ExplainRequest: MessageFns<ExplainRequest> = {
 };
 
 function createBaseExplainResponse(): ExplainResponse {
-  return { policy: "", endpoints: [], picks: 0, replicaId: "", settled: false, hashOn: "", session: "" };
+  return { policy: "", endpoints: [], picks: 0, replicaId: "", settled: false, hashOn: "", session: "", weights: "" };
 }
 
 export const ExplainResponse: MessageFns<ExplainResponse> = {
@@ -2493,6 +2499,9 @@ export const ExplainResponse: MessageFns<ExplainResponse> = {
     }
     if (message.session !== "") {
       writer.uint32(58).string(message.session);
+    }
+    if (message.weights !== "") {
+      writer.uint32(66).string(message.weights);
     }
     return writer;
   },
@@ -2566,6 +2575,14 @@ export const ExplainResponse: MessageFns<ExplainResponse> = {
             message.session = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.weights = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2580,7 +2597,7 @@ export const ExplainResponse: MessageFns<ExplainResponse> = {
 };
 
 function createBaseExplainedEndpoint(): ExplainedEndpoint {
-  return { endpoint: undefined, probability: 0, reason: "", why: "" };
+  return { endpoint: undefined, probability: 0, reason: "", why: "", weightSource: "", weightWhy: "" };
 }
 
 export const ExplainedEndpoint: MessageFns<ExplainedEndpoint> = {
@@ -2596,6 +2613,12 @@ export const ExplainedEndpoint: MessageFns<ExplainedEndpoint> = {
     }
     if (message.why !== "") {
       writer.uint32(34).string(message.why);
+    }
+    if (message.weightSource !== "") {
+      writer.uint32(42).string(message.weightSource);
+    }
+    if (message.weightWhy !== "") {
+      writer.uint32(50).string(message.weightWhy);
     }
     return writer;
   },
@@ -2643,6 +2666,22 @@ export const ExplainedEndpoint: MessageFns<ExplainedEndpoint> = {
             }
 
             message.why = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.weightSource = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.weightWhy = reader.string();
             continue;
           }
         }

@@ -238,7 +238,7 @@ export interface Endpoint {
     | undefined;
   /** The first one is the default. */
   ports: Port[];
-  /** Effective static weight, 0..10000. */
+  /** 0..10000: as registered or as an operator set it, adjusted by load and slow start. */
   weight: number;
   /** 0 serves first. */
   priority: number;
@@ -252,7 +252,7 @@ export interface Endpoint {
   metadata: Map<string, string>;
   /** The server's hash of everything above. Agents add hashes up, they never compute one. */
   hash: bigint;
-  /** Revision of the operator's part (drain, weight override); grows with every change of it. */
+  /** Revision of the operator's part (drain, undrain); grows with every change of it. */
   operatorRevision: bigint;
   /**
    * Orders the processes of one id, on whatever replica they registered: the newer one has the larger number. 0 when the

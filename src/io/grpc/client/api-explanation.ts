@@ -10,7 +10,7 @@ import { endpointFromWire } from "../../wire/endpoint.ts";
 /** Reads the answer of `Explain`. @param service `namespace/service` */
 export function explanationFromWire(
   service: string,
-  { policy, endpoints, picks, replicaId, settled, hashOn, session }: ExplainResponse,
+  { policy, endpoints, picks, replicaId, settled, hashOn, session, weights }: ExplainResponse,
 ): ServiceExplanation {
   return {
     service,
@@ -24,6 +24,7 @@ export function explanationFromWire(
       problem: settled ? "" : "it may still lack instances: it has not settled yet",
     },
     picks,
+    weights,
     endpoints: endpoints.map(fromWire),
   };
 }
@@ -38,6 +39,8 @@ function fromWire(message: ExplainedEndpoint): EndpointExplanation {
     address: formatAddress(address, ports[0]?.port ?? 0),
     state,
     weight,
+    weightSource: message.weightSource,
+    weightWhy: message.weightWhy,
     priority,
     probability: message.probability,
     reason: message.reason === "" ? null : { by: message.reason, why: message.why },

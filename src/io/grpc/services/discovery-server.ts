@@ -80,7 +80,7 @@ export function discoveryHandlers(
     explain: unary((request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);
       const state = registry.resolve(principal, serviceKey(namespace, service));
-      return explanationOf(state, request.key, registry.replicaId);
+      return explanationOf(state, request.key, registry);
     }),
   };
 }

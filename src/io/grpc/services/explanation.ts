@@ -1,17 +1,18 @@
 import type { ExplainedEndpoint } from "../../../core/balancing/explain.ts";
 import { explainNewAgent } from "../../../core/balancing/explain-new-agent.ts";
+import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
 import type {
   ExplainedEndpoint as ExplainedMessage,
   ExplainResponse,
 } from "../../../gen/weir/v1/discovery.ts";
-import type { ServiceState } from "../../../ports/registry-service.ts";
+import type { RegistryService, ServiceState } from "../../../ports/registry-service.ts";
 import { endpointToWire } from "../../wire/endpoint.ts";
 
 /** Answers `Explain`. @param key empty for any client. @throws MeshError INVALID_ARGUMENT */
 export function explanationOf(
   { view, isComplete }: ServiceState,
   key: string,
-  replicaId: string,
+  registry: RegistryService,
 ): ExplainResponse {
   const wanted = view.defaults?.policy ?? "";
   const { balancing, endpoints, picks } = explainNewAgent(
@@ -20,11 +21,18 @@ export function explanationOf(
     key || undefined,
   );
   const { policy, session = "", hashOn = policy === "source_hash" ? "ip" : "" } = balancing;
-  const about = { policy, session, hashOn, replicaId, settled: isComplete };
-  return { ...about, endpoints: endpoints.map(toWire), picks };
+  return {
+    ...{ policy, session, hashOn, picks, replicaId: registry.replicaId, settled: isComplete },
+    endpoints: endpoints.map((one) => toWire(one, registry.weightOf(view.key, one.load.endpoint))),
+    weights: registry.describeWeights(view.key),
+  };
 }
 
-function toWire({ load, probability, reason }: ExplainedEndpoint): ExplainedMessage {
+function toWire(
+  { load, probability, reason }: ExplainedEndpoint,
+  weight: ExplainedWeight,
+): ExplainedMessage {
   const { by = "", why = "" } = reason ?? {};
-  return { endpoint: endpointToWire(load.endpoint), probability, reason: by, why };
+  const source = { weightSource: weight.source, weightWhy: weight.why };
+  return { endpoint: endpointToWire(load.endpoint), probability, reason: by, why, ...source };
 }

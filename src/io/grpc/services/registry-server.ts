@@ -79,9 +79,7 @@ export function registryHandlers(
         pageFromWire(request),
       );
       return {
-        instances: page.items.map((record) =>
-          viewToWire(record, registry.leaseRemainingMs(record)),
-        ),
+        instances: page.items.map((record) => viewToWire(record, registry)),
         nextPageToken: page.nextPageToken,
       };
     }),
@@ -129,14 +127,14 @@ export function serviceToWire(service: RegisteredService): Service {
   };
 }
 
-function viewToWire(record: InstanceRecord, leaseRemainingMs: number): InstanceView {
+function viewToWire(record: InstanceRecord, registry: RegistryService): InstanceView {
   return {
     instance: instanceToWire(record.instance),
     state: endpointStateToWire(record.endpoint.state),
-    effectiveWeight: record.endpoint.weight,
+    effectiveWeight: registry.weightOf(record.service.key, record.endpoint).weight,
     draining: record.isDraining,
     operatorRevision: BigInt(record.operatorRevision),
-    leaseRemaining: msToDuration(leaseRemainingMs),
+    leaseRemaining: msToDuration(registry.leaseRemainingMs(record)),
     sessionId: record.group.sessionId,
     registeredAt: new Date(hlcWallMs(record.firstRegisteredHlc)),
     serviceDefaults: record.defaults === undefined ? undefined : defaultsToWire(record.defaults),

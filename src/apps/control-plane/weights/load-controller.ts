@@ -1,0 +1,159 @@
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import { type InstanceId, type ServiceKey, serviceKey } from "../../../core/model/names.ts";
+import type { Registry } from "../../../core/registry/registry.ts";
+import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
+import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
+import type { Bus } from "../../../ports/bus.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { repeat } from "../repeat.ts";
+import { type LoadFactor, nextFactors } from "./core/load-factors.ts";
+import { type Cost, RequestCosts, STALE_AFTER_MS } from "./core/request-costs.ts";
+import { decodeFactors, encodeFactors, type FactorEntry } from "./factor-messages.ts";
+
+/** Figures take up to two seconds to arrive: a faster controller would not see what it did. */
+const ROUND_MS = 2_000;
+
+/** After two lost messages, another replica continues. */
+const TAKE_OVER_MS = 2.5 * ROUND_MS;
+
+export interface LoadControllerOptions {
+  readonly replicaId: string;
+  readonly clock: Clock;
+  readonly registry: Pick<Registry, "services">;
+  /** None for a replica that runs alone. */
+  readonly peers: { readonly bus: Bus; readonly subjects: ClusterSubjects } | undefined;
+  readonly isAuto: (key: ServiceKey) => boolean;
+  readonly changed: (key: ServiceKey) => void;
+}
+
+interface Kept extends LoadFactor {
+  readonly registrationId: string;
+  readonly measuredAtMs: number;
+}
+
+/**
+ * The factors of `weights: auto`. Every replica measures; one computes and sends its whole state each round, so that all
+ * serve the same weights and any of them can continue.
+ */
+export class LoadController {
+  readonly #options: LoadControllerOptions;
+  readonly #costs = new Map<ServiceKey, RequestCosts>();
+  readonly #factors = new Map<ServiceKey, Map<string, Kept>>();
+  /** When another replica last computed. A replica that starts listens first. */
+  #yieldedAtMs: number;
+  #computedBy = "";
+  #sentCount = 0;
+
+  constructor(options: LoadControllerOptions) {
+    this.#options = options;
+    this.#yieldedAtMs = options.peers ? options.clock.nowMs() : Number.NEGATIVE_INFINITY;
+  }
+
+  /** The replica that computed last. */
+  get computedBy(): string {
+    return this.#computedBy;
+  }
+
+  /** @returns how to stop */
+  start(): () => void {
+    const { clock, peers } = this.#options;
+    const cancel = repeat(clock, ROUND_MS, () => this.#round());
+    const subscription = peers?.bus.subscribe(peers.subjects.all("weights"), ({ payload }) =>
+      this.#received(payload),
+    );
+    return () => {
+      cancel();
+      subscription?.close();
+    };
+  }
+
+  /** @returns `undefined` without a current measurement */
+  factorOf(key: ServiceKey, { id, registrationId }: Endpoint): number | undefined {
+    const kept = this.#factors.get(key)?.get(id);
+    return kept?.registrationId === registrationId ? kept.factor : undefined;
+  }
+
+  reported(traffic: ServiceTraffic): void {
+    const key = serviceKey(traffic.namespace, traffic.service);
+    if (!this.#options.isAuto(key)) return;
+    const costs = this.#costs.get(key) ?? new RequestCosts();
+    this.#costs.set(key, costs);
+    costs.add(traffic, this.#options.clock.nowMs());
+  }
+
+  removed(key: ServiceKey, id: InstanceId): void {
+    this.#costs.get(key)?.forget(id);
+  }
+
+  #round(): void {
+    const nowMs = this.#options.clock.nowMs();
+    const computes = nowMs - this.#yieldedAtMs >= TAKE_OVER_MS;
+    for (const [key, costs] of this.#costs) {
+      const measured = costs.measure(nowMs);
+      if (costs.isEmpty || !this.#options.isAuto(key)) this.#costs.delete(key);
+      else if (computes) this.#compute(key, measured, nowMs);
+    }
+    this.#expire(nowMs);
+    if (computes) this.#send(nowMs);
+  }
+
+  #compute(key: ServiceKey, measured: ReadonlyMap<string, Cost>, nowMs: number): void {
+    const records = this.#options.registry.services.get(key)?.records;
+    const processOf = (id: string) => records?.get(id as InstanceId)?.instance.registrationId;
+    const costs = new Map([...measured].filter(([id]) => processOf(id) !== undefined));
+    const present = (id: string): Kept | undefined => {
+      const kept = this.#factors.get(key)?.get(id);
+      return kept?.registrationId === processOf(id) ? kept : undefined;
+    };
+    for (const [id, next] of nextFactors(costs, present, nowMs))
+      this.#keep(key, id, { ...next, registrationId: processOf(id) ?? "", measuredAtMs: nowMs });
+    this.#computedBy = this.#options.replicaId;
+  }
+
+  #keep(key: ServiceKey, id: string, kept: Kept): void {
+    const factors = this.#factors.get(key) ?? new Map<string, Kept>();
+    const former = factors.get(id);
+    this.#factors.set(key, factors.set(id, kept));
+    if (former?.factor !== kept.factor || former.registrationId !== kept.registrationId)
+      this.#options.changed(key);
+  }
+
+  #expire(nowMs: number): void {
+    for (const [key, factors] of this.#factors) {
+      const { size } = factors;
+      for (const [id, { measuredAtMs }] of factors)
+        if (nowMs - measuredAtMs > STALE_AFTER_MS) factors.delete(id);
+      if (factors.size === 0) this.#factors.delete(key);
+      if (factors.size < size) this.#options.changed(key);
+    }
+  }
+
+  #send(nowMs: number): void {
+    const { peers, replicaId } = this.#options;
+    if (peers === undefined) return;
+    const entries = [...this.#factors].flatMap(([service, factors]) =>
+      Array.from(factors, ([id, { measuredAtMs, ...kept }]): FactorEntry => {
+        return { service, id, ...kept, ageMs: Math.max(0, Math.round(nowMs - measuredAtMs)) };
+      }),
+    );
+    this.#sentCount = entries.length;
+    const subject = peers.subjects.of("weights", replicaId);
+    for (const message of encodeFactors(replicaId, entries)) peers.bus.publish(subject, message);
+  }
+
+  #received(payload: Uint8Array): void {
+    const message = decodeFactors(payload);
+    if (message === undefined) return;
+    const { replica, count, entries } = message;
+    // Two compute after a failure or a partition: the one that knows more instances continues.
+    const isOursBetter =
+      this.#sentCount > count || (this.#sentCount === count && this.#options.replicaId < replica);
+    if (isOursBetter) return;
+    const nowMs = this.#options.clock.nowMs();
+    this.#yieldedAtMs = nowMs;
+    this.#sentCount = 0;
+    this.#computedBy = replica;
+    for (const { service, id, ageMs, ...kept } of entries)
+      this.#keep(service as ServiceKey, id, { ...kept, measuredAtMs: nowMs - ageMs });
+  }
+}

@@ -1,0 +1,25 @@
+import type { Endpoint } from "../model/endpoint.ts";
+import { hash64 } from "../model/hash.ts";
+
+/** An endpoint whose weight is not the registered one. */
+interface Reweighted extends Endpoint {
+  readonly registered: Endpoint;
+}
+
+/** The endpoint as its instance registered it. */
+export function asRegistered(endpoint: Endpoint): Endpoint {
+  return (endpoint as Partial<Reweighted>).registered ?? endpoint;
+}
+
+/** The hash depends on the registration and the weight alone, so replicas that agree on both have equal digests. */
+export function withWeight(registered: Endpoint, weight: number): Endpoint {
+  if (weight === registered.weight) return registered;
+  const { id, registrationId, address, ports, priority, locality, state, metadata } = registered;
+  const { operatorRevision, firstRegistered = 0 } = registered;
+  const endpoint: Reweighted = {
+    ...{ id, registrationId, address, ports, priority, locality, state, metadata },
+    ...{ operatorRevision, firstRegistered, weight, registered },
+    hash: hash64(`${registered.hash} ${weight}`),
+  };
+  return endpoint;
+}
