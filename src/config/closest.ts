@@ -6,6 +6,7 @@ export function closest(text: string, known: readonly string[]): string | undefi
   let best: string | undefined;
   let bestDistance = MAX_DISTANCE + 1;
   for (const word of known) {
+    if (Math.abs(text.length - word.length) > MAX_DISTANCE) continue;
     const distance = editDistance(text.toLowerCase(), word.toLowerCase());
     if (distance >= bestDistance || distance >= word.length) continue;
     best = word;

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { type FieldViolation, MeshError } from "../core/model/mesh-error.ts";
+import { shortened } from "../core/model/text.ts";
 import { closest } from "./closest.ts";
 import { keysAt, type Leaf, leavesOf } from "./schema-shape.ts";
 import {
@@ -8,6 +9,7 @@ import {
   readSettingsFile,
   type SettingsFile,
 } from "./settings-file.ts";
+import { fromText } from "./typed-values.ts";
 import { textWithoutSecrets, withoutSecrets } from "./without-secrets.ts";
 
 /** The sources of settings, in order of precedence; defaults come from the schema. */
@@ -50,7 +52,7 @@ interface Given {
  * @throws MeshError INVALID_ARGUMENT that lists every invalid setting with its source.
  */
 export function parseSettings<T>(schema: z.ZodType<T>, raw: RawSettings): ParsedSettings<T> {
-  const file = raw.file && ("values" in raw.file ? raw.file : readSettingsFile(raw.file));
+  const file = raw.file && ("values" in raw.file ? raw.file : readSettingsFile(raw.file, schema));
   const leaves = leavesOf(schema);
   const merged = structuredClone(file?.values ?? {}) as Record<string, unknown>;
   const places = new Map<string, string>();
@@ -86,18 +88,27 @@ export interface SettingViolation {
   readonly description: string;
 }
 
+/** A screen. More mean that it is the wrong file. */
+const MAX_SHOWN = 20;
+const MAX_FIELD_CHARACTERS = 100;
+/** Room for the names of all settings. */
+const MAX_DESCRIPTION_CHARACTERS = 600;
+
 /** One error for all invalid settings, each with its source. */
 export function settingsError(
   violations: readonly SettingViolation[],
   placeOf: (path: readonly PropertyKey[]) => string,
 ): MeshError {
-  const lines = violations.map(({ path, description }) => {
-    return `${placeOf(path)}: ${dotted(path)}: ${textWithoutSecrets(description)}`;
-  });
-  const fields: FieldViolation[] = violations.map(({ path, description }) => ({
-    field: dotted(path),
-    description: textWithoutSecrets(description),
+  const shown = violations.slice(0, MAX_SHOWN);
+  const fields: FieldViolation[] = shown.map(({ path, description }) => ({
+    field: shortened(dotted(path), MAX_FIELD_CHARACTERS),
+    description: shortened(textWithoutSecrets(description), MAX_DESCRIPTION_CHARACTERS),
   }));
+  const lines = fields.map(
+    ({ field, description }, i) => `${placeOf(shown[i]?.path ?? [])}: ${field}: ${description}`,
+  );
+  if (violations.length > MAX_SHOWN)
+    lines.push(`and ${violations.length - MAX_SHOWN} more; only the first ${MAX_SHOWN} are shown`);
   const message = `settings cannot be used:\n  ${lines.join("\n  ")}`;
   return new MeshError("INVALID_ARGUMENT", message, { violations: fields });
 }
@@ -117,12 +128,9 @@ function givenOf(leaf: Leaf, { flags, env }: RawSettings): Given | undefined {
 /** Converts the text of a flag or variable. Text that cannot be converted stays, and the schema rejects it. */
 function typed(given: unknown, { kind }: Leaf): unknown {
   if (typeof given !== "string") return given;
-  const text = given.trim();
-  if (kind === "number" && /^-?\d+(\.\d+)?$/.test(text)) return Number(text);
-  if (kind === "switch" && /^(true|1|yes|on)$/i.test(text)) return true;
-  if (kind === "switch" && /^(false|0|no|off)$/i.test(text)) return false;
+  if (kind === "number" || kind === "switch") return fromText(given, kind);
   if (kind !== "list") return given;
-  const parts = text.split(",").map((part) => part.trim());
+  const parts = given.split(",").map((part) => part.trim());
   return parts.filter((part) => part !== "");
 }
 
@@ -153,9 +161,9 @@ function violationsOf(schema: z.ZodType, { issues }: z.ZodError): SettingViolati
       return [{ path: issue.path, description: issue.message }];
     }
     const known = keysAt(schema, issue.path);
-    return issue.keys.map((key) => ({
+    return issue.keys.map((key, i) => ({
       path: [...issue.path, key],
-      description: unknownKey(key, known),
+      description: i < MAX_SHOWN ? unknownKey(key, known) : "",
     }));
   });
 }

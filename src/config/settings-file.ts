@@ -1,5 +1,6 @@
-import { type Document, isCollection, isNode, LineCounter, parseDocument } from "yaml";
-import { MeshError } from "../core/model/mesh-error.ts";
+import type { z } from "zod";
+import { typedValues } from "./typed-values.ts";
+import { readYaml, unreadable } from "./yaml-reader.ts";
 
 /** The text of a settings file. */
 export interface SettingsFile {
@@ -17,64 +18,14 @@ export interface ReadFile {
   readonly placeOf: (path: readonly PropertyKey[]) => string;
 }
 
-/** Settings take some lines: a file beyond a megabyte is the wrong one. */
-const MAX_CHARACTERS = 1024 * 1024;
-
-/** Nested YAML aliases grow exponentially; real files need fewer than 100. Source: the "billion laughs" attack. */
-const MAX_ALIASES = 100;
-
-/** @throws MeshError INVALID_ARGUMENT when the text is not a YAML mapping. */
-export function readSettingsFile({ path, text }: SettingsFile): ReadFile {
-  if (text.length > MAX_CHARACTERS) throw unreadable(`${path} is larger than 1 MiB`);
-  const lines = new LineCounter();
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false });
-  const [error] = document.errors;
-  if (error !== undefined) {
-    const { line, col } = lines.linePos(error.pos[0]);
-    throw unreadable(`${path}:${line}:${col} is not YAML: ${error.message}`);
-  }
-  return {
-    values: mappingOf(document, path),
-    placeOf: (at) => `${path}:${lines.linePos(offsetOf(document, at)).line}`,
-  };
-}
-
-function mappingOf(document: Document, path: string): RawValues {
-  let content: unknown;
-  try {
-    content = document.toJS({ maxAliasCount: MAX_ALIASES }) ?? {};
-  } catch (error) {
-    throw unreadable(`${path}: ${error instanceof Error ? error.message : String(error)}`);
-  }
-  if (typeof content !== "object" || content === null || Array.isArray(content)) {
+/** @throws MeshError INVALID_ARGUMENT when the text is not one YAML mapping. */
+export function readSettingsFile({ path, text }: SettingsFile, schema: z.ZodType): ReadFile {
+  const [document, second] = readYaml(path, text);
+  if (second !== undefined)
+    throw unreadable(`${path} has several documents; remove the line "---" between them`);
+  const values = typedValues(document?.content, schema) ?? {};
+  if (typeof values !== "object" || Array.isArray(values)) {
     throw unreadable(`${path} must contain settings, one "name: value" per line`);
   }
-  return content as RawValues;
-}
-
-function offsetOf(document: Document, path: readonly PropertyKey[]): number {
-  for (let length = path.length; length > 0; length--) {
-    const parentPath = path.slice(0, length - 1);
-    const parent = length === 1 ? document.contents : document.getIn(parentPath, true);
-    const name = String(path[length - 1]);
-    const items: readonly unknown[] = isCollection(parent) ? parent.items : [];
-    const key = items.map(keyOf).find((node) => textOf(node) === name);
-    const node = key ?? document.getIn(path.slice(0, length), true);
-    if (isNode(node) && node.range) return node.range[0];
-  }
-  return 0;
-}
-
-function keyOf(pair: unknown): unknown {
-  return typeof pair === "object" && pair !== null && "key" in pair ? pair.key : undefined;
-}
-
-function textOf(node: unknown): string | undefined {
-  return typeof node === "object" && node !== null && "value" in node
-    ? String(node.value)
-    : undefined;
-}
-
-function unreadable(message: string): MeshError {
-  return new MeshError("INVALID_ARGUMENT", message);
+  return { values: values as RawValues, placeOf: (at) => `${path}:${document?.lineOf(at) ?? 1}` };
 }

@@ -1,14 +1,9 @@
-import { parseAllDocuments } from "yaml";
 import type { z } from "zod";
-import { type FieldViolation, MeshError } from "../core/model/mesh-error.ts";
+import type { FieldViolation } from "../core/model/mesh-error.ts";
 import { invalidArgument } from "../core/model/violations.ts";
 import { closest } from "./closest.ts";
-
-/** Such files are written by hand: one beyond a megabyte is the wrong file. */
-const MAX_CHARACTERS = 1024 * 1024;
-
-/** Nested YAML aliases grow exponentially; real files need fewer than 100. Source: the "billion laughs" attack. */
-const MAX_ALIASES = 100;
+import { typedValues } from "./typed-values.ts";
+import { readYaml, unreadable } from "./yaml-reader.ts";
 
 /** What a file may hold. */
 export interface DocumentKind<Content> {
@@ -19,6 +14,8 @@ export interface DocumentKind<Content> {
   readonly fields: readonly string[];
   /** What to write into an empty file. */
   readonly example: string;
+  /** Default: 1. */
+  readonly maxMib?: number;
 }
 
 /**
@@ -37,9 +34,9 @@ export function parseDocuments<Content, Result>(
   const results: Result[] = [];
   for (const [index, content, { length }] of withPlaces(contentsOf(path, text, kind))) {
     const place = length === 1 ? path : `${path} #${index + 1}`;
-    const { data, error } = kind.schema.safeParse(content);
+    const { data, error } = kind.schema.safeParse(typedValues(content, kind.schema));
     if (error !== undefined) {
-      found.push(...error.issues.map((issue) => violationOf(place, issue, kind)));
+      for (const issue of error.issues) found.push(violationOf(place, issue, kind));
       continue;
     }
     const { result, violations } = accept(data);
@@ -59,19 +56,9 @@ function withPlaces(contents: unknown[]): (readonly [number, unknown, unknown[]]
 function contentsOf(
   path: string,
   text: string,
-  { name, example }: Pick<DocumentKind<unknown>, "name" | "example">,
+  { name, example, maxMib }: Pick<DocumentKind<unknown>, "name" | "example" | "maxMib">,
 ): unknown[] {
-  if (text.length > MAX_CHARACTERS) throw unreadable(`${path} is larger than 1 MiB`);
-  const contents: unknown[] = [];
-  for (const one of parseAllDocuments(text)) {
-    const [error] = one.errors;
-    if (error !== undefined) throw unreadable(`${path} is not YAML: ${error.message}`);
-    try {
-      contents.push(one.toJS({ maxAliasCount: MAX_ALIASES }));
-    } catch (cause) {
-      throw unreadable(`${path}: ${cause instanceof Error ? cause.message : String(cause)}`);
-    }
-  }
+  const contents = Array.from(readYaml(path, text, maxMib), ({ content }) => content);
   const present = contents.flat(1).filter((content) => content !== null);
   if (present.length > 0) return present;
   throw unreadable(`${path} holds no ${name.replace(/^an? /, "")}; write ${example}`);
@@ -90,8 +77,4 @@ function violationOf(
   const meant = closest(key, fields);
   const hint = meant === undefined ? "" : `; did you mean "${meant}"?`;
   return { field: `${place}: ${key}`, description: `is not a setting of ${name}${hint}` };
-}
-
-function unreadable(message: string): MeshError {
-  return new MeshError("INVALID_ARGUMENT", message);
 }

@@ -35,7 +35,7 @@ export interface CliContext {
   /** Sends a test message over each channel of an alarms file, by name. @throws MeshError INVALID_ARGUMENT */
   testAlarms(path: string): Promise<ReadonlyMap<string, SendResult>>;
   /** Reads a text file. @throws MeshError INVALID_ARGUMENT when it cannot be read. */
-  readText(path: string): Promise<string>;
+  readText(path: string, maxMib?: number): Promise<string>;
   /** The policies in the state directory of a server without NATS. @throws MeshError */
   readPolicies(path: string): Promise<readonly ServicePolicy[]>;
   /** Asks an agent's admin port for a page. @throws MeshError UNREACHABLE */

@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import { readTextFile } from "../../io/text-file.ts";
 import "../../io/no-debugger.ts";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
@@ -105,9 +106,9 @@ async function authorizationFor(address: string, settings: ControlPlaneAccessSet
   return metadata(address).get("authorization")[0]?.toString();
 }
 
-async function readText(path: string): Promise<string> {
+async function readText(path: string, maxMib?: number): Promise<string> {
   try {
-    return readFileSync(path, "utf8");
+    return readTextFile(path, maxMib);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw new MeshError("INVALID_ARGUMENT", `cannot read ${path}: ${why}`);
@@ -170,7 +171,7 @@ keepNextTickFast();
 
 const programs = loadablePrograms({
   context,
-  readText: (path) => readFileSync(path, "utf8"),
+  readText: readTextFile,
   own: {
     hasTerminal,
     isInteractive: () => isatty(0) && isInForeground(),

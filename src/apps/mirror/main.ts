@@ -1,5 +1,4 @@
 import { randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { newFastRandom } from "../../core/model/fast-random.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { controlPlaneAccess } from "../../io/control-plane-access.ts";
@@ -8,6 +7,7 @@ import { grpcWatchSource } from "../../io/grpc/client/watch-client.ts";
 import { systemNameResolver } from "../../io/host-lookup.ts";
 import { programLog } from "../../io/program-log.ts";
 import { systemClock } from "../../io/system-clock.ts";
+import { readTextFile } from "../../io/text-file.ts";
 import { ClientCertificateFiles } from "../../io/tls/client-certificates.ts";
 import type { Log } from "../../ports/log.ts";
 import type { FormerRegistry, MigrationConfig, MirrorConfig, StoreConfig } from "./config.ts";
@@ -104,7 +104,7 @@ async function openStore({ kind, servers, tls, user }: StoreConfig, log: Log): P
 
 function secretIn(path: string): string {
   try {
-    return readFileSync(path, "utf8").trimEnd();
+    return readTextFile(path).trimEnd();
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw new MeshError("INVALID_ARGUMENT", `cannot read the secret in ${path}: ${why}`);

@@ -34,6 +34,11 @@ export function echo(text: string): string {
     : `"${start}..." (${text.length} characters)`;
 }
 
+/** Cuts a text that may quote a user's input of any length. */
+export function shortened(text: string, maxCharacters: number): string {
+  return text.length <= maxCharacters ? text : `${text.slice(0, maxCharacters).toWellFormed()}...`;
+}
+
 /** Writes all other characters as JSON does: `\u00e9`. */
 export function printableAscii(text: string): string {
   // A replacement by a function is slow even where nothing matches.

@@ -1,4 +1,5 @@
 import { type FieldViolation, MeshError } from "./mesh-error.ts";
+import { shortened } from "./text.ts";
 
 /**
  * The invalid fields of a request, collected while it is read. `undefined` while there are none, so that
@@ -9,7 +10,7 @@ export type Violations = FieldViolation[] | undefined;
 /** More would not help the caller, and all must fit into 4 KiB of gRPC trailers. */
 export const MAX_VIOLATIONS = 16;
 
-/** How many violations the message spells out; the error's details hold all of them. */
+/** How many violations the message spells out; the error's details hold `MAX_VIOLATIONS`. */
 const MAX_IN_MESSAGE = 3;
 
 /** Adds a violation, unless there are `MAX_VIOLATIONS` already. */
@@ -31,9 +32,11 @@ export function addWithin(found: Violations, path: string, inner: Violations): V
 export function invalidArgument(violations: readonly FieldViolation[]): MeshError {
   const spelledOut = violations
     .slice(0, MAX_IN_MESSAGE)
-    .map(({ field, description }) => `${field}: ${description}`)
+    .map(({ field, description }) => `${shortened(field, 200)}: ${shortened(description, 1_000)}`)
     .join("; ");
   const rest = violations.length - MAX_IN_MESSAGE;
   const message = rest > 0 ? `${spelledOut}; and ${rest} more` : spelledOut;
-  return new MeshError("INVALID_ARGUMENT", message, { violations });
+  return new MeshError("INVALID_ARGUMENT", message, {
+    violations: violations.slice(0, MAX_VIOLATIONS),
+  });
 }

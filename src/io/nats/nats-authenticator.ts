@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import {
   type Authenticator,
   credsAuthenticator,
@@ -6,6 +5,7 @@ import {
   tokenAuthenticator,
   usernamePasswordAuthenticator,
 } from "nats";
+import { readTextFile } from "../text-file.ts";
 import type { NatsServer, NatsSettings } from "./nats-settings.ts";
 
 /** Far above any secret's length; it also guards against a path to the wrong file. */
@@ -56,7 +56,7 @@ function tried(path: string, content: string, authenticator: Authenticator): Aut
 function readSecret(path: string): string {
   let text: string;
   try {
-    text = readFileSync(path, "utf8").trim();
+    text = readTextFile(path).trim();
   } catch (error) {
     const code = error instanceof Error && "code" in error ? String(error.code) : String(error);
     throw new NatsSecretError(

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { request as httpsRequest } from "node:https";
 import { isIP } from "node:net";
 import { checkServerIdentity, type PeerCertificate, connect as tlsConnect } from "node:tls";
@@ -11,6 +10,7 @@ import type {
 } from "../../ports/check-probe.ts";
 import { dial } from "../listener/dial.ts";
 import { request as httpRequest } from "../node-http.ts";
+import { readTextFile } from "../text-file.ts";
 
 /** Short, because a user waits; a healthy server answers within milliseconds. */
 const CONNECT_TIMEOUT_MS = 2_000;
@@ -155,7 +155,7 @@ async function certificate(
 /** `undefined` for a missing file; the system's CAs are used then. */
 function readCa(file: string): Buffer | undefined {
   try {
-    return readFileSync(file);
+    return Buffer.from(readTextFile(file));
   } catch {
     return undefined;
   }

@@ -1,8 +1,5 @@
-import { readFileSync } from "node:fs";
 import { MeshError } from "../../core/model/mesh-error.ts";
-
-/** Above any certificate bundle or token list; it also guards against a path to the wrong file. */
-const MAX_BYTES = 1024 * 1024;
+import { readTextFile } from "../text-file.ts";
 
 /** Cause and fix for errors of the file system, by code. */
 const FIXES: Readonly<Record<string, string>> = {
@@ -23,12 +20,15 @@ export function fileUnusable(path: string, why: string, cause?: unknown): MeshEr
 export function readSecretFile(path: string): string {
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = readTextFile(path);
   } catch (error) {
     const code = error instanceof Error && "code" in error ? String(error.code) : "";
-    throw fileUnusable(path, FIXES[code] ?? String(error), error);
+    throw fileUnusable(
+      path,
+      FIXES[code] ?? (error instanceof Error ? error.message : String(error)),
+      error,
+    );
   }
   if (text.trim() === "") throw fileUnusable(path, "it is empty");
-  if (text.length > MAX_BYTES) throw fileUnusable(path, "it is larger than 1 MiB");
   return text;
 }

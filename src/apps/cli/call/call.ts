@@ -15,6 +15,9 @@ import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
 import type { CallEnd, MethodCall } from "./ports/method-caller.ts";
 
+/** As JSON; gRPC servers take 4 MiB by default. */
+const MAX_MESSAGE_MIB = 64;
+
 type Header = readonly [name: string, value: string];
 
 interface CallOptions extends ConnectionOptions {
@@ -59,7 +62,7 @@ export function defineCall(command: Command, context: CliContext, verdict: Verdi
         { namespace, service },
         {
           method,
-          message: json === "-" ? await context.readText("/dev/stdin") : json,
+          message: json === "-" ? await context.readText("/dev/stdin", MAX_MESSAGE_MIB) : json,
           protoFiles: options.proto ?? [],
           metadata: options.header ?? [],
           timeoutMs: options.timeout,

@@ -66,7 +66,7 @@ describe("apply", () => {
     ["service: Or ders\nbalancing: random", /service: "Or ders" is not allowed/],
     ["service: orders\nbalancin: random", /balancin: .*did you mean "balancing"/],
     ["service: orders\nbalancing: random\n---\nservice: carts", /p.yaml #2: balancing/],
-    ["a: [", /p.yaml is not YAML/],
+    ["a: [", /p.yaml:1:5 is not YAML/],
     ["", /holds no policy/],
     ["- hello", /p.yaml: /],
   ])("refuses %j before anything is sent", async (text, message) => {

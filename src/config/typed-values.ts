@@ -1,0 +1,78 @@
+import { z } from "zod";
+import { unwrapped } from "./schema-shape.ts";
+
+/** A number or a boolean in YAML, which may as well be meant as text: `1.10`, `1234e56`, `true`. */
+export class Unquoted {
+  readonly text: string;
+  readonly value: unknown;
+
+  constructor(text: string, value: unknown) {
+    this.text = text;
+    this.value = value;
+  }
+}
+
+/**
+ * Gives the scalars of a document the types that a schema asks for: `version: 1.10` stays that text, and `port: "8080"`,
+ * as templates write it, is a number. What does not fit stays as it is, and the schema rejects it.
+ *
+ * @param schema without one, scalars have the types that YAML gives them.
+ */
+export function typedValues(content: unknown, schema?: z.ZodType): unknown {
+  const wanted = schema && optionsOf(schema);
+  if (typeof content === "string" || content instanceof Unquoted)
+    return typedScalar(content, wanted ?? []);
+  if (content === null || typeof content !== "object") return content;
+  if (Array.isArray(content)) {
+    const element = wanted?.find((one) => one instanceof z.ZodArray)?.element as
+      | z.ZodType
+      | undefined;
+    return content.map((item) => typedValues(item, element));
+  }
+  const pairs = Object.entries(content);
+  const mapping = wanted?.find((one) => one instanceof z.ZodRecord || fits(one, pairs));
+  return Object.fromEntries(
+    pairs.map(([key, value]) => [key, typedValues(value, fieldOf(mapping, key))]),
+  );
+}
+
+/** Converts text, also that of a flag or variable. @returns the text itself when it is not of that kind */
+export function fromText(given: string, kind: "number" | "switch"): unknown {
+  const text = given.trim();
+  if (kind === "number") return /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : given;
+  if (/^(true|1|yes|on)$/i.test(text)) return true;
+  return /^(false|0|no|off)$/i.test(text) ? false : given;
+}
+
+function typedScalar(scalar: string | Unquoted, wanted: readonly z.ZodType[]): unknown {
+  const { text, value } = typeof scalar === "string" ? { text: scalar, value: scalar } : scalar;
+  if (wanted.some((one) => one.def.type === "string")) return text;
+  if (wanted.some((one) => one.def.type === "number"))
+    return typeof value === "string" ? fromText(text, "number") : value;
+  if (wanted.some((one) => one.def.type === "boolean")) return fromText(text, "switch");
+  // Some lists may be written as one text with commas.
+  return wanted.some((one) => one.def.type === "array") ? text : value;
+}
+
+function optionsOf(schema: z.ZodType): z.ZodType[] {
+  const inner = unwrapped(schema);
+  return inner instanceof z.ZodUnion ? (inner.options as z.ZodType[]).flatMap(optionsOf) : [inner];
+}
+
+/** Of the mappings in a union, the one whose literals match: `kind: Policy`. */
+function fits(schema: z.ZodType, pairs: readonly [string, unknown][]): boolean {
+  return (
+    schema instanceof z.ZodObject &&
+    pairs.every(([key, value]) => {
+      const field = fieldOf(schema, key);
+      return !(field instanceof z.ZodLiteral) || field.safeParse(typedValues(value)).success;
+    })
+  );
+}
+
+function fieldOf(mapping: z.ZodType | undefined, key: string): z.ZodType | undefined {
+  if (mapping instanceof z.ZodRecord) return mapping.valueType as z.ZodType;
+  return mapping instanceof z.ZodObject && Object.hasOwn(mapping.shape, key)
+    ? mapping.shape[key]
+    : undefined;
+}

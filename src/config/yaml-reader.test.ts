@@ -1,0 +1,91 @@
+import { expect, test } from "vitest";
+import { z } from "zod";
+import { flag, words } from "./fields.ts";
+import { parseSettings } from "./parse-settings.ts";
+import { parseDocuments } from "./yaml-documents.ts";
+
+const entry = z.strictObject({
+  port: z.number(),
+  metadata: z.record(z.string(), z.string()).default({}),
+});
+const schema = z.object({
+  id: z.string().default(""),
+  on: flag.default(false),
+  names: words.default([]),
+  entries: z.array(entry).default([]),
+});
+
+const parse = (text: string) =>
+  parseSettings(schema, { flags: {}, env: {}, file: { path: "a.yaml", text } }).settings;
+
+test.each(["1.10", "1234e56", "007", "0x1F", "True", ".inf", "12345678901234567890"])(
+  "%s stays as typed where text is wanted",
+  (text) => {
+    const settings = parse(
+      `id: ${text}\nnames: ${text}\nentries: [{ port: 1, metadata: { ${text}: ${text} } }]`,
+    );
+    expect(settings).toMatchObject({
+      id: text,
+      names: [text],
+      entries: [{ metadata: { [text]: text } }],
+    });
+  },
+);
+
+test("quoted numbers and switches, as templates write them, are numbers and switches", () => {
+  expect(parse('on: "yes"\nentries: [{ port: "8080" }]')).toMatchObject({
+    on: true,
+    entries: [{ port: 8080 }],
+  });
+  expect(() => parse('entries: [{ port: "80a" }]')).toThrow("a.yaml:1: entries[0].port");
+});
+
+test("each use of an anchor gets the type of its place, and mappings can be merged", () => {
+  const { entries } = parse(
+    "entries:\n- &one { port: &p 80, metadata: { p: *p } }\n- { <<: *one, port: 81 }",
+  );
+  expect(entries).toEqual([80, 81].map((port) => ({ port, metadata: { p: "80" } })));
+});
+
+test.each(["\r", "\r\n", "\n"])("lines may end in %j", (end) => {
+  expect(parse(["\ufeff# first", "id: a", "on: true", ""].join(end))).toMatchObject({
+    id: "a",
+    on: true,
+  });
+  expect(() => parse(["# first", "id: a", "of: true"].join(end))).toThrow("a.yaml:3: of");
+});
+
+test("the documents of a union get the types of their own kind", () => {
+  const kinds = z.discriminatedUnion("kind", [
+    z.object({ kind: z.literal("a"), value: z.number() }),
+    z.object({ kind: z.literal("b"), value: z.string() }),
+  ]);
+  const kind = { name: "a thing", schema: kinds, fields: [], example: "" };
+  const text = 'kind: a\nvalue: "1.10"\n---\nkind: b\nvalue: 1.10';
+  const values = parseDocuments("a.yaml", text, kind, ({ value }) => ({
+    result: value,
+    violations: [],
+  }));
+  expect(values).toEqual([1.1, "1.10"]);
+});
+
+const chain = Array.from({ length: 40 }, (_, i) => `a${i + 1}: &a${i + 1} [*a${i}]`).join("\n");
+
+test.each([
+  ["a long file", `# ${"é".repeat(2 ** 19)}`, "larger than 1 MiB"],
+  ["deep brackets", `id: ${"[".repeat(50_000)}`, "more than 32 levels"],
+  ["deep dashes", `id:\n${"- ".repeat(50_000)}a`, "more than 32 levels"],
+  ["deep aliases", `a0: &a0 []\n${chain}`, "more than 32 levels"],
+  ["an alias of itself", "id: &a [*a]", "has no anchor"],
+  ["a repeated key", "id: a\nid: b", "a.yaml:2:1 is not YAML: keys must be unique"],
+  ["two documents", "id: a\n---\nid: b", "several documents"],
+  ["an unfilled template", "id: {{ name }}", "put a template's {{ }} in quotes"],
+  ["stray commas", `id: [${",".repeat(10_000)}]`, "is not YAML"],
+])("%s is refused with the reason", (_name, text, says) => {
+  expect(() => parse(text)).toThrow(says);
+});
+
+test("thousands of unknown keys give a short error", () => {
+  const text = Array.from({ length: 3_000 }, (_, i) => `${"k".repeat(200)}${i}: 1`).join("\n");
+  expect(() => parse(text)).toThrow(/^.{0,5000}and 2980 more; only the first 20 are shown$/s);
+});

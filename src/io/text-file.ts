@@ -1,0 +1,25 @@
+import { closeSync, openSync, readSync } from "node:fs";
+
+const PIECE_BYTES = 64 * 1024;
+
+/**
+ * Reads a file that a user named, and stops at a limit: it may be the wrong one, a device or a pipe.
+ * @param maxMib the default is above any settings file, certificate bundle or token list
+ * @throws Error as `node:fs` does, or one that names the limit.
+ */
+export function readTextFile(path: string, maxMib = 1): string {
+  const file = openSync(path, "r");
+  try {
+    const pieces: Buffer[] = [];
+    for (let size = 0; size <= maxMib * 2 ** 20; ) {
+      const piece = Buffer.allocUnsafe(PIECE_BYTES);
+      const length = readSync(file, piece);
+      if (length === 0) return Buffer.concat(pieces).toString();
+      pieces.push(Buffer.copyBytesFrom(piece, 0, length));
+      size += length;
+    }
+    throw new RangeError(`it is larger than ${maxMib} MiB`);
+  } finally {
+    closeSync(file);
+  }
+}
