@@ -1,3 +1,4 @@
+import type { PolicyKvOptions } from "../apps/control-plane/resources/io/nats-store.ts";
 import type { Random } from "../core/model/random.ts";
 import { ClusterSubjects } from "../core/replication/subjects.ts";
 import type { ClientCertificates } from "../ports/certificates.ts";
@@ -7,7 +8,6 @@ import type { Log } from "../ports/log.ts";
 import { natsLeaseCell } from "./nats/lease-cell.ts";
 import { NatsBus } from "./nats/nats-bus.ts";
 import type { NatsDialOptions } from "./nats/nats-dial.ts";
-import type { PolicyKvOptions } from "./nats/policy-kv.ts";
 import { ClientCertificateFiles } from "./tls/client-certificates.ts";
 
 /** With this many configured servers or more, policies have three copies and survive the loss of one server. */

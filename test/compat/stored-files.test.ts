@@ -2,11 +2,14 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { decodeAlarms } from "../../src/apps/control-plane/alarms/shared-alarms.ts";
+import {
+  openPolicyFile,
+  readPolicyFile,
+} from "../../src/apps/control-plane/resources/io/file-store.ts";
+import { lastGoodPolicyFile } from "../../src/apps/control-plane/resources/io/last-good-copy.ts";
 import { serviceKey } from "../../src/core/model/names.ts";
 import { ALARMS_FILE, CONSUL_FILE } from "../../src/io/file/formats.ts";
-import { lastGoodPolicyFile } from "../../src/io/file/last-good-policies.ts";
 import { lastKnownGoodFile } from "../../src/io/file/last-known-good.ts";
-import { openPolicyFile, readPolicyFile } from "../../src/io/file/policy-store.ts";
 import { openRegistryStore } from "../../src/io/file/registry-store.ts";
 import { savedBodyFile } from "../../src/io/file/saved-body-file.ts";
 import { systemClock } from "../../src/io/system-clock.ts";

@@ -7,7 +7,7 @@ import { natsLeaseCell } from "../../src/io/nats/lease-cell.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import { INBOX_PREFIX, natsServer } from "../support/nats-bus.ts";
 import { findNatsServer } from "../support/nats-server.ts";
-import { policyKv } from "../support/policy-stores.ts";
+import { policyKv } from "../support/resource-stores.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
 import { waitUntil } from "../support/wait-until.ts";
 import { LEADER, POLICY_CHANGES } from "./fixtures/contents.ts";

@@ -1,8 +1,8 @@
+import { memoryPolicyStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
 import { LOST_AGENT_MS } from "../../src/core/drains/drain-barrier.ts";
 import type { ServiceKey } from "../../src/core/model/names.ts";
 import { ClusterSubjects } from "../../src/core/replication/subjects.ts";
-import { memoryPolicyStore } from "../../src/io/local-policy-store.ts";
 import { ReplicationWire } from "../../src/io/wire/replication.ts";
 import { updateEncoder } from "../../src/io/wire/update.ts";
 import { quietHost, quietLog, testXds } from "../support/control-plane.ts";

@@ -1,4 +1,5 @@
 import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.ts";
+import { memoryPolicyStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
 import { xdsEncoder } from "../../src/apps/control-plane/xds/io/encoder.ts";
 import type { EndpointsUpdate, Update } from "../../src/core/discovery/update.ts";
@@ -6,7 +7,6 @@ import { NO_LOCALITY, type ServiceDefaults } from "../../src/core/model/instance
 import type { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { OriginPosition } from "../../src/core/model/version-vector.ts";
 import type { RegisterInput } from "../../src/core/registry/admission.ts";
-import { memoryPolicyStore } from "../../src/io/local-policy-store.ts";
 import { noRegistryStore } from "../../src/io/no-registry-store.ts";
 import type { Log } from "../../src/ports/log.ts";
 import type { ServerHost } from "../../src/ports/server-host.ts";

@@ -1,9 +1,9 @@
 import { onTestFinished } from "vitest";
 import type { OpenSession } from "../../src/apps/control-plane/registry/attach-sessions.ts";
+import { memoryPolicyStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
 import { ClusterSubjects } from "../../src/core/replication/subjects.ts";
-import { memoryPolicyStore } from "../../src/io/local-policy-store.ts";
 import { NatsBus, type NatsBusOptions } from "../../src/io/nats/nats-bus.ts";
 import { noRegistryStore } from "../../src/io/no-registry-store.ts";
 import { systemClock } from "../../src/io/system-clock.ts";

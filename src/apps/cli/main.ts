@@ -149,7 +149,7 @@ const context: CliContext = {
     }),
   readText,
   readPolicies: async (path) =>
-    (await import("../../io/file/policy-store.ts")).readPolicyFile(path),
+    (await import("../control-plane/resources/io/file-store.ts")).readPolicyFile(path),
   agentPage,
 };
 

@@ -9,7 +9,7 @@ import { type GuardedPorts, openAccess } from "./access/access.ts";
 import { AdminViews } from "./admin/admin-views.ts";
 import { assemble, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
 import type { Discovery } from "./discovery/discovery.ts";
-import { startLeaderWork } from "./policies/leader-work.ts";
+import { startLeaderWork } from "./leader/leader-work.ts";
 import type { Policies } from "./policies/policies.ts";
 import { Rebalancer } from "./rebalancer.ts";
 import { LeaseReaper } from "./registry/lease-reaper.ts";

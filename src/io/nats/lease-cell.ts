@@ -10,11 +10,11 @@ import {
 } from "nats";
 import { LaterFormatError } from "../../core/model/later-format.ts";
 import type { LeaseCell } from "../../ports/leadership.ts";
+import { type PolicyTrouble, policyTrouble } from "./jetstream-trouble.ts";
 import { dialNats, type NatsDialOptions } from "./nats-dial.ts";
 import { NatsLink } from "./nats-link.ts";
 import { forbiddenAction } from "./nats-problem.ts";
 import { parseServers } from "./nats-settings.ts";
-import { type PolicyTrouble, policyTrouble } from "./policy-trouble.ts";
 import { withinTime } from "./within-time.ts";
 
 /** Well below a third of any sensible lease, so that a slow answer costs one renewal only. */

@@ -1,7 +1,7 @@
-import type { PolicyBook } from "../../core/policies/policy-book.ts";
+import type { PolicyBook } from "../../apps/control-plane/resources/core/resource-history.ts";
+import type { PolicyBucket } from "../../apps/control-plane/resources/io/nats-bucket.ts";
 import { etagOf, type PolicyRevision } from "../../core/policies/service-policy.ts";
 import type { PolicyClearing } from "../../ports/policy-clearing.ts";
-import type { PolicyBucket } from "./policy-bucket.ts";
 
 /** Lets the leader clear policies in JetStream: it replaces a history by its latest revision, with the term. */
 export function policyClearing(of: {

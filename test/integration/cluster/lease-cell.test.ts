@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test } from "vitest";
-import { LeaderLease } from "../../../src/apps/control-plane/policies/leader-lease.ts";
+import { LeaderLease } from "../../../src/apps/control-plane/leader/leader-lease.ts";
 import { type NatsLeaseCell, natsLeaseCell } from "../../../src/io/nats/lease-cell.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { quietLog } from "../../support/control-plane.ts";

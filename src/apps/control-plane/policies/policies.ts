@@ -1,7 +1,6 @@
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
-import { etagMismatch } from "../../../core/policies/policy-book.ts";
 import {
   ETAG_OF_NONE,
   isSamePolicy,
@@ -15,6 +14,7 @@ import type { PolicyStore, PolicyStoreState } from "../../../ports/policy-store.
 import type { Page, PageRequest } from "../../../ports/registry-service.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import { pageOf } from "../page.ts";
+import { etagMismatch } from "../resources/core/resource-history.ts";
 
 /** Operators' policies: kept in the store, and passed on to agents through discovery. */
 export class Policies {

@@ -2,10 +2,10 @@ import { beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import { FakeLog } from "../../../../test/support/fake-streams.ts";
 import { serviceKey } from "../../../core/model/names.ts";
-import { KEEP_HISTORY_MS } from "../../../core/policies/clearable-policies.ts";
 import type { PolicyRevision } from "../../../core/policies/service-policy.ts";
 import type { PolicyClearing } from "../../../ports/policy-clearing.ts";
-import { PolicyJanitor } from "./policy-janitor.ts";
+import { KEEP_HISTORY_MS } from "./core/clearable.ts";
+import { PolicyJanitor } from "./janitor.ts";
 
 const HOUR_MS = 60 * 60 * 1_000;
 

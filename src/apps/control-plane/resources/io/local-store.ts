@@ -1,9 +1,13 @@
-import { MeshError } from "../core/model/mesh-error.ts";
-import type { ServiceKey } from "../core/model/names.ts";
-import { PolicyBook } from "../core/policies/policy-book.ts";
-import { etagOf, type PolicyRevision } from "../core/policies/service-policy.ts";
-import type { Clock } from "../ports/clock.ts";
-import type { PolicyChange, PolicyStore, PolicyStoreState } from "../ports/policy-store.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import { etagOf, type PolicyRevision } from "../../../../core/policies/service-policy.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type {
+  PolicyChange,
+  PolicyStore,
+  PolicyStoreState,
+} from "../../../../ports/policy-store.ts";
+import { PolicyBook } from "../core/resource-history.ts";
 
 /** Queued writes. More of them mean that the disk does not respond. */
 const MAX_WAITING = 64;

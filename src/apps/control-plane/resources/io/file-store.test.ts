@@ -1,11 +1,11 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
-import { scratchFolder } from "../../../test/support/scratch-folder.ts";
-import { serviceKey } from "../../core/model/names.ts";
-import type { PolicyStore } from "../../ports/policy-store.ts";
-import { openPolicyFile, readPolicyFile } from "./policy-store.ts";
+import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import type { PolicyStore } from "../../../../ports/policy-store.ts";
+import { openPolicyFile, readPolicyFile } from "./file-store.ts";
 
 const key = serviceKey("default", "orders");
 const policy = { namespace: "default", service: "orders", balancing: "random" };

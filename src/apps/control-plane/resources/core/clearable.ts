@@ -1,4 +1,4 @@
-import type { PolicyRevision } from "./service-policy.ts";
+import type { PolicyRevision } from "../../../../core/policies/service-policy.ts";
 
 /** A deleted policy can be inspected and restored for 30 days, which outlasts most holidays. */
 export const KEEP_HISTORY_MS = 30 * 24 * 60 * 60 * 1_000;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { serviceKey } from "../model/names.ts";
-import { clearablePolicies, KEEP_HISTORY_MS, MAX_CLEARED_AT_ONCE } from "./clearable-policies.ts";
-import type { PolicyRevision } from "./service-policy.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import type { PolicyRevision } from "../../../../core/policies/service-policy.ts";
+import { clearablePolicies, KEEP_HISTORY_MS, MAX_CLEARED_AT_ONCE } from "./clearable.ts";
 
 const NOW_MS = 1_800_000_000_000;
 

@@ -1,30 +1,30 @@
 import type { NatsConnection } from "nats";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../core/model/names.ts";
-import { etagMismatch, PolicyBook } from "../../core/policies/policy-book.ts";
-import { etagOf, type PolicyRevision } from "../../core/policies/service-policy.ts";
-import type { BusProblem } from "../../ports/bus.ts";
-import type { LastGoodPolicies } from "../../ports/last-good-policies.ts";
-import type { Log } from "../../ports/log.ts";
-import type {
-  PolicyChange,
-  PolicyCopies,
-  PolicyStore,
-  PolicyStoreState,
-} from "../../ports/policy-store.ts";
-import { dialNats, type NatsDialOptions } from "./nats-dial.ts";
-import { NatsLink } from "./nats-link.ts";
-import { parseServers } from "./nats-settings.ts";
-import { type BucketState, type NewRevision, PolicyBucket } from "./policy-bucket.ts";
-import { policyClearing } from "./policy-kv-clearing.ts";
-import { policyKvState, replacedAlarm } from "./policy-kv-state.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import { etagOf, type PolicyRevision } from "../../../../core/policies/service-policy.ts";
 import {
   onForbidden,
   type PolicyTrouble,
   policyTrouble,
   withoutConnection,
-} from "./policy-trouble.ts";
-import { withinTime } from "./within-time.ts";
+} from "../../../../io/nats/jetstream-trouble.ts";
+import { dialNats, type NatsDialOptions } from "../../../../io/nats/nats-dial.ts";
+import { NatsLink } from "../../../../io/nats/nats-link.ts";
+import { parseServers } from "../../../../io/nats/nats-settings.ts";
+import { policyClearing } from "../../../../io/nats/policy-kv-clearing.ts";
+import { withinTime } from "../../../../io/nats/within-time.ts";
+import type { BusProblem } from "../../../../ports/bus.ts";
+import type { LastGoodPolicies } from "../../../../ports/last-good-policies.ts";
+import type { Log } from "../../../../ports/log.ts";
+import type {
+  PolicyChange,
+  PolicyCopies,
+  PolicyStore,
+  PolicyStoreState,
+} from "../../../../ports/policy-store.ts";
+import { etagMismatch, PolicyBook } from "../core/resource-history.ts";
+import { type BucketState, type NewRevision, PolicyBucket } from "./nats-bucket.ts";
+import { policyKvState, replacedAlarm } from "./nats-state.ts";
 
 /** How often the watch is compared with the stream, because watches can break silently. */
 const VERIFY_INTERVAL_MS = 15_000;

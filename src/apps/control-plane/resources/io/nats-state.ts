@@ -1,5 +1,5 @@
-import type { PolicyCopies, PolicyStoreState } from "../../ports/policy-store.ts";
-import type { PolicyTrouble } from "./policy-trouble.ts";
+import type { PolicyTrouble } from "../../../../io/nats/jetstream-trouble.ts";
+import type { PolicyCopies, PolicyStoreState } from "../../../../ports/policy-store.ts";
 
 /** The state of policies in JetStream, with messages for operators. */
 export function policyKvState(of: {

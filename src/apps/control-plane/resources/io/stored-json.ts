@@ -1,8 +1,8 @@
 import { z } from "zod";
-import { MAX_BALANCING_CHARACTERS } from "../../core/balancing/balancing.ts";
-import { LaterFormatError } from "../../core/model/later-format.ts";
-import { serviceKey } from "../../core/model/names.ts";
-import { etagOf, type PolicyRevision } from "../../core/policies/service-policy.ts";
+import { MAX_BALANCING_CHARACTERS } from "../../../../core/balancing/balancing.ts";
+import { LaterFormatError } from "../../../../core/model/later-format.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import { etagOf, type PolicyRevision } from "../../../../core/policies/service-policy.ts";
 
 /** A revision in a store. Fields that only a later version knows are dropped. */
 const stored = z.object({

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { serviceKey } from "../../src/core/model/names.ts";
 import { MAX_REVISIONS, type PolicyRevision } from "../../src/core/policies/service-policy.ts";
 import type { PolicyStore } from "../../src/ports/policy-store.ts";
-import { POLICY_STORE_WORLDS } from "../support/policy-stores.ts";
+import { POLICY_STORE_WORLDS } from "../support/resource-stores.ts";
 
 const orders = serviceKey("default", "orders");
 const carts = serviceKey("shop", "carts");

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
-import { type ServiceKey, serviceKey } from "../model/names.ts";
-import { PolicyBook } from "./policy-book.ts";
-import { MAX_POLICIES, type PolicyRevision } from "./service-policy.ts";
+import { type ServiceKey, serviceKey } from "../../../../core/model/names.ts";
+import { MAX_POLICIES, type PolicyRevision } from "../../../../core/policies/service-policy.ts";
+import { PolicyBook } from "./resource-history.ts";
 
 const orders = serviceKey("default", "orders");
 const carts = serviceKey("default", "carts");

@@ -1,12 +1,12 @@
 import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { lastGoodPolicyFile } from "../../../src/apps/control-plane/resources/io/last-good-copy.ts";
+import type { PolicyKv } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
-import { lastGoodPolicyFile } from "../../../src/io/file/last-good-policies.ts";
-import type { PolicyKv } from "../../../src/io/nats/policy-kv.ts";
 import { natsCluster } from "../../support/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { policyKv } from "../../support/policy-stores.ts";
+import { policyKv } from "../../support/resource-stores.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 

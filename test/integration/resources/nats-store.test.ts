@@ -1,14 +1,14 @@
 import { join } from "node:path";
 import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
+import type { PolicyKv } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import type { PolicyRevision } from "../../../src/core/policies/service-policy.ts";
-import type { PolicyKv } from "../../../src/io/nats/policy-kv.ts";
 import { smallJetStream } from "../../support/full-jetstream.ts";
 import { natsServer } from "../../support/nats-bus.ts";
 import { natsCluster } from "../../support/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { policyKv, writableKv } from "../../support/policy-stores.ts";
+import { policyKv, writableKv } from "../../support/resource-stores.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 

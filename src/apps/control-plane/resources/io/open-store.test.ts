@@ -1,13 +1,13 @@
 import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { quietLog } from "../../test/support/control-plane.ts";
-import { FakeClock } from "../../test/support/fake-clock.ts";
-import { scratchFolder } from "../../test/support/scratch-folder.ts";
-import { serviceKey } from "../core/model/names.ts";
-import type { PolicyStore } from "../ports/policy-store.ts";
-import { readPolicyFile } from "./file/policy-store.ts";
-import { openPolicies } from "./policy-source.ts";
+import { quietLog } from "../../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import type { PolicyStore } from "../../../../ports/policy-store.ts";
+import { readPolicyFile } from "./file-store.ts";
+import { openPolicies } from "./open-store.ts";
 
 const key = serviceKey("default", "orders");
 const policy = { namespace: "default", service: "orders", balancing: "random" };

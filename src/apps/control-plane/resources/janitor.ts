@@ -1,8 +1,8 @@
-import { clearablePolicies } from "../../../core/policies/clearable-policies.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { PolicyClearing } from "../../../ports/policy-clearing.ts";
+import { clearablePolicies } from "./core/clearable.ts";
 
 /** History that is kept for a month need not be cleared to the minute. */
 const INTERVAL_MS = 60 * 60 * 1_000;

@@ -2,7 +2,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { PolicyStore } from "../../../ports/policy-store.ts";
-import { PolicyJanitor } from "./policy-janitor.ts";
+import { PolicyJanitor } from "../resources/janitor.ts";
 
 export interface LeaderWorkOptions {
   /** Left out by a replica that runs alone: it shares nothing with others. */

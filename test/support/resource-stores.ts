@@ -1,9 +1,12 @@
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { lastGoodPolicyFile } from "../../src/io/file/last-good-policies.ts";
-import { openPolicyFile } from "../../src/io/file/policy-store.ts";
-import { memoryPolicyStore } from "../../src/io/local-policy-store.ts";
-import { PolicyKv, type PolicyKvOptions } from "../../src/io/nats/policy-kv.ts";
+import { openPolicyFile } from "../../src/apps/control-plane/resources/io/file-store.ts";
+import { lastGoodPolicyFile } from "../../src/apps/control-plane/resources/io/last-good-copy.ts";
+import { memoryPolicyStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
+import {
+  PolicyKv,
+  type PolicyKvOptions,
+} from "../../src/apps/control-plane/resources/io/nats-store.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import type { PolicyStore } from "../../src/ports/policy-store.ts";
 import { quietLog } from "./control-plane.ts";

@@ -1,15 +1,15 @@
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { MeshError } from "../../core/model/mesh-error.ts";
-import { PolicyBook } from "../../core/policies/policy-book.ts";
-import type { ServicePolicy } from "../../core/policies/service-policy.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { PolicyStore } from "../../ports/policy-store.ts";
-import { LocalPolicyStore } from "../local-policy-store.ts";
-import { bookFromJson, bookToJson } from "../wire/policy-json.ts";
-import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
-import { POLICY_FILE } from "./formats.ts";
-import { storageFailed } from "./storage-error.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { ServicePolicy } from "../../../../core/policies/service-policy.ts";
+import { readChecksummed, setAside, writeChecksummed } from "../../../../io/file/checksummed.ts";
+import { POLICY_FILE } from "../../../../io/file/formats.ts";
+import { storageFailed } from "../../../../io/file/storage-error.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { PolicyStore } from "../../../../ports/policy-store.ts";
+import { PolicyBook } from "../core/resource-history.ts";
+import { LocalPolicyStore } from "./local-store.ts";
+import { bookFromJson, bookToJson } from "./stored-json.ts";
 
 /**
  * Policies of a single server in one file, which each change replaces. Only the process that holds the

@@ -1,12 +1,12 @@
-import { TermGate } from "../leadership/term-gate.ts";
-import { MeshError } from "../model/mesh-error.ts";
-import type { ServiceKey } from "../model/names.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
 import {
   ETAG_OF_NONE,
   MAX_POLICIES,
   MAX_REVISIONS,
   type PolicyRevision,
-} from "./service-policy.ts";
+} from "../../../../core/policies/service-policy.ts";
+import { TermGate } from "./term-gate.ts";
 
 /** The policies of a store with their latest revisions. Revisions may arrive in any order; the highest wins. */
 export class PolicyBook {

@@ -1,9 +1,9 @@
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import type { LastGoodPolicies, SavedPolicies } from "../../ports/last-good-policies.ts";
-import { bookFromJson, bookToJson } from "../wire/policy-json.ts";
-import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
-import { POLICY_FILE } from "./formats.ts";
+import { readChecksummed, setAside, writeChecksummed } from "../../../../io/file/checksummed.ts";
+import { POLICY_FILE } from "../../../../io/file/formats.ts";
+import type { LastGoodPolicies, SavedPolicies } from "../../../../ports/last-good-policies.ts";
+import { bookFromJson, bookToJson } from "./stored-json.ts";
 
 /**
  * The last good copy of a cluster's policies. The file has the format of a single server's, so

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import { FakeLog } from "../../../../test/support/fake-streams.ts";
-import { TermGate } from "../../../core/leadership/term-gate.ts";
 import type { LeaseCell } from "../../../ports/leadership.ts";
+import { TermGate } from "../resources/core/term-gate.ts";
 import { LeaderLease } from "./leader-lease.ts";
 
 const TTL_MS = 15_000;

@@ -11,13 +11,13 @@ import {
   StorageType,
   type StreamInfo,
 } from "nats";
-import { LaterFormatError } from "../../core/model/later-format.ts";
-import { type ServiceKey, splitServiceKey } from "../../core/model/names.ts";
-import type { Random } from "../../core/model/random.ts";
-import { MAX_REVISIONS, type PolicyRevision } from "../../core/policies/service-policy.ts";
-import type { Clock } from "../../ports/clock.ts";
-import { revisionFromJson, revisionToJson } from "../wire/policy-json.ts";
-import { TimedOutError } from "./within-time.ts";
+import { LaterFormatError } from "../../../../core/model/later-format.ts";
+import { type ServiceKey, splitServiceKey } from "../../../../core/model/names.ts";
+import type { Random } from "../../../../core/model/random.ts";
+import { MAX_REVISIONS, type PolicyRevision } from "../../../../core/policies/service-policy.ts";
+import { TimedOutError } from "../../../../io/nats/within-time.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import { revisionFromJson, revisionToJson } from "./stored-json.ts";
 
 /** A quorum answers within milliseconds. The election of a leader takes a second or two; a retry then succeeds. */
 const ANSWER_WITHIN_MS = 1_500;

@@ -1,14 +1,14 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { MeshError } from "../core/model/mesh-error.ts";
-import type { Clock } from "../ports/clock.ts";
-import type { LastGoodPolicies } from "../ports/last-good-policies.ts";
-import type { Log } from "../ports/log.ts";
-import type { PolicyStore } from "../ports/policy-store.ts";
-import { lastGoodPolicyFile } from "./file/last-good-policies.ts";
-import { openPolicyFile } from "./file/policy-store.ts";
-import { memoryPolicyStore } from "./local-policy-store.ts";
-import { PolicyKv, type PolicyKvOptions } from "./nats/policy-kv.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { LastGoodPolicies } from "../../../../ports/last-good-policies.ts";
+import type { Log } from "../../../../ports/log.ts";
+import type { PolicyStore } from "../../../../ports/policy-store.ts";
+import { openPolicyFile } from "./file-store.ts";
+import { lastGoodPolicyFile } from "./last-good-copy.ts";
+import { memoryPolicyStore } from "./local-store.ts";
+import { PolicyKv, type PolicyKvOptions } from "./nats-store.ts";
 
 /** The policies of a single server. */
 const OWN_FILE = "policies";

@@ -1,21 +1,21 @@
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { LeaderLease } from "../../../src/apps/control-plane/policies/leader-lease.ts";
-import { PolicyJanitor } from "../../../src/apps/control-plane/policies/policy-janitor.ts";
+import { LeaderLease } from "../../../src/apps/control-plane/leader/leader-lease.ts";
+import { KEEP_HISTORY_MS } from "../../../src/apps/control-plane/resources/core/clearable.ts";
+import { PolicyBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
+import type { PolicyKv } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
+import { PolicyJanitor } from "../../../src/apps/control-plane/resources/janitor.ts";
 import { type ServiceKey, serviceKey } from "../../../src/core/model/names.ts";
-import { KEEP_HISTORY_MS } from "../../../src/core/policies/clearable-policies.ts";
 import type { PolicyRevision } from "../../../src/core/policies/service-policy.ts";
 import { natsLeaseCell } from "../../../src/io/nats/lease-cell.ts";
 import { dialNats } from "../../../src/io/nats/nats-dial.ts";
 import { parseServers } from "../../../src/io/nats/nats-settings.ts";
-import { PolicyBucket } from "../../../src/io/nats/policy-bucket.ts";
-import type { PolicyKv } from "../../../src/io/nats/policy-kv.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
 import { quietLog } from "../../support/control-plane.ts";
 import { INBOX_PREFIX, natsServer } from "../../support/nats-bus.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats-server.ts";
-import { writableKv } from "../../support/policy-stores.ts";
+import { writableKv } from "../../support/resource-stores.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 

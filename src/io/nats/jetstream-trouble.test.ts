@@ -1,6 +1,6 @@
 import { ErrorCode, NatsError } from "nats";
 import { expect, test } from "vitest";
-import { policyTrouble } from "./policy-trouble.ts";
+import { policyTrouble } from "./jetstream-trouble.ts";
 import { TimedOutError } from "./within-time.ts";
 
 function apiError(errCode: number, code = 503, description = "no"): NatsError {
