@@ -3,7 +3,7 @@ import { policyViolations, type ServicePolicy } from "../core/policies/service-p
 import { type DocumentKind, parseDocuments } from "./yaml-documents.ts";
 
 /** `{ policy: adaptive, session: cookie:cart }` means `adaptive?session=cookie:cart`. */
-function asText(balancing: unknown): unknown {
+export function balancingText(balancing: unknown): unknown {
   if (typeof balancing !== "object" || balancing === null) return balancing;
   const { policy = "", ...parameters } = balancing as Readonly<Record<string, unknown>>;
   const pairs = Object.entries(parameters).map(([name, value]) => `${name}=${String(value)}`);
@@ -14,7 +14,7 @@ function asText(balancing: unknown): unknown {
 export const schema = z.strictObject({
   namespace: z.string().optional(),
   service: z.string().default(""),
-  balancing: z.preprocess(asText, z.string().default("")),
+  balancing: z.preprocess(balancingText, z.string().default("")),
   etag: z.string().default(""),
   apiVersion: z.literal("weir/v1").optional(),
   revision: z.unknown().optional(),

@@ -1,10 +1,10 @@
-import type { PolicyKvOptions } from "../apps/control-plane/resources/io/nats-store.ts";
 import type { Random } from "../core/model/random.ts";
 import { ClusterSubjects } from "../core/replication/subjects.ts";
 import type { ClientCertificates } from "../ports/certificates.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { LeaseCell } from "../ports/leadership.ts";
 import type { Log } from "../ports/log.ts";
+import type { PolicyTrouble } from "./nats/jetstream-trouble.ts";
 import { natsLeaseCell } from "./nats/lease-cell.ts";
 import { NatsBus } from "./nats/nats-bus.ts";
 import type { NatsDialOptions } from "./nats/nats-dial.ts";
@@ -27,12 +27,22 @@ export interface ClusterBusSettings {
   readonly policyCopies?: 1 | 3 | undefined;
 }
 
+/** Where a cluster stores its resources. */
+export interface SharedBucket extends NatsDialOptions {
+  /** Each Weir cluster on the same NATS has its own. */
+  readonly bucket: string;
+  /** NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
+  readonly replicas: 1 | 3;
+  /** Why the leader's lease cannot be written, if resources cannot be either: replicas write it all the time. */
+  readonly leaseTrouble?: () => PolicyTrouble | undefined;
+}
+
 /** A replica's connections to NATS. */
 export interface ClusterBus {
   readonly bus: NatsBus;
   readonly subjects: ClusterSubjects;
   /** Options for the store of the cluster's policies, which has its own connection. */
-  readonly policies: Omit<PolicyKvOptions, "lastGood" | "log" | "clock">;
+  readonly policies: SharedBucket;
   /** The leader's lease, over its own connection. */
   readonly leaseCell: LeaseCell;
 }

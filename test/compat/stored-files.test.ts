@@ -2,11 +2,12 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { decodeAlarms } from "../../src/apps/control-plane/alarms/shared-alarms.ts";
+import { asPolicy } from "../../src/apps/control-plane/policies/policies.ts";
 import {
-  openPolicyFile,
-  readPolicyFile,
+  lastGoodFile,
+  openFileStore,
+  readResourceFile,
 } from "../../src/apps/control-plane/resources/io/file-store.ts";
-import { lastGoodPolicyFile } from "../../src/apps/control-plane/resources/io/last-good-copy.ts";
 import { serviceKey } from "../../src/core/model/names.ts";
 import { ALARMS_FILE, CONSUL_FILE } from "../../src/io/file/formats.ts";
 import { lastKnownGoodFile } from "../../src/io/file/last-known-good.ts";
@@ -16,6 +17,7 @@ import { systemClock } from "../../src/io/system-clock.ts";
 import { decodeLeaseToken } from "../../src/io/wire/lease-token.ts";
 import { quietLog } from "../support/control-plane.ts";
 import { freePort } from "../support/free-port.ts";
+import { policiesIn, policyChange } from "../support/policy-changes.ts";
 import { waitUntil } from "../support/wait-until.ts";
 import { WeirProcess } from "../support/weir-process.ts";
 import * as contents from "./fixtures/contents.ts";
@@ -89,14 +91,14 @@ describe("what an earlier commit stored opens whole:", () => {
   });
 
   test("policies with their history", async () => {
-    const store = openPolicyFile(join(stateFolder("a461264/policies"), "policies"), clock);
+    const store = openFileStore(join(stateFolder("a461264/policies"), "policies"), clock);
     expect(store.state.problem).toBe("");
-    expect(store.list()).toMatchObject([REVISIONS[2]]);
-    expect(await store.history(serviceKey("shop", "orders"))).toMatchObject([
+    expect(store.history.list().map(asPolicy)).toMatchObject([REVISIONS[2]]);
+    expect(policiesIn(store, serviceKey("shop", "orders"))).toMatchObject([
       REVISIONS[2],
       REVISIONS[0],
     ]);
-    expect(await store.history(serviceKey("shop", "carts"))).toMatchObject([
+    expect(policiesIn(store, serviceKey("shop", "carts"))).toMatchObject([
       REVISIONS[3],
       REVISIONS[1],
     ]);
@@ -104,7 +106,7 @@ describe("what an earlier commit stored opens whole:", () => {
 
   test("the last good copy of a cluster's policies", () => {
     const path = join(stateFolder("70f3af6/policies-last-good"), "policies-last-good");
-    const revisions = lastGoodPolicyFile(path, fail).load()?.revisions ?? [];
+    const revisions = lastGoodFile(path, fail).load()?.revisions.map(asPolicy) ?? [];
     expect(revisions.toSorted((a, b) => a.revision - b.revision)).toMatchObject(REVISIONS);
   });
 
@@ -177,7 +179,7 @@ describe("a file of a later version is refused and left untouched:", () => {
   });
 
   test("policies to import", () => {
-    expect(() => readPolicyFile(withLater("a461264/policies").path)).toThrow(REFUSAL);
+    expect(() => readResourceFile(withLater("a461264/policies").path)).toThrow(REFUSAL);
   });
 
   test("an agent runs without its endpoints, and does not save over them", async () => {
@@ -199,15 +201,8 @@ test("state that uses no newer feature is written in the versions that 0.1 reads
   await store.writeSnapshot(records, header ?? fail("no header"));
   for (const entry of journal) await store.appendJournal(entry);
   await store.close();
-  const policy = { namespace: "shop", service: "orders", balancing: "random" };
-  const change = {
-    key: serviceKey("shop", "orders"),
-    policy,
-    expected: "",
-    changedBy: "",
-    changeId: "new",
-  };
-  await openPolicyFile(join(folder, "policies"), clock).write(change);
+  const change = policyChange(serviceKey("shop", "orders"), "random");
+  await openFileStore(join(folder, "policies"), clock).write(change);
   const endpoints = lastKnownGoodFile(join(folder, "last-known-good"), clock, fail);
   await endpoints.save(endpoints.load() ?? fail("no endpoints"));
   for (const [name, format] of [

@@ -7,6 +7,7 @@ import { natsLeaseCell } from "../../src/io/nats/lease-cell.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import { INBOX_PREFIX, natsServer } from "../support/nats-bus.ts";
 import { findNatsServer } from "../support/nats-server.ts";
+import { balancingIn, policiesIn, policyChange } from "../support/policy-changes.ts";
 import { policyKv } from "../support/resource-stores.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
 import { waitUntil } from "../support/wait-until.ts";
@@ -39,16 +40,8 @@ async function policies() {
   const path = join(scratchFolder(), "policies-last-good");
   const store = policyKv({ server: nats.server, path }, { bucket: POLICIES });
   await waitUntil("the store has read the bucket", LIMIT_MS, () => store.state.isWritable);
-  const write = (service: string, changeId: string) => {
-    const policy = { namespace: "shop", service, balancing: "random" };
-    return store.write({
-      key: serviceKey("shop", service),
-      policy,
-      expected: "",
-      changedBy: "ann",
-      changeId,
-    });
-  };
+  const write = (service: string, changeId: string) =>
+    store.write(policyChange(serviceKey("shop", service), "random", { changeId }));
   return { ...nats, store, write };
 }
 
@@ -66,8 +59,8 @@ describe.skipIf(findNatsServer() === undefined)("in JetStream", () => {
   test("policies of 70f3af6 open whole; new values add a version to the same fields", async () => {
     const { store, write, kv } = await policies();
     const [first, second, third, fourth] = POLICY_CHANGES;
-    expect(await store.history(orders)).toMatchObject([third, first]);
-    expect(await store.history(serviceKey("shop", "carts"))).toMatchObject([fourth, second]);
+    expect(policiesIn(store, orders)).toMatchObject([third, first]);
+    expect(policiesIn(store, serviceKey("shop", "carts"))).toMatchObject([fourth, second]);
     const old = (await kv.get("shop.orders"))?.json<object>();
     await write("orders", "new");
     expect((await kv.get("shop.orders"))?.json()).toEqual({
@@ -84,13 +77,13 @@ describe.skipIf(findNatsServer() === undefined)("in JetStream", () => {
     expect(await waitUntil("it is reported", LIMIT_MS, () => store.state.problem || false)).toMatch(
       REFUSAL,
     );
-    expect(store.get(orders)?.policy?.balancing).toBe("least_request");
+    expect(balancingIn(store, orders)).toBe("least_request");
     await expect(write("orders", "refused")).rejects.toThrow(REFUSAL);
     expect(await dumpBucket(connection, POLICIES)).toEqual(before);
     await write("carts", "of another service");
     await kv.purge("shop.orders");
     await write("orders", "again");
-    expect(store.get(orders)?.policy?.balancing).toBe("random");
+    expect(balancingIn(store, orders)).toBe("random");
     await waitUntil("the problem ends", LIMIT_MS, () => store.state.problem === "");
   });
 

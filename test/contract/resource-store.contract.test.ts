@@ -1,17 +1,18 @@
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { MAX_REVISIONS } from "../../src/apps/control-plane/resources/core/revision.ts";
+import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
 import { serviceKey } from "../../src/core/model/names.ts";
-import { MAX_REVISIONS, type PolicyRevision } from "../../src/core/policies/service-policy.ts";
-import type { PolicyStore } from "../../src/ports/policy-store.ts";
+import { resourceKey } from "../../src/core/resources/resource.ts";
+import { balancingIn, policiesIn, policyChange, policyOf } from "../support/policy-changes.ts";
 import { POLICY_STORE_WORLDS } from "../support/resource-stores.ts";
 
 const orders = serviceKey("default", "orders");
 const carts = serviceKey("shop", "carts");
 
 for (const { name, start, isHere } of POLICY_STORE_WORLDS)
-  describe.skipIf(!isHere)(`a policy store in ${name}`, () => {
-    let store: PolicyStore;
-    let again: (() => Promise<PolicyStore>) | undefined;
-    let attempts = 0;
+  describe.skipIf(!isHere)(`a resource store in ${name}`, () => {
+    let store: ResourceStore;
+    let again: (() => Promise<ResourceStore>) | undefined;
 
     beforeEach(async () => {
       ({ store, again } = await start());
@@ -21,21 +22,43 @@ for (const { name, start, isHere } of POLICY_STORE_WORLDS)
     /** Stores a policy, or takes it away without `balancing`. */
     function write(
       balancing: string | undefined,
-      more: { key?: typeof orders; expected?: string; changeId?: string } = {},
-    ): Promise<PolicyRevision> {
-      const { key = orders, expected = "", changeId = `attempt-${++attempts}` } = more;
-      const [namespace = "", service = ""] = key.split("/");
-      const policy = balancing === undefined ? undefined : { namespace, service, balancing };
-      return store.write({ key, policy, expected, changedBy: "ann", changeId });
+      { key = orders, ...more }: { key?: typeof orders; expected?: string; changeId?: string } = {},
+    ) {
+      return store.write(policyChange(key, balancing, more));
     }
 
-    test("holds what was written, in the order of keys", async () => {
+    test("keeps kinds apart, and their specs as they are, also after a restart", async () => {
+      const key = resourceKey("Greeting", orders);
+      const spec = JSON.stringify({ nested: { list: [1, null] }, text: "grüß \u0000" });
+      await write("random");
+      await store.write(policyChange(orders, undefined, { key, spec }));
+      await store.write(policyChange(carts, undefined, { spec: '{"later":true}' }));
+      if (again !== undefined) await store.close();
+      store = (await again?.()) ?? store;
+      expect(store.history.get(key)?.spec).toBe(spec);
+      expect(store.history.get(policyOf(carts))?.spec).toBe('{"later":true}');
+      expect(balancingIn(store, orders)).toBe("random");
+      await store.write(policyChange(orders, undefined, { key }));
+      expect(store.history.usage).toEqual({ count: 2, bytes: 36 });
+    });
+
+    test("takes a thousand changes at once", async () => {
+      const keys = Array.from({ length: 1_000 }, (_, i) => serviceKey("many", `s${i}`));
+      const written = await Promise.all(keys.map((key) => write("random", { key })));
+      expect(new Set(written.map(({ revision }) => revision)).size).toBe(1_000);
+      expect(store.history.usage.count).toBe(1_000);
+    });
+
+    test("holds what was written", async () => {
       const written = await write("random", { key: carts });
       await write("peak_ewma");
-      expect(store.get(carts)).toEqual(written);
-      expect(store.get(carts)).toMatchObject({ changedBy: "ann", policy: { balancing: "random" } });
-      expect(store.list().map(({ key }) => key)).toEqual([orders, carts]);
-      expect(store.get(serviceKey("default", "nobody"))).toBeUndefined();
+      expect(store.history.get(policyOf(carts))).toEqual(written);
+      expect(store.history.get(policyOf(carts))).toMatchObject({
+        changedBy: "ann",
+        spec: '{"balancing":"random"}',
+      });
+      expect(store.history.list().map(({ key }) => key)).toEqual([carts, orders].map(policyOf));
+      expect(balancingIn(store, serviceKey("default", "none"))).toBeUndefined();
     });
 
     test("compares and sets: of two who read the same, one is refused", async () => {
@@ -46,7 +69,7 @@ for (const { name, start, isHere } of POLICY_STORE_WORLDS)
         code: "ETAG_MISMATCH",
         detail: { info: { etag: next.etag } },
       });
-      expect(store.get(orders)?.policy?.balancing).toBe("round_robin");
+      expect(balancingIn(store, orders)).toBe("round_robin");
     });
 
     test("of many at once with one etag exactly one wins", async () => {
@@ -55,30 +78,30 @@ for (const { name, start, isHere } of POLICY_STORE_WORLDS)
         Array.from({ length: 8 }, () => write("peak_ewma", { expected: etag })),
       );
       expect(all.filter(({ status }) => status === "fulfilled")).toHaveLength(1);
-      expect(await store.history(orders)).toHaveLength(2);
+      expect(policiesIn(store, orders)).toHaveLength(2);
     });
 
     test("only creates with `none`, also after a deletion", async () => {
       await write("random", { expected: "none" });
-      await expect(write("random", { expected: "none" })).rejects.toThrow(/has a policy already/);
+      await expect(write("random", { expected: "none" })).rejects.toThrow(/exists already/);
       const { etag } = await write(undefined);
       await expect(write("random", { expected: etag })).rejects.toThrow(/no longer exists/);
       await write("peak_ewma", { expected: "none" });
-      expect(store.get(orders)?.policy?.balancing).toBe("peak_ewma");
+      expect(balancingIn(store, orders)).toBe("peak_ewma");
     });
 
     test("a repeated attempt happens once", async () => {
       const first = await write("random", { expected: "none", changeId: "same" });
       expect(await write("random", { expected: "none", changeId: "same" })).toEqual(first);
-      expect(await store.history(orders)).toHaveLength(1);
+      expect(policiesIn(store, orders)).toHaveLength(1);
     });
 
     test("a deletion stays in the history, and revisions grow on", async () => {
       const first = await write("random");
       const second = await write(undefined);
       const third = await write("round_robin");
-      expect(store.list()).toHaveLength(1);
-      const history = await store.history(orders);
+      expect(store.history.list()).toHaveLength(1);
+      const history = policiesIn(store, orders);
       expect(history.map(({ policy }) => policy?.balancing)).toEqual([
         "round_robin",
         undefined,
@@ -90,19 +113,22 @@ for (const { name, start, isHere } of POLICY_STORE_WORLDS)
 
     test("keeps the last revisions only", async () => {
       for (let i = 0; i < MAX_REVISIONS + 3; i++) await write(i % 2 === 0 ? "random" : "peak_ewma");
-      const history = await store.history(orders);
+      const history = policiesIn(store, orders);
       expect(history).toHaveLength(MAX_REVISIONS);
-      expect(history[0]).toEqual(store.get(orders));
+      expect(history[0]?.revision).toBe(store.history.lastRevision);
     });
 
     test("tells watchers of what holds by then, until they stop", async () => {
       const seen: string[] = [];
-      const stop = store.watch((key) => seen.push(`${key} ${store.get(key)?.policy?.balancing}`));
+      const stop = store.watch((key) => seen.push(`${key} ${store.history.get(key)?.spec}`));
       await write("random");
       await write(undefined);
       stop();
       await write("peak_ewma");
-      expect(seen).toEqual(["default/orders random", "default/orders undefined"]);
+      expect(seen).toEqual([
+        'Policy/default/orders {"balancing":"random"}',
+        "Policy/default/orders undefined",
+      ]);
     });
 
     test("is there again after a restart, with its etags and its history", async () => {
@@ -112,9 +138,9 @@ for (const { name, start, isHere } of POLICY_STORE_WORLDS)
       await store.close();
       store = await again();
       expect(store.state.isWritable).toBe(true);
-      expect(store.get(orders)?.etag).toBe(etag);
-      expect(await store.history(carts)).toHaveLength(1);
+      expect(store.history.get(policyOf(orders))?.etag).toBe(etag);
+      expect(policiesIn(store, carts)).toHaveLength(1);
       await write("peak_ewma", { expected: etag });
-      expect(await store.history(orders)).toHaveLength(2);
+      expect(policiesIn(store, orders)).toHaveLength(2);
     });
   });

@@ -1,4 +1,4 @@
-import { memoryPolicyStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
+import { memoryStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
 import { LOST_AGENT_MS } from "../../src/core/drains/drain-barrier.ts";
 import type { ServiceKey } from "../../src/core/model/names.ts";
@@ -63,7 +63,7 @@ export class SimReplica {
       clock: process.clock,
       log: quietLog,
       store: storeOn(this.disk, process, world),
-      policies: memoryPolicyStore(process.clock),
+      resourceStore: memoryStore(process.clock),
       encoder: { encode: (update) => updateEncoder.encode(update), sizeOf: () => ENDPOINT_BYTES },
       xds: testXds,
       host: quietHost,

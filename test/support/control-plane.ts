@@ -1,5 +1,5 @@
 import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.ts";
-import { memoryPolicyStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
+import { memoryStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
 import { xdsEncoder } from "../../src/apps/control-plane/xds/io/encoder.ts";
 import type { EndpointsUpdate, Update } from "../../src/core/discovery/update.ts";
@@ -59,7 +59,7 @@ export function aControlPlane(
     clock,
     log: quietLog,
     store: noRegistryStore,
-    policies: memoryPolicyStore(clock),
+    resourceStore: memoryStore(clock),
     encoder: {
       encode(update) {
         const bytes = new Uint8Array(64);

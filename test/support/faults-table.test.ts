@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { FAULTS } from "../simulation/plan.ts";
 import { repositoryFile } from "./text-fences.ts";
@@ -41,8 +41,8 @@ const composeSteps = `${read("scripts/compose-faults.mjs")}${read("scripts/compo
 /** For each kind of reference, a check that its target exists. */
 const KINDS: Readonly<Record<string, (name: string) => boolean>> = {
   simulation: (names) => names.split(", ").every((name) => FAULTS.some((fault) => fault === name)),
-  e2e: (name) => existsSync(repositoryFile(`test/e2e/${name}.ts`)),
-  bench: (name) => existsSync(repositoryFile(`bench/${name}.ts`)),
+  e2e: (name) => globSync(repositoryFile(`test/e2e/*/${name}.ts`)).length > 0,
+  bench: (name) => existsSync(repositoryFile(`bench/${name}/${name}.ts`)),
   compose: (step) => composeSteps.includes(step),
 };
 

@@ -1,6 +1,6 @@
 import { onTestFinished } from "vitest";
 import type { OpenSession } from "../../src/apps/control-plane/registry/attach-sessions.ts";
-import { memoryPolicyStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
+import { memoryStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
 import { ClusterSubjects } from "../../src/core/replication/subjects.ts";
@@ -55,7 +55,7 @@ export function natsReplica(
     clock,
     log: quietLog,
     store: noRegistryStore,
-    policies: memoryPolicyStore(clock),
+    resourceStore: memoryStore(clock),
     encoder: updateEncoder,
     xds: testXds,
     host: quietHost,

@@ -1,14 +1,16 @@
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { openPolicyFile } from "../../src/apps/control-plane/resources/io/file-store.ts";
-import { lastGoodPolicyFile } from "../../src/apps/control-plane/resources/io/last-good-copy.ts";
-import { memoryPolicyStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import {
-  PolicyKv,
-  type PolicyKvOptions,
+  lastGoodFile,
+  openFileStore,
+} from "../../src/apps/control-plane/resources/io/file-store.ts";
+import { memoryStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
+import {
+  NatsStore,
+  type NatsStoreOptions,
 } from "../../src/apps/control-plane/resources/io/nats-store.ts";
+import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
-import type { PolicyStore } from "../../src/ports/policy-store.ts";
 import { quietLog } from "./control-plane.ts";
 import { INBOX_PREFIX, natsServer } from "./nats-bus.ts";
 import { findNatsServer, type NatsServerProcess } from "./nats-server.ts";
@@ -20,21 +22,21 @@ export interface PolicyStoreWorld {
   readonly name: string;
   readonly isHere: boolean;
   /** An empty store. After it was closed, `again` reopens its content. */
-  start(): Promise<{ store: PolicyStore; again: (() => Promise<PolicyStore>) | undefined }>;
+  start(): Promise<{ store: ResourceStore; again: (() => Promise<ResourceStore>) | undefined }>;
 }
 
 export const POLICY_STORE_WORLDS: readonly PolicyStoreWorld[] = [
   {
     name: "memory",
     isHere: true,
-    start: async () => ({ store: memoryPolicyStore(systemClock), again: undefined }),
+    start: async () => ({ store: memoryStore(systemClock), again: undefined }),
   },
   {
     name: "a file",
     isHere: true,
     start: async () => {
       const path = join(scratchFolder(), "state", "policies");
-      const again = async (): Promise<PolicyStore> => openPolicyFile(path, systemClock);
+      const again = async (): Promise<ResourceStore> => openFileStore(path, systemClock);
       return { store: await again(), again };
     },
   },
@@ -44,7 +46,7 @@ export const POLICY_STORE_WORLDS: readonly PolicyStoreWorld[] = [
     start: async () => {
       const server = await natsServer({ hasJetStream: true });
       const path = join(scratchFolder(), "policies-last-good");
-      const again = (): Promise<PolicyStore> => writableKv({ server, path });
+      const again = (): Promise<ResourceStore> => writableKv({ server, path });
       return { store: await again(), again };
     },
   },
@@ -53,9 +55,9 @@ export const POLICY_STORE_WORLDS: readonly PolicyStoreWorld[] = [
 /** The policy store of one server of a cluster, perhaps not writable yet. */
 export function policyKv(
   { server, path }: { readonly server: NatsServerProcess; readonly path: string },
-  more: Partial<PolicyKvOptions> = {},
-): PolicyKv {
-  const store = new PolicyKv({
+  more: Partial<NatsStoreOptions> = {},
+): NatsStore {
+  const store = new NatsStore({
     servers: [server.url],
     name: "test",
     inboxPrefix: INBOX_PREFIX,
@@ -64,7 +66,7 @@ export function policyKv(
     log: quietLog,
     bucket: "weir-policies-test",
     replicas: 1,
-    lastGood: lastGoodPolicyFile(path, () => undefined),
+    lastGood: lastGoodFile(path, () => undefined),
     ...more,
   });
   onTestFinished(() => store.close());
@@ -72,7 +74,7 @@ export function policyKv(
 }
 
 /** The same store, once it is writable. */
-export async function writableKv(of: Parameters<typeof policyKv>[0]): Promise<PolicyKv> {
+export async function writableKv(of: Parameters<typeof policyKv>[0]): Promise<NatsStore> {
   const store = policyKv(of);
   await waitUntil("policies can be written", 20_000, () => store.state.isWritable);
   return store;

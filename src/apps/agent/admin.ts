@@ -3,6 +3,7 @@ import type { RegistrationView } from "../../client/local-registration.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { whyNoCandidate } from "../../core/balancing/reason.ts";
 import { formatAddress } from "../../core/model/instance.ts";
+import { splitServiceKey } from "../../core/model/names.ts";
 import { readinessText } from "../../core/model/readiness-check.ts";
 import type { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
 import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
@@ -54,6 +55,7 @@ export function adminPages(input: AdminInput): PlainRoutes {
       const wanted = name === undefined ? services : [knownService(services, name)];
       return json(trafficPage(wanted, input.nowMs()));
     },
+    "/resources": () => json({ resources: [...input.services()].flatMap(resourceViews) }),
     "/tap": ({ query }) => json(tapPage(input, query)),
     "/instances": () => json({ instances: input.instances() }),
     "/config": () => json(input.config()),
@@ -76,6 +78,17 @@ function endpointsPage(input: AdminInput, only: string | undefined) {
     controlPlane: input.watch(),
     services: services.map((entry) => serviceView(entry, nowMs)),
   };
+}
+
+function resourceViews({ key, resources = [] }: ServiceEntry): object[] {
+  const { namespace, service: name } = splitServiceKey(key);
+  return resources.map(({ kind, revision, spec }) => ({
+    kind,
+    namespace,
+    name,
+    revision,
+    spec: JSON.parse(spec) as unknown,
+  }));
 }
 
 function serviceView(entry: ServiceEntry, nowMs: number) {

@@ -21,6 +21,7 @@ const CODES: Readonly<Partial<Record<MeshErrorCode, number>>> = {
   INSTANCE_NOT_FOUND: EXIT.notFound,
   LEASE_NOT_FOUND: EXIT.notFound,
   POLICY_NOT_FOUND: EXIT.notFound,
+  RESOURCE_NOT_FOUND: EXIT.notFound,
   UNREACHABLE: EXIT.unreachable,
   // The control plane is shutting down or has not caught up: it cannot serve this call now.
   DRAINING: EXIT.unreachable,

@@ -149,7 +149,13 @@ const context: CliContext = {
     }),
   readText,
   readPolicies: async (path) =>
-    (await import("../control-plane/resources/io/file-store.ts")).readPolicyFile(path),
+    (await import("../control-plane/resources/io/file-store.ts"))
+      .readResourceFile(path)
+      .flatMap(({ key, spec = "{}" }) => {
+        const { balancing } = JSON.parse(spec) as { balancing?: string };
+        const [, namespace = "", service = ""] = key.split("/");
+        return balancing === undefined ? [] : [{ namespace, service, balancing }];
+      }),
   agentPage,
 };
 

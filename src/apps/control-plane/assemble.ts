@@ -8,7 +8,6 @@ import type { Clock } from "../../ports/clock.ts";
 import type { ReplicaAddress } from "../../ports/destination.ts";
 import type { Log } from "../../ports/log.ts";
 import type { NameResolver } from "../../ports/name-resolver.ts";
-import type { PolicyStore } from "../../ports/policy-store.ts";
 import type { RegistryStore } from "../../ports/registry-store.ts";
 import type { ServerHost } from "../../ports/server-host.ts";
 import type { UpdateEncoder } from "../../ports/update-encoder.ts";
@@ -17,7 +16,7 @@ import { DrainWaits } from "./drains/drain-waits.ts";
 import { OperatorDrains } from "./drains/operator-drains.ts";
 import { MeshEvents } from "./events/mesh-events.ts";
 import { NO_PEERS } from "./peers.ts";
-import { Policies } from "./policies/policies.ts";
+import { POLICY } from "./policies/policy-kind.ts";
 import { AttachSessions } from "./registry/attach-sessions.ts";
 import { JournaledRegistry } from "./registry/journaled-registry.ts";
 import { Renewals } from "./registry/renewals.ts";
@@ -25,6 +24,11 @@ import { RegistryReplica } from "./registry-replica.ts";
 import { Cluster, type ClusterOptions } from "./replication/cluster.ts";
 import { clusterClock } from "./replication/cluster-clock.ts";
 import { ClusterMembers } from "./replication/cluster-members.ts";
+import { Delivery } from "./resources/delivery.ts";
+import type { ResourceKind } from "./resources/kind.ts";
+import { RESOURCE_KINDS } from "./resources/kinds.ts";
+import type { ResourceStore } from "./resources/ports/resource-store.ts";
+import { Resources } from "./resources/resources.ts";
 import { StreamTurnover } from "./stream-turnover.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
 import type { WhenCaughtUp } from "./watch/deferred-subscriptions.ts";
@@ -39,7 +43,9 @@ export interface ControlPlaneOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly store: RegistryStore;
-  readonly policies: PolicyStore;
+  readonly resourceStore: ResourceStore;
+  /** Default: `RESOURCE_KINDS`. */
+  readonly kinds?: readonly ResourceKind[];
   readonly encoder: UpdateEncoder;
   /** For clients that speak xDS. */
   readonly xds: { readonly encoder: XdsEncoder; readonly resolver: NameResolver };
@@ -97,12 +103,12 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
   const watches = new WatchSessions({ ...streams, ...others });
   const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover });
-  const policies = new Policies(options.policies, discovery);
+  const { resources, delivery } = resourcesOf(options, discovery, cluster);
   const peers = cluster?.calls ?? NO_PEERS;
   const renewals = new Renewals(registry, clock, peers);
   const operatorDrains = new OperatorDrains(registry, peers);
   const { records } = registry;
-  const waits = { clock, discovery, registry: records, replicaId, settlesAtMs, peers };
+  const waits = { clock, discovery, registry: records, replicaId, settlesAtMs, peers, delivery };
   const drains = new DrainWaits(waits);
   const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };
   const replica = new RegistryReplica({ clock, peers, ...operations });
@@ -118,9 +124,24 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
     weights,
     watches,
     xds,
-    policies,
+    resources,
+    delivery,
     replica,
   };
+}
+
+function resourcesOf(
+  { resourceStore: store, kinds = RESOURCE_KINDS }: ControlPlaneOptions,
+  discovery: Discovery,
+  cluster: Cluster | undefined,
+): { resources: Resources; delivery: Delivery } {
+  const waitingFor = () => cluster?.releases.waitingFor("resources")?.message;
+  const delivery = new Delivery(store, kinds, discovery);
+  delivery.follow(POLICY, (service, spec) => {
+    const balancing = spec?.balancing;
+    discovery.overrule(service, balancing === undefined ? undefined : { balancing });
+  });
+  return { resources: new Resources({ store, kinds, waitingFor }), delivery };
 }
 
 function trafficPeers(cluster: ClusterOptions | undefined): TrafficPeers | undefined {

@@ -36,7 +36,8 @@ import { openDoors } from "./compat/main.ts";
 import type { ServerConfig } from "./config.ts";
 import { LeaderLease } from "./leader/leader-lease.ts";
 import { repeat } from "./repeat.ts";
-import { openPolicies } from "./resources/io/open-store.ts";
+import { openResourceStore } from "./resources/io/open-store.ts";
+import { resourceService } from "./resources/io/resource-server.ts";
 import { type ControlPlane, startControlPlane } from "./start.ts";
 import { xdsEncoder } from "./xds/io/encoder.ts";
 import { xdsServices } from "./xds/io/xds-server.ts";
@@ -126,7 +127,9 @@ function startPlane(
   };
   const plane = startControlPlane({
     ...{ ...around, softwareVersion, store, host },
-    policies: openPolicies(cluster ? { ...policies, cluster: cluster.policies } : policies),
+    resourceStore: openResourceStore(
+      cluster ? { ...policies, cluster: cluster.policies } : policies,
+    ),
     encoder: updateEncoder,
     xds: { encoder: xdsEncoder, resolver: systemNameResolver },
     settleAfterMs: settleAfter,
@@ -203,7 +206,7 @@ async function startServer(
     const services = weirServices({
       ...plane.access,
       health,
-      others: xdsServices(plane.access.xds),
+      others: [...xdsServices(plane.access.xds), resourceService(plane.access.resources)],
     });
     const changes = adminChanges(plane.access);
     const files = dashboardFiles();

@@ -10,13 +10,13 @@ import { AdminViews } from "./admin/admin-views.ts";
 import { assemble, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
 import type { Discovery } from "./discovery/discovery.ts";
 import { startLeaderWork } from "./leader/leader-work.ts";
-import type { Policies } from "./policies/policies.ts";
 import { Rebalancer } from "./rebalancer.ts";
 import { LeaseReaper } from "./registry/lease-reaper.ts";
 import { newRefusalTally } from "./registry/registry-errors.ts";
 import { longestLeaseMs, nextEpoch, restore } from "./registry/restore.ts";
 import { SnapshotKeeper } from "./registry/snapshot-keeper.ts";
 import type { RegistryReplica } from "./registry-replica.ts";
+import type { Resources } from "./resources/resources.ts";
 import type { StreamTurnover } from "./stream-turnover.ts";
 import type { Traffic } from "./traffic/traffic.ts";
 import type { WatchSessions } from "./watch/watch-sessions.ts";
@@ -41,7 +41,7 @@ export interface ControlPlane {
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
   readonly admin: AdminViews;
-  readonly policies: Policies;
+  readonly resources: Resources;
   readonly traffic: Traffic;
   readonly weights: Weights;
   /** Moves streams to a replica that joins. */
@@ -59,7 +59,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
   const parts = assemble(options, epoch, settlesAtMs);
-  const { registry, cluster, discovery, policies } = parts;
+  const { registry, cluster, discovery, resources } = parts;
   const { records } = registry;
   const restoredCount = restore(
     records,
@@ -86,7 +86,13 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     ...{ ...options, ...parts, preservation, reaper, refusals, startedAtMs },
     cluster: cluster?.view,
     isDraining: () => isDraining,
-    degraded: () => nonEmpty(...loaded.problems, snapshots.failure, policies.problem),
+    degraded: () =>
+      nonEmpty(
+        ...loaded.problems,
+        snapshots.failure,
+        resources.store.state.problem,
+        parts.delivery.problem,
+      ),
   });
   const access = openAccess({ ...options, ...parts, admin, refusals });
   const stop = once(async () => {
@@ -99,7 +105,8 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     rebalancer.planFarewell();
     await sendAway(clock, parts);
     await snapshots.stop();
-    await Promise.all([termEnded, policies.close()]);
+    parts.delivery.stop();
+    await Promise.all([termEnded, resources.store.close()]);
     await store.close();
   });
   return { ...parts, access, admin, stop };

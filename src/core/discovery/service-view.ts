@@ -3,6 +3,7 @@ import type { Endpoint, Removal } from "../model/endpoint.ts";
 import { IdMap } from "../model/id-map.ts";
 import type { ServiceDefaults } from "../model/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../model/names.ts";
+import type { DeliveredResource } from "../resources/resource.ts";
 import { DigestHistory } from "./digest-history.ts";
 import type { EndpointsUpdate, ServiceUpdate } from "./update.ts";
 
@@ -47,6 +48,8 @@ export class ServiceView {
   /** Of the newest change of the service's record. */
   serviceVersion = 0;
   defaults: ServiceDefaults | undefined;
+  /** Part of the record, like the defaults; most services have none. */
+  resources: readonly DeliveredResource[] | undefined;
   /** True once any instance has registered. */
   exists = false;
   readonly #endpoints = new IdMap<Endpoint>();
@@ -236,8 +239,16 @@ export class ServiceView {
   }
 
   record(settled: boolean): ServiceUpdate {
-    const { namespace, service, defaults } = this;
-    return { type: "service", namespace, service, version: this.serviceVersion, settled, defaults };
+    const { namespace, service, defaults, resources, serviceVersion: version } = this;
+    return {
+      type: "service",
+      namespace,
+      service,
+      version,
+      settled,
+      defaults,
+      ...(resources && { resources }),
+    };
   }
 
   #header(kind: EndpointsUpdate["kind"], settled: boolean): EndpointsUpdate {

@@ -72,6 +72,17 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
     return this.watcher.inFlightTo(registrationId);
   }
 
+  whyNotConfigured(version: number, needsResources: boolean): string {
+    if (needsResources && !this.watcher.readsResources)
+      return "its release reads no resources; upgrade it";
+    const isSent = this.serviceSentVersion >= version;
+    if (!isSent || this.#sent?.some(({ type }) => type === "service")) {
+      return "it has not acknowledged the change yet";
+    }
+    const refusal = this.trouble?.refusedDefaults ?? "";
+    return refusal && `it refuses the change: ${refusal}`;
+  }
+
   get hasUnacked(): boolean {
     return this.#sent !== undefined;
   }
@@ -169,6 +180,11 @@ export class WatcherState {
     this.agentId = agentId;
     this.isDataPlane = isDataPlane;
     this.progressAtMs = nowMs;
+  }
+
+  /** Whether the agent announced the capability `resources`. */
+  get readsResources(): boolean {
+    return false;
   }
 
   get mayReceive(): boolean {

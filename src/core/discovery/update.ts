@@ -2,6 +2,7 @@ import type { Digest } from "../model/digest.ts";
 import type { Endpoint, Removal } from "../model/endpoint.ts";
 import type { ServiceDefaults } from "../model/instance.ts";
 import type { OriginPosition } from "../model/version-vector.ts";
+import type { DeliveredResource } from "../resources/resource.ts";
 
 /**
  * What travels down a Watch stream about one resource, in core's words. Versions are one
@@ -18,6 +19,8 @@ export interface ServiceUpdate {
   readonly settled: boolean;
   /** `undefined` while no instance said anything about its service. */
   readonly defaults: ServiceDefaults | undefined;
+  /** All that the service has; left out when it has none. */
+  readonly resources?: readonly DeliveredResource[];
 }
 
 /**

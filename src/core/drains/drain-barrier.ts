@@ -30,6 +30,8 @@ export interface ServiceAgent {
   readonly countsForMs?: number;
   /** Its requests under way to a draining registration; `undefined` while it has not said. */
   inFlightTo(registrationId: RegistrationId): number | undefined;
+  /** Why it does not go by the service's record of `version`, or a later one; `""` when it does. */
+  whyNotConfigured?(version: number, needsResources: boolean): string;
   /** For an agent that never says what it has under way: what is left of its calls of before `version`. */
   callsBefore?(version: number): EarlierCalls;
   /** For such an agent: whether its sessions may stay at a draining registration, or their last calls may still run. */
@@ -96,14 +98,14 @@ export function pendingAgents(input: BarrierInput): PendingAgent[] {
       detail: "no other instance can take its requests, so agents still pick it; start one first",
     });
   }
-  if (input.settlesInMs > 0) {
-    pending.push({
-      agentId: replicaId,
-      kind: "not-settled",
-      detail: `the server started a moment ago and may not know all agents; it settles in ${seconds(input.settlesInMs)}`,
-    });
-  }
-  return pending;
+  return [...pending, ...unsettled(replicaId, input.settlesInMs)];
+}
+
+/** A replica that has not settled holds every wait up. */
+export function unsettled(replicaId: string, settlesInMs: number): PendingAgent[] {
+  if (settlesInMs === 0) return [];
+  const detail = `the server started a moment ago and may not know all agents; it settles in ${seconds(settlesInMs)}`;
+  return [{ agentId: replicaId, kind: "not-settled", detail }];
 }
 
 /** Whether an agent receives updates here. */

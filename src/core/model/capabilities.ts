@@ -7,14 +7,18 @@
 export const REPLICA_FEATURES = {
   "format-guard": "the protection of stored data that a later release wrote",
   "stray-guard": "the tolerance of incompatible replicas",
+  resources: "every resource but a Policy with only `balancing`, and waiting for agents",
 } as const;
 
 export type ReplicaCapability = keyof typeof REPLICA_FEATURES;
 
 export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly ReplicaCapability[];
 
-/** `format-guard`: it leaves a last-known-good file of a later release untouched. */
-export const AGENT_CAPABILITIES: readonly string[] = ["format-guard"];
+/**
+ * `format-guard`: it leaves a last-known-good file of a later release untouched.
+ * `resources`: it reads the resources in a service's record.
+ */
+export const AGENT_CAPABILITIES: readonly string[] = ["format-guard", "resources"];
 
 /** Far more than any release has: a peer chooses the list, and it is kept. */
 const MAX_CAPABILITIES = 128;

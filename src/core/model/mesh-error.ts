@@ -9,6 +9,7 @@ export type MeshErrorCode =
   | "LEASE_NOT_FOUND"
   /** The service has no policy, or the policy no such revision. */
   | "POLICY_NOT_FOUND"
+  | "RESOURCE_NOT_FOUND"
   /** The resource changed after the caller read it. */
   | "ETAG_MISMATCH"
   /** Another process holds the id, or held it last. */

@@ -27,26 +27,8 @@ export interface PolicyRevision {
   readonly changedAtMs: number;
   /** The caller's name, as the server authenticated it. */
   readonly changedBy: string;
-  /** Identifies one change, so that a retry is recognised. */
-  readonly changeId: string;
-  /** The term of the leader that cleared the earlier revisions, long after the policy was deleted. */
-  readonly clearedInTerm?: number | undefined;
   /** Opaque: identifies the store and its revision. */
   readonly etag: string;
-}
-
-/** Revisions kept per service, the current one included: months of manual changes. */
-export const MAX_REVISIONS = 20;
-
-/** Services with a policy or the history of one: set by hand, and a file store rewrites all with each change. */
-export const MAX_POLICIES = 2_000;
-
-/** The etag of a missing policy: a change that expects it only creates. */
-export const ETAG_OF_NONE = "none";
-
-/** Includes the store's creation time, because a new store counts revisions from 1 again. */
-export function etagOf(storeCreatedMs: number, revision: number): string {
-  return `${storeCreatedMs.toString(36)}-${revision}`;
 }
 
 export function policyKey({ namespace, service }: ServicePolicy): ServiceKey {
@@ -73,11 +55,4 @@ export function withOverrides(
   if (overrides === undefined) return registered;
   // What agents assume when no protocol is given. Source: PROTOCOL_UNSPECIFIED in types.proto.
   return { protocol: registered?.protocol ?? "http1", policy: overrides.balancing };
-}
-
-/** True when both are equal, or both are `undefined`. */
-export function isSamePolicy(a: ServicePolicy | undefined, b: ServicePolicy | undefined): boolean {
-  return (
-    a?.namespace === b?.namespace && a?.service === b?.service && a?.balancing === b?.balancing
-  );
 }

@@ -7,6 +7,7 @@ import type { Update } from "../../core/discovery/update.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { ServiceDefaults } from "../../core/model/instance.ts";
 import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../core/model/names.ts";
+import type { DeliveredResource } from "../../core/resources/resource.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { SavedService } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
@@ -30,6 +31,8 @@ export interface ServiceEntry {
   readonly set: EndpointSet;
   /** Defaults that its instances registered; `undefined` when unknown. */
   defaults: ServiceDefaults | undefined;
+  /** What operators configured for the service. */
+  resources: readonly DeliveredResource[] | undefined;
   /** Source of its endpoints: `saved` on disk, or `live` from a server. `waiting` before the first answer. */
   origin: "waiting" | "saved" | "live";
   /** `false` when the server has never seen an instance of it. */
@@ -180,11 +183,12 @@ export class ServiceTable implements WatchedServices {
    * @param savedAtMs by this run's monotonic clock, where it may be negative
    */
   restore(services: readonly SavedService[], savedAtMs?: number): void {
-    for (const { namespace, service, defaults, endpoints, resume } of services) {
+    for (const { namespace, service, defaults, resources, endpoints, resume } of services) {
       const entry =
         this.#entries.get(serviceKey(namespace, service)) ?? this.#add(namespace, service);
       if (entry === undefined || entry.origin !== "waiting") continue;
       entry.set.restore(endpoints, resume);
+      entry.resources = resources;
       if (defaults !== undefined) this.#setDefaults(entry, defaults);
       entry.upstream.update(entry.set.endpoints());
       entry.updatedAtMs = savedAtMs;
@@ -197,11 +201,15 @@ export class ServiceTable implements WatchedServices {
   /** The services to save for the next run. */
   saved(): SavedService[] {
     const saved: SavedService[] = [];
-    for (const { key, set, defaults, origin } of this.#entries.values()) {
+    for (const { key, set, defaults, resources, origin } of this.#entries.values()) {
       const resume = set.resumeToken();
       if (origin === "waiting" || resume === undefined || set.endpoints().length === 0) continue;
       const service = { ...splitServiceKey(key), endpoints: set.endpoints(), resume };
-      saved.push(defaults === undefined ? service : { ...service, defaults });
+      saved.push({
+        ...service,
+        ...(defaults && { defaults }),
+        ...(resources && { resources }),
+      });
     }
     return saved;
   }
@@ -239,6 +247,7 @@ export class ServiceTable implements WatchedServices {
     const entry = known ?? (this.wantsAll ? this.#add(namespace, service) : undefined);
     if (entry === undefined) return undefined;
     if (update.type === "service") {
+      entry.resources = update.resources;
       const fault = this.#setDefaults(entry, update.defaults);
       this.#options.onChange();
       return fault === "" ? undefined : refusedDefaults(fault);
@@ -276,6 +285,7 @@ export class ServiceTable implements WatchedServices {
       upstream,
       set: new EndpointSet(),
       defaults: undefined,
+      resources: undefined,
       origin: "waiting",
       exists: true,
       updatedAtMs: undefined,

@@ -16,8 +16,8 @@ export interface FileFormat {
 
 export const SNAPSHOT_FILE: FileFormat = { magic: "weir-snapshot", version: 1 };
 export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
-/** Policies with their latest revisions, as JSON. */
-export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 1 };
+/** Resources with their latest revisions, as JSON. Version 1 has only policies with a `balancing`. */
+export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 2 };
 export const ALARMS_FILE: FileFormat = { magic: "weir-alarms", version: 1 };
 export const CONSUL_FILE: FileFormat = { magic: "weir-consul", version: 1 };
 /** An agent's endpoints. Version 1 has no positions. */

@@ -99,7 +99,9 @@ function* encode({ services, positions }: Knowledge, wallMs: number): Generator<
     let start = 0;
     do {
       const part = service.endpoints.slice(start, start + ENDPOINTS_PER_SLICE);
-      slice.bytes(encodeService({ ...service, endpoints: part }));
+      slice.bytes(
+        encodeService({ ...service, ...(start > 0 && { resources: [] }), endpoints: part }),
+      );
       start += ENDPOINTS_PER_SLICE;
       count += part.length + 1;
       if (count >= ENDPOINTS_PER_SLICE) {

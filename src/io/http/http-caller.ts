@@ -73,6 +73,7 @@ const STATUS: Partial<Record<MeshErrorCode, number>> = {
   SERVICE_NOT_FOUND: 404,
   INSTANCE_NOT_FOUND: 404,
   POLICY_NOT_FOUND: 404,
+  RESOURCE_NOT_FOUND: 404,
   SUPERSEDED: 409,
 };
 

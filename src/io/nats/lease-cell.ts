@@ -1,16 +1,8 @@
-import {
-  ErrorCode,
-  headers,
-  type JetStreamClient,
-  type JetStreamManager,
-  type NatsConnection,
-  NatsError,
-  StorageType,
-  type StoredMsg,
-} from "nats";
+import { headers, type JetStreamClient, type JetStreamManager, type NatsConnection } from "nats";
 import { LaterFormatError } from "../../core/model/later-format.ts";
 import type { LeaseCell } from "../../ports/leadership.ts";
 import { type PolicyTrouble, policyTrouble } from "./jetstream-trouble.ts";
+import { ensureBucket, ifFresh, isMissingStream, lastMessage } from "./kv-bucket.ts";
 import { dialNats, type NatsDialOptions } from "./nats-dial.ts";
 import { NatsLink } from "./nats-link.ts";
 import { forbiddenAction } from "./nats-problem.ts";
@@ -20,8 +12,8 @@ import { withinTime } from "./within-time.ts";
 /** Well below a third of any sensible lease, so that a slow answer costs one renewal only. */
 const ANSWER_WITHIN_MS = 1_500;
 
-/** "wrong last sequence". Source: nats-server, server/errors.json. */
-const WRONG_LAST_SEQUENCE = 10071;
+/** For an account that requires a limit; the bucket holds one short value. */
+const MAX_BYTES = 1024 * 1024;
 
 /** The version is a header, because 0.1 takes the whole value for the leader's id. Without the header it is 1. */
 const VERSION_HEADER = "Weir-Format";
@@ -31,6 +23,8 @@ const VERSION = 1;
 interface Streams {
   readonly client: JetStreamClient;
   readonly manager: JetStreamManager;
+  /** Creates the bucket when it is missing. */
+  create(): Promise<void>;
 }
 
 export interface LeaseCellOptions extends NatsDialOptions {
@@ -91,20 +85,19 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
   };
   return {
     async read() {
-      const entry = await ask(({ manager }) => readCell(manager, options));
+      const entry = await ask((opened) => readCell(opened, options));
       // Another replica could write.
       if (refused !== undefined && (entry?.revision ?? 0) > refused.revision) refused = undefined;
       return entry;
     },
     async write(value, previousSeq) {
       try {
-        const revision = await ask(({ client }) => writeCell(client, options, value, previousSeq));
-        refused = undefined;
+        const revision = await ask(({ client }) =>
+          ifFresh(writeCell(client, options, value, previousSeq)),
+        );
+        if (revision !== undefined) refused = undefined;
         return revision;
       } catch (error) {
-        const isStale =
-          error instanceof NatsError && error.api_error?.err_code === WRONG_LAST_SEQUENCE;
-        if (isStale) return undefined;
         const trouble = policyTrouble(error);
         if (trouble.kind !== "storage-full") throw error;
         refused = { trouble, revision: previousSeq };
@@ -116,37 +109,30 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
   };
 }
 
-async function openBucket(
-  connection: NatsConnection,
-  { bucket, replicas }: LeaseCellOptions,
-): Promise<Streams> {
+async function openBucket(connection: NatsConnection, options: LeaseCellOptions): Promise<Streams> {
   const client = connection.jetstream({ timeout: ANSWER_WITHIN_MS });
-  await client.views.kv(bucket, {
-    history: 1,
-    replicas,
-    storage: StorageType.File,
-    allow_direct: false,
-    timeout: ANSWER_WITHIN_MS,
-  });
-  const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS, checkAPI: false });
-  return { client, manager };
+  const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS });
+  const create = async (): Promise<void> => {
+    // Revisions are terms, and grow more slowly than seconds: those of a new bucket are above those of a deleted one.
+    const isTooOld = /^2\.\d\./.test(connection.info?.version ?? "");
+    const more = isTooOld ? {} : { first_seq: Math.floor(options.clock.wallMs() / 1_000) };
+    await ensureBucket(manager, { ...options, history: 1, maxBytes: MAX_BYTES, more });
+  };
+  await create();
+  return { client, manager, create };
 }
 
 /** @throws LaterFormatError */
 async function readCell(
-  manager: JetStreamManager,
+  { manager, create }: Streams,
   { bucket, job }: LeaseCellOptions,
 ): ReturnType<LeaseCell["read"]> {
-  let message: StoredMsg;
-  try {
-    message = await manager.streams.getMessage(`KV_${bucket}`, {
-      last_by_subj: `$KV.${bucket}.${job}`,
-    });
-  } catch (error) {
-    if (error instanceof NatsError && error.code === ErrorCode.JetStream404NoMessages)
-      return undefined;
-    throw error;
-  }
+  const message = await lastMessage(manager, bucket, job).catch(async (error: unknown) => {
+    if (!isMissingStream(error)) throw error;
+    await create();
+    return undefined;
+  });
+  if (message === undefined) return undefined;
   const version = Number(message.header.get(VERSION_HEADER));
   if (version > VERSION) {
     const where = `the key ${job} in the NATS bucket ${bucket}`;

@@ -11,6 +11,7 @@ import {
 import { isRegistrationId } from "../../core/model/validate-names.ts";
 import type { LeaseKey } from "../../core/registry/registry.ts";
 import type { Answer, Ask, Call, CallReply, LeaseOutcome } from "../../core/replication/calls.ts";
+import { type ResourceKey, serviceOfResource } from "../../core/resources/resource.ts";
 import {
   type Call as CallMessage,
   type LeaseName,
@@ -89,15 +90,23 @@ function answerFromWire(reply: ReplyMessage["reply"]): Answer {
 }
 
 function questionToWire(question: PendingQuestion): PendingCall {
-  const { operatorRevision, lostAgentIds } = question;
+  const drain = "resource" in question ? undefined : question;
+  const resource = "resource" in question ? question.resource : undefined;
   return {
-    lease: leaseToWire(question),
-    operatorRevision: BigInt(operatorRevision),
-    lostAgentIds: [...lostAgentIds],
+    lease: drain && leaseToWire(drain),
+    operatorRevision: BigInt(drain?.operatorRevision ?? 0),
+    lostAgentIds: [...question.lostAgentIds],
+    resource: resource?.key ?? "",
+    resourceRevision: BigInt(resource?.revision ?? 0),
   };
 }
 
 function questionFromWire(message: PendingCall): PendingQuestion {
+  if (message.resource !== "") {
+    const key = message.resource as ResourceKey;
+    const resource = { key, revision: wholeNumber(message.resourceRevision, "resource_revision") };
+    return { service: serviceOfResource(key), resource, lostAgentIds: message.lostAgentIds };
+  }
   const { service, instanceId, registrationId } = leaseFromWire(message.lease);
   if (registrationId === "") throw garbage("a drain names no registration");
   return {

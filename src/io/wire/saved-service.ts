@@ -1,23 +1,15 @@
 import { ResolveResponse } from "../../gen/weir/v1/discovery.ts";
 import type { SavedService } from "../../ports/last-known-good.ts";
 import { endpointFromWire, endpointToWire } from "./endpoint.ts";
-import { defaultsToWire, defaultsUnchecked } from "./instance.ts";
-import { resumeFromWire, resumeToWire } from "./update.ts";
+import { defaultsUnchecked } from "./instance.ts";
+import { resourcesOf, resumeFromWire, resumeToWire, serviceRecord } from "./update.ts";
 
 /** A service for an agent's file, as the bytes of a `weir.v1.ResolveResponse`. */
 export function encodeService(saved: SavedService): Uint8Array {
-  const { namespace, service: name, defaults, resume } = saved;
   const message: ResolveResponse = {
-    service: {
-      namespace,
-      name,
-      defaults: defaults && defaultsToWire(defaults),
-      instanceCount: 0,
-      healthyCount: 0,
-      hasConflictingDefaults: false,
-    },
+    service: serviceRecord(saved),
     endpoints: saved.endpoints.map(endpointToWire),
-    ...resumeToWire(resume),
+    ...resumeToWire(saved.resume),
     settled: true,
   };
   return ResolveResponse.encode(message).finish();
@@ -31,6 +23,6 @@ export function decodeService(bytes: Uint8Array): SavedService {
   if (service === "" || resume === undefined) throw new Error("a service has no name");
   const endpoints = message.endpoints.map(endpointFromWire);
   const defaults = defaultsUnchecked(said);
-  const saved = { namespace, service, endpoints, resume };
+  const saved = { namespace, service, endpoints, resume, ...resourcesOf(message.service) };
   return defaults === undefined ? saved : { ...saved, defaults };
 }

@@ -87,7 +87,14 @@ function serviceUpdateToWire(update: ServiceUpdate): ResourceUpdate {
 }
 
 /** Counts stay 0, because they would change with every endpoint and are meant for operators' lists. */
-function serviceRecord({ namespace, service, defaults }: ServiceUpdate): ServiceMessage {
+export function serviceRecord({
+  namespace,
+  service,
+  defaults,
+  resources = [],
+}: Pick<ServiceUpdate, "namespace" | "service" | "resources"> & {
+  readonly defaults?: ServiceUpdate["defaults"];
+}): ServiceMessage {
   return {
     namespace,
     name: service,
@@ -95,7 +102,13 @@ function serviceRecord({ namespace, service, defaults }: ServiceUpdate): Service
     instanceCount: 0,
     healthyCount: 0,
     hasConflictingDefaults: false,
+    resources: resources.map((one) => ({ ...one, revision: BigInt(one.revision) })),
   };
+}
+
+export function resourcesOf(record: ServiceMessage | undefined): Pick<ServiceUpdate, "resources"> {
+  const resources = record?.resources.map((one) => ({ ...one, revision: Number(one.revision) }));
+  return resources?.length ? { resources } : {};
 }
 
 /** All fields before the lists and the digest, which follow in the order of their field numbers. */
@@ -137,7 +150,15 @@ export function updateFromWire(message: ResourceUpdate): Update {
   const version = wholeNumber(message.version, "version");
   if (resourceTypeFromWire(message.type) === "service") {
     const defaults = defaultsUnchecked(message.serviceRecord?.defaults);
-    return { type: "service", namespace, service, version, settled, defaults };
+    return {
+      type: "service",
+      namespace,
+      service,
+      version,
+      settled,
+      defaults,
+      ...resourcesOf(message.serviceRecord),
+    };
   }
   return {
     type: "endpoints",

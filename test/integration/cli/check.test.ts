@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
-import { memoryPolicyStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
+import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
 import { startControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
@@ -164,7 +164,7 @@ test("a machine that runs out of everything, with a wrong clock", async () => {
       ...noRegistryStore,
       load: () => ({ ...noRegistryStore.load(), problems: ["a bad journal"] }),
     },
-    policies: memoryPolicyStore(systemClock),
+    resourceStore: memoryStore(systemClock),
     encoder: updateEncoder,
     xds: testXds,
     host,

@@ -1,11 +1,12 @@
 import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { lastGoodPolicyFile } from "../../../src/apps/control-plane/resources/io/last-good-copy.ts";
-import type { PolicyKv } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
+import { lastGoodFile } from "../../../src/apps/control-plane/resources/io/file-store.ts";
+import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import { natsCluster } from "../../support/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
+import { balancingIn, policyChange } from "../../support/policy-changes.ts";
 import { policyKv } from "../../support/resource-stores.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -19,14 +20,11 @@ const LIMIT_MS = 20_000;
 const ELECTION_LIMIT_MS = 60_000;
 
 const orders = serviceKey("default", "orders");
-const balancing = (store: PolicyKv): string | undefined => store.get(orders)?.policy?.balancing;
+const balancing = (store: NatsStore): string | undefined => balancingIn(store, orders);
 
-let attempts = 0;
-async function write(store: PolicyKv, wanted: string): Promise<void> {
+async function write(store: NatsStore, wanted: string): Promise<void> {
   await waitUntil("policies can be written", LIMIT_MS, () => store.state.isWritable);
-  const policy = { namespace: "default", service: "orders", balancing: wanted };
-  const changeId = `change-${++attempts}`;
-  await store.write({ key: orders, policy, expected: "", changedBy: "ann", changeId });
+  await store.write(policyChange(orders, wanted));
 }
 
 /** With its streams in a folder that a test may copy. */
@@ -53,7 +51,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
       damage(path);
       await server.kill();
       const problems: string[] = [];
-      const lastGood = lastGoodPolicyFile(path, (reason) => problems.push(reason));
+      const lastGood = lastGoodFile(path, (reason) => problems.push(reason));
       const second = policyKv({ server, path }, { lastGood });
       expect(problems).toEqual([
         expect.stringMatching(/cannot be used: .*set aside as .*last-good/),
@@ -63,7 +61,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
       await server.start();
       await waitUntil("NATS told", LIMIT_MS, () => balancing(second) === "random");
       await second.close();
-      expect(lastGoodPolicyFile(path, () => undefined).load()?.revisions).toHaveLength(1);
+      expect(lastGoodFile(path, () => undefined).load()?.revisions).toHaveLength(1);
     },
   );
 

@@ -2,11 +2,11 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { LeaderLease } from "../../../src/apps/control-plane/leader/leader-lease.ts";
 import { KEEP_HISTORY_MS } from "../../../src/apps/control-plane/resources/core/clearable.ts";
-import { PolicyBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
-import type { PolicyKv } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
-import { PolicyJanitor } from "../../../src/apps/control-plane/resources/janitor.ts";
+import type { Revision } from "../../../src/apps/control-plane/resources/core/revision.ts";
+import { NatsBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
+import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
+import { Janitor } from "../../../src/apps/control-plane/resources/janitor.ts";
 import { type ServiceKey, serviceKey } from "../../../src/core/model/names.ts";
-import type { PolicyRevision } from "../../../src/core/policies/service-policy.ts";
 import { natsLeaseCell } from "../../../src/io/nats/lease-cell.ts";
 import { dialNats } from "../../../src/io/nats/nats-dial.ts";
 import { parseServers } from "../../../src/io/nats/nats-settings.ts";
@@ -15,6 +15,7 @@ import type { Clock } from "../../../src/ports/clock.ts";
 import { quietLog } from "../../support/control-plane.ts";
 import { INBOX_PREFIX, natsServer } from "../../support/nats-bus.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats-server.ts";
+import { balancingIn, policiesIn, policyChange, policyOf } from "../../support/policy-changes.ts";
 import { writableKv } from "../../support/resource-stores.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -67,13 +68,13 @@ class ReplicaClock implements Clock {
 /** What of a replica has to do with clearing policies. */
 class Replica {
   readonly clock = new ReplicaClock();
-  readonly store: PolicyKv;
+  readonly store: NatsStore;
   readonly lease: LeaderLease;
   /** What its janitor decided, and did not write yet: it stands still there. */
-  readonly held: { over: PolicyRevision; term: number; goOn: () => void }[] = [];
+  readonly held: { over: Revision; term: number; goOn: () => void }[] = [];
   isHeld = false;
 
-  private constructor(replicaId: string, server: NatsServerProcess, store: PolicyKv) {
+  private constructor(replicaId: string, server: NatsServerProcess, store: NatsStore) {
     this.store = store;
     const around = { clock: this.clock, log: quietLog };
     const cell = natsLeaseCell({
@@ -87,17 +88,20 @@ class Replica {
       replicas: 1,
     });
     this.lease = new LeaderLease({ ...around, replicaId, cell, ttlMs: TTL_MS });
-    const janitor = new PolicyJanitor({
+    const janitor = new Janitor({
       ...around,
       leadership: this.lease,
       intervalMs: INTERVAL_MS,
-      policies: {
-        latest: () => store.clearing.latest(),
-        clear: async (over, term) => {
-          if (this.isHeld) {
-            await new Promise<void>((goOn) => this.held.push({ over, term, goOn }));
-          }
-          return store.clearing.clear(over, term);
+      store: {
+        get history() {
+          return store.history;
+        },
+        shared: {
+          clear: async (over, term) => {
+            if (this.isHeld)
+              await new Promise<void>((goOn) => this.held.push({ over, term, goOn }));
+            return store.clear(over, term);
+          },
         },
       },
     });
@@ -113,27 +117,22 @@ class Replica {
   }
 }
 
-let attempts = 0;
-function write(store: PolicyKv, key: ServiceKey, balancing?: string): Promise<PolicyRevision> {
-  const [namespace = "", service = ""] = key.split("/");
-  const policy = balancing === undefined ? undefined : { namespace, service, balancing };
-  const changeId = `attempt-${++attempts}`;
-  return store.write({ key, policy, expected: "", changedBy: "ann", changeId });
-}
+const write = (store: NatsStore, key: ServiceKey, balancing?: string) =>
+  store.write(policyChange(key, balancing));
 
-async function removed(store: PolicyKv, key: ServiceKey): Promise<void> {
+async function removed(store: NatsStore, key: ServiceKey): Promise<void> {
   await write(store, key, "random");
   await write(store, key);
 }
 
-const historyOf = async (store: PolicyKv, key: ServiceKey): Promise<(string | undefined)[]> =>
-  (await store.history(key)).map(({ policy }) => policy?.balancing);
+const historyOf = async (store: NatsStore, key: ServiceKey): Promise<(string | undefined)[]> =>
+  policiesIn(store, key).map(({ policy }) => policy?.balancing);
 
-const isCleared = async (store: PolicyKv, key: ServiceKey): Promise<boolean> =>
-  (await store.history(key)).length === 0;
+const isCleared = async (store: NatsStore, key: ServiceKey): Promise<boolean> =>
+  policiesIn(store, key).length === 0;
 
 /** The stream as a client sees it that is no replica. */
-async function bucketAt(server: NatsServerProcess): Promise<PolicyBucket> {
+async function bucketAt(server: NatsServerProcess): Promise<NatsBucket> {
   const options = {
     servers: [server.url],
     name: "test",
@@ -145,15 +144,15 @@ async function bucketAt(server: NatsServerProcess): Promise<PolicyBucket> {
   if (url === undefined) throw new Error("no server");
   const connection = await dialNats(url, options);
   onTestFinished(() => connection.close());
-  return PolicyBucket.open(connection, { ...options, bucket: "weir-policies-test", replicas: 1 });
+  return NatsBucket.open(connection, { ...options, bucket: "weir-policies-test", replicas: 1 });
 }
 
 /** All that the stream keeps, oldest first. */
-async function storedIn(bucket: PolicyBucket): Promise<PolicyRevision[]> {
+async function storedIn(bucket: NatsBucket): Promise<Revision[]> {
   const { lastRevision } = await bucket.state();
-  const all: PolicyRevision[] = [];
+  const all: Revision[] = [];
   let told = 0;
-  const stop = await bucket.follow((revision, content) => {
+  const stop = await bucket.follow(({ revision, content }) => {
     told = revision;
     if (content !== undefined) all.push(content);
   });
@@ -178,9 +177,9 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     expect(await historyOf(newcomer, orders)).toEqual([]);
     expect(await historyOf(newcomer, carts)).toEqual(["peak_ewma"]);
     const stored = await storedIn(await bucketAt(server));
-    expect(stored.map(({ key, policy }) => `${key} ${policy?.balancing}`)).toEqual([
-      "default/carts peak_ewma",
-      "default/orders undefined",
+    expect(stored.map(({ key, spec }) => `${key} ${spec}`)).toEqual([
+      'Policy/default/carts {"balancing":"peak_ewma"}',
+      "Policy/default/orders undefined",
     ]);
     expect(stored[1]?.clearedInTerm).toBeGreaterThan(0);
   });
@@ -195,10 +194,10 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     await write(replica.store, orders);
     await waitUntil("it is cleared", LIMIT_MS, () => isCleared(replica.store, orders));
     const back = await writableKv({ server, path });
-    expect(back.get(orders)).toBeUndefined();
+    expect(balancingIn(back, orders)).toBeUndefined();
     expect(await historyOf(back, orders)).toEqual([]);
     await write(back, orders, "peak_ewma");
-    await waitUntil("it is told", LIMIT_MS, () => replica.store.get(orders) !== undefined);
+    await waitUntil("it is told", LIMIT_MS, () => balancingIn(replica.store, orders) !== undefined);
     expect(await historyOf(replica.store, orders)).toEqual(["peak_ewma"]);
   });
 
@@ -224,7 +223,7 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     // On its way already when it froze: nothing at the leader stops this one.
     const bucket = await bucketAt(server);
     const late = { ...stuck.over, changeId: "", clearedInTerm: stuck.term };
-    expect(await bucket.putAlone(late, stuck.over.revision)).toBeUndefined();
+    expect(await bucket.put(late, stuck.over.revision, true)).toBeUndefined();
     await waitUntil("a knows that it leads no more", LIMIT_MS, () => a.lease.leader === "b");
     expect(a.lease.term()).toBeUndefined();
     for (const { store } of [a, b]) expect(await historyOf(store, orders)).toEqual(["peak_ewma"]);
@@ -237,23 +236,26 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     await removed(a, orders);
     await removed(a, carts);
     const bucket = await bucketAt(server);
-    const [overOrders, overCarts] = [await bucket.newest(orders), await bucket.newest(carts)];
+    const [overOrders, overCarts] = [
+      (await bucket.head(policyOf(orders))).newest,
+      (await bucket.head(policyOf(carts))).newest,
+    ];
     if (overOrders === undefined || overCarts === undefined) throw new Error("nothing was removed");
-    expect(await b.clearing.clear(overCarts, 9)).toBe(true);
+    expect(await b.clear(overCarts, 9)).toBe(true);
     await waitUntil("a heard of term 9", LIMIT_MS, () => isCleared(a, carts));
-    expect(await a.clearing.clear(overOrders, 5)).toBe(false);
-    expect((await bucket.newest(orders))?.revision).toBe(overOrders.revision);
+    expect(await a.clear(overOrders, 5)).toBe(false);
+    expect((await bucket.head(policyOf(orders))).newest?.revision).toBe(overOrders.revision);
     const late = { ...overOrders, changeId: "", clearedInTerm: 5 };
-    const revision = await bucket.putAlone(late, overOrders.revision);
+    const stored = await bucket.put(late, overOrders.revision, true);
     await write(a, carts, "random");
-    await waitUntil("b heard of all", LIMIT_MS, () => b.get(carts) !== undefined);
+    await waitUntil("b heard of all", LIMIT_MS, () => balancingIn(b, carts) !== undefined);
     for (const store of [a, b]) {
       expect(await historyOf(store, orders)).toEqual([undefined, undefined, "random"]);
       expect(store.state.problem).toBe("");
     }
-    const found = a.clearing.latest().find(({ key }) => key === orders);
-    expect(found).toMatchObject({ revision });
-    if (found !== undefined) expect(await b.clearing.clear(found, 9)).toBe(true);
+    const found = a.history.newest(policyOf(orders));
+    expect(found).toMatchObject({ revision: stored?.revision });
+    if (found !== undefined) expect(await b.clear(found, 9)).toBe(true);
     await waitUntil("a cleared it too", LIMIT_MS, () => isCleared(a, orders));
   });
 });

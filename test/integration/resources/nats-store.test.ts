@@ -1,13 +1,13 @@
 import { join } from "node:path";
 import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { PolicyKv } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
+import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
-import type { PolicyRevision } from "../../../src/core/policies/service-policy.ts";
 import { smallJetStream } from "../../support/full-jetstream.ts";
 import { natsServer } from "../../support/nats-bus.ts";
 import { natsCluster } from "../../support/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
+import { balancingIn, policyChange } from "../../support/policy-changes.ts";
 import { policyKv, writableKv } from "../../support/resource-stores.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -20,14 +20,9 @@ const ELECTION_LIMIT_MS = 60_000;
 
 const orders = serviceKey("default", "orders");
 const copy = (): string => join(scratchFolder(), "policies-last-good");
-const balancing = (store: PolicyKv): string | undefined => store.get(orders)?.policy?.balancing;
-
-let attempts = 0;
-function write(store: PolicyKv, wanted: string, expected = ""): Promise<PolicyRevision> {
-  const policy = { namespace: "default", service: "orders", balancing: wanted };
-  const changeId = `attempt-${++attempts}`;
-  return store.write({ key: orders, policy, expected, changedBy: "ann", changeId });
-}
+const balancing = (store: NatsStore) => balancingIn(store, orders);
+const write = (store: NatsStore, wanted: string, expected = "") =>
+  store.write(policyChange(orders, wanted, { expected }));
 
 describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
   test("what one server stores, the others tell within moments; an etag is good at any of them", async () => {
@@ -76,7 +71,9 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     await waitUntil("the alarm", LIMIT_MS, () => /was recreated/.test(store.state.problem));
     expect(balancing(store)).toBe("random");
     expect(told).toEqual([]);
-    await expect(write(store, "round_robin")).rejects.toThrow(/not trusted.*weir policy import/s);
+    await expect(write(store, "round_robin")).rejects.toThrow(
+      /not trusted.*weir restore --to-nats/s,
+    );
     await store.close();
     const restarted = policyKv({ server: wiped, path });
     await waitUntil("the alarm again", LIMIT_MS, () =>
@@ -95,7 +92,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     expect(store.state).toMatchObject({ isWritable: false, problemKind: "storage-full" });
     await free();
     await waitUntil("it is noticed", LIMIT_MS, () => store.state.isWritable);
-    expect(store.list()).toHaveLength(1);
+    expect(store.history.list()).toHaveLength(1);
     expect(balancing(store)).toBe("random");
     await write(store, "peak_ewma");
   });

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { ETAG_OF_NONE, type ServicePolicy } from "../../../core/policies/service-policy.ts";
+import type { ServicePolicy } from "../../../core/policies/service-policy.ts";
+import { ETAG_OF_NONE } from "../../../core/resources/resource.ts";
 import type { PolicyApi } from "../../../ports/policy-api.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";

@@ -7,8 +7,12 @@ import type { TrafficService } from "../../../ports/traffic-service.ts";
 import type { WatchService } from "../../../ports/watch-service.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { Discovery } from "../discovery/discovery.ts";
-import type { Policies } from "../policies/policies.ts";
+import type { DrainWaits } from "../drains/drain-waits.ts";
+import { policyAccess } from "../policies/policies.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
+import type { ResourceService } from "../resources/ports/resource-service.ts";
+import { resourceAccess } from "../resources/resource-access.ts";
+import type { Resources } from "../resources/resources.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { Weights } from "../weights/weights.ts";
@@ -17,7 +21,6 @@ import { XdsAccess } from "../xds/xds-access.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import { AdminAccess } from "./admin-access.ts";
 import { Guard } from "./guard.ts";
-import { PolicyAccess } from "./policy-access.ts";
 import { RegistryAccess } from "./registry-access.ts";
 import { TrafficAccess } from "./traffic-access.ts";
 import { WatchAccess } from "./watch-access.ts";
@@ -28,6 +31,7 @@ export interface GuardedPorts {
   readonly watches: WatchService;
   readonly xds: XdsService;
   readonly policies: PolicyService;
+  readonly resources: ResourceService;
   readonly admin: AdminService;
   readonly traffic: TrafficService;
 }
@@ -39,7 +43,8 @@ export interface AccessOptions {
   readonly discovery: Discovery;
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
-  readonly policies: Policies;
+  readonly resources: Resources;
+  readonly drains: DrainWaits;
   readonly admin: AdminViews;
   readonly traffic: Traffic;
   readonly weights: Weights;
@@ -54,7 +59,8 @@ export function openAccess(options: AccessOptions): GuardedPorts {
     registry: new RegistryAccess(guard, options.replica, options.discovery, options.weights),
     watches: new WatchAccess(guard, options.watches),
     xds: new XdsAccess(guard, options.xds),
-    policies: new PolicyAccess(guard, options.policies),
+    policies: policyAccess(guard, options.resources),
+    resources: resourceAccess(guard, options.resources, options.drains),
     admin: new AdminAccess(guard, options.admin),
     traffic: new TrafficAccess(guard, options.replica, options.traffic),
   };

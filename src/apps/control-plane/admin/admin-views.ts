@@ -44,7 +44,7 @@ interface AdminParts {
   readonly degraded: () => readonly string[];
   readonly host: ServerHost;
   readonly isDraining: () => boolean;
-  readonly policies: { readonly store: PolicyStoreState };
+  readonly resourceStore: { readonly state: PolicyStoreState };
   /** Default: the replica runs alone. */
   readonly cluster?: ClusterView | undefined;
 }
@@ -117,7 +117,7 @@ export class AdminViews {
   }
 
   get policyStore(): PolicyStoreState {
-    return this.#parts.policies.store;
+    return this.#parts.resourceStore.state;
   }
 
   resources(): ServerResources {

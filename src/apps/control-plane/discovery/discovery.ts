@@ -7,6 +7,7 @@ import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
 import { type PolicyOverrides, withOverrides } from "../../../core/policies/service-policy.ts";
 import type { InstanceRecord, RegisteredService } from "../../../core/registry/record.ts";
 import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
+import type { DeliveredResource } from "../../../core/resources/resource.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";
 import { Coalescer } from "./coalescer.ts";
@@ -26,6 +27,8 @@ export class Discovery implements RegistryObserver, FollowedServices {
   readonly #staged = new Set<PublishedService>();
   /** Operators' policies, also of services that no instance has registered. */
   readonly #overrides = new Map<ServiceKey, PolicyOverrides>();
+  /** The resources that agents receive, likewise. */
+  readonly #resources = new Map<ServiceKey, readonly DeliveredResource[]>();
   readonly #followers: Follower[] = [];
   readonly #progressListeners: ((service: ServiceKey) => void)[] = [];
   readonly #coalescer: Coalescer;
@@ -81,6 +84,13 @@ export class Discovery implements RegistryObserver, FollowedServices {
   reweigh(key: ServiceKey): void {
     const service = this.#services.get(key);
     if (service?.stageWeights(this.#weigh)) this.#staged.add(service);
+  }
+
+  /** Sets the resources in the service's record. `publish` sends the change. */
+  attach(key: ServiceKey, resources: readonly DeliveredResource[]): void {
+    if (resources.length === 0) this.#resources.delete(key);
+    else this.#resources.set(key, resources);
+    this.overrule(key, this.#overrides.get(key));
   }
 
   /** Sends staged changes: at once, or within 2 ms together with later ones. Removals never wait. */
@@ -178,7 +188,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
     for (const service of this.#staged) {
       const { view } = service;
       const before = view.version;
-      service.commit(version, this.#weigh);
+      service.commit(version, this.#weigh, this.#resources.get(view.key));
       for (const follower of this.#followers) {
         if (follower.changed(view, before)) isFollowed = true;
       }
@@ -231,15 +241,16 @@ class PublishedService {
   }
 
   /** Publishes the staged changes as one version; the last of several changes to an id wins. */
-  commit(version: number, weigh: Weigh): void {
+  commit(version: number, weigh: Weigh, resources: readonly DeliveredResource[] | undefined): void {
     for (const change of this.#changes) {
       if ("reason" in change) this.view.remove(change, version);
       else this.view.upsert(withWeight(change, weigh(this.view.key, change)), version);
     }
     this.#changes = [];
-    // The first registration of a service that already has a policy, without defaults of its own.
-    const isFirstPolicy = this.#overrides !== undefined && this.view.serviceVersion === 0;
-    if (!this.#hasNewDefaults && !isFirstPolicy) return;
+    // The first registration of a service that already has resources, without defaults of its own.
+    const isFirst = (this.#overrides ?? resources) !== undefined && this.view.serviceVersion === 0;
+    if (!this.#hasNewDefaults && !isFirst) return;
+    this.view.resources = resources;
     this.view.setDefaults(withOverrides(this.#defaults, this.#overrides), version);
     this.#hasNewDefaults = false;
   }

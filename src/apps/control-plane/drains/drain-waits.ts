@@ -1,5 +1,16 @@
-import { isSafe, type PendingAgent, pendingAgents } from "../../../core/drains/drain-barrier.ts";
-import type { PendingAnswer, PendingQuestion } from "../../../core/drains/drain-question.ts";
+import {
+  isSafe,
+  type PendingAgent,
+  pendingAgents,
+  type ServiceAgent,
+  unsettled,
+} from "../../../core/drains/drain-barrier.ts";
+import type {
+  DeliveryQuestion,
+  DrainQuestion,
+  PendingAnswer,
+  PendingQuestion,
+} from "../../../core/drains/drain-question.ts";
 import { drainVerdict } from "../../../core/drains/drain-verdict.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
@@ -7,6 +18,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { DrainResult } from "../../../ports/registry-service.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Peers } from "../peers.ts";
+import type { Delivery } from "../resources/delivery.ts";
 import { DrainPolls } from "./drain-polls.ts";
 
 /** Time between checks without an event: they notice "lost for 30 s" and "settled", and ask the other replicas. */
@@ -14,9 +26,6 @@ const RECHECK_MS = 250;
 
 /** Agents mostly let go within a few milliseconds: checks start with this pause and double it each time. */
 const FIRST_RECHECK_MS = 10;
-
-/** Identifies a drain. Its lost agents are found while it waits. */
-export type DrainQuestion = Omit<PendingQuestion, "lostAgentIds">;
 
 interface Wait {
   readonly check: () => void;
@@ -30,9 +39,10 @@ export interface DrainWaitsOptions {
   readonly settlesAtMs: number;
   /** The other replicas: a drain waits for their agents as well. */
   readonly peers: Peers;
+  readonly delivery: Pick<Delivery, "pending">;
 }
 
-/** Drain calls that wait for agents: this replica's own, and through its peers those of the others. */
+/** Calls that wait for agents, for a drain or for the delivery of a resource: this replica's own, and through its peers those of the others. */
 export class DrainWaits {
   readonly #options: DrainWaitsOptions;
   readonly #waits = new Map<ServiceKey, Set<Wait>>();
@@ -44,28 +54,25 @@ export class DrainWaits {
     });
   }
 
-  /** This replica's part of a drain, at whichever replica it was requested. */
+  /** This replica's part of a wait, at whichever replica it was requested. */
   answer(question: PendingQuestion): PendingAnswer {
-    const { clock, discovery, registry, replicaId, settlesAtMs } = this.#options;
-    const { service, instanceId, registrationId, lostAgentIds } = question;
-    const settlesInMs = discovery.isSettled ? 0 : Math.max(1, settlesAtMs - clock.nowMs());
-    // A peer may ask about a service that no instance registered here: the question must not create it.
-    const view = discovery.find(service);
-    const agents = discovery.agentsOf(service);
-    const hasEnded = registry.find(question) === undefined;
-    const endedSince = view && hasEnded ? this.#endedSince(question, view.version) : undefined;
-    const pending = pendingAgents({
-      ...{ registrationId, agents, replicaId, settlesInMs, hasEnded },
-      otherSince: view?.otherSince(instanceId),
-      outSince: view?.outSince(question) ?? endedSince,
-    });
+    const { service, lostAgentIds } = question;
+    const agents = this.#options.discovery.agentsOf(service);
+    const pending =
+      "resource" in question
+        ? this.#undelivered(question, agents)
+        : this.#undrained(question, agents);
     const backAgentIds = lostAgentIds.filter((lostId) =>
       agents.some((agent) => agent.agentId === lostId && agent.lostForMs === undefined),
     );
     return { pending, moreCount: 0, agentCount: agents.length, backAgentIds };
   }
 
-  until(question: DrainQuestion, deadlineMs: number, signal: AbortSignal): Promise<DrainResult> {
+  until(
+    question: DrainQuestion | DeliveryQuestion,
+    deadlineMs: number,
+    signal: AbortSignal,
+  ): Promise<DrainResult> {
     const { clock, peers, replicaId } = this.#options;
     const startedMs = clock.nowMs();
     const polls = new DrainPolls(peers, replicaId, clock);
@@ -109,6 +116,31 @@ export class DrainWaits {
       recheck();
       wait.check();
     });
+  }
+
+  #undrained(question: DrainQuestion, agents: readonly ServiceAgent[]): PendingAgent[] {
+    const { discovery, registry, replicaId } = this.#options;
+    const { service, instanceId, registrationId } = question;
+    // A peer may ask about a service that no instance registered here: the question must not create it.
+    const view = discovery.find(service);
+    const hasEnded = registry.find(question) === undefined;
+    const endedSince = view && hasEnded ? this.#endedSince(question, view.version) : undefined;
+    return pendingAgents({
+      ...{ registrationId, agents, replicaId, settlesInMs: this.#settlesInMs(), hasEnded },
+      otherSince: view?.otherSince(instanceId),
+      outSince: view?.outSince(question) ?? endedSince,
+    });
+  }
+
+  #undelivered({ resource }: DeliveryQuestion, agents: readonly ServiceAgent[]): PendingAgent[] {
+    const { delivery, replicaId } = this.#options;
+    const pending = delivery.pending(resource, agents, replicaId);
+    return [...pending, ...unsettled(replicaId, this.#settlesInMs())];
+  }
+
+  #settlesInMs(): number {
+    const { discovery, settlesAtMs, clock } = this.#options;
+    return discovery.isSettled ? 0 : Math.max(1, settlesAtMs - clock.nowMs());
   }
 
   #verdict(question: PendingQuestion, polls: DrainPolls): ReturnType<typeof drainVerdict> {

@@ -1,8 +1,8 @@
+import type { DrainQuestion } from "../../../core/drains/drain-question.ts";
 import type { LeaseKey } from "../../../core/registry/registry.ts";
 import type { Peers } from "../peers.ts";
 import { findRecord } from "../registry/find-record.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
-import type { DrainQuestion } from "./drain-waits.ts";
 
 /** Operators' drains: written at whichever replica they are requested, for the registrations of all. */
 export class OperatorDrains {

@@ -14,11 +14,17 @@ beforeEach(() => {
   clock.advance(10);
 });
 
-const ANY = { etag: "", isValidateOnly: false, requestId: "", changedBy: "me" };
+const ANY = { etag: "", isValidateOnly: false, requestId: "" };
+const ME = { name: "me", peer: "" };
 
 async function overrule(balancing: string | undefined): Promise<void> {
-  if (balancing === undefined) await plane.policies.delete(orders, ANY);
-  else await plane.policies.apply({ namespace: "default", service: "orders", balancing }, ANY);
+  if (balancing === undefined) await plane.access.policies.delete(ME, orders, ANY);
+  else
+    await plane.access.policies.apply(
+      ME,
+      { namespace: "default", service: "orders", balancing },
+      ANY,
+    );
   clock.advance(10);
 }
 

@@ -1,135 +1,105 @@
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
+import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import {
-  ETAG_OF_NONE,
-  isSamePolicy,
   type PolicyRevision,
   policyKey,
   policyViolations,
-  type ServicePolicy,
 } from "../../../core/policies/service-policy.ts";
-import type { PolicyChangeRequest } from "../../../ports/policy-service.ts";
-import type { PolicyStore, PolicyStoreState } from "../../../ports/policy-store.ts";
-import type { Page, PageRequest } from "../../../ports/registry-service.ts";
-import type { Discovery } from "../discovery/discovery.ts";
+import { resourceKey, serviceOfResource } from "../../../core/resources/resource.ts";
+import type { Principal } from "../../../ports/authorizer.ts";
+import type { PolicyChangeFields, PolicyService } from "../../../ports/policy-service.ts";
+import type { Guard } from "../access/guard.ts";
 import { pageOf } from "../page.ts";
-import { etagMismatch } from "../resources/core/resource-history.ts";
+import type { Revision } from "../resources/core/revision.ts";
+import type { Resources } from "../resources/resources.ts";
+import { POLICY, type PolicySpec } from "./policy-kind.ts";
 
-/** Operators' policies: kept in the store, and passed on to agents through discovery. */
-export class Policies {
-  readonly #store: PolicyStore;
-  readonly #unwatch: () => void;
-
-  constructor(store: PolicyStore, discovery: Discovery) {
-    this.#store = store;
-    for (const { key, policy } of store.list()) discovery.overrule(key, policy);
-    this.#unwatch = store.watch((key) => {
-      discovery.overrule(key, store.get(key)?.policy);
-      discovery.publish();
-    });
-  }
-
-  /** Describes what does not work; `""` when all is well. */
-  get problem(): string {
-    return this.#store.state.problem;
-  }
-
-  get store(): PolicyStoreState {
-    return this.#store.state;
-  }
-
-  get warning(): string {
-    return this.problem || this.#store.state.note;
-  }
-
-  async apply(policy: ServicePolicy, request: PolicyChangeRequest): Promise<PolicyRevision> {
-    const violations = policyViolations(policy, "policy");
-    if (violations !== undefined) throw invalidArgument(violations);
-    return this.#change(policyKey(policy), policy, request);
-  }
-
-  get(key: ServiceKey): PolicyRevision {
-    const found = this.#store.get(key);
-    if (found === undefined) throw noPolicy(key);
-    return found;
-  }
-
-  list(namespace: string, page: PageRequest): Page<PolicyRevision> {
-    const all = this.#store.list();
-    const asked = all.filter(({ policy }) => namespace === "" || policy?.namespace === namespace);
-    return pageOf(asked, ({ key }) => key, page);
-  }
-
-  async delete(key: ServiceKey, request: PolicyChangeRequest): Promise<void> {
-    // A repeated attempt finds no policy any more; the store recognises it by its id.
-    const isRepeat = await this.#isRepeat(key, request);
-    if (!isRepeat && this.#store.get(key) === undefined) throw noPolicy(key);
-    if (!isRepeat) await this.#change(key, undefined, request);
-  }
-
-  async history(key: ServiceKey): Promise<readonly PolicyRevision[]> {
-    const history = await this.#store.history(key);
-    if (history.length === 0) throw noPolicy(key);
-    return history;
-  }
-
-  async rollback(
+/** `PolicyService` and `weir policy`: the field `balancing` of Policy resources. Their other fields stay as they are. */
+export function policyAccess(guard: Guard, resources: Resources): PolicyService {
+  const historyOf = (key: ServiceKey): PolicyRevision[] =>
+    resources.store.history.of(resourceKey(POLICY.name, key)).map(asPolicy);
+  const set = async (
+    caller: Principal,
     key: ServiceKey,
-    revision: number,
-    request: PolicyChangeRequest,
-  ): Promise<PolicyRevision> {
-    const history = await this.history(key);
-    const found = history.find((one) => one.revision === revision);
-    if (found?.policy !== undefined) return this.apply(found.policy, request);
-    const what = found === undefined ? "is not kept" : "deleted the policy";
-    throw new MeshError(
-      "POLICY_NOT_FOUND",
-      `revision ${revision} of the policy of ${key} ${what}; \`weir policy history\` lists those that are there`,
-    );
-  }
-
-  async close(): Promise<void> {
-    this.#unwatch();
-    await this.#store.close();
-  }
-
-  async #isRepeat(key: ServiceKey, { requestId }: PolicyChangeRequest): Promise<boolean> {
-    if (requestId === "") return false;
-    return (await this.#store.history(key))[0]?.changeId === requestId;
-  }
-
-  async #change(
-    key: ServiceKey,
-    policy: ServicePolicy | undefined,
-    { etag, isValidateOnly, requestId, changedBy }: PolicyChangeRequest,
-  ): Promise<PolicyRevision> {
-    const present = this.#store.get(key);
-    const isFresh = etag === "" || etag === (present?.etag ?? ETAG_OF_NONE);
-    // An unchanged policy gets no revision: applying the same files every hour would fill the history.
-    const isSame = isFresh && present !== undefined && isSamePolicy(present.policy, policy);
-    if (isSame) return present;
-    if (isValidateOnly) {
-      if (!isFresh) throw etagMismatch(key, etag, present);
-      const changedAtMs = present?.changedAtMs ?? 0;
-      const revision = present?.revision ?? 0;
-      return {
-        key,
-        policy,
-        revision,
-        changedAtMs,
-        changedBy,
-        changeId: "",
-        etag: present?.etag ?? "",
-      };
-    }
-    const changeId = requestId === "" ? crypto.randomUUID() : requestId;
-    return this.#store.write({ key, policy, expected: etag, changedBy, changeId });
-  }
+    balancing: string | undefined,
+    change: PolicyChangeFields,
+  ): Promise<PolicyRevision> => {
+    const edit = ({ balancing: former, ...rest }: PolicySpec = {}): PolicySpec | undefined => {
+      if (balancing !== undefined) return { ...rest, balancing };
+      if (former === undefined) noPolicy(key);
+      return Object.keys(rest).length === 0 ? undefined : rest;
+    };
+    const request = { ...change, changedBy: caller.name };
+    const stored = asPolicy((await resources.update(POLICY, key, edit, request)).revision);
+    if (!change.isValidateOnly) return stored;
+    const [present] = historyOf(key);
+    const { revision = 0, changedAtMs = 0 } = present?.policy === undefined ? {} : present;
+    return { ...stored, revision, changedAtMs };
+  };
+  return {
+    get warning() {
+      return resources.warning;
+    },
+    async apply(caller, policy, change) {
+      guard.allow(caller, "policy", policyKey(policy));
+      const violations = policyViolations(policy, "policy");
+      if (violations !== undefined) throw invalidArgument(violations);
+      return set(caller, policyKey(policy), policy.balancing, change);
+    },
+    get(caller, key) {
+      guard.allow(caller, "list", key);
+      const [newest] = historyOf(key);
+      return newest?.policy === undefined ? noPolicy(key) : newest;
+    },
+    list(caller, namespace, page) {
+      guard.allowAll(caller, "list", namespace);
+      return pageOf(policiesIn(resources, namespace), ({ key }) => key, page);
+    },
+    async delete(caller, key, change) {
+      guard.allow(caller, "policy", key);
+      await set(caller, key, undefined, change);
+    },
+    async history(caller, key) {
+      guard.allow(caller, "list", key);
+      const history = historyOf(key);
+      return history.length === 0 ? noPolicy(key) : history;
+    },
+    async rollback(caller, key, revision, change) {
+      guard.allow(caller, "policy", key);
+      return set(caller, key, balancingAt(historyOf(key), key, revision), change);
+    },
+  };
 }
 
-function noPolicy(key: ServiceKey): MeshError {
-  return new MeshError(
+function policiesIn({ store }: Resources, namespace: string): PolicyRevision[] {
+  const prefix = namespace === "" ? `${POLICY.name}/` : `${POLICY.name}/${namespace}/`;
+  const revisions = store.history.list().filter(({ key }) => key.startsWith(prefix));
+  return revisions.map(asPolicy).filter(({ policy }) => policy !== undefined);
+}
+
+function balancingAt(
+  history: readonly PolicyRevision[],
+  key: ServiceKey,
+  revision: number,
+): string {
+  if (history.length === 0) noPolicy(key);
+  const found = history.find((one) => one.revision === revision);
+  if (found?.policy !== undefined) return found.policy.balancing;
+  const what = found === undefined ? "is not kept" : "deleted the policy";
+  const message = `revision ${revision} of the policy of ${key} ${what}; \`weir policy history\` lists those that are there`;
+  throw new MeshError("POLICY_NOT_FOUND", message);
+}
+
+export function asPolicy({ spec = "{}", ...revision }: Revision): PolicyRevision {
+  const key = serviceOfResource(revision.key);
+  const { balancing } = JSON.parse(spec) as PolicySpec;
+  const policy = balancing === undefined ? undefined : { ...splitServiceKey(key), balancing };
+  return { ...revision, key, policy };
+}
+
+function noPolicy(key: ServiceKey): never {
+  throw new MeshError(
     "POLICY_NOT_FOUND",
     `${key} has no policy; \`weir policy apply\` gives it one`,
   );

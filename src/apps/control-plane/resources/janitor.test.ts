@@ -1,26 +1,26 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import { FakeLog } from "../../../../test/support/fake-streams.ts";
+import { policyOf } from "../../../../test/support/policy-changes.ts";
 import { serviceKey } from "../../../core/model/names.ts";
-import type { PolicyRevision } from "../../../core/policies/service-policy.ts";
-import type { PolicyClearing } from "../../../ports/policy-clearing.ts";
 import { KEEP_HISTORY_MS } from "./core/clearable.ts";
-import { PolicyJanitor } from "./janitor.ts";
+import type { Revision } from "./core/revision.ts";
+import { Janitor } from "./janitor.ts";
 
 const HOUR_MS = 60 * 60 * 1_000;
 
 /** A store of deleted policies that records which ones are cleared. */
-class FakePolicies implements PolicyClearing {
+class FakePolicies {
   readonly calls: string[] = [];
-  kept: PolicyRevision[] = [];
+  kept: Revision[] = [];
   /** Called during a write. */
   meanwhile: () => void = () => undefined;
 
-  latest(): readonly PolicyRevision[] {
+  latest(): Revision[] {
     return this.kept;
   }
 
-  async clear(over: PolicyRevision, term: number): Promise<boolean> {
+  async clear(over: Revision, term: number): Promise<boolean> {
     this.calls.push(`${over.key} ${over.revision} term ${term}`);
     this.meanwhile();
     this.kept = this.kept.filter((one) => one !== over);
@@ -32,7 +32,7 @@ let clock: FakeClock;
 let policies: FakePolicies;
 let log: FakeLog;
 let term: number | undefined;
-let janitor: PolicyJanitor;
+let janitor: Janitor;
 
 beforeEach(() => {
   clock = new FakeClock();
@@ -40,15 +40,20 @@ beforeEach(() => {
   log = new FakeLog();
   term = 7;
   policies.kept = ["a", "b"].map((service, index) => ({
-    key: serviceKey("default", service),
-    policy: undefined,
+    key: policyOf(serviceKey("default", service)),
+    spec: undefined,
     revision: index + 1,
     changedAtMs: clock.wallMs() - KEEP_HISTORY_MS,
     changedBy: "ann",
     changeId: service,
     etag: service,
   }));
-  janitor = new PolicyJanitor({ leadership: { term: () => term }, policies, clock, log });
+  janitor = new Janitor({
+    leadership: { term: () => term },
+    store: { history: policies, shared: policies },
+    clock,
+    log,
+  });
 });
 
 async function pass(ms: number): Promise<void> {
@@ -62,10 +67,10 @@ test("the leader clears policies that were deleted long ago, each hour and with 
   await pass(HOUR_MS - 1);
   expect(policies.calls).toEqual([]);
   await pass(1);
-  expect(policies.calls).toEqual(["default/a 1 term 7"]);
+  expect(policies.calls).toEqual(["Policy/default/a 1 term 7"]);
   if (second !== undefined) policies.kept = [second];
   await pass(HOUR_MS);
-  expect(policies.calls.slice(1)).toEqual(["default/b 2 term 7"]);
+  expect(policies.calls.slice(1)).toEqual(["Policy/default/b 2 term 7"]);
 });
 
 test("a replica that does not lead clears nothing until it leads", async () => {
@@ -74,7 +79,7 @@ test("a replica that does not lead clears nothing until it leads", async () => {
   expect(policies.calls).toEqual([]);
   term = 9;
   await pass(HOUR_MS);
-  expect(policies.calls).toEqual(["default/a 1 term 9", "default/b 2 term 9"]);
+  expect(policies.calls).toEqual(["Policy/default/a 1 term 9", "Policy/default/b 2 term 9"]);
 });
 
 test("a leader that loses its term while it writes stops", async () => {
@@ -82,7 +87,7 @@ test("a leader that loses its term while it writes stops", async () => {
     term = undefined;
   };
   await pass(HOUR_MS);
-  expect(policies.calls).toEqual(["default/a 1 term 7"]);
+  expect(policies.calls).toEqual(["Policy/default/a 1 term 7"]);
 });
 
 test("a failed write is tried again an hour later", async () => {
@@ -94,11 +99,14 @@ test("a failed write is tried again an hour later", async () => {
   expect(log.lines.join("\n")).toMatch(/could not be cleared/);
   policies.meanwhile = () => undefined;
   await pass(HOUR_MS);
-  expect(policies.calls.slice(1)).toEqual(["default/a 1 term 7", "default/b 2 term 7"]);
+  expect(policies.calls.slice(1)).toEqual([
+    "Policy/default/a 1 term 7",
+    "Policy/default/b 2 term 7",
+  ]);
 });
 
 test("after a stop no further write begins", async () => {
   policies.meanwhile = () => janitor.stop();
   await pass(3 * HOUR_MS);
-  expect(policies.calls).toEqual(["default/a 1 term 7"]);
+  expect(policies.calls).toEqual(["Policy/default/a 1 term 7"]);
 });

@@ -24,6 +24,10 @@ export class Watcher extends WatcherState {
     this.openedAtMs = nowMs;
   }
 
+  override get readsResources(): boolean {
+    return this.hello.capabilities?.includes("resources") === true;
+  }
+
   get dirtyCount(): number {
     return this.#dirty?.size ?? 0;
   }

@@ -16,6 +16,8 @@ export interface SubscriptionOwner {
   offer(subscription: XdsSubscription): void;
   /** Whether the client had no request under way to the cluster at some time since. */
   wasIdleSince(cluster: string, sinceMs: number): boolean;
+  /** Why the client lacks the present clusters, routes or listeners; `""` when it has them. */
+  whyNotConfigured(): string;
   nowMs(): number;
 }
 
@@ -89,6 +91,10 @@ export class XdsSubscription implements ServiceAgent {
   hasSessionsAt(id: RegistrationId): boolean {
     if (this.#sessionsLeftAtMs?.has(id) !== true) return false;
     return this.#callsOfBefore(this.#sessionsLeftAtMs.get(id)) === "running";
+  }
+
+  whyNotConfigured(): string {
+    return this.owner.whyNotConfigured();
   }
 
   /** Libraries do not report what they have at a single endpoint. */

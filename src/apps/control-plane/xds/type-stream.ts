@@ -44,6 +44,7 @@ export interface CarryingStream {
   /** A new client has waited long enough for a replica that just started. */
   readonly hasWaited: boolean;
   readonly isWritable: boolean;
+  whyNotConfigured(): string;
   write(frame: Uint8Array): void;
   /** Called after each answer with the clusters that it was about. */
   sent(type: XdsType, clusters: ReadonlySet<string>): void;
@@ -120,6 +121,10 @@ export class TypeStream implements SubscriptionOwner {
 
   get isUpToDate(): boolean {
     return this.#awaiting === undefined && this.#due.size === 0;
+  }
+
+  whyNotConfigured(): string {
+    return this.#stream.whyNotConfigured();
   }
 
   wasIdleSince(cluster: string, sinceMs: number): boolean {

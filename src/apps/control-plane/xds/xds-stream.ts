@@ -50,6 +50,16 @@ export class XdsStream implements XdsSession, CarryingStream {
     type.request(request);
   }
 
+  /** Endpoints are judged by their versions instead, because they may change all the time. */
+  whyNotConfigured(): string {
+    for (const { type, rejection, isUpToDate } of this.types.values()) {
+      if (type === "endpoints" || type === "member") continue;
+      if (rejection !== "") return `it refuses the change: ${rejection.slice(0, 200)}`;
+      if (!isUpToDate) return "it has not acknowledged the change yet";
+    }
+    return "";
+  }
+
   /** Sends what is due of every type. */
   pump(): void {
     for (const type of this.types.values()) type.pump();

@@ -224,6 +224,18 @@ export interface Service {
   healthyCount: number;
   /** True while instances disagree about the defaults. */
   hasConflictingDefaults: boolean;
+  /** The resources that its agents use, all of them each time. Set in Watch only. */
+  resources: ServiceResource[];
+}
+
+/** A resource as agents receive it: see ResourceService. */
+export interface ServiceResource {
+  /** For example `Policy`. */
+  kind: string;
+  /** A JSON object. */
+  spec: string;
+  /** In the store. */
+  revision: bigint;
 }
 
 /** An instance as agents see it. */
@@ -800,6 +812,7 @@ function createBaseService(): Service {
     instanceCount: 0,
     healthyCount: 0,
     hasConflictingDefaults: false,
+    resources: [],
   };
 }
 
@@ -822,6 +835,9 @@ export const Service: MessageFns<Service> = {
     }
     if (message.hasConflictingDefaults !== false) {
       writer.uint32(48).bool(message.hasConflictingDefaults);
+    }
+    for (const v of message.resources) {
+      ServiceResource.encode(v!, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -885,6 +901,85 @@ export const Service: MessageFns<Service> = {
             }
 
             message.hasConflictingDefaults = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.resources.push(ServiceResource.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseServiceResource(): ServiceResource {
+  return { kind: "", spec: "", revision: 0n };
+}
+
+export const ServiceResource: MessageFns<ServiceResource> = {
+  encode(message: ServiceResource, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.spec !== "") {
+      writer.uint32(18).string(message.spec);
+    }
+    if (message.revision !== 0n) {
+      if (BigInt.asUintN(64, message.revision) !== message.revision) {
+        throw new globalThis.Error("value provided for field message.revision of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ServiceResource {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseServiceResource();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.spec = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.revision = reader.uint64() as bigint;
             continue;
           }
         }

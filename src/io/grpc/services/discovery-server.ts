@@ -69,6 +69,7 @@ export function discoveryHandlers(
           instanceCount: view.size,
           healthyCount: endpoints.filter(({ state }) => state === "healthy").length,
           hasConflictingDefaults: false,
+          resources: [],
         },
         endpoints: endpoints.map(endpointToWire),
         epoch: BigInt(epoch),

@@ -62,7 +62,11 @@ function policyFromWire(message: Policy | undefined): ServicePolicy {
 }
 
 /** @throws MeshError INVALID_ARGUMENT */
-function changeFromWire({ etag, validateOnly, requestId }: ChangeFields): PolicyChangeFields {
+export function changeFromWire({
+  etag,
+  validateOnly,
+  requestId,
+}: ChangeFields): PolicyChangeFields {
   const violations = checkRegistrationId(undefined, "request_id", requestId);
   if (violations !== undefined) throw invalidArgument(violations);
   return { etag, isValidateOnly: validateOnly, requestId };

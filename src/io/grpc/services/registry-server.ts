@@ -124,6 +124,7 @@ export function serviceToWire(service: RegisteredService): Service {
     instanceCount: service.records.size,
     healthyCount,
     hasConflictingDefaults: service.hasConflictingDefaults,
+    resources: [],
   };
 }
 

@@ -1,16 +1,17 @@
 import { expect, test } from "vitest";
 import { serviceKey } from "../../../../core/model/names.ts";
-import type { PolicyRevision } from "../../../../core/policies/service-policy.ts";
-import { clearablePolicies, KEEP_HISTORY_MS, MAX_CLEARED_AT_ONCE } from "./clearable.ts";
+import { resourceKey } from "../../../../core/resources/resource.ts";
+import { clearable, KEEP_HISTORY_MS, MAX_CLEARED_AT_ONCE } from "./clearable.ts";
+import type { Revision } from "./revision.ts";
 
 const NOW_MS = 1_800_000_000_000;
 
 /** A revision that deleted a service's policy a month ago. */
-function removal(of: Partial<PolicyRevision> & { readonly service?: string } = {}): PolicyRevision {
+function removal(of: Partial<Revision> & { readonly service?: string } = {}): Revision {
   const { service = "orders", ...more } = of;
   return {
-    key: serviceKey("default", service),
-    policy: undefined,
+    key: resourceKey("Policy", serviceKey("default", service)),
+    spec: undefined,
     revision: 7,
     changedAtMs: NOW_MS - KEEP_HISTORY_MS,
     changedBy: "ann",
@@ -22,19 +23,18 @@ function removal(of: Partial<PolicyRevision> & { readonly service?: string } = {
 
 test("policies deleted a month ago and not cleared yet are found", () => {
   const month = removal();
-  const policy = { namespace: "default", service: "carts", balancing: "random" };
-  const held = removal({ service: "carts", policy });
+  const held = removal({ service: "carts", spec: "{}" });
   const fresh = removal({ service: "fresh", changedAtMs: NOW_MS - KEEP_HISTORY_MS + 1 });
   const cleared = removal({ service: "cleared", clearedInTerm: 3 });
   const ahead = removal({ service: "ahead", changedAtMs: NOW_MS + 1 });
-  expect(clearablePolicies([held, fresh, cleared, ahead, month], NOW_MS)).toEqual([month]);
+  expect(clearable([held, fresh, cleared, ahead, month], NOW_MS)).toEqual([month]);
 });
 
 test("the oldest come first, and their number is limited", () => {
   const many = Array.from({ length: MAX_CLEARED_AT_ONCE + 5 }, (_, index) =>
     removal({ service: `s${index}`, revision: 1_000 - index }),
   );
-  const over = clearablePolicies(many, NOW_MS);
+  const over = clearable(many, NOW_MS);
   expect(over).toHaveLength(MAX_CLEARED_AT_ONCE);
   expect(over[0]).toBe(many.at(-1));
 });

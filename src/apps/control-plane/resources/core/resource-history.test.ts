@@ -1,31 +1,27 @@
 import { beforeEach, expect, test } from "vitest";
-import { type ServiceKey, serviceKey } from "../../../../core/model/names.ts";
-import { MAX_POLICIES, type PolicyRevision } from "../../../../core/policies/service-policy.ts";
-import { PolicyBook } from "./resource-history.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import { type ResourceKey, resourceKey } from "../../../../core/resources/resource.ts";
+import { MAX_HISTORY_BYTES, ResourceHistory } from "./resource-history.ts";
+import type { Revision } from "./revision.ts";
 
-const orders = serviceKey("default", "orders");
-const carts = serviceKey("default", "carts");
+const orders = resourceKey("Policy", serviceKey("default", "orders"));
+const carts = resourceKey("Policy", serviceKey("default", "carts"));
 
-let book: PolicyBook;
+let book: ResourceHistory;
 beforeEach(() => {
-  book = new PolicyBook();
+  book = new ResourceHistory();
 });
 
-function decided(
-  key: ServiceKey,
-  revision: number,
-  more: Partial<PolicyRevision> = {},
-): PolicyRevision {
+function decided(key: ResourceKey, revision: number, more: Partial<Revision> = {}): Revision {
   const by = { changedAtMs: revision, changedBy: "ann", changeId: `c${revision}` };
-  return { key, policy: undefined, revision, etag: `e-${revision}`, ...by, ...more };
+  return { key, spec: undefined, revision, etag: `e-${revision}`, ...by, ...more };
 }
 
-const random = { namespace: "default", service: "orders", balancing: "random" };
-const revisionsOf = (key: ServiceKey): number[] =>
-  book.history(key).map(({ revision }) => revision);
+const random = '{"balancing":"random"}';
+const revisionsOf = (key: ResourceKey): number[] => book.of(key).map(({ revision }) => revision);
 
 test("a cleared policy has no history, only a marker", () => {
-  book.record(decided(orders, 1, { policy: random }));
+  book.record(decided(orders, 1, { spec: random }));
   book.record(decided(orders, 2));
   book.record(decided(orders, 3, { clearedInTerm: 5 }));
   expect(revisionsOf(orders)).toEqual([]);
@@ -37,14 +33,14 @@ test("a cleared policy has no history, only a marker", () => {
 
 test("a cleared service can get a new policy, even when old revisions arrive late", () => {
   book.record(decided(orders, 3, { clearedInTerm: 5 }));
-  book.record(decided(orders, 4, { policy: random }));
-  expect(book.record(decided(orders, 2, { policy: random }))).toBe(false);
+  book.record(decided(orders, 4, { spec: random }));
+  expect(book.record(decided(orders, 2, { spec: random }))).toBe(false);
   expect(revisionsOf(orders)).toEqual([4]);
   expect(book.get(orders)?.revision).toBe(4);
 });
 
 test("a former leader clears nothing, and the current one still can", () => {
-  book.record(decided(orders, 1, { policy: random }));
+  book.record(decided(orders, 1, { spec: random }));
   book.record(decided(orders, 2));
   book.record(decided(carts, 3));
   book.record(decided(carts, 4, { clearedInTerm: 9 }));
@@ -59,24 +55,28 @@ test("a former leader clears nothing, and the current one still can", () => {
 test("restored from its own revisions, it rejects the same terms", () => {
   book.record(decided(orders, 1, { clearedInTerm: 5 }));
   book.record(decided(carts, 2, { clearedInTerm: 9 }));
-  book.record(decided(orders, 3, { policy: random }));
+  book.record(decided(orders, 3, { spec: random }));
   book.record(decided(orders, 4));
-  const copy = new PolicyBook();
+  const copy = new ResourceHistory();
   for (const revision of book.revisions()) copy.record(revision);
   expect(copy.latest()).toEqual(book.latest());
   expect(copy.highestTerm).toBe(9);
   copy.record(decided(orders, 5, { clearedInTerm: 8 }));
-  expect(copy.history(orders)).toHaveLength(3);
+  expect(copy.of(orders)).toHaveLength(3);
 });
 
-test("cleared policies do not count towards the limit", () => {
-  for (let i = 1; i <= MAX_POLICIES; i++) {
-    book.record(decided(serviceKey("default", `s${i}`), i));
-  }
-  expect(() => book.admit(orders, "")).toThrow(/its limit/);
-  book.record(decided(serviceKey("default", "s1"), MAX_POLICIES + 1, { clearedInTerm: 1 }));
-  expect(() => book.admit(orders, "")).not.toThrow();
-  book.record(decided(orders, MAX_POLICIES + 2, { policy: random }));
-  expect(() => book.admit(serviceKey("default", "s1"), "")).toThrow(/its limit/);
-  expect(() => book.admit(orders, "")).not.toThrow();
+test("only what is in force counts, in bytes of UTF-8", () => {
+  book.record(decided(orders, 1, { spec: random }));
+  book.record(decided(orders, 3, { spec: '"aä€😀"' }));
+  book.record(decided(orders, 2, { spec: random }));
+  book.record(decided(carts, 4, { spec: random }));
+  book.record(decided(carts, 5));
+  expect(book.usage).toEqual({ count: 1, bytes: 12 });
+});
+
+test("history has a size limit, which never takes what is in force", () => {
+  const spec = "x".repeat(MAX_HISTORY_BYTES / 4 - 1_000);
+  for (const revision of [1, 2, 3]) book.record(decided(carts, revision, { spec }));
+  for (const revision of [4, 5, 6, 7, 8]) book.record(decided(orders, revision, { spec }));
+  expect([revisionsOf(carts), revisionsOf(orders)]).toEqual([[3], [8, 7, 6, 5, 4]]);
 });

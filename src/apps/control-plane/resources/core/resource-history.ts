@@ -1,51 +1,33 @@
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
-import {
-  ETAG_OF_NONE,
-  MAX_POLICIES,
-  MAX_REVISIONS,
-  type PolicyRevision,
-} from "../../../../core/policies/service-policy.ts";
+import { hash64 } from "../../../../core/model/hash.ts";
+import { MAX_TOTAL_BYTES, type ResourceKey } from "../../../../core/resources/resource.ts";
+import { MAX_REVISIONS, type Revision } from "./revision.ts";
+import { byteLength } from "./spec-text.ts";
 import { TermGate } from "./term-gate.ts";
 
-/** The policies of a store with their latest revisions. Revisions may arrive in any order; the highest wins. */
-export class PolicyBook {
+/** Of the revisions that were replaced; beyond it the oldest are forgotten. */
+export const MAX_HISTORY_BYTES = MAX_TOTAL_BYTES;
+
+/** What a revision takes beside its spec. */
+const REVISION_BYTES = 200;
+
+/** The resources of a store with their latest revisions. Revisions may arrive in any order; the highest wins. */
+export class ResourceHistory {
+  /** The resources in force, and the bytes of their specs. */
+  readonly usage = { count: 0, bytes: 0 };
   /** Newest first. */
-  readonly #histories = new Map<ServiceKey, readonly PolicyRevision[]>();
+  readonly #histories = new Map<ResourceKey, readonly Revision[]>();
+  /** In the order in which they were replaced. */
+  readonly #replaced = new Set<Revision>();
+  #replacedBytes = 0;
   #lastRevision = 0;
   readonly #terms = new TermGate();
 
+  constructor(revisions: Iterable<Revision> = []) {
+    for (const revision of revisions) this.record(revision);
+  }
+
   get lastRevision(): number {
     return this.#lastRevision;
-  }
-
-  /** The policy in force; `undefined` when there is none. */
-  get(key: ServiceKey): PolicyRevision | undefined {
-    const newest = this.#histories.get(key)?.[0];
-    return newest?.policy === undefined ? undefined : newest;
-  }
-
-  /** The newest revision, which may be a deletion. */
-  newest(key: ServiceKey): PolicyRevision | undefined {
-    return this.#histories.get(key)?.[0];
-  }
-
-  /** The policies in force, ordered by key. */
-  list(): PolicyRevision[] {
-    return [...this.#histories.values()]
-      .flatMap(([newest]) => (newest?.policy === undefined ? [] : [newest]))
-      .sort((a, b) => (a.key < b.key ? -1 : 1));
-  }
-
-  /** Newest first; empty when the service never had a policy, or its history was cleared. */
-  history(key: ServiceKey): readonly PolicyRevision[] {
-    const kept = this.#histories.get(key) ?? [];
-    return kept.filter(({ clearedInTerm }) => clearedInTerm === undefined);
-  }
-
-  /** The newest revision of each service, deletions included. */
-  latest(): PolicyRevision[] {
-    return [...this.#histories.values()].flatMap(([newest]) => newest ?? []);
   }
 
   /** The highest leader term seen so far; 0 for none. */
@@ -53,13 +35,49 @@ export class PolicyBook {
     return this.#terms.highest;
   }
 
+  /** The revision in force; `undefined` when there is none. */
+  get(key: ResourceKey): Revision | undefined {
+    const newest = this.newest(key);
+    return newest?.spec === undefined ? undefined : newest;
+  }
+
+  /** The newest revision, which may be a deletion. */
+  newest(key: ResourceKey): Revision | undefined {
+    return this.#histories.get(key)?.[0];
+  }
+
+  /** The revisions in force, in no particular order. */
+  list(): Revision[] {
+    return this.latest().filter(({ spec }) => spec !== undefined);
+  }
+
+  /** The newest revision of each resource, deletions included. */
+  latest(): Revision[] {
+    return [...this.#histories.values()].flatMap(([newest]) => newest ?? []);
+  }
+
+  /** Newest first; empty when the resource never existed, or its history was cleared. */
+  of(key: ResourceKey): readonly Revision[] {
+    const kept = this.#histories.get(key) ?? [];
+    return kept.filter(({ clearedInTerm }) => clearedInTerm === undefined);
+  }
+
   /** Every kept revision, oldest first: replayed in this order, terms are judged as they were at first. */
-  revisions(): PolicyRevision[] {
+  revisions(): Revision[] {
     return [...this.#histories.values()].flat().sort((a, b) => a.revision - b.revision);
   }
 
-  /** @returns whether the policy in force may have changed. */
-  record(revision: PolicyRevision): boolean {
+  /** Equal at two replicas when the same changes are in force. */
+  digest(): string {
+    let sum = 0n;
+    for (const { key, changeId, changedAtMs } of this.list()) {
+      sum += hash64(`${key} ${changeId} ${changedAtMs}`);
+    }
+    return BigInt.asUintN(64, sum).toString(16);
+  }
+
+  /** @returns whether the revision in force may have changed. */
+  record(revision: Revision): boolean {
     const { key } = revision;
     const former = this.#histories.get(key) ?? [];
     this.#lastRevision = Math.max(this.#lastRevision, revision.revision);
@@ -68,59 +86,49 @@ export class PolicyBook {
     const all = [...former, admitted].sort((a, b) => b.revision - a.revision);
     const cleared = all.findIndex(({ clearedInTerm }) => clearedInTerm !== undefined);
     const end = cleared < 0 ? MAX_REVISIONS : Math.min(cleared + 1, MAX_REVISIONS);
-    this.#histories.set(key, all.slice(0, end));
+    this.#set(key, all.slice(0, end));
+    for (const oldest of this.#replaced) {
+      if (this.#replacedBytes <= MAX_HISTORY_BYTES) break;
+      this.#set(oldest.key, this.#histories.get(oldest.key)?.filter((one) => one !== oldest) ?? []);
+    }
     return all[0] === admitted;
   }
 
+  /** For a store that no other replica reads, which needs no marker. */
+  forget(key: ResourceKey): void {
+    this.#set(key, []);
+  }
+
+  #set(key: ResourceKey, history: readonly Revision[]): void {
+    const former = this.#histories.get(key) ?? [];
+    if (former[0] !== history[0]) {
+      this.#count(former[0], -1);
+      this.#count(history[0], 1);
+    }
+    for (const one of former.slice(1)) {
+      if (!history.includes(one) && this.#replaced.delete(one)) this.#replacedBytes -= sizeOf(one);
+    }
+    for (const one of history.slice(1)) {
+      if (!this.#replaced.has(one)) this.#replacedBytes += sizeOf(one);
+      this.#replaced.add(one);
+    }
+    if (history.length === 0) this.#histories.delete(key);
+    else this.#histories.set(key, history);
+  }
+
+  #count(revision: Revision | undefined, sign: 1 | -1): void {
+    if (revision?.spec === undefined) return;
+    this.usage.count += sign;
+    this.usage.bytes += sign * byteLength(revision.spec);
+  }
+
   /** Clears nothing for a former leader: its revision counts as an ordinary deletion. */
-  #admitted(revision: PolicyRevision): PolicyRevision {
+  #admitted(revision: Revision): Revision {
     const { clearedInTerm, ...rest } = revision;
     return clearedInTerm === undefined || this.#terms.admits(clearedInTerm) ? revision : rest;
   }
-
-  /**
-   * Checks the preconditions of a change.
-   * @param expected an etag, `ETAG_OF_NONE` for "must not exist", or `""` for any state.
-   * @throws MeshError ETAG_MISMATCH, LIMIT_REACHED
-   */
-  admit(key: ServiceKey, expected: string): void {
-    const present = this.get(key);
-    if (expected !== "" && expected !== (present?.etag ?? ETAG_OF_NONE)) {
-      throw etagMismatch(key, expected, present);
-    }
-    const isCounted = this.newest(key)?.clearedInTerm === undefined && this.#histories.has(key);
-    if (isCounted || this.#countedServices() < MAX_POLICIES) return;
-    const description = `this store holds policies of ${MAX_POLICIES} services, which is its limit`;
-    throw new MeshError("LIMIT_REACHED", `${description}; set other policies at the instances`, {
-      quota: { subject: "policies", description },
-    });
-  }
-
-  /** Cleared services do not count: only a small marker is left of them. */
-  #countedServices(): number {
-    return this.latest().filter(({ clearedInTerm }) => clearedInTerm === undefined).length;
-  }
 }
 
-/** The policy changed after the caller read it, or the caller never read it. */
-export function etagMismatch(
-  key: ServiceKey,
-  expected: string,
-  present: PolicyRevision | undefined,
-): MeshError {
-  const what = whatChanged(key, expected, present);
-  const fix = "read it again, and repeat the change with its new etag";
-  return new MeshError("ETAG_MISMATCH", `${what}; ${fix}`, {
-    info: { key, expected, etag: present?.etag ?? ETAG_OF_NONE },
-  });
-}
-
-function whatChanged(
-  key: ServiceKey,
-  expected: string,
-  present: PolicyRevision | undefined,
-): string {
-  if (present === undefined) return `the policy of ${key} no longer exists`;
-  if (expected === ETAG_OF_NONE) return `${key} has a policy already, by ${present.changedBy}`;
-  return `the policy of ${key} was changed by ${present.changedBy} after it was read`;
+function sizeOf({ spec }: Revision): number {
+  return REVISION_BYTES + (spec?.length ?? 0);
 }

@@ -2,13 +2,15 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { balancingIn, policyChange, policyOf } from "../../../../../test/support/policy-changes.ts";
 import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
-import type { PolicyStore } from "../../../../ports/policy-store.ts";
-import { openPolicyFile, readPolicyFile } from "./file-store.ts";
+import { resourceKey } from "../../../../core/resources/resource.ts";
+import { KEEP_HISTORY_MS } from "../core/clearable.ts";
+import type { ResourceStore } from "../ports/resource-store.ts";
+import { openFileStore, readResourceFile } from "./file-store.ts";
 
 const key = serviceKey("default", "orders");
-const policy = { namespace: "default", service: "orders", balancing: "random" };
 
 let folder: string;
 let path: string;
@@ -18,9 +20,9 @@ beforeEach(() => {
   path = join(folder, "policies");
 });
 
-const open = (): PolicyStore => openPolicyFile(path, new FakeClock());
-const write = (store: PolicyStore, changeId: string): Promise<unknown> =>
-  store.write({ key, policy, expected: "", changedBy: "ann", changeId });
+const open = (): ResourceStore => openFileStore(path, new FakeClock());
+const write = (store: ResourceStore, changeId: string): Promise<unknown> =>
+  store.write(policyChange(key, "random", { changeId }));
 
 test.each([
   ["cut short", (bytes: Buffer) => bytes.subarray(0, -3)],
@@ -30,24 +32,24 @@ test.each([
 ])("a file that is %s is set aside, named, and not used", async (_, damage) => {
   await write(open(), "1");
   writeFileSync(path, damage(readFileSync(path)));
-  expect(() => readPolicyFile(path)).toThrow(/not a policy file/);
+  expect(() => readResourceFile(path)).toThrow(/not a policy file/);
   const store = open();
-  expect(store.list()).toEqual([]);
+  expect(store.history.list()).toEqual([]);
   expect(store.state.problem).toContain(`${path}.corrupt-1`);
   expect(existsSync(path)).toBe(false);
   await write(store, "2");
-  expect(readPolicyFile(path)).toEqual([policy]);
+  expect(readResourceFile(path)).toMatchObject([{ key: policyOf(key), changeId: "2" }]);
 });
 
 test("an etag from before the store was recreated does not match", async () => {
   const clock = new FakeClock();
-  const first = openPolicyFile(path, clock);
-  const { etag } = await first.write({ key, policy, expected: "", changedBy: "", changeId: "1" });
+  const first = openFileStore(path, clock);
+  const { etag } = await first.write(policyChange(key, "random"));
   rmSync(path);
   clock.advance(1);
-  const second = openPolicyFile(path, clock);
+  const second = openFileStore(path, clock);
   await write(second, "2");
-  const stale = { key, policy, expected: etag, changedBy: "", changeId: "3" };
+  const stale = policyChange(key, "random", { expected: etag });
   await expect(second.write(stale)).rejects.toMatchObject({ code: "ETAG_MISMATCH" });
 });
 
@@ -59,12 +61,27 @@ test("a change that could not be written has no effect and notifies no listener"
   const told: string[] = [];
   store.watch((changed) => told.push(changed));
   const other = serviceKey("default", "carts");
-  const change = { key: other, policy, expected: "", changedBy: "", changeId: "2" };
+  const change = policyChange(other, "random");
   await expect(store.write(change)).rejects.toMatchObject({ code: "STORAGE_FAILED" });
-  expect(store.get(other)).toBeUndefined();
+  expect(balancingIn(store, other)).toBeUndefined();
   expect(told).toEqual([]);
 });
 
 test("a file that is missing cannot be imported", () => {
-  expect(() => readPolicyFile(path)).toThrow(/does not exist/);
+  expect(() => readResourceFile(path)).toThrow(/does not exist/);
+});
+
+test("the file has version 2 only while it holds more than balancing policies", async () => {
+  const clock = new FakeClock();
+  const store = openFileStore(path, clock);
+  const version = () => readFileSync(path, "utf8").split(" ")[1];
+  const greeting = { key: resourceKey("Greeting", key) };
+  await write(store, "1");
+  expect(version()).toBe("1");
+  await store.write(policyChange(key, "hello", greeting));
+  await store.write(policyChange(key, undefined, greeting));
+  expect(version()).toBe("2");
+  clock.advance(KEEP_HISTORY_MS);
+  await write(store, "2");
+  expect(version()).toBe("1");
 });

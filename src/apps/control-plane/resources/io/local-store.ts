@@ -1,109 +1,120 @@
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
-import { etagOf, type PolicyRevision } from "../../../../core/policies/service-policy.ts";
+import type { ResourceKey } from "../../../../core/resources/resource.ts";
 import type { Clock } from "../../../../ports/clock.ts";
-import type {
-  PolicyChange,
-  PolicyStore,
-  PolicyStoreState,
-} from "../../../../ports/policy-store.ts";
-import { PolicyBook } from "../core/resource-history.ts";
+import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
+import { clearable } from "../core/clearable.ts";
+import { ResourceHistory } from "../core/resource-history.ts";
+import { etagMismatch, isExpected, numbered, type Revision } from "../core/revision.ts";
+import type { ResourceChange, ResourceStore, SavedResources } from "../ports/resource-store.ts";
 
-/** Queued writes. More of them mean that the disk does not respond. */
-const MAX_WAITING = 64;
+/** Queued writes: several whole requests. More of them mean that the disk does not respond. */
+const MAX_WAITING = 4_000;
 
-export interface LocalPolicyStoreOptions {
+export interface LocalStoreOptions {
   readonly clock: Clock;
-  readonly createdMs: number;
-  readonly book: PolicyBook;
+  readonly saved: SavedResources;
   readonly state: PolicyStoreState;
-  /** Stores all revisions durably. The newest one takes effect only afterwards. */
-  persist(revisions: readonly PolicyRevision[]): Promise<void>;
+  /** Stores all revisions durably. New ones take effect only afterwards. */
+  persist(content: () => SavedResources): Promise<void>;
 }
 
-/** Policies of a single server. Reads come from memory, and writes run one after the other. */
-export class LocalPolicyStore implements PolicyStore {
-  readonly #options: LocalPolicyStoreOptions;
-  readonly #book: PolicyBook;
-  readonly #listeners = new Set<(key: ServiceKey) => void>();
+interface Write extends PromiseWithResolvers<Revision> {
+  readonly change: ResourceChange;
+}
+
+/** Resources of a single server. Writes that wait for the disk together are stored together. */
+export class LocalStore implements ResourceStore {
+  readonly state: PolicyStoreState;
+  readonly history: ResourceHistory;
+  readonly #identity: number;
+  readonly #clock: Clock;
+  readonly #persist: LocalStoreOptions["persist"];
+  readonly #listeners = new Set<(key: ResourceKey) => void>();
+  #waiting: Write[] = [];
   /** Never rejects. */
-  #writing: Promise<unknown> = Promise.resolve();
-  #waiting = 0;
+  #writing: Promise<void> | undefined;
   #isClosed = false;
 
-  constructor(options: LocalPolicyStoreOptions) {
-    this.#options = options;
-    this.#book = options.book;
+  constructor({ clock, saved, state, persist }: LocalStoreOptions) {
+    this.state = state;
+    this.history = new ResourceHistory(saved.revisions);
+    this.#identity = saved.identity;
+    this.#clock = clock;
+    this.#persist = persist;
   }
 
-  get state(): PolicyStoreState {
-    return this.#options.state;
-  }
-
-  list(): readonly PolicyRevision[] {
-    return this.#book.list();
-  }
-
-  get(key: ServiceKey): PolicyRevision | undefined {
-    return this.#book.get(key);
-  }
-
-  async history(key: ServiceKey): Promise<readonly PolicyRevision[]> {
-    return this.#book.history(key);
-  }
-
-  watch(listener: (key: ServiceKey) => void): () => void {
+  watch(listener: (key: ResourceKey) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  async write(change: PolicyChange): Promise<PolicyRevision> {
+  async write(change: ResourceChange): Promise<Revision> {
     if (this.#isClosed) throw new MeshError("DRAINING", "this server is shutting down; try again");
-    if (this.#waiting >= MAX_WAITING) {
-      const message = `${MAX_WAITING} policy changes are waiting for the disk; try again`;
+    if (this.#waiting.length >= MAX_WAITING) {
+      const message = `${MAX_WAITING} changes are waiting for the disk; try again`;
       throw new MeshError("STORAGE_FAILED", message, { retryAfterMs: 1_000 });
     }
-    this.#waiting++;
-    const written = this.#writing.then(() => this.#write(change));
-    this.#writing = written.catch(() => undefined);
-    return written.finally(() => this.#waiting--);
-  }
-
-  async #write({ key, policy, expected, ...by }: PolicyChange): Promise<PolicyRevision> {
-    const newest = this.#book.newest(key);
-    if (newest?.changeId === by.changeId) return newest;
-    this.#book.admit(key, expected);
-    const { clock, createdMs, persist } = this.#options;
-    const number = this.#book.lastRevision + 1;
-    const revision: PolicyRevision = {
-      key,
-      policy,
-      revision: number,
-      changedAtMs: clock.wallMs(),
-      changedBy: by.changedBy,
-      changeId: by.changeId,
-      etag: etagOf(createdMs, number),
-    };
-    await persist([...this.#book.revisions(), revision]);
-    this.#book.record(revision);
-    for (const listener of [...this.#listeners]) listener(key);
-    return revision;
+    const write = { change, ...Promise.withResolvers<Revision>() };
+    this.#waiting.push(write);
+    this.#writing ??= Promise.resolve().then(async () => {
+      while (this.#waiting.length > 0) await this.#commit(this.#nextBatch());
+      this.#writing = undefined;
+    });
+    return write.promise;
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#writing;
   }
+
+  /** At most one write of each resource, because the next one is judged by its result. */
+  #nextBatch(): Map<ResourceKey, Write> {
+    const batch = new Map<ResourceKey, Write>();
+    for (const write of this.#waiting.splice(0)) {
+      const { key, expected, changeId } = write.change;
+      const newest = this.history.newest(key);
+      const present = this.history.get(key);
+      if (batch.has(key)) this.#waiting.push(write);
+      else if (newest?.changeId === changeId) write.resolve(newest);
+      else if (isExpected(expected, present)) batch.set(key, write);
+      else write.reject(etagMismatch(key, expected, present));
+    }
+    return batch;
+  }
+
+  async #commit(batch: ReadonlyMap<ResourceKey, Write>): Promise<void> {
+    if (batch.size === 0) return;
+    const { history } = this;
+    const changedAtMs = this.#clock.wallMs();
+    const revisions = [...batch.values()].map(({ change: { expected: _, ...change } }, i) =>
+      numbered({ ...change, changedAtMs }, history.lastRevision + 1 + i, this.#identity),
+    );
+    for (const { key } of clearable(history.latest(), changedAtMs)) history.forget(key);
+    try {
+      await this.#persist(() => ({
+        identity: this.#identity,
+        revisions: [...history.revisions(), ...revisions],
+      }));
+    } catch (error) {
+      for (const { reject } of batch.values()) reject(error);
+      return;
+    }
+    for (const revision of revisions) {
+      history.record(revision);
+      for (const listener of this.#listeners) listener(revision.key);
+      batch.get(revision.key)?.resolve(revision);
+    }
+  }
 }
 
-/** Policies of a server without a state directory; they are lost when the process ends. */
-export function memoryPolicyStore(clock: Clock): PolicyStore {
+/** Resources of a server without a state directory; they are lost when the process ends. */
+export function memoryStore(clock: Clock): ResourceStore {
   const note =
     "the server keeps no state: this is lost at its next start; give it a --state-dir to keep it";
-  return new LocalPolicyStore({
+  return new LocalStore({
     clock,
-    createdMs: clock.wallMs(),
-    book: new PolicyBook(),
+    saved: { identity: clock.wallMs(), revisions: [] },
     state: { kind: "memory", where: "", isWritable: true, problem: "", note },
     persist: async () => undefined,
   });

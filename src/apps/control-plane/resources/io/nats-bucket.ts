@@ -7,35 +7,42 @@ import {
   type KvEntry,
   KvWatchInclude,
   type NatsConnection,
-  NatsError,
-  StorageType,
   type StreamInfo,
 } from "nats";
 import { LaterFormatError } from "../../../../core/model/later-format.ts";
-import { type ServiceKey, splitServiceKey } from "../../../../core/model/names.ts";
+import { isName } from "../../../../core/model/names.ts";
 import type { Random } from "../../../../core/model/random.ts";
-import { MAX_REVISIONS, type PolicyRevision } from "../../../../core/policies/service-policy.ts";
+import {
+  isKindName,
+  keyOfName,
+  MAX_TOTAL_BYTES,
+  type ResourceKey,
+  splitResourceKey,
+} from "../../../../core/resources/resource.ts";
+import { ensureBucket, ifFresh, streamOf } from "../../../../io/nats/kv-bucket.ts";
 import { TimedOutError } from "../../../../io/nats/within-time.ts";
 import type { Clock } from "../../../../ports/clock.ts";
+import type { Found } from "../core/forks.ts";
+import {
+  MAX_REVISIONS,
+  type NewRevision,
+  numbered,
+  POLICY_KIND,
+  type Revision,
+} from "../core/revision.ts";
 import { revisionFromJson, revisionToJson } from "./stored-json.ts";
 
 /** A quorum answers within milliseconds. The election of a leader takes a second or two; a retry then succeeds. */
 const ANSWER_WITHIN_MS = 1_500;
 
-/** "wrong last sequence". Source: nats-server, server/errors.json. */
-const WRONG_LAST_SEQUENCE = 10071;
-
-/** Keys of services have two parts. */
+/** Keys of resources have two parts or three. */
 const REHEARSAL_KEY = "rehearsal";
-
-/** "stream name already in use with a different configuration": another replica created it a moment ago. */
-const NAME_IN_USE = 10058;
 
 /**
  * A stream's identity is in its description. Its creation time cannot serve as one: when several replicas
  * create it at once, NATS servers may store different times, and a new leader reports its own.
  */
-const DESCRIPTION = /^Weir policies (\d{1,16})$/;
+const DESCRIPTION = /^Weir policies (\d{1,16})( repaired)?$/;
 
 export interface BucketOptions {
   readonly bucket: string;
@@ -46,200 +53,182 @@ export interface BucketOptions {
 }
 
 /** Identity and progress of the stream behind a bucket. */
-export interface BucketState {
-  /** The stream's identity, derived from its creation time. Its unit depends on how the stream was created. */
-  readonly createdMs: number;
-  readonly lastRevision: number;
-  readonly isEmpty: boolean;
+export interface BucketState extends Omit<Found, "history"> {
+  readonly messageCount: number;
   /** Copies as configured, and those that the stream's leader reports as up to date. */
   readonly copies: { readonly wanted: number; readonly current: number };
 }
 
-export type NewRevision = Omit<PolicyRevision, "revision" | "etag">;
+/** One entry of the stream. `content` is `undefined` when it is no resource, or cannot be read. */
+export interface BucketEntry {
+  readonly revision: number;
+  readonly content: Revision | undefined;
+  readonly isLast: boolean;
+}
 
-/** Policies in a JetStream key-value bucket, over one connection. Its promises reject once that is closed. */
-export class PolicyBucket {
+/** Resources in a JetStream key-value bucket, over one connection. Its promises reject once that is closed. */
+export class NatsBucket {
+  readonly #options: BucketOptions;
   readonly #jetStream: JetStreamClient;
   readonly #kv: KV;
   readonly #manager: JetStreamManager;
-  readonly #bucket: string;
-  readonly #laterFormats = new Map<string, string>();
-  readonly createdMs: number;
+  readonly #unreadable = new Map<string, string>();
+  /** As of the last `state`. */
+  #identity = 0;
 
   private constructor(
-    bucket: string,
+    options: BucketOptions,
     jetStream: JetStreamClient,
-    { kv, manager }: { readonly kv: KV; readonly manager: JetStreamManager },
-    createdMs: number,
+    kv: KV,
+    manager: JetStreamManager,
   ) {
-    this.#bucket = bucket;
+    this.#options = options;
     this.#jetStream = jetStream;
     this.#kv = kv;
     this.#manager = manager;
-    this.createdMs = createdMs;
+  }
+
+  static async open(connection: NatsConnection, options: BucketOptions): Promise<NatsBucket> {
+    const jetStream = connection.jetstream({ timeout: ANSWER_WITHIN_MS });
+    const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS });
+    const kv = await jetStream.views.kv(options.bucket, { bindOnly: true, allow_direct: false });
+    return new NatsBucket(options, jetStream, kv, manager);
   }
 
   /** Creates the bucket when it does not exist. */
-  static async open(connection: NatsConnection, options: BucketOptions): Promise<PolicyBucket> {
-    const jetStream = connection.jetstream({ timeout: ANSWER_WITHIN_MS });
-    const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS });
-    const kv = await bucketOf(jetStream, options);
-    const info = await manager.streams.info(streamOf(options.bucket));
-    return new PolicyBucket(options.bucket, jetStream, { kv, manager }, identityOf(info));
-  }
-
   async state(): Promise<BucketState> {
-    const info = await this.#manager.streams.info(streamOf(this.#bucket));
-    const { state, config, cluster } = info;
+    const { state, config, cluster, created } = await this.#ensure();
     // Without a leader, a restarted server reports its own copy, which may be old.
     if (cluster !== undefined && !cluster.leader) throw new TimedOutError("there is no leader");
-    const { last_seq: lastRevision, messages } = state;
     const followers = cluster?.replicas?.filter(({ current, offline }) => current && !offline);
+    const [, identity, repaired] = DESCRIPTION.exec(config.description ?? "") ?? [];
+    // A stream that was created by hand has no identity in its description, so its creation time has to do.
+    this.#identity = identity === undefined ? Date.parse(created) : Number(identity);
     return {
-      createdMs: identityOf(info),
-      lastRevision,
-      isEmpty: messages === 0,
+      identity: this.#identity,
+      isRepaired: repaired !== undefined,
+      lastRevision: state.last_seq,
+      messageCount: state.messages,
       // A server without a cluster is its own leader.
       copies: { wanted: config.num_replicas, current: (followers?.length ?? 0) + 1 },
     };
   }
 
-  /** The latest revision of a service's policy. @throws LaterFormatError */
-  async newest(key: ServiceKey): Promise<PolicyRevision | undefined> {
-    return (await this.head(key)).newest;
+  /** Gives the stream an identity above `former`, which replicas take without a comparison. */
+  async markRepaired(former: number): Promise<void> {
+    const identity = Math.max(this.#newIdentity(), this.#identity + 1, former + 1);
+    const description = `Weir policies ${identity} repaired`;
+    await this.#manager.streams.update(streamOf(this.#options.bucket), { description });
   }
 
-  /** The same, and the `previous` of the next write, which may be the marker of `nats kv purge`. */
-  async head(key: ServiceKey): Promise<{ newest: PolicyRevision | undefined; previous: number }> {
+  /** The latest revision of a resource, and the `previous` of its next write. @throws LaterFormatError */
+  async head(key: ResourceKey): Promise<{ newest: Revision | undefined; previous: number }> {
     const entry = await this.#kv.get(entryKey(key));
     if (entry === null) return { newest: undefined, previous: 0 };
-    if (entry.operation !== "PUT") return { newest: undefined, previous: entry.revision };
     const newest = this.#decode(entry);
     if (newest instanceof LaterFormatError) throw newest;
-    return { newest, previous: newest?.revision ?? 0 };
+    return { newest: newest instanceof Error ? undefined : newest, previous: entry.revision };
   }
 
   /** Why the latest value of a key, as `follow` saw it, is not in force; `""` when all can be read. */
-  get laterFormat(): string {
-    const [first = ""] = this.#laterFormats.values();
+  get unreadable(): string {
+    const [first = ""] = this.#unreadable.values();
     return first;
   }
 
-  /** @returns the new revision's number; `undefined` when `previous` is not the latest any more. */
-  async put(revision: NewRevision, previous: number): Promise<number | undefined> {
-    const value = Buffer.from(revisionToJson(revision));
-    return ifFresh(this.#kv.put(entryKey(revision.key), value, { previousSeq: previous }));
-  }
-
   /**
-   * Like `put`, but also deletes all older revisions of that service, atomically.
-   *
-   * @returns the new revision's number; `undefined` when `previous` is not the latest any more.
+   * @param isAlone also deletes all older revisions of the resource, atomically.
+   * @returns `undefined` when `previous` is not the latest revision any more.
    */
-  async putAlone(revision: NewRevision, previous: number): Promise<number | undefined> {
-    return ifFresh(this.#storeAlone(entryKey(revision.key), revision, previous));
+  async put(change: NewRevision, previous: number, isAlone = false): Promise<Revision | undefined> {
+    const revision = await ifFresh(this.#publish(entryKey(change.key), change, isAlone, previous));
+    return revision === undefined ? undefined : numbered(change, revision, this.#identity);
   }
 
-  /**
-   * Stores a revision where it counts for no service, instead of the last one there: shows whether NATS
-   * would accept it now. Rejects if not.
-   */
-  async rehearse(revision: NewRevision): Promise<void> {
-    await this.#storeAlone(REHEARSAL_KEY, revision);
+  /** Stores a revision where it counts for no resource: shows whether NATS would accept it now. Rejects if not. */
+  async rehearse(change: NewRevision): Promise<void> {
+    await this.#publish(REHEARSAL_KEY, change, true);
   }
 
-  async #storeAlone(key: string, revision: NewRevision, previous?: number): Promise<number> {
+  /** Reports all stored entries, then each new one, in order. @returns a function that ends the watch. */
+  async follow(listener: (entry: BucketEntry) => void): Promise<() => void> {
+    const entries = await this.#kv.watch({ include: KvWatchInclude.AllHistory });
+    this.#unreadable.clear();
+    const read = async (): Promise<void> => {
+      for await (const entry of entries) {
+        const content = this.#decode(entry);
+        if (content instanceof Error) this.#unreadable.set(entry.key, content.message);
+        else this.#unreadable.delete(entry.key);
+        const position = { revision: entry.revision, isLast: entry.delta === 0 };
+        listener({ ...position, content: content instanceof Error ? undefined : content });
+      }
+    };
+    // NatsStore notices a broken watch by comparing the last revision with `state`.
+    read().catch(() => undefined);
+    return () => entries.stop();
+  }
+
+  #ensure(): Promise<StreamInfo> {
+    return ensureBucket(this.#manager, {
+      ...this.#options,
+      history: MAX_REVISIONS,
+      maxBytes: 2 * MAX_TOTAL_BYTES,
+      more: { description: `Weir policies ${this.#newIdentity()}` },
+    });
+  }
+
+  #newIdentity(): number {
+    const { clock, random } = this.#options;
+    return Math.floor(clock.wallMs()) * 1_000 + Math.floor(random() * 1_000);
+  }
+
+  async #publish(
+    key: string,
+    change: NewRevision,
+    isAlone: boolean,
+    previous?: number,
+  ): Promise<number> {
     const rollUp = headers();
-    rollUp.set(JsHeaders.RollupHdr, JsHeaders.RollupValueSubject);
-    const value = Buffer.from(revisionToJson(revision));
-    const { seq } = await this.#jetStream.publish(`$KV.${this.#bucket}.${key}`, value, {
+    if (isAlone) rollUp.set(JsHeaders.RollupHdr, JsHeaders.RollupValueSubject);
+    const value = Buffer.from(revisionToJson(change));
+    const { seq } = await this.#jetStream.publish(`$KV.${this.#options.bucket}.${key}`, value, {
       headers: rollUp,
       ...(previous !== undefined && { expect: { lastSubjectSequence: previous } }),
     });
     return seq;
   }
 
-  /**
-   * Reports all stored revisions, then each new one, in order.
-   *
-   * @param listener receives each revision's number and content; `undefined` for an entry that cannot be read.
-   * @returns a function that ends the watch.
-   */
-  async follow(
-    listener: (revision: number, content: PolicyRevision | undefined) => void,
-  ): Promise<() => void> {
-    const entries = await this.#kv.watch({ include: KvWatchInclude.AllHistory });
-    const read = async (): Promise<void> => {
-      for await (const entry of entries) {
-        const content = this.#decode(entry);
-        const isLater = content instanceof LaterFormatError;
-        if (isLater) this.#laterFormats.set(entry.key, content.message);
-        else this.#laterFormats.delete(entry.key);
-        listener(entry.revision, isLater ? undefined : content);
-      }
-    };
-    // PolicyKv notices a broken watch by comparing the last revision with `state`.
-    read().catch(() => undefined);
-    return () => entries.stop();
-  }
-
-  #decode(entry: KvEntry): PolicyRevision | LaterFormatError | undefined {
-    const where = `the key ${entry.key} in the NATS bucket ${this.#bucket}`;
-    try {
-      const revision = revisionFromJson(entry.string(), where, entry.revision, this.createdMs);
-      return entryKey(revision.key) === entry.key ? revision : undefined;
-    } catch (error) {
-      return error instanceof LaterFormatError ? error : undefined;
+  #decode(entry: KvEntry): Revision | Error | undefined {
+    const key = resourceKeyOf(entry.key);
+    if (key === undefined) return undefined;
+    // `nats kv del` and `purge` delete the resource: a replica that starts later would not find it either.
+    if (entry.operation !== "PUT") {
+      const by = { changedBy: "NATS", changeId: `nats-${entry.revision}` };
+      const deletion = { key, spec: undefined, changedAtMs: entry.created.getTime(), ...by };
+      return numbered(deletion, entry.revision, this.#identity);
     }
+    const where = `the key ${entry.key} in the NATS bucket ${this.#options.bucket}`;
+    try {
+      const change = revisionFromJson(entry.string(), where);
+      if (change.key === key) return numbered(change, entry.revision, this.#identity);
+    } catch (error) {
+      if (error instanceof LaterFormatError) return error;
+    }
+    return new Error(
+      `${where} holds a value that Weir did not write; apply the resource again, or remove the key with \`nats kv del\``,
+    );
   }
 }
 
-/** Opens the bucket, or creates it. Of several replicas that create it at once, one succeeds. */
-async function bucketOf(jetStream: JetStreamClient, options: BucketOptions): Promise<KV> {
-  const { bucket, replicas, clock, random } = options;
-  const identity = Math.floor(clock.wallMs()) * 1_000 + Math.floor(random() * 1_000);
-  const open = (): Promise<KV> =>
-    jetStream.views.kv(bucket, {
-      history: MAX_REVISIONS,
-      replicas,
-      storage: StorageType.File,
-      // Reads go to the leader, so they see what another replica has just written.
-      allow_direct: false,
-      timeout: ANSWER_WITHIN_MS,
-      description: `Weir policies ${identity}`,
-    });
-  try {
-    return await open();
-  } catch (error) {
-    if (error instanceof NatsError && error.api_error?.err_code === NAME_IN_USE) return open();
-    throw error;
-  }
+/** Names contain no dot, so the key is unambiguous. Policies keep the keys of release 0.1. */
+function entryKey(key: ResourceKey): string {
+  const { kind, namespace, name } = splitResourceKey(key);
+  return kind === POLICY_KIND ? `${namespace}.${name}` : `${namespace}.${name}.${kind}`;
 }
 
-/** A stream that was created by hand has no identity in its description, so its creation time has to do. */
-function identityOf({ config, created }: Pick<StreamInfo, "config" | "created">): number {
-  const [, identity] = DESCRIPTION.exec(config.description ?? "") ?? [];
-  return identity === undefined ? Date.parse(created) : Number(identity);
-}
-
-/** The stream's name, by the convention of NATS clients. */
-function streamOf(bucket: string): string {
-  return `KV_${bucket}`;
-}
-
-/** `undefined` when the write was refused because of a newer revision. */
-async function ifFresh(written: Promise<number>): Promise<number | undefined> {
-  try {
-    return await written;
-  } catch (error) {
-    const isStale = error instanceof NatsError && error.api_error?.err_code === WRONG_LAST_SEQUENCE;
-    if (isStale) return undefined;
-    throw error;
-  }
-}
-
-/** Names contain no dot, so the key is unambiguous. */
-function entryKey(key: ServiceKey): string {
-  const { namespace, service } = splitServiceKey(key);
-  return `${namespace}.${service}`;
+function resourceKeyOf(text: string): ResourceKey | undefined {
+  const [namespace = "", name = "", kind = POLICY_KIND] = text.split(".");
+  const key = keyOfName({ kind, namespace, name });
+  const isValid = isName(namespace) && isName(name) && isKindName(kind);
+  return isValid && entryKey(key) === text ? key : undefined;
 }

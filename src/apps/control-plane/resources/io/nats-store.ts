@@ -1,98 +1,63 @@
 import type { NatsConnection } from "nats";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { ServiceKey } from "../../../../core/model/names.ts";
-import { etagOf, type PolicyRevision } from "../../../../core/policies/service-policy.ts";
+import type { ResourceKey } from "../../../../core/resources/resource.ts";
+import type { SharedBucket } from "../../../../io/cluster-bus.ts";
 import {
   onForbidden,
   type PolicyTrouble,
   policyTrouble,
   withoutConnection,
 } from "../../../../io/nats/jetstream-trouble.ts";
-import { dialNats, type NatsDialOptions } from "../../../../io/nats/nats-dial.ts";
+import { dialNats } from "../../../../io/nats/nats-dial.ts";
 import { NatsLink } from "../../../../io/nats/nats-link.ts";
 import { parseServers } from "../../../../io/nats/nats-settings.ts";
-import { policyClearing } from "../../../../io/nats/policy-kv-clearing.ts";
-import { withinTime } from "../../../../io/nats/within-time.ts";
 import type { BusProblem } from "../../../../ports/bus.ts";
-import type { LastGoodPolicies } from "../../../../ports/last-good-policies.ts";
-import type { Log } from "../../../../ports/log.ts";
-import type {
-  PolicyChange,
-  PolicyCopies,
-  PolicyStore,
-  PolicyStoreState,
-} from "../../../../ports/policy-store.ts";
-import { etagMismatch, PolicyBook } from "../core/resource-history.ts";
-import { type BucketState, type NewRevision, PolicyBucket } from "./nats-bucket.ts";
-import { policyKvState, replacedAlarm } from "./nats-state.ts";
+import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
+import { repairs } from "../core/forks.ts";
+import type { ResourceHistory } from "../core/resource-history.ts";
+import { etagMismatch, isExpected, type NewRevision, type Revision } from "../core/revision.ts";
+import type { ResourceChange, ResourceStore, SharedStore } from "../ports/resource-store.ts";
+import { NatsBucket } from "./nats-bucket.ts";
+import { type FollowerOptions, NatsFollower } from "./nats-follower.ts";
 
-/** How often the watch is compared with the stream, because watches can break silently. */
+/** How often this replica's copy is compared with the stream. */
 const VERIFY_INTERVAL_MS = 15_000;
-
-/** Limit for opening the stream and reading all of it, a few hundred kilobytes. */
-const OPEN_LIMIT_MS = 10_000;
 
 /** Attempts for one write, within the five seconds that the command line waits. */
 const MAX_ATTEMPTS = 3;
 
-const CHANGED_MEANWHILE = "each time, another change of the policy came first";
+/** Writes under way at once. More would only queue in NATS, and run into their timeout there. */
+const MAX_WRITING = 16;
 
-export interface PolicyKvOptions extends NatsDialOptions {
-  /** Each Weir cluster on the same NATS has its own. */
-  readonly bucket: string;
-  /** NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
-  readonly replicas: 1 | 3;
-  readonly lastGood: LastGoodPolicies;
-  readonly log: Log;
-  /** Why the leader's lease cannot be written, if policies cannot be either: replicas write it all the time. */
-  readonly leaseTrouble?: () => PolicyTrouble | undefined;
+export interface NatsStoreOptions extends SharedBucket, FollowerOptions {
   readonly verifyIntervalMs?: number;
 }
 
-/**
- * Policies of a cluster in JetStream. Reads come from memory, which is filled from the last good copy until
- * NATS answers. Writes need NATS' quorum and fail without it. A stream that was recreated, or that is
- * behind this replica, is not trusted: the known policies stay in force, and writes are refused.
- */
-export class PolicyKv implements PolicyStore {
-  readonly #options: PolicyKvOptions;
+/** Resources of a cluster in JetStream. Reads come from memory. Writes need NATS' quorum and fail without it. */
+export class NatsStore implements ResourceStore, SharedStore {
+  readonly shared: SharedStore = this;
+  readonly #options: NatsStoreOptions;
   readonly #link: NatsLink;
-  readonly #book = new PolicyBook();
-  readonly clearing = policyClearing({
-    book: this.#book,
-    verified: () => this.#verified(),
-    learned: (revision) => this.#learn(revision),
-  });
-  readonly #listeners = new Set<(key: ServiceKey) => void>();
-  /** Identity of the stream that `#book` came from; 0 before the first one. */
-  #createdMs = 0;
-  /** The latest revision that the watch reported. */
-  #seenRevision = 0;
-  /** The stream's latest revision at the last check, which the watch must have reported by the next one. */
-  #dueRevision = 0;
-  /** While the whole stream is read, the last good copy is written once, at the end. */
-  #isCatchingUp = false;
-  #bucket: PolicyBucket | undefined;
-  #stopFollowing: () => void = () => undefined;
+  readonly #copy: NatsFollower;
+  /** The last write of each lane; none rejects. */
+  readonly #lanes: Promise<unknown>[] = [];
+  #writeCount = 0;
+  #bucket: NatsBucket | undefined;
   #cancelVerify: () => void = () => undefined;
-  /** Never rejects. */
-  #saving: Promise<void> = Promise.resolve();
-  #alarm = "";
-  /** Why policies cannot be changed now, apart from the alarm. */
+  /** Why resources cannot be changed now, apart from the alarm. */
   #trouble: PolicyTrouble | undefined = withoutConnection({ message: "NATS has not answered yet" });
   /** Why the last connection could not be used, until `problem` reports its end. */
   #unusable: PolicyTrouble | undefined;
   /** The last change, if NATS did not store it: the stream can be read then, and nothing else seems wrong. */
-  #refused: { readonly decided: NewRevision; readonly trouble: PolicyTrouble } | undefined;
-  #copies: PolicyCopies | undefined;
+  #refused: { readonly change: NewRevision; readonly trouble: PolicyTrouble } | undefined;
+  /** The last write that failed: those that waited behind it do not each wait for their own timeouts. */
+  #failure: MeshError | undefined;
 
   /** Connects in the background. @throws MeshError INVALID_ARGUMENT */
-  constructor(options: PolicyKvOptions) {
+  constructor(options: NatsStoreOptions) {
     this.#options = options;
     const servers = parseServers(options);
-    const saved = options.lastGood.load();
-    for (const revision of saved?.revisions ?? []) this.#book.record(revision);
-    this.#createdMs = saved?.createdMs ?? 0;
+    this.#copy = new NatsFollower(options);
     this.#link = new NatsLink({
       servers,
       dial: (server) => dialNats(server, options),
@@ -110,32 +75,82 @@ export class PolicyKv implements PolicyStore {
     this.#link.start();
   }
 
+  get history(): ResourceHistory {
+    return this.#copy.history;
+  }
+
   get state(): PolicyStoreState {
-    const { bucket, leaseTrouble } = this.#options;
+    const { bucket, leaseTrouble, servers } = this.#options;
+    const { alarm, found } = this.#copy;
+    const copies = found && { copies: { ...found.copies, serverCount: servers.length } };
+    const base = { kind: "nats", where: bucket, note: "", isWritable: false, ...copies } as const;
+    if (alarm !== "") return { ...base, problem: alarm, problemKind: "replaced" };
     const trouble = this.#trouble ?? this.#refused?.trouble ?? leaseTrouble?.();
-    const laterFormat = this.#bucket?.laterFormat ?? "";
-    const copies = this.#copies;
-    return policyKvState({ bucket, alarm: this.#alarm, trouble, laterFormat, copies });
+    if (trouble !== undefined) {
+      const problem = `policies cannot be changed now: ${trouble.message}`;
+      return { ...base, problem, problemKind: trouble.kind };
+    }
+    const problem = this.#bucket?.unreadable ?? "";
+    return { ...base, isWritable: true, problem, ...(problem !== "" && { problemKind: "other" }) };
   }
 
-  list(): readonly PolicyRevision[] {
-    return this.#book.list();
+  watch(listener: (key: ResourceKey) => void): () => void {
+    this.#copy.listeners.add(listener);
+    return () => this.#copy.listeners.delete(listener);
   }
 
-  get(key: ServiceKey): PolicyRevision | undefined {
-    return this.#book.get(key);
+  write(change: ResourceChange): Promise<Revision> {
+    const lane = this.#writeCount++ % MAX_WRITING;
+    const failure = this.#failure;
+    const written = (this.#lanes[lane] ?? Promise.resolve()).then(() =>
+      this.#failure === failure ? this.#write(change) : Promise.reject(this.#failure),
+    );
+    this.#lanes[lane] = written.catch(() => undefined);
+    return written;
   }
 
-  async history(key: ServiceKey): Promise<readonly PolicyRevision[]> {
-    return this.#book.history(key);
+  async clear({ etag: _, revision, ...over }: Revision, term: number): Promise<boolean> {
+    const bucket = await this.#verified();
+    // A revision from a later leader arrived, so this replica does not lead any more.
+    if (term < this.history.highestTerm) return false;
+    const stored = await bucket.put({ ...over, changeId: "", clearedInTerm: term }, revision, true);
+    if (stored !== undefined) this.#copy.learn(stored);
+    return stored !== undefined;
   }
 
-  watch(listener: (key: ServiceKey) => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+  markSuspect(): void {
+    this.#copy.isSuspect = true;
   }
 
-  async write(change: PolicyChange): Promise<PolicyRevision> {
+  async repair(): Promise<number> {
+    const bucket = this.#bucket;
+    if (bucket === undefined) throw this.#unwritable();
+    try {
+      this.markSuspect();
+      await this.#copy.check(bucket);
+      const { untrusted, history, identity } = this.#copy;
+      const changes = untrusted === undefined ? [] : repairs(history, untrusted);
+      for (const change of changes) {
+        const stored = await bucket.put(change, (await bucket.head(change.key)).previous);
+        if (stored === undefined) throw new Error("another change came between");
+      }
+      await bucket.markRepaired(identity);
+      this.markSuspect();
+      await this.#copy.check(bucket);
+      return changes.length;
+    } catch (cause) {
+      const message = `the repair did not finish: ${policyTrouble(cause).message}; run it again`;
+      throw new MeshError("STORAGE_FAILED", message, { cause });
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#lose(withoutConnection({ message: "this server is shutting down" }));
+    await this.#link.close();
+    await this.#copy.saving;
+  }
+
+  async #write(change: ResourceChange): Promise<Revision> {
     let cause: unknown;
     for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
       try {
@@ -146,89 +161,75 @@ export class PolicyKv implements PolicyStore {
         cause = error;
       }
     }
-    const why = cause === undefined ? CHANGED_MEANWHILE : policyTrouble(cause).message;
-    throw new MeshError(
-      "STORAGE_FAILED",
-      `NATS did not confirm the change: ${why}. Read the policy before you try again`,
-      { cause, retryAfterMs: 1_000 },
-    );
+    const why =
+      cause === undefined ? "each time, another change came first" : policyTrouble(cause).message;
+    const message = `NATS did not confirm the change: ${why}. Read the resource before you try again`;
+    const failure = new MeshError("STORAGE_FAILED", message, { cause, retryAfterMs: 1_000 });
+    if (cause !== undefined) this.#failure = failure;
+    throw failure;
   }
 
-  async close(): Promise<void> {
-    this.#lose(withoutConnection({ message: "this server is shutting down" }));
-    await this.#link.close();
-    await this.#saving;
-  }
-
-  /** @returns `undefined` when another write came first and the caller did not name an expected revision. */
-  async #attempt(change: PolicyChange): Promise<PolicyRevision | undefined> {
-    const { key, policy, expected, changedBy, changeId } = change;
+  /** @returns `undefined` when another write came first. */
+  async #attempt({ expected, ...decided }: ResourceChange): Promise<Revision | undefined> {
+    const { key, changeId } = decided;
     const bucket = await this.#verified();
     const { newest, previous } = await bucket.head(key);
-    if (newest !== undefined) this.#learn(newest);
+    if (newest !== undefined) this.#copy.learn(newest);
     // Written by an attempt whose answer was lost, or by the caller's own retry.
     if (newest?.changeId === changeId) return newest;
-    this.#book.admit(key, expected);
-    const changedAtMs = this.#options.clock.wallMs();
-    const decided = { key, policy, changedAtMs, changedBy, changeId };
-    const revision = await this.#put(bucket, decided, previous);
-    if (revision === undefined) {
-      if (expected === "") return undefined;
-      const present = await bucket.newest(key);
-      if (present?.changeId === changeId) return present;
-      throw etagMismatch(key, expected, present?.policy === undefined ? undefined : present);
-    }
-    const stored = { ...decided, revision, etag: etagOf(bucket.createdMs, revision) };
-    this.#learn(stored);
-    return stored;
-  }
-
-  async #put(
-    bucket: PolicyBucket,
-    decided: NewRevision,
-    previous: number,
-  ): Promise<number | undefined> {
+    const present = this.history.get(key);
+    if (!isExpected(expected, present)) throw etagMismatch(key, expected, present);
+    const change = { ...decided, changedAtMs: this.#options.clock.wallMs() };
     try {
-      const revision = await bucket.put(decided, previous);
+      const stored = await bucket.put(change, previous);
       this.#refused = undefined;
-      return revision;
+      if (stored !== undefined) this.#copy.learn(stored);
+      return stored;
     } catch (error) {
-      if (this.#bucket === bucket) this.#refused = { decided, trouble: policyTrouble(error) };
+      if (this.#bucket === bucket) this.#refused = { change, trouble: policyTrouble(error) };
       throw error;
     }
   }
 
   /** Finds out whether NATS would accept by now what it refused. */
-  async #rehearse(bucket: PolicyBucket): Promise<void> {
+  async #rehearse(bucket: NatsBucket): Promise<void> {
     const refused = this.#refused;
-    if (refused === undefined || this.#alarm !== "") return;
-    const trouble = await bucket.rehearse(refused.decided).then(() => undefined, policyTrouble);
-    if (this.#refused !== refused) return;
-    this.#refused = trouble && { ...refused, trouble };
+    if (refused === undefined || this.#copy.alarm !== "") return;
+    const trouble = await bucket.rehearse(refused.change).then(() => undefined, policyTrouble);
+    if (this.#refused === refused) this.#refused = trouble && { ...refused, trouble };
   }
 
   /** The bucket, after a new comparison with the stream. @throws MeshError STORAGE_FAILED */
-  async #verified(): Promise<PolicyBucket> {
-    await this.#verify(this.#writable());
-    return this.#writable();
-  }
-
-  /** @throws MeshError STORAGE_FAILED with the reason why policies cannot be changed */
-  #writable(): PolicyBucket {
+  async #verified(): Promise<NatsBucket> {
     const bucket = this.#bucket;
-    if (bucket !== undefined && this.#alarm === "") return bucket;
-    throw new MeshError("STORAGE_FAILED", this.state.problem, { retryAfterMs: 2_000 });
+    if (bucket !== undefined) await this.#verify(bucket);
+    if (bucket === undefined || this.#copy.alarm !== "") throw this.#unwritable();
+    return bucket;
   }
 
-  /** Rejects when this connection cannot be used for policies. */
+  #unwritable(): MeshError {
+    return new MeshError("STORAGE_FAILED", this.state.problem, { retryAfterMs: 2_000 });
+  }
+
+  async #verify(bucket: NatsBucket): Promise<void> {
+    await this.#copy.check(bucket);
+    if (this.#bucket === bucket) this.#trouble = undefined;
+  }
+
+  /** Rejects when this connection cannot be used for resources. */
   async #ready(connection: NatsConnection): Promise<void> {
-    const { clock } = this.#options;
     onForbidden(connection, (trouble) => {
       this.#trouble = trouble;
       if (this.#bucket === undefined) this.#unusable = trouble;
     });
     try {
-      await withinTime(this.#open(connection), OPEN_LIMIT_MS, clock, "reading policies");
+      const bucket = await NatsBucket.open(connection, this.#options);
+      this.#copy.stop();
+      await this.#copy.check(bucket);
+      this.#bucket = bucket;
+      this.#trouble = undefined;
+      this.#unusable = undefined;
+      this.#verifyLater(bucket);
     } catch (error) {
       this.#unusable ??= policyTrouble(error);
       throw error;
@@ -240,46 +241,13 @@ export class PolicyKv implements PolicyStore {
     this.#unusable = undefined;
   }
 
-  async #open(connection: NatsConnection): Promise<void> {
-    const bucket = await PolicyBucket.open(connection, this.#options);
-    const { createdMs, lastRevision, isEmpty } = await this.#inspect(bucket);
-    if (this.#alarm === "") {
-      this.#createdMs = createdMs;
-      await this.#follow(bucket, isEmpty ? 0 : lastRevision);
-    }
-    this.#bucket = bucket;
-    this.#trouble = undefined;
-    this.#unusable = undefined;
-    this.#verifyLater(bucket);
-  }
-
-  /** Resolves when every revision up to `lastRevision` was read. */
-  async #follow(bucket: PolicyBucket, lastRevision: number): Promise<void> {
-    this.#stopFollowing();
-    this.#seenRevision = 0;
-    this.#dueRevision = 0;
-    this.#isCatchingUp = true;
-    try {
-      const caughtUp = Promise.withResolvers<void>();
-      if (lastRevision === 0) caughtUp.resolve();
-      this.#stopFollowing = await bucket.follow((number, content) => {
-        this.#seenRevision = Math.max(this.#seenRevision, number);
-        if (content !== undefined) this.#learn(content);
-        if (number >= lastRevision) caughtUp.resolve();
-      });
-      await caughtUp.promise;
-    } finally {
-      this.#isCatchingUp = false;
-      this.#save();
-    }
-  }
-
-  #verifyLater(bucket: PolicyBucket): void {
+  #verifyLater(bucket: NatsBucket): void {
     const { clock, verifyIntervalMs = VERIFY_INTERVAL_MS } = this.#options;
+    const dueRevision = this.#copy.found?.lastRevision ?? 0;
     this.#cancelVerify();
     this.#cancelVerify = clock.after(verifyIntervalMs, () => {
+      this.#copy.expectRevision(dueRevision);
       this.#verify(bucket)
-        .then((lastRevision) => this.#repairWatch(bucket, lastRevision))
         .then(() => this.#rehearse(bucket))
         .catch((error: unknown) => {
           // A subject that NATS forbids explains more than the answer that is missing because of it.
@@ -291,59 +259,10 @@ export class PolicyKv implements PolicyStore {
     });
   }
 
-  /** @returns the stream's latest revision */
-  async #verify(bucket: PolicyBucket): Promise<number> {
-    const found = await this.#inspect(bucket);
-    if (this.#bucket === bucket) this.#trouble = undefined;
-    return found.isEmpty ? 0 : found.lastRevision;
-  }
-
-  /** Starts the watch again when it still lacks what was stored at the last check. */
-  async #repairWatch(bucket: PolicyBucket, lastRevision: number): Promise<void> {
-    const isBroken = this.#seenRevision < this.#dueRevision;
-    this.#dueRevision = lastRevision;
-    if (!isBroken || this.#alarm !== "" || this.#bucket !== bucket) return;
-    const { log, clock } = this.#options;
-    const seen = this.#seenRevision;
-    log.warn({ lastRevision, seen }, "the watch of policies was interrupted and starts again");
-    const again = this.#follow(bucket, lastRevision);
-    await withinTime(again, OPEN_LIMIT_MS, clock, "reading policies");
-  }
-
-  /** Asks for the stream's state, and sets or ends the alarm. */
-  async #inspect(bucket: PolicyBucket): Promise<BucketState> {
-    // As of the question, because this replica can learn of newer revisions before the answer arrives.
-    const known = { createdMs: this.#createdMs, lastRevision: this.#book.lastRevision };
-    const found = await bucket.state();
-    this.#copies = { ...found.copies, serverCount: this.#options.servers.length };
-    const former = this.#alarm;
-    const count = this.#book.list().length;
-    const { bucket: name, log } = this.#options;
-    this.#alarm = replacedAlarm({ bucket: name, count, known, found });
-    if (this.#alarm !== "" && this.#alarm !== former) log.error({ bucket: name }, this.#alarm);
-    return found;
-  }
-
-  #learn(revision: PolicyRevision): void {
-    if (this.#book.record(revision)) {
-      for (const listener of [...this.#listeners]) listener(revision.key);
-    }
-    if (!this.#isCatchingUp) this.#save();
-  }
-
-  #save(): void {
-    const { lastGood, log } = this.#options;
-    if (this.#book.lastRevision === 0) return;
-    const saved = { createdMs: this.#createdMs, revisions: this.#book.revisions() };
-    this.#saving = lastGood.save(saved).catch((error: unknown) => {
-      log.error({ err: error }, "cannot write the last good copy of policies");
-    });
-  }
-
   #lose(trouble: PolicyTrouble): void {
     this.#bucket = undefined;
     this.#refused = undefined;
-    this.#stopFollowing();
+    this.#copy.stop();
     this.#cancelVerify();
     this.#trouble = trouble;
   }

@@ -3,14 +3,14 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { quietLog } from "../../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { balancingIn, policyChange, policyOf } from "../../../../../test/support/policy-changes.ts";
 import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
-import type { PolicyStore } from "../../../../ports/policy-store.ts";
-import { readPolicyFile } from "./file-store.ts";
-import { openPolicies } from "./open-store.ts";
+import type { ResourceStore } from "../ports/resource-store.ts";
+import { readResourceFile } from "./file-store.ts";
+import { openResourceStore } from "./open-store.ts";
 
 const key = serviceKey("default", "orders");
-const policy = { namespace: "default", service: "orders", balancing: "random" };
 
 /** The tests need no answer from NATS. */
 const CLUSTER = {
@@ -22,15 +22,15 @@ const CLUSTER = {
   replicas: 1,
 } as const;
 
-function open(stateDir: string | undefined, cluster?: typeof CLUSTER): PolicyStore {
+function open(stateDir: string | undefined, cluster?: typeof CLUSTER): ResourceStore {
   const common = { stateDir, clock: new FakeClock(), log: quietLog };
-  const store = openPolicies(cluster === undefined ? common : { ...common, cluster });
+  const store = openResourceStore(cluster === undefined ? common : { ...common, cluster });
   onTestFinished(() => store.close());
   return store;
 }
 
-function apply(store: PolicyStore): Promise<unknown> {
-  return store.write({ key, policy, expected: "", changedBy: "ann", changeId: "1" });
+function apply(store: ResourceStore): Promise<unknown> {
+  return store.write(policyChange(key, "random"));
 }
 
 test("policies are kept in memory, in a file or in NATS", () => {
@@ -45,7 +45,7 @@ test("a server with its own policies refuses to start with NATS, and names the f
   const moved = join(folder, "policies.old");
   renameSync(join(folder, "policies"), moved);
   expect(open(folder, CLUSTER).state.kind).toBe("nats");
-  expect(readPolicyFile(moved)).toEqual([policy]);
+  expect(readResourceFile(moved)).toMatchObject([{ key: policyOf(key) }]);
 });
 
 test("a server with policies of a cluster refuses to start alone", async () => {
@@ -54,5 +54,5 @@ test("a server with policies of a cluster refuses to start alone", async () => {
   await apply(alone);
   renameSync(join(folder, "policies"), join(folder, "policies-last-good"));
   expect(() => open(folder)).toThrow(/policies of a cluster/);
-  expect(open(folder, CLUSTER).get(key)?.policy).toEqual(policy);
+  expect(balancingIn(open(folder, CLUSTER), key)).toBe("random");
 });

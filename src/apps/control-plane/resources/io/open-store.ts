@@ -1,52 +1,51 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { SharedBucket } from "../../../../io/cluster-bus.ts";
 import type { Clock } from "../../../../ports/clock.ts";
-import type { LastGoodPolicies } from "../../../../ports/last-good-policies.ts";
 import type { Log } from "../../../../ports/log.ts";
-import type { PolicyStore } from "../../../../ports/policy-store.ts";
-import { openPolicyFile } from "./file-store.ts";
-import { lastGoodPolicyFile } from "./last-good-copy.ts";
-import { memoryPolicyStore } from "./local-store.ts";
-import { PolicyKv, type PolicyKvOptions } from "./nats-store.ts";
+import type { LastGoodCopy, ResourceStore } from "../ports/resource-store.ts";
+import { lastGoodFile, openFileStore } from "./file-store.ts";
+import { memoryStore } from "./local-store.ts";
+import { NatsStore } from "./nats-store.ts";
 
-/** The policies of a single server. */
+/** The resources of a single server. Both files keep their names of release 0.1. */
 const OWN_FILE = "policies";
 
-/** The last good copy of policies in NATS. */
+/** The last good copy of the resources in NATS. */
 const COPY_FILE = "policies-last-good";
 
-export interface PolicySourceOptions {
+export interface StoreOptions {
   readonly stateDir: string | undefined;
-  /** The cluster's policy store; `undefined` for a single server. */
-  readonly cluster?: Omit<PolicyKvOptions, "lastGood" | "log" | "clock">;
+  /** The cluster's store; `undefined` for a single server. */
+  readonly cluster?: Omit<SharedBucket, "clock">;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 /**
- * Opens the store of this server's policies. The registry's lock on the state directory protects the files
+ * Opens the store of this server's resources. The registry's lock on the state directory protects the files
  * here from other processes.
  *
  * @throws MeshError INVALID_ARGUMENT when there are policies from two sources, because only the operator
  * knows which ones are meant.
  */
-export function openPolicies({ stateDir, cluster, clock, log }: PolicySourceOptions): PolicyStore {
+export function openResourceStore({ stateDir, cluster, clock, log }: StoreOptions): ResourceStore {
   const own = stateDir === undefined ? undefined : join(stateDir, OWN_FILE);
   const copy = stateDir === undefined ? undefined : join(stateDir, COPY_FILE);
   if (cluster !== undefined) {
     if (own !== undefined && existsSync(own)) throw alsoOwn(own);
     const lastGood = copy === undefined ? NO_COPY : copyAt(copy, log);
-    return new PolicyKv({ ...cluster, lastGood, clock, log });
+    return new NatsStore({ ...cluster, lastGood, clock, log });
   }
   if (copy !== undefined && existsSync(copy)) throw alsoCluster(copy);
-  return own === undefined ? memoryPolicyStore(clock) : openPolicyFile(own, clock);
+  return own === undefined ? memoryStore(clock) : openFileStore(own, clock);
 }
 
-const NO_COPY: LastGoodPolicies = { load: () => undefined, save: async () => undefined };
+const NO_COPY: LastGoodCopy = { load: () => undefined, save: async () => undefined };
 
-function copyAt(path: string, log: Log): LastGoodPolicies {
-  return lastGoodPolicyFile(path, (reason) => log.warn({}, reason));
+function copyAt(path: string, log: Log): LastGoodCopy {
+  return lastGoodFile(path, (reason) => log.warn({}, reason));
 }
 
 function alsoOwn(path: string): MeshError {

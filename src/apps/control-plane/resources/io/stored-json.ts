@@ -1,54 +1,65 @@
 import { z } from "zod";
 import { MAX_BALANCING_CHARACTERS } from "../../../../core/balancing/balancing.ts";
 import { LaterFormatError } from "../../../../core/model/later-format.ts";
-import { serviceKey } from "../../../../core/model/names.ts";
-import { etagOf, type PolicyRevision } from "../../../../core/policies/service-policy.ts";
+import { isName } from "../../../../core/model/names.ts";
+import { isKindName, keyOfName, splitResourceKey } from "../../../../core/resources/resource.ts";
+import { isPlainPolicy, type NewRevision, numbered, POLICY_KIND } from "../core/revision.ts";
+import type { SavedResources } from "../ports/resource-store.ts";
 
 /** A revision in a store. Fields that only a later version knows are dropped. */
-const stored = z.object({
-  namespace: z.string().min(1).max(63),
-  service: z.string().min(1).max(63),
-  /** `null` when this revision deleted the policy. */
-  policy: z.object({ balancing: z.string().max(MAX_BALANCING_CHARACTERS) }).nullable(),
-  changedAtMs: z.number(),
-  changedBy: z.string().max(256),
-  changeId: z.string().max(128),
-  /** Term of the leader that removed the earlier revisions. */
-  clearedInTerm: z.number().int().positive().optional(),
-});
+const stored = z
+  .object({
+    kind: z.string().refine(isKindName).default(POLICY_KIND),
+    namespace: z.string().refine(isName),
+    service: z.string().refine(isName),
+    /** All that release 0.1 reads; `null` without a balancing policy. It ignores a value that lacks the field. */
+    policy: z.object({ balancing: z.string().max(MAX_BALANCING_CHARACTERS) }).nullish(),
+    /** Left out when `policy` says everything; `null` for a deletion. */
+    spec: z.record(z.string(), z.unknown()).nullish(),
+    changedAtMs: z.number(),
+    changedBy: z.string().max(256),
+    changeId: z.string().max(128),
+    /** Term of the leader that removed the earlier revisions. */
+    clearedInTerm: z.number().int().positive().optional(),
+  })
+  .refine(({ policy, spec }) => policy !== undefined || spec !== undefined);
 
 /** Of a revision in JetStream. Values of 0.1 have no `version`, and 0.1 ignores it. */
 const VALUE_VERSION = 1;
 
 const versioned = z.object({ version: z.number().int().positive().default(1) });
 
-const book = z.object({
+const file = z.object({
   createdMs: z.number().int().nonnegative(),
-  revisions: z.array(stored.extend({ revision: z.number().int().positive() })),
+  revisions: z.array(stored.safeExtend({ revision: z.number().int().positive() })),
 });
 
-type StoredRevision = z.infer<typeof stored>;
+/** A few milliseconds of work, after which the event loop runs while the chunk is written. */
+const CHUNK_CHARACTERS = 256 * 1024;
 
 /** A whole store, for a file. */
-export function bookToJson(createdMs: number, revisions: readonly PolicyRevision[]): string {
-  const all = revisions.map((one) => ({ revision: one.revision, ...toStored(one) }));
-  return JSON.stringify({ createdMs, revisions: all });
+export function* fileChunks({ identity, revisions }: SavedResources): Generator<Buffer> {
+  let text = `{"createdMs":${identity},"revisions":[`;
+  for (const [index, one] of revisions.entries()) {
+    text += (index === 0 ? "" : ",") + JSON.stringify({ revision: one.revision, ...toStored(one) });
+    if (text.length < CHUNK_CHARACTERS) continue;
+    yield Buffer.from(text);
+    text = "";
+  }
+  yield Buffer.from(`${text}]}`);
 }
 
 /** @throws Error for any other text. */
-export function bookFromJson(text: string): {
-  readonly createdMs: number;
-  readonly revisions: readonly PolicyRevision[];
-} {
-  const { createdMs, revisions } = book.parse(JSON.parse(text));
+export function fileFromJson(text: string): SavedResources {
+  const { createdMs: identity, revisions } = file.parse(JSON.parse(text));
   return {
-    createdMs,
-    revisions: revisions.map((one) => fromStored(one, one.revision, createdMs)),
+    identity,
+    revisions: revisions.map((one) => numbered(fromStored(one), one.revision, identity)),
   };
 }
 
 /** One revision for a shared store, which numbers it itself. */
-export function revisionToJson(revision: Omit<PolicyRevision, "revision" | "etag">): string {
+export function revisionToJson(revision: NewRevision): string {
   return JSON.stringify({ version: VALUE_VERSION, ...toStored(revision) });
 }
 
@@ -56,28 +67,28 @@ export function revisionToJson(revision: Omit<PolicyRevision, "revision" | "etag
  * @param where names the value in messages
  * @throws LaterFormatError, or Error for any other text.
  */
-export function revisionFromJson(
-  text: string,
-  where: string,
-  revision: number,
-  storeCreatedMs: number,
-): PolicyRevision {
+export function revisionFromJson(text: string, where: string): NewRevision {
   const value: unknown = JSON.parse(text);
   const { version } = versioned.parse(value);
   if (version > VALUE_VERSION) {
-    const remedy = "remove it with `nats kv purge` and apply the policy again";
+    const remedy = "remove it with `nats kv purge` and apply it again";
     throw new LaterFormatError(where, version, VALUE_VERSION, remedy);
   }
-  return fromStored(stored.parse(value), revision, storeCreatedMs);
+  return fromStored(stored.parse(value));
 }
 
-function toStored(revision: Omit<PolicyRevision, "revision" | "etag">): StoredRevision {
-  const { key, policy, changedAtMs, changedBy, changeId, clearedInTerm } = revision;
-  const [namespace = "", service = ""] = key.split("/");
+function toStored(revision: NewRevision): z.input<typeof stored> {
+  const { changedAtMs, changedBy, changeId, clearedInTerm } = revision;
+  const { kind, namespace, name: service } = splitResourceKey(revision.key);
+  const spec = JSON.parse(revision.spec ?? "null") as Record<string, unknown> | null;
+  const balancing = spec?.["balancing"];
   return {
     namespace,
     service,
-    policy: policy === undefined ? null : { balancing: policy.balancing },
+    ...(kind === POLICY_KIND
+      ? { policy: typeof balancing === "string" ? { balancing } : null }
+      : { kind }),
+    ...(!isPlainPolicy(revision) && { spec }),
     changedAtMs,
     changedBy,
     changeId,
@@ -85,19 +96,15 @@ function toStored(revision: Omit<PolicyRevision, "revision" | "etag">): StoredRe
   };
 }
 
-function fromStored(
-  { namespace, service, policy, clearedInTerm, ...by }: StoredRevision,
-  revision: number,
-  createdMs: number,
-): PolicyRevision {
+function fromStored(one: z.output<typeof stored>): NewRevision {
+  const { kind, namespace, service: name, changedAtMs, changedBy, changeId, clearedInTerm } = one;
+  const spec = one.spec ?? one.policy;
   return {
-    key: serviceKey(namespace, service),
-    policy: policy === null ? undefined : { namespace, service, balancing: policy.balancing },
-    revision,
-    changedAtMs: by.changedAtMs,
-    changedBy: by.changedBy,
-    changeId: by.changeId,
+    key: keyOfName({ kind, namespace, name }),
+    spec: spec ? JSON.stringify(spec) : undefined,
+    changedAtMs,
+    changedBy,
+    changeId,
     ...(clearedInTerm !== undefined && { clearedInTerm }),
-    etag: etagOf(createdMs, revision),
   };
 }

@@ -381,6 +381,10 @@ export interface PendingCall {
   operatorRevision: bigint;
   /** Agents whose streams to other replicas broke, at most 1,000: is any of them back here? */
   lostAgentIds: string[];
+  /** In place of a lease: `Kind/namespace/name` of a resource. Sent only to replicas with the capability `resources`. */
+  resource: string;
+  /** The revision of that resource which agents must have. */
+  resourceRevision: bigint;
 }
 
 /** Answers a call. Kinds are those of calls. */
@@ -2087,7 +2091,7 @@ export const RenewCall: MessageFns<RenewCall> = {
 };
 
 function createBasePendingCall(): PendingCall {
-  return { lease: undefined, operatorRevision: 0n, lostAgentIds: [] };
+  return { lease: undefined, operatorRevision: 0n, lostAgentIds: [], resource: "", resourceRevision: 0n };
 }
 
 export const PendingCall: MessageFns<PendingCall> = {
@@ -2103,6 +2107,15 @@ export const PendingCall: MessageFns<PendingCall> = {
     }
     for (const v of message.lostAgentIds) {
       writer.uint32(26).string(v!);
+    }
+    if (message.resource !== "") {
+      writer.uint32(34).string(message.resource);
+    }
+    if (message.resourceRevision !== 0n) {
+      if (BigInt.asUintN(64, message.resourceRevision) !== message.resourceRevision) {
+        throw new globalThis.Error("value provided for field message.resourceRevision of type uint64 too large");
+      }
+      writer.uint32(40).uint64(message.resourceRevision);
     }
     return writer;
   },
@@ -2142,6 +2155,22 @@ export const PendingCall: MessageFns<PendingCall> = {
             }
 
             message.lostAgentIds.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.resource = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.resourceRevision = reader.uint64() as bigint;
             continue;
           }
         }

@@ -1,0 +1,28 @@
+import type { PendingAgent, ServiceAgent } from "../../../../core/drains/drain-barrier.ts";
+
+/** The versions of a service that carry a change of one of its resources. */
+export interface CarryingVersions {
+  readonly record: number;
+  readonly endpoints: number;
+  /** Agents need the resource itself, not only its effect on defaults and endpoints. */
+  readonly needsResource: boolean;
+}
+
+/** The agents of a service that do not go by the change yet. */
+export function pendingDelivery(
+  agents: readonly ServiceAgent[],
+  versions: CarryingVersions,
+): PendingAgent[] {
+  return agents.flatMap((agent): PendingAgent[] => {
+    const { agentId, lostForMs } = agent;
+    if (lostForMs !== undefined) {
+      const detail = `its stream broke ${Math.ceil(lostForMs / 1_000)} s ago`;
+      return [{ agentId, kind: "disconnected", detail }];
+    }
+    const detail =
+      agent.ackedVersion < versions.endpoints
+        ? "it has not acknowledged the change yet"
+        : (agent.whyNotConfigured?.(versions.record, versions.needsResource) ?? "");
+    return detail === "" ? [] : [{ agentId, kind: "not-acknowledged", detail }];
+  });
+}

@@ -1,0 +1,76 @@
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import {
+  ETAG_OF_NONE,
+  type ResourceKey,
+  serviceOfResource,
+  splitResourceKey,
+} from "../../../../core/resources/resource.ts";
+
+/** A change before the store has numbered it. */
+export interface NewRevision {
+  readonly key: ResourceKey;
+  /** Canonical JSON; `undefined` when this revision deleted the resource. */
+  readonly spec: string | undefined;
+  /** Milliseconds since 1970. */
+  readonly changedAtMs: number;
+  /** The caller's name, as the server authenticated it. */
+  readonly changedBy: string;
+  /** Identifies one change, so that a retry is recognised. */
+  readonly changeId: string;
+  /** The term of the leader that cleared the earlier revisions, long after the resource was deleted. */
+  readonly clearedInTerm?: number | undefined;
+}
+
+/** One stored change of a resource. */
+export interface Revision extends NewRevision {
+  /** Incremented with every change of any resource in the store, from 1. */
+  readonly revision: number;
+  /** Opaque: identifies the store and its revision. */
+  readonly etag: string;
+}
+
+/** Revisions kept per resource, the current one included: months of manual changes. */
+export const MAX_REVISIONS = 20;
+
+/** The only kind that release 0.1 stores. */
+export const POLICY_KIND = "Policy";
+
+/** The etag includes the store's identity, because a new store counts revisions from 1 again. */
+export function numbered(change: NewRevision, revision: number, storeIdentity: number): Revision {
+  return { ...change, revision, etag: `${storeIdentity.toString(36)}-${revision}` };
+}
+
+/** Whether replicas without the capability `resources` understand all of it. */
+export function isPlainPolicy({ key, spec }: Pick<NewRevision, "key" | "spec">): boolean {
+  if (splitResourceKey(key).kind !== POLICY_KIND) return false;
+  return spec === undefined || Object.keys(JSON.parse(spec) as object).join() === "balancing";
+}
+
+/** `the Policy of shop/orders`, for messages. */
+export function described(key: ResourceKey): string {
+  return `the ${splitResourceKey(key).kind} of ${serviceOfResource(key)}`;
+}
+
+/** @param expected an etag, `ETAG_OF_NONE` for "must not exist", or `""` for any state. */
+export function isExpected(expected: string, present: Revision | undefined): boolean {
+  return expected === "" || expected === (present?.etag ?? ETAG_OF_NONE);
+}
+
+/** The resource changed after the caller read it, or the caller never read it. */
+export function etagMismatch(
+  key: ResourceKey,
+  expected: string,
+  present: Revision | undefined,
+): MeshError {
+  const what = `${described(key)} ${whatChanged(expected, present)}`;
+  const fix = "read it again, and repeat the change with its new etag";
+  return new MeshError("ETAG_MISMATCH", `${what}; ${fix}`, {
+    info: { key: serviceOfResource(key), expected, etag: present?.etag ?? ETAG_OF_NONE },
+  });
+}
+
+function whatChanged(expected: string, present: Revision | undefined): string {
+  if (present === undefined) return "no longer exists";
+  if (expected === ETAG_OF_NONE) return `exists already, by ${present.changedBy}`;
+  return `was changed by ${present.changedBy} after it was read`;
+}

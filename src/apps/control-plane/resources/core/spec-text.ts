@@ -1,0 +1,39 @@
+/** Deeper than any schema; checked first, because parsers and validators recurse. */
+export const MAX_SPEC_DEPTH = 32;
+
+/** JSON with sorted keys, so that equal specs have equal text. */
+export function canonicalJson(spec: unknown): string {
+  return JSON.stringify(spec, (_, value: unknown) => {
+    if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+    return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
+  });
+}
+
+/** The length of the text in UTF-8. */
+export function byteLength(text: string | undefined = ""): number {
+  let bytes = text.length;
+  for (const [run] of text.matchAll(/[\u0080-\uffff]+/g)) {
+    for (let i = 0; i < run.length; i++) {
+      const unit = run.charCodeAt(i);
+      // Each half of a surrogate pair stands for two bytes.
+      bytes += unit < 0x800 || (unit >= 0xd800 && unit <= 0xdfff) ? 1 : 2;
+    }
+  }
+  return bytes;
+}
+
+/** How deeply the arrays and objects of a JSON text nest. */
+export function depthOf(json: string): number {
+  let depth = 0;
+  let deepest = 0;
+  let isInString = false;
+  for (let i = 0; i < json.length; i++) {
+    const character = json[i];
+    if (character === "\\") i++;
+    else if (character === '"') isInString = !isInString;
+    else if (isInString) continue;
+    else if (character === "{" || character === "[") deepest = Math.max(deepest, ++depth);
+    else if (character === "}" || character === "]") depth--;
+  }
+  return deepest;
+}

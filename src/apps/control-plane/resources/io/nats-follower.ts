@@ -1,0 +1,174 @@
+import type { ResourceKey } from "../../../../core/resources/resource.ts";
+import { TimedOutError } from "../../../../io/nats/within-time.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Log } from "../../../../ports/log.ts";
+import { whyForked } from "../core/forks.ts";
+import { ResourceHistory } from "../core/resource-history.ts";
+import type { Revision } from "../core/revision.ts";
+import type { LastGoodCopy } from "../ports/resource-store.ts";
+import type { BucketState, NatsBucket } from "./nats-bucket.ts";
+
+/** Reading the whole stream fails when no entry arrives for this long. */
+const STALL_MS = 10_000;
+
+export interface FollowerOptions {
+  readonly bucket: string;
+  readonly lastGood: LastGoodCopy;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * A replica's copy of the resources in JetStream, in memory and on disk. A stream that lacks anything that this
+ * replica has seen is not trusted: the known resources stay in force.
+ */
+export class NatsFollower {
+  history: ResourceHistory;
+  /** Why the stream is not trusted; `""` when it is. */
+  alarm = "";
+  /** Of the stream that `history` came from; 0 before the first one. */
+  identity: number;
+  /** The whole stream is read at the next check. */
+  isSuspect = true;
+  /** The stream at the last check. */
+  found: BucketState | undefined;
+  /** What the stream held when it was last read whole; kept only while it is not trusted. */
+  untrusted: ResourceHistory | undefined;
+  readonly listeners = new Set<(key: ResourceKey) => void>();
+  /** Never rejects. */
+  saving: Promise<void> = Promise.resolve();
+  readonly #options: FollowerOptions;
+  /** The latest revision that the watch reported. */
+  #seenRevision = 0;
+  #stopWatch: () => void = () => undefined;
+  #reading: Promise<void> | undefined;
+  /** Counts connections, so that a late answer over a former one starts no watch. */
+  #connection = 0;
+
+  constructor(options: FollowerOptions) {
+    this.#options = options;
+    const saved = options.lastGood.load();
+    this.history = new ResourceHistory(saved?.revisions);
+    this.identity = saved?.identity ?? 0;
+  }
+
+  /** Compares this copy with the stream, and reads all of it again when anything is unexpected. */
+  async check(bucket: NatsBucket): Promise<void> {
+    if (!this.isSuspect && this.#reading === undefined) {
+      // As of the question, because this replica can learn of newer revisions before the answer arrives.
+      const { found: former, history } = this;
+      const { lastRevision } = history;
+      const found = await bucket.state();
+      const isSame =
+        found.identity === former?.identity && found.messageCount >= former.messageCount;
+      const isExpected =
+        this.alarm === ""
+          ? found.lastRevision >= lastRevision
+          : found.lastRevision === former?.lastRevision;
+      if (found.lastRevision >= (this.found?.lastRevision ?? 0)) this.found = found;
+      if (isSame && isExpected) return;
+    }
+    const connection = this.#connection;
+    this.#reading ??= this.#readAll(bucket).finally(() => {
+      if (connection === this.#connection) this.#reading = undefined;
+    });
+    return this.#reading;
+  }
+
+  /** Watches can break silently. @param dueRevision was the stream's latest one a whole interval ago */
+  expectRevision(dueRevision: number): void {
+    if (this.alarm !== "" || this.#seenRevision >= dueRevision) return;
+    const fields = { lastRevision: dueRevision, seen: this.#seenRevision };
+    this.#options.log.warn(fields, "the watch of policies was interrupted and starts again");
+    this.isSuspect = true;
+  }
+
+  learn(revision: Revision): void {
+    if (!this.history.record(revision)) return;
+    this.#notify(revision.key);
+    this.#save();
+  }
+
+  /** The connection has ended. */
+  stop(): void {
+    this.#stopWatch();
+    this.#connection++;
+    this.#reading = undefined;
+    this.isSuspect = true;
+  }
+
+  async #readAll(bucket: NatsBucket): Promise<void> {
+    this.#stopWatch();
+    this.isSuspect = true;
+    const { identity, history } = this;
+    const known = { identity, lastRevision: history.lastRevision, latest: history.latest() };
+    const connection = this.#connection;
+    const found = await bucket.state();
+    if (connection !== this.#connection) throw new Error("the connection to NATS ended");
+    const read = await this.#follow(bucket, found);
+    this.found = found;
+    this.isSuspect = false;
+    this.#raise(whyForked(known, { ...found, history: read }));
+    this.untrusted = this.alarm === "" ? undefined : read;
+    if (this.alarm !== "") return this.#stopWatch();
+    // Older history, and what this replica wrote during the read.
+    for (const own of found.identity === identity ? history.revisions() : []) read.record(own);
+    this.history = read;
+    this.identity = found.identity;
+    const keys = new Set([...history.list(), ...read.list()].map(({ key }) => key));
+    for (const key of keys) if (history.get(key)?.etag !== read.get(key)?.etag) this.#notify(key);
+    this.#save();
+  }
+
+  /** Starts the watch. Resolves when it has reported all that the stream held. */
+  async #follow(bucket: NatsBucket, found: BucketState): Promise<ResourceHistory> {
+    const { clock } = this.#options;
+    const read = new ResourceHistory();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    let isStopped = false;
+    let progressAtMs = clock.nowMs();
+    let cancel = clock.after(STALL_MS, function look() {
+      if (clock.nowMs() - progressAtMs < STALL_MS) cancel = clock.after(STALL_MS / 10, look);
+      else reject(new TimedOutError(`reading policies stalled for ${STALL_MS} ms`));
+    });
+    const watch = bucket.follow(({ revision, content, isLast }) => {
+      if (isStopped) return;
+      progressAtMs = clock.nowMs();
+      this.#seenRevision = Math.max(this.#seenRevision, revision);
+      if (content !== undefined && this.history === read) this.learn(content);
+      else if (content !== undefined) read.record(content);
+      if (isLast || revision >= found.lastRevision) resolve();
+    });
+    watch.then(() => found.messageCount === 0 && resolve(), reject);
+    this.#seenRevision = found.lastRevision;
+    this.#stopWatch = () => {
+      isStopped = true;
+      reject(new Error("the connection to NATS ended"));
+      watch.then((stop) => stop()).catch(() => undefined);
+    };
+    await promise.finally(() => cancel());
+    return read;
+  }
+
+  #raise(why: string): void {
+    const { bucket, log } = this.#options;
+    const former = this.alarm;
+    this.alarm =
+      why &&
+      `the policies in NATS, bucket ${bucket}, are not trusted: the stream ${why}. This server keeps the ${this.history.usage.count} that it knows and refuses changes. ` +
+        "Find the replica whose `weir get` is right, and run `weir restore --to-nats --server ADDRESS` with its address";
+    if (this.alarm !== "" && this.alarm !== former) log.error({ bucket }, this.alarm);
+  }
+
+  #notify(key: ResourceKey): void {
+    for (const listener of this.listeners) listener(key);
+  }
+
+  #save(): void {
+    const { lastGood, log } = this.#options;
+    if (this.history.lastRevision === 0) return;
+    this.saving = lastGood
+      .save(() => ({ identity: this.identity, revisions: this.history.revisions() }))
+      .catch((err: unknown) => log.error({ err }, "cannot write the last good copy of policies"));
+  }
+}

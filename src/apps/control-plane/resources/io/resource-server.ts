@@ -1,0 +1,121 @@
+import { limitBatch } from "../../../../core/model/batch-limit.ts";
+import { DEFAULT_NAMESPACE } from "../../../../core/model/names.ts";
+import { checkName } from "../../../../core/model/validate-names.ts";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import { type ResourceName, splitResourceKey } from "../../../../core/resources/resource.ts";
+import {
+  type Resource,
+  type ResourceChange,
+  type ResourceServiceServer,
+  ResourceServiceService,
+} from "../../../../gen/weir/v1/resource.ts";
+import { unary } from "../../../../io/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../io/grpc/server/server.ts";
+import { pageFromWire } from "../../../../io/grpc/services/lease-keys.ts";
+import { changeFromWire } from "../../../../io/grpc/services/policy-server.ts";
+import { durationToMs } from "../../../../io/wire/duration.ts";
+import { wholeNumber } from "../../../../io/wire/parts.ts";
+import { pendingReasonToWire } from "../../../../io/wire/pending-reason.ts";
+import type { Revision } from "../core/revision.ts";
+import type { Changed, ResourceService } from "../ports/resource-service.ts";
+
+const DEFAULT_DEADLINE_MS = 30_000;
+const MAX_DEADLINE_MS = 600_000;
+
+/** `weir.v1.ResourceService`. */
+export function resourceService(resources: ResourceService): GrpcService {
+  const handlers: ResourceServiceServer = {
+    applyResources: unary(async (request, { principal }) => {
+      limitBatch(request.resources.length, "resources");
+      const wanted = request.resources.map(({ name, spec, etag }, i) => {
+        const source = request.sources[i]?.slice(-200) ?? "";
+        return { ...nameFromWire(name, `${source || `resources[${i}]`}: `), spec, etag, source };
+      });
+      const changed = await resources.apply(
+        principal,
+        wanted,
+        changeFromWire({ ...request, etag: "" }),
+      );
+      return { changes: changed.map(changeToWire), warning: resources.warning };
+    }),
+    getResource: unary(({ name }, { principal }) => ({
+      resource: revisionToWire(resources.get(principal, nameFromWire(name))),
+    })),
+    listResources: unary((request, { principal }) => {
+      const page = resources.list(
+        principal,
+        request.kind,
+        request.namespace,
+        pageFromWire(request),
+      );
+      return { resources: page.items.map(revisionToWire), nextPageToken: page.nextPageToken };
+    }),
+    deleteResource: unary(async (request, { principal }) => {
+      const name = nameFromWire(request.name);
+      return {
+        change: changeToWire(await resources.delete(principal, name, changeFromWire(request))),
+      };
+    }),
+    listResourceRevisions: unary(({ name }, { principal }) => ({
+      revisions: resources.history(principal, nameFromWire(name)).map(revisionToWire),
+    })),
+    rollbackResource: unary(async (request, { principal }) => {
+      const name = nameFromWire(request.name);
+      const revision = wholeNumber(request.revision, "revision");
+      const changed = await resources.rollback(principal, name, revision, changeFromWire(request));
+      return { change: changeToWire(changed) };
+    }),
+    waitForResource: unary(async (request, { principal, signal }) => {
+      const limits = { deadlineMs: deadlineOf(durationToMs(request.deadline)), signal };
+      const revision = wholeNumber(request.revision, "revision");
+      const { pending, agentCount } = await resources.wait(
+        principal,
+        nameFromWire(request.name),
+        revision,
+        limits,
+      );
+      return {
+        pending: pending.map(({ kind, ...agent }) => ({
+          ...agent,
+          reason: pendingReasonToWire(kind),
+        })),
+        agentCount,
+      };
+    }),
+    listResourceKinds: unary((_, { principal }) => ({ kinds: resources.kinds(principal) })),
+  };
+  return { definition: ResourceServiceService, handlers };
+}
+
+function deadlineOf(ms = DEFAULT_DEADLINE_MS): number {
+  if (ms >= 0 && ms <= MAX_DEADLINE_MS) return ms;
+  throw invalidArgument([{ field: "deadline", description: "must be 0 to 10 minutes" }]);
+}
+
+/** @throws MeshError INVALID_ARGUMENT naming the field */
+function nameFromWire(message: ResourceName | undefined, prefix = ""): ResourceName {
+  const { kind = "", name = "" } = message ?? {};
+  const namespace = message?.namespace || DEFAULT_NAMESPACE;
+  const found = checkName(
+    checkName(undefined, `${prefix}namespace`, namespace),
+    `${prefix}name`,
+    name,
+  );
+  if (found !== undefined) throw invalidArgument(found);
+  return { kind: kind.slice(0, 64), namespace, name };
+}
+
+function revisionToWire({ key, spec, etag, revision, changedAtMs, changedBy }: Revision): Resource {
+  return {
+    name: splitResourceKey(key),
+    spec: spec ?? "",
+    etag: spec === undefined ? "" : etag,
+    revision: BigInt(revision),
+    changedAt: changedAtMs === 0 ? undefined : new Date(changedAtMs),
+    changedBy,
+  };
+}
+
+function changeToWire({ revision, formerSpec = "" }: Changed): ResourceChange {
+  return { resource: revisionToWire(revision), formerSpec };
+}

@@ -1,0 +1,12 @@
+import type { z } from "zod";
+
+/** A kind of resource. README.md says how to add one. */
+export interface ResourceKind<Spec = unknown> {
+  /** In PascalCase, and never changed: it is stored. */
+  readonly name: string;
+  readonly description: string;
+  /** An object's schema. Its output is what is stored, so it must accept its own output. */
+  readonly schema: z.ZodType<Spec>;
+  /** Agents that watch the service receive the resource itself, not only its effect on their endpoints. */
+  readonly isForAgents: boolean;
+}

@@ -1,0 +1,5 @@
+import { POLICY } from "../policies/policy-kind.ts";
+import type { ResourceKind } from "./kind.ts";
+
+/** Every kind of resource. Store, wire and command line need no other list. */
+export const RESOURCE_KINDS: readonly ResourceKind[] = [POLICY];

@@ -1,0 +1,235 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { echo } from "../../../core/model/text.ts";
+import { invalidArgument, type Violations, violation } from "../../../core/model/violations.ts";
+import {
+  ETAG_OF_NONE,
+  keyOfName,
+  MAX_RESOURCES,
+  MAX_TOTAL_BYTES,
+  type ResourceKey,
+  resourceKey,
+  splitResourceKey,
+} from "../../../core/resources/resource.ts";
+import type { PolicyChangeRequest } from "../../../ports/policy-service.ts";
+import {
+  described,
+  etagMismatch,
+  isExpected,
+  isPlainPolicy,
+  type Revision,
+} from "./core/revision.ts";
+import { byteLength } from "./core/spec-text.ts";
+import type { ResourceKind } from "./kind.ts";
+import type { Changed, WantedResource } from "./ports/resource-service.ts";
+import type { ResourceStore } from "./ports/resource-store.ts";
+import { checkSpec } from "./specs.ts";
+
+/** Attempts of a read-modify-write that other changes of the resource keep overtaking. */
+const MAX_UPDATE_ATTEMPTS = 8;
+
+type Request = Omit<PolicyChangeRequest, "etag">;
+
+/** A valid change. */
+interface Change {
+  readonly key: ResourceKey;
+  readonly spec: string | undefined;
+  readonly etag: string;
+}
+
+export interface ResourcesOptions {
+  readonly store: ResourceStore;
+  readonly kinds: readonly ResourceKind[];
+  /** Why not all replicas understand resources yet; `undefined` when they do. */
+  readonly waitingFor: () => string | undefined;
+}
+
+/** Changes of resources: validated by their kind, checked against the limits, and stored. */
+export class Resources {
+  readonly store: ResourceStore;
+  readonly kinds: readonly ResourceKind[];
+  readonly #waitingFor: ResourcesOptions["waitingFor"];
+
+  constructor({ store, kinds, waitingFor }: ResourcesOptions) {
+    this.store = store;
+    this.kinds = kinds;
+    this.#waitingFor = waitingFor;
+  }
+
+  get warning(): string {
+    return this.store.state.problem || this.store.state.note;
+  }
+
+  /** @param text in any case. @throws MeshError INVALID_ARGUMENT */
+  kindOf(text: string, field = "kind"): ResourceKind {
+    const kind = this.kinds.find(({ name }) => name.toLowerCase() === text.toLowerCase());
+    if (kind !== undefined) return kind;
+    const names = this.kinds.map(({ name }) => name).join(", ");
+    throw invalidArgument([
+      { field, description: `${echo(text)} is unknown; use one of ${names}` },
+    ]);
+  }
+
+  /** Validates all before it writes the first. */
+  async apply(wanted: readonly WantedResource[], request: Request): Promise<Changed[]> {
+    const changes = new Map<ResourceKey, Change>();
+    let found: Violations;
+    for (const one of wanted) {
+      const place = one.source || keyOfName(one);
+      const kind = this.kindOf(one.kind, `${place}: kind`);
+      const key = keyOfName({ ...one, kind: kind.name });
+      const spec = checkSpec(kind, one.spec);
+      if (changes.has(key)) found = violation(found, place, `${described(key)} is given twice`);
+      if (typeof spec === "string") changes.set(key, { key, spec, etag: one.etag });
+      for (const { field, description } of typeof spec === "string" ? [] : spec) {
+        found = violation(found, `${place}: ${field}`, description);
+      }
+    }
+    if (found !== undefined) throw invalidArgument(found);
+    return this.#write([...changes.values()], request);
+  }
+
+  /**
+   * Changes a part of a resource, and tries again when another change comes between.
+   * @param change gets the spec in force and returns the new one; `undefined` stands for no resource.
+   */
+  async update<Spec>(
+    kind: ResourceKind<Spec>,
+    service: ServiceKey,
+    change: (spec: Spec | undefined) => Spec | undefined,
+    request: PolicyChangeRequest,
+  ): Promise<Changed> {
+    const key = resourceKey(kind.name, service);
+    for (let attempt = 1; ; attempt++) {
+      const repeated = this.#repeated(key, request);
+      if (repeated !== undefined) return repeated;
+      const present = this.store.history.get(key);
+      const spec = validated(kind, change(JSON.parse(present?.spec ?? "null") ?? undefined));
+      try {
+        const etag = request.etag || (present?.etag ?? ETAG_OF_NONE);
+        return await this.#writeOne({ key, spec, etag }, request);
+      } catch (error) {
+        const isOvertaken = error instanceof MeshError && error.code === "ETAG_MISMATCH";
+        if (!isOvertaken || request.etag !== "" || attempt === MAX_UPDATE_ATTEMPTS) throw error;
+      }
+    }
+  }
+
+  /** @throws MeshError RESOURCE_NOT_FOUND */
+  get(key: ResourceKey): Revision {
+    return this.store.history.get(key) ?? notFound(`${described(key)} does not exist`);
+  }
+
+  /** Newest first. @throws MeshError RESOURCE_NOT_FOUND */
+  history(key: ResourceKey): readonly Revision[] {
+    const history = this.store.history.of(key);
+    return history.length > 0 ? history : notFound(`${described(key)} does not exist`);
+  }
+
+  async delete(key: ResourceKey, request: PolicyChangeRequest): Promise<Changed> {
+    if (this.#repeated(key, request) === undefined) this.get(key);
+    return this.#writeOne({ key, spec: undefined, etag: request.etag }, request);
+  }
+
+  async rollback(
+    key: ResourceKey,
+    revision: number,
+    request: PolicyChangeRequest,
+  ): Promise<Changed> {
+    const found = this.history(key).find((one) => one.revision === revision);
+    if (found?.spec === undefined) {
+      const what = found === undefined ? "is not kept" : "deleted it";
+      return notFound(
+        `revision ${revision} of ${described(key)} ${what}; its history lists those that are there`,
+      );
+    }
+    const spec = validated(this.kindOf(splitResourceKey(key).kind), JSON.parse(found.spec));
+    return this.#writeOne({ key, spec, etag: request.etag }, request);
+  }
+
+  /** @throws MeshError NOT_SYNCED while a replica of an earlier release may be there. */
+  needAllReplicas(): void {
+    const message = this.#waitingFor();
+    if (message !== undefined) throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });
+  }
+
+  async #write(changes: readonly Change[], request: Request): Promise<Changed[]> {
+    this.#admit(changes, request);
+    // All are awaited, so that no write is still under way when the caller hears of a failure.
+    const results = await Promise.allSettled(changes.map((one) => this.#store(one, request)));
+    return results.map((result) => {
+      if (result.status === "rejected") throw result.reason;
+      return result.value;
+    });
+  }
+
+  async #writeOne(change: Change, request: Request): Promise<Changed> {
+    this.#admit([change], request);
+    return this.#store(change, request);
+  }
+
+  /** Refuses what is known to fail before anything is written. */
+  #admit(changes: readonly Change[], request: Request): void {
+    const { history } = this.store;
+    const after = { ...history.usage };
+    for (const change of changes) {
+      const present = history.get(change.key);
+      if (present?.spec !== change.spec && !isPlainPolicy(change)) this.needAllReplicas();
+      // A single write is judged by the store alone, which may know a newer etag than this replica's memory.
+      const isJudgedHere = request.isValidateOnly || changes.length > 1;
+      const isStale = !isExpected(change.etag, present) && !this.#repeated(change.key, request);
+      if (isJudgedHere && isStale) throw etagMismatch(change.key, change.etag, present);
+      after.count += Number(change.spec !== undefined) - Number(present !== undefined);
+      after.bytes += byteLength(change.spec) - byteLength(present?.spec);
+    }
+    if (after.count > Math.max(MAX_RESOURCES, history.usage.count)) {
+      throw limitReached(`${after.count} resources are more than the limit of ${MAX_RESOURCES}`);
+    }
+    if (after.bytes > Math.max(MAX_TOTAL_BYTES, history.usage.bytes)) {
+      const limit = `${MAX_TOTAL_BYTES / 2 ** 20} MiB`;
+      throw limitReached(`${after.bytes} bytes of resources are more than the limit of ${limit}`);
+    }
+  }
+
+  async #store({ key, spec, etag }: Change, request: Request): Promise<Changed> {
+    const repeated = this.#repeated(key, request);
+    if (repeated !== undefined) return repeated;
+    const { isValidateOnly, requestId, changedBy } = request;
+    const present = this.store.history.get(key);
+    const formerSpec = present?.spec;
+    // An unchanged resource gets no revision: applying the same files every hour would fill the history.
+    const isSame = formerSpec === spec && isExpected(etag, present);
+    if (isSame && present !== undefined) return { revision: present, formerSpec };
+    if (isSame || isValidateOnly) {
+      const unstored = { revision: 0, changedAtMs: 0, changeId: "", etag: present?.etag ?? "" };
+      return { revision: { key, spec, changedBy, ...unstored }, formerSpec };
+    }
+    const changeId = requestId || crypto.randomUUID();
+    const revision = await this.store.write({ key, spec, expected: etag, changedBy, changeId });
+    return { revision, formerSpec };
+  }
+
+  /** The result of the first attempt, when this request repeats one. */
+  #repeated(key: ResourceKey, { requestId }: Request): Changed | undefined {
+    const [revision, former] = this.store.history.of(key);
+    if (requestId === "" || revision?.changeId !== requestId) return undefined;
+    return { revision, formerSpec: former?.spec };
+  }
+}
+
+/** @throws MeshError INVALID_ARGUMENT */
+function validated(kind: ResourceKind, value: unknown): string | undefined {
+  const spec = value === undefined ? undefined : checkSpec(kind, JSON.stringify(value));
+  if (typeof spec === "object") throw invalidArgument(spec);
+  return spec;
+}
+
+function notFound(message: string): never {
+  throw new MeshError("RESOURCE_NOT_FOUND", message);
+}
+
+function limitReached(description: string): MeshError {
+  return new MeshError("LIMIT_REACHED", `${description}; delete some that are not needed`, {
+    quota: { subject: "resources", description },
+  });
+}

@@ -1,0 +1,94 @@
+import {
+  DiscardPolicy,
+  ErrorCode,
+  type JetStreamManager,
+  NatsError,
+  StorageType,
+  type StoredMsg,
+  type StreamConfig,
+  type StreamInfo,
+} from "nats";
+
+/** JetStream's error numbers. Source: nats-server, server/errors.json. */
+const STREAM_NOT_FOUND = 10059;
+const NAME_IN_USE = 10058;
+const MAX_BYTES_REQUIRED = 10113;
+/** "wrong last sequence"; since 2.11 a replicated stream answers with the second one. */
+const WRONG_LAST_SEQUENCE: readonly number[] = [10071, 10164];
+
+export interface BucketConfig {
+  readonly bucket: string;
+  /** NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
+  readonly replicas: number;
+  /** Values kept per key. */
+  readonly history: number;
+  /** Used only when the account requires a limit. */
+  readonly maxBytes: number;
+  readonly more?: Partial<StreamConfig>;
+}
+
+/** The stream's name, by the convention of NATS clients. */
+export function streamOf(bucket: string): string {
+  return `KV_${bucket}`;
+}
+
+/** The stream behind a key-value bucket, which is created when it is missing, by whichever replica comes first. */
+export async function ensureBucket(
+  { streams }: JetStreamManager,
+  { bucket, replicas, history, maxBytes, more }: BucketConfig,
+): Promise<StreamInfo> {
+  const name = streamOf(bucket);
+  const config = {
+    name,
+    subjects: [`$KV.${bucket}.>`],
+    max_msgs_per_subject: history,
+    num_replicas: replicas,
+    storage: StorageType.File,
+    discard: DiscardPolicy.New,
+    allow_rollup_hdrs: true,
+    deny_delete: true,
+    // Reads go to the leader, so they see what another replica has just written.
+    allow_direct: false,
+    ...more,
+  };
+  const after = (code: number, next: () => Promise<StreamInfo>) => (error: unknown) =>
+    codeOf(error) === code ? next() : Promise.reject(error);
+  return streams
+    .info(name)
+    .catch(after(STREAM_NOT_FOUND, () => streams.add(config)))
+    .catch(after(MAX_BYTES_REQUIRED, () => streams.add({ ...config, max_bytes: maxBytes })))
+    .catch(after(NAME_IN_USE, () => streams.info(name)));
+}
+
+/** The latest value of a key, with its headers, which the key-value API of `nats` does not return. */
+export async function lastMessage(
+  { streams }: JetStreamManager,
+  bucket: string,
+  key: string,
+): Promise<StoredMsg | undefined> {
+  try {
+    return await streams.getMessage(streamOf(bucket), { last_by_subj: `$KV.${bucket}.${key}` });
+  } catch (error) {
+    const isAbsent = error instanceof NatsError && error.code === ErrorCode.JetStream404NoMessages;
+    if (isAbsent && !isMissingStream(error)) return undefined;
+    throw error;
+  }
+}
+
+export function isMissingStream(error: unknown): boolean {
+  return codeOf(error) === STREAM_NOT_FOUND;
+}
+
+/** `undefined` when the write was refused because of a newer value. */
+export async function ifFresh<T>(written: Promise<T>): Promise<T | undefined> {
+  try {
+    return await written;
+  } catch (error) {
+    if (WRONG_LAST_SEQUENCE.includes(codeOf(error))) return undefined;
+    throw error;
+  }
+}
+
+function codeOf(error: unknown): number {
+  return (error instanceof NatsError && error.api_error?.err_code) || 0;
+}
