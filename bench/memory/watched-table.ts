@@ -3,7 +3,6 @@
 import type { WatchedServices } from "../../src/client/endpoint-watch.ts";
 import type { ApplyResult } from "../../src/core/discovery/apply-result.ts";
 import type { EndpointsUpdate } from "../../src/core/discovery/update.ts";
-import type { ServiceKey } from "../../src/core/model/names.ts";
 import { ServiceTable } from "../../src/data-plane/upstream/service-table.ts";
 import type { ServiceSettings } from "../../src/data-plane/upstream/upstream-service.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
@@ -40,16 +39,12 @@ export function watchedTable(
   for (const name of names) table.subscribe("default", name);
   return {
     wantsAll: false,
-    subscriptions: () => table.subscriptions(),
+    entries: () => table.entries(),
+    entry: (key) => table.entry(key),
     apply: (update, epoch) => {
       const result = table.apply(update, epoch);
       if (update.type === "endpoints" && result !== undefined) applied(update, result);
       return result;
     },
-    forgetPosition: (namespace, service) => table.forgetPosition(namespace, service),
-    resumeOf: (namespace, service) => table.resumeOf(namespace, service),
-    inFlightOf: (key: ServiceKey, endpoint) => table.inFlightOf(key, endpoint),
-    drainingOf: (key: ServiceKey) => table.drainingOf(key),
-    retiredOf: (key: ServiceKey) => table.retiredOf(key),
   };
 }

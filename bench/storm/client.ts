@@ -1,4 +1,5 @@
 /** Thousands of watchers, each like an agent's, with its own list of replicas, connection and backoff. */
+
 import { subscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
 import type { ConnectionNews } from "../../src/client/connection-loop.ts";
@@ -6,6 +7,7 @@ import { EndpointWatch, type WatchedServices } from "../../src/client/endpoint-w
 import { ReplicaList } from "../../src/client/replica-list.ts";
 import type { EndpointsUpdate } from "../../src/core/discovery/update.ts";
 import { digestsEqual } from "../../src/core/model/digest.ts";
+import { serviceKey } from "../../src/core/model/names.ts";
 import { grpcWatchSource } from "../../src/io/grpc/client/watch-client.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import type { Clock } from "../../src/ports/clock.ts";
@@ -120,7 +122,7 @@ class StormWatcher {
     }
     this.#awaited = new Set(this.#names);
     for (const name of this.#names) {
-      const { resume } = this.#services.resumeOf("default", name);
+      const resume = this.#services.entry(serviceKey("default", name))?.set.resumeToken();
       if (resume !== undefined) this.#held.set(name, resume.digest);
     }
   }
@@ -128,7 +130,7 @@ class StormWatcher {
   /** Number of its services that differ from the servers'. */
   wrongLists(digests: Readonly<Record<string, string>>): number {
     const isWrong = (name: string) => {
-      const { resume } = this.#services.resumeOf("default", name);
+      const resume = this.#services.entry(serviceKey("default", name))?.set.resumeToken();
       return resume === undefined || digestText(resume.digest) !== digests[name];
     };
     return this.#names.filter(isWrong).length;

@@ -1,5 +1,6 @@
+import { MeshError } from "../core/model/mesh-error.ts";
 import type { Random } from "../core/model/random.ts";
-import { fullJitterMs } from "../core/resilience/backoff.ts";
+import { Backoff } from "../core/resilience/backoff.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Destination, ReplicaAddress } from "../ports/destination.ts";
 import type { Log } from "../ports/log.ts";
@@ -21,9 +22,6 @@ export const DRAIN_SPREAD_MS = 500;
 
 /** Limits warnings, so that an outage of hours does not fill a disk with logs. */
 const WARN_EVERY_MS = 60_000;
-
-/** The backoff has reached its cap long before this many doublings. */
-const MAX_FAILURES = 16;
 
 const UNAUTHENTICATED = 16;
 
@@ -50,16 +48,20 @@ export interface ConnectionEvents {
   ended(end: StreamEnd): void;
 }
 
-export interface ConnectionLoopOptions {
-  /** What the connection is for, in logs; for example `watch`. */
-  readonly purpose: string;
-  /** Shared by all loops of an agent, so that each profits from the failures that another one saw. */
+/** What all loops of a program share. */
+export interface LoopDependencies {
+  /** Shared, so that each loop profits from the failures that another one saw. */
   readonly replicas: ReplicaList;
   /** Without it, `open` receives host names and resolves them itself. */
   readonly resolver?: NameResolver | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
+}
+
+export interface ConnectionLoopOptions extends LoopDependencies {
+  /** What the connection is for, in logs; for example `watch`. */
+  readonly purpose: string;
   /** The connection counts as dead after this many intervals of `lifeEveryMs` without a message. */
   readonly silenceFactor: number;
   readonly open: (destination: Destination, events: ConnectionEvents) => { close(): void };
@@ -85,6 +87,10 @@ export interface ConnectionNews extends ConnectionState {
   readonly isRefused: boolean;
   /** `ErrorInfo.reason` of the failure; `""` without one. */
   readonly reason: string;
+  /** The failure as a command reports it; `undefined` after a successful connect. */
+  readonly error?: MeshError;
+  /** Every known replica has failed since the last successful connect. */
+  readonly isRoundOver?: boolean;
 }
 
 /**
@@ -99,7 +105,7 @@ export interface ConnectionNews extends ConnectionState {
 export class ConnectionLoop {
   readonly #options: ConnectionLoopOptions;
   #destination: Destination;
-  #failures = 0;
+  readonly #backoff: Backoff;
   /** Consecutive attempts that were refused, and consecutive attempts that failed for any reason. */
   #refusedInARow = 0;
   #failedInARow = 0;
@@ -117,6 +123,7 @@ export class ConnectionLoop {
 
   constructor(options: ConnectionLoopOptions) {
     this.#options = options;
+    this.#backoff = new Backoff(options.random);
     this.#destination = options.replicas.next();
   }
 
@@ -158,7 +165,10 @@ export class ConnectionLoop {
     const attempt = ++this.#attempt;
     const isCurrent = () => attempt === this.#attempt && !this.#isStopped;
     this.#setTimer(CONNECT_WATCHDOG_MS, () =>
-      this.#failed(`no answer within ${CONNECT_WATCHDOG_MS / 1000} s`),
+      this.#failed(`no answer within ${CONNECT_WATCHDOG_MS / 1000} s`, {
+        ...NO_DETAILS,
+        code: "TIMEOUT",
+      }),
     );
     const moveTo = this.#moveTo;
     this.#moveTo = "";
@@ -235,7 +245,7 @@ export class ConnectionLoop {
     log.info(fields, "the control plane sends this agent to another replica");
     replicas.told(told);
     const isAlone = replicas.size === 1;
-    this.#failures = 0;
+    this.#backoff.reset();
     this.#problem = reason;
     this.#disconnect();
     replicas.failed(this.#destination);
@@ -243,13 +253,14 @@ export class ConnectionLoop {
   }
 
   /** CANCELLED means a lost connection here: streams that this side cancels report nothing. */
-  #ended({ code, reason, message, retryAfterMs }: StreamEnd): void {
+  #ended({ code, reason, message, retryAfterMs, error }: StreamEnd): void {
     // The token of an open stream was removed, and the next stream may show a new one.
     const isOutdated = code === UNAUTHENTICATED && this.isConnected;
     this.#failed(message === "" ? `the stream ended with status ${code}` : message, {
       isRefused: REFUSALS.has(code) && !isOutdated,
       reason,
       retryAfterMs,
+      error,
     });
   }
 
@@ -258,10 +269,10 @@ export class ConnectionLoop {
       this.#disconnect();
       return;
     }
-    const { clock, random, replicas } = this.#options;
+    const { clock, replicas } = this.#options;
     const { reason } = details;
     const heldMs = this.#welcomedAtMs === undefined ? 0 : clock.nowMs() - this.#welcomedAtMs;
-    if (heldMs >= HEALTHY_AFTER_MS) this.#failures = 0;
+    if (heldMs >= HEALTHY_AFTER_MS) this.#backoff.reset();
     const destination = this.#destination;
     this.#disconnect();
     this.#failedInARow++;
@@ -269,16 +280,20 @@ export class ConnectionLoop {
     // A refusal is final only when all replicas refuse.
     const isRefused = this.#refusedInARow >= replicas.size;
     replicas.failed(destination);
-    const jitterMs = fullJitterMs(this.#failures, random);
-    this.#failures = Math.min(this.#failures + 1, MAX_FAILURES);
     const askedMs = this.#isRoundOver ? (details.retryAfterMs ?? 0) : 0;
     const leastMs = Math.max(askedMs, isRefused ? REFUSED_RETRY_MS : 0);
-    const waitMs = Math.round(leastMs + jitterMs);
+    const waitMs = Math.round(leastMs + this.#backoff.nextMs());
     this.#problem = problem;
     const fields = { address: placeOf(destination), problem, retryInMs: waitMs };
     this.#report(fields, isRefused, heldMs > 0);
     this.#wait(waitMs);
-    this.#options.onNews?.({ ...this.state, address: destination.name, isRefused, reason });
+    const { name: address } = destination;
+    const { code = "UNREACHABLE" } = details;
+    const error =
+      details.error ??
+      new MeshError(code, `cannot reach the control plane at ${address} (${problem})`);
+    const isRoundOver = this.#isRoundOver;
+    this.#options.onNews?.({ ...this.state, address, isRefused, reason, error, isRoundOver });
   }
 
   #report(failure: object, isRefused: boolean, hasHeld: boolean): void {
@@ -313,6 +328,9 @@ export class ConnectionLoop {
   }
 }
 
-type FailureDetails = Pick<StreamEnd, "reason" | "retryAfterMs"> & { readonly isRefused: boolean };
+type FailureDetails = Pick<StreamEnd, "reason" | "retryAfterMs" | "error"> & {
+  readonly isRefused: boolean;
+  readonly code?: "TIMEOUT";
+};
 
 const NO_DETAILS: FailureDetails = { isRefused: false, reason: "", retryAfterMs: undefined };

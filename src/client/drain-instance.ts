@@ -1,7 +1,10 @@
 import { MeshError } from "../core/model/mesh-error.ts";
 import { isTransient } from "../core/model/transient-error.ts";
+import type { LeaseName } from "../ports/attach-source.ts";
+import type { ClientDependencies } from "../ports/client-dependencies.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { ControlPlaneApi, DrainReport, LeaseName } from "../ports/control-plane-api.ts";
+import type { ControlPlaneApi, DrainReport } from "../ports/control-plane-api.ts";
+import { pause } from "../timing/pause.ts";
 import type { ConnectionState } from "./connection-loop.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import type { RegistrationView } from "./local-registration.ts";
@@ -22,11 +25,7 @@ export interface DrainedPlane {
   instances(): readonly RegistrationView[];
 }
 
-export interface DrainWorld {
-  readonly clock: Clock;
-  /** @param address of the control plane that the data plane is connected to. */
-  readonly openApi: (address: string) => ControlPlaneApi;
-}
+export type DrainWorld = Pick<ClientDependencies, "clock" | "openApi">;
 
 /**
  * Stops new requests to a local instance, and waits until no client uses it any more or `budgetMs` is over.
@@ -85,10 +84,6 @@ async function isConnected(plane: DrainedPlane, clock: Clock, leftMs: number): P
     await pause(clock, RECONNECT_CHECK_MS);
   }
   return plane.connection.isConnected;
-}
-
-function pause(clock: Clock, delayMs: number): Promise<void> {
-  return new Promise((resolve) => void clock.after(delayMs, resolve));
 }
 
 /** Reasons that no request is behind. Waiting does not help against them while no other instance can take over. */

@@ -1,5 +1,11 @@
 import type { ApplyResult } from "../core/discovery/apply-result.ts";
-import type { EndpointsUpdate, InFlightReport, Update } from "../core/discovery/update.ts";
+import type { EndpointSet } from "../core/discovery/endpoint-set.ts";
+import type {
+  EndpointsUpdate,
+  InFlightReport,
+  ResourceAck,
+  Update,
+} from "../core/discovery/update.ts";
 import type { Endpoint } from "../core/model/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
@@ -12,13 +18,14 @@ import type {
   WatchStream,
   WatchWelcome,
 } from "../ports/watch-source.ts";
+import { repeat } from "../timing/repeat.ts";
 import { Acknowledger } from "./acknowledger.ts";
 import {
   type ConnectionEvents,
   ConnectionLoop,
-  type ConnectionLoopOptions,
   type ConnectionNews,
   type ConnectionState,
+  type LoopDependencies,
 } from "./connection-loop.ts";
 
 /** The server refuses longer messages. */
@@ -36,32 +43,41 @@ const GOODBYE_MS = 1_000;
 /** Bounds the remembered reports. When it is reached all are dropped, and later ones are sent anew. */
 const MAX_REPORTED = 10_000;
 
-/** The part of the service table that the watch uses. */
+/** A service, and its endpoints as this client holds them. */
+export interface WatchedService {
+  readonly key: ServiceKey;
+  readonly set: EndpointSet;
+}
+
+/** Where a watch keeps its services: an `EndpointCache`, or the table of a data plane. */
 export interface WatchedServices {
   /** All services of all namespaces are watched. */
   readonly wantsAll: boolean;
-  subscriptions(): ServiceSubscription[];
-  /** Updates the endpoints that requests go to, before it returns. @returns `undefined` for an unknown service. */
+  entries(): Iterable<WatchedService>;
+  entry(key: ServiceKey): WatchedService | undefined;
+  /** Updates the endpoints before it returns. @returns `undefined` for an unknown service. */
   apply(update: Update, epoch: number): ApplyResult | undefined;
-  /** Makes the next subscription to that service request a full snapshot. */
-  forgetPosition(namespace: string, service: string): void;
-  resumeOf(namespace: string, service: string): ServiceSubscription;
-  inFlightOf(key: ServiceKey, endpoint: Endpoint): number;
-  /** Draining endpoints of a service. */
-  drainingOf(key: ServiceKey): readonly Endpoint[];
-  /** Endpoints that left a service and still have requests in flight. */
-  retiredOf(key: ServiceKey): readonly Endpoint[];
 }
 
-export interface EndpointWatchOptions
-  extends Pick<ConnectionLoopOptions, "replicas" | "resolver" | "clock" | "random" | "log"> {
+/** The requests of a program that sends some, for drains. */
+export interface Requests {
+  inFlightOf(key: ServiceKey, endpoint: Endpoint): number;
+  /** Endpoints that left a service and still have requests in flight. Default: none. */
+  retiredOf?(key: ServiceKey): readonly Endpoint[];
+  /** Resolves when requests follow the present endpoints; acknowledgements wait for it. Default: they do at once. */
+  applied?(key: ServiceKey): Promise<unknown>;
+}
+
+export interface EndpointWatchOptions extends LoopDependencies {
   readonly source: WatchSource;
   readonly hello: AgentHello;
   readonly services: WatchedServices;
+  /** Default: the program sends none. */
+  readonly requests?: Requests;
   /** Positions of the replicas behind the endpoints that are known already. Default: none. */
   readonly seen?: VersionVector;
   /** Called after each successful connect and each failure. */
-  readonly onConnection?: (news: ConnectionNews) => void;
+  readonly onConnection?: ((news: ConnectionNews) => void) | undefined;
 }
 
 /** Keeps the watched services up to date, from any reachable replica of the control plane. */
@@ -89,14 +105,10 @@ export class EndpointWatch {
   constructor(options: EndpointWatchOptions) {
     this.#options = options;
     this.#seen = options.seen ?? new VersionVector();
-    this.#acks = new Acknowledger(options.clock, (acks) => this.#stream?.acknowledge(acks));
+    this.#acks = new Acknowledger(options.clock, (acks) => this.#sendAcks(acks));
     this.#loop = new ConnectionLoop({
+      ...options,
       purpose: "watch",
-      replicas: options.replicas,
-      resolver: options.resolver,
-      clock: options.clock,
-      random: options.random,
-      log: options.log,
       silenceFactor: SILENCE_FACTOR,
       open: (destination, events) => this.#open(destination, events),
       lost: () => this.#lost(),
@@ -143,7 +155,7 @@ export class EndpointWatch {
   /** Watches one more service: now, or with the next connection. */
   subscribe(namespace: string, service: string): void {
     if (!this.#loop.isConnected || this.#options.services.wantsAll) return;
-    this.#stream?.subscribe(false, [this.#options.services.resumeOf(namespace, service)]);
+    this.#stream?.subscribe(false, [this.#subscription(serviceKey(namespace, service))]);
   }
 
   /** Stops watching a service. */
@@ -203,20 +215,43 @@ export class EndpointWatch {
   #welcomed({ epoch, heartbeatIntervalMs }: WatchWelcome): void {
     this.#epoch = epoch;
     const { services } = this.#options;
-    const subscriptions = services.subscriptions();
+    const subscriptions = Array.from(services.entries(), ({ key }) => this.#subscription(key));
     for (let i = 0; i < subscriptions.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE) {
       this.#stream?.subscribe(false, subscriptions.slice(i, i + MAX_SUBSCRIPTIONS_A_MESSAGE));
     }
     // After the resume tokens, because it subscribes to everything that has none.
     if (services.wantsAll) this.#stream?.subscribe(true, []);
-    this.#scheduleBeat(heartbeatIntervalMs);
+    const beat = () => this.#stream?.heartbeat(++this.#beats);
+    this.#cancelBeat = repeat(this.#options.clock, heartbeatIntervalMs, beat);
   }
 
-  #scheduleBeat(everyMs: number): void {
-    this.#cancelBeat = this.#options.clock.after(everyMs, () => {
-      this.#stream?.heartbeat(++this.#beats);
-      this.#scheduleBeat(everyMs);
-    });
+  #subscription(key: ServiceKey): ServiceSubscription {
+    return {
+      ...splitServiceKey(key),
+      resume: this.#options.services.entry(key)?.set.resumeToken(),
+    };
+  }
+
+  #sendAcks(acks: readonly ResourceAck[]): void {
+    const stream = this.#stream;
+    const { requests } = this.#options;
+    if (requests?.applied === undefined) {
+      stream?.acknowledge(acks);
+      return;
+    }
+    for (const ack of acks) {
+      const key = serviceKey(ack.nonce.namespace, ack.nonce.service);
+      void requests.applied(key).then(() => stream?.acknowledge([ack]));
+    }
+  }
+
+  #drainingOf(key: ServiceKey): Endpoint[] {
+    const endpoints = this.#options.services.entry(key)?.set.endpoints() ?? [];
+    return endpoints.filter(({ state }) => state === "draining");
+  }
+
+  #inFlightOf(key: ServiceKey, endpoint: Endpoint): number {
+    return this.#options.requests?.inFlightOf(key, endpoint) ?? 0;
   }
 
   #lost(): void {
@@ -260,15 +295,13 @@ export class EndpointWatch {
     const { rejected, digestMismatch, held } = result;
     const key = serviceKey(namespace, service);
     // A new stream's server does not know which drains were applied before, so all are reported.
-    const draining = this.#introduced.has(key)
-      ? result.draining
-      : this.#options.services.drainingOf(key);
+    const draining = this.#introduced.has(key) ? result.draining : this.#drainingOf(key);
     this.#introduced.add(key);
     const nonce = { type: "endpoints" as const, namespace, service, version, chunk };
     const isUrgent = result.urgent || draining.length > 0 || rejected.length > 0 || digestMismatch;
     const reported = [...draining, ...this.#busyAgain(key, draining)];
     // Before the ACK: after it the server relies on this count, which must not be from an earlier drain.
-    if (reported.length > 0) this.#reportInFlight(key, reported);
+    if (reported.length > 0 && this.#options.hello.isDataPlane) this.#reportInFlight(key, reported);
     this.#acks.add({ nonce, rejected, digestMismatch, held }, isUrgent);
     if (rejected.length > 0) {
       const fields = { service: key, rejected };
@@ -281,12 +314,11 @@ export class EndpointWatch {
    * draining endpoints are used when there are no others, or they left with requests in flight.
    */
   #busyAgain(key: ServiceKey, told: readonly Endpoint[]): Endpoint[] {
-    const { services } = this.#options;
-    const draining = this.#reported.size > 0 ? services.drainingOf(key) : [];
-    return [...draining, ...services.retiredOf(key)].filter(
+    const draining = this.#reported.size > 0 ? this.#drainingOf(key) : [];
+    return [...draining, ...(this.#options.requests?.retiredOf?.(key) ?? [])].filter(
       (endpoint) =>
         (this.#reported.get(endpoint.registrationId) ?? 0) === 0 &&
-        services.inFlightOf(key, endpoint) > 0 &&
+        this.#inFlightOf(key, endpoint) > 0 &&
         !told.includes(endpoint),
     );
   }
@@ -294,7 +326,7 @@ export class EndpointWatch {
   #reportInFlight(key: ServiceKey, draining: readonly Endpoint[]): void {
     if (this.#reported.size + draining.length > MAX_REPORTED) this.#reported.clear();
     const reports = draining.map((endpoint) => {
-      const count = this.#options.services.inFlightOf(key, endpoint);
+      const count = this.#inFlightOf(key, endpoint);
       this.#reported.set(endpoint.registrationId, count);
       return reportOf(key, endpoint, count);
     });
@@ -304,8 +336,7 @@ export class EndpointWatch {
   /** Resubscribes to a service that is out of sync: at once the first time, then at most every 60 s. */
   #askAgain(key: ServiceKey, fromScratch: boolean): void {
     const { clock, services, log } = this.#options;
-    const { namespace, service } = splitServiceKey(key);
-    if (fromScratch) services.forgetPosition(namespace, service);
+    if (fromScratch) services.entry(key)?.set.forgetPosition();
     this.#outOfSync.add(key);
     this.#cancelRetry ??= clock.after(MISMATCH_RETRY_MS, () => this.#retryOutOfSync());
     const lastMs = this.#askedAgainAtMs.get(key);
@@ -316,7 +347,7 @@ export class EndpointWatch {
       { service: key, reason },
       "out of sync with the control plane; subscribing to the service again",
     );
-    this.#stream?.subscribe(false, [services.resumeOf(namespace, service)]);
+    this.#stream?.subscribe(false, [this.#subscription(key)]);
   }
 
   #retryOutOfSync(): void {

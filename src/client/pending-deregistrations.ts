@@ -31,6 +31,10 @@ export class PendingDeregistrations {
     this.#clock = clock;
   }
 
+  get isEmpty(): boolean {
+    return this.#pending.size === 0;
+  }
+
   /**
    * Adds leases, which the next `send` deregisters. Resolves when servers have confirmed all of them, or after
    * 2 s; unconfirmed ones stay pending.

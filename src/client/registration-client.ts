@@ -1,5 +1,6 @@
 import type { Health } from "../core/model/instance.ts";
 import type { RegistrationId } from "../core/model/names.ts";
+import { Backoff } from "../core/resilience/backoff.ts";
 import type {
   AttachNotice,
   AttachSession,
@@ -8,10 +9,12 @@ import type {
   RegistrationResult,
 } from "../ports/attach-source.ts";
 import type { Destination } from "../ports/destination.ts";
+import { repeat } from "../timing/repeat.ts";
 import {
   type ConnectionEvents,
   ConnectionLoop,
-  type ConnectionLoopOptions,
+  type ConnectionNews,
+  type LoopDependencies,
 } from "./connection-loop.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import {
@@ -33,7 +36,7 @@ import { PendingDeregistrations } from "./pending-deregistrations.ts";
 const SILENCE_FACTOR = 2;
 
 /** A full or busy server recovers soon. A bad field needs a change of the configuration. */
-const BUSY_RETRY_MS = 5_000;
+const BUSY_BACKOFF = { minMs: 5_000, baseMs: 1_000, capMs: 10_000 };
 
 /** How long an instance waits after the process that took its id is gone. */
 const SUPERSEDED_RETRY_MS = 5_000;
@@ -48,15 +51,16 @@ const WRONG: ReadonlySet<number> = new Set([3, 7, 16]);
 type Accepted = Extract<RegistrationResult, { kind: "accepted" }>;
 type Refused = Extract<RegistrationResult, { kind: "refused" }>;
 
-export interface RegistrationClientOptions
-  extends Pick<ConnectionLoopOptions, "replicas" | "resolver" | "clock" | "random" | "log"> {
+export interface RegistrationClientOptions extends LoopDependencies {
   readonly source: AttachSource;
   readonly clientId: string;
   readonly softwareVersion: string;
   /** Makes a registration id for each process of an instance: unique, 1..64 characters. */
   readonly newId: () => string;
   /** Called after every change of an instance's status. */
-  readonly onChange?: (instance: RegistrationView) => void;
+  readonly onChange?: ((instance: RegistrationView) => void) | undefined;
+  /** Called after each successful connect and each failure. */
+  readonly onConnection?: (news: ConnectionNews) => void;
 }
 
 /** Keeps the local instances registered with any reachable replica of the control plane. */
@@ -74,22 +78,21 @@ export class RegistrationClient {
   #cancelRetry: (() => void) | undefined;
   #cancelAsking: (() => void) | undefined;
   readonly #pending: PendingDeregistrations;
+  readonly #busyBackoff: Backoff;
   #isConnecting = false;
   #isStopping = false;
 
   constructor(options: RegistrationClientOptions) {
     this.#options = options;
+    this.#busyBackoff = new Backoff(options.random, BUSY_BACKOFF);
     this.#pending = new PendingDeregistrations(options.clock);
     this.#loop = new ConnectionLoop({
+      ...options,
       purpose: "attach",
-      replicas: options.replicas,
-      resolver: options.resolver,
-      clock: options.clock,
-      random: options.random,
-      log: options.log,
       silenceFactor: SILENCE_FACTOR,
       open: (destination, events) => this.#open(destination, events),
       lost: () => this.#lost(),
+      onNews: options.onConnection,
     });
   }
 
@@ -132,13 +135,15 @@ export class RegistrationClient {
     }
   }
 
-  /** Deregisters all instances, waits up to 2 s for a server to confirm it, and closes the session. */
-  async stop(): Promise<void> {
+  /** Deregisters all instances, waits up to 2 s for a server to confirm it, and closes the session. @returns whether one did */
+  async stop(): Promise<boolean> {
     this.#isStopping = true;
     this.#cancelRetry?.();
     this.#cancelAsking?.();
     await this.#deregister([...this.#entries.values()].filter(isKnownToServers).map(leaseOf));
+    const isConfirmed = this.#pending.isEmpty;
     this.#loop.stop();
+    return isConfirmed;
   }
 
   #connect(): void {
@@ -204,10 +209,9 @@ export class RegistrationClient {
   #scheduleBeat(): void {
     this.#cancelBeat();
     const everyMs = Math.max(MIN_BEAT_MS, this.#beatEveryMs);
-    this.#cancelBeat = this.#options.clock.after(everyMs, () => {
-      this.#session?.beat(++this.#beats);
-      this.#scheduleBeat();
-    });
+    this.#cancelBeat = repeat(this.#options.clock, everyMs, () =>
+      this.#session?.beat(++this.#beats),
+    );
   }
 
   /** Registers all instances that are `away`. Each attempt increments the generation. */
@@ -246,10 +250,13 @@ export class RegistrationClient {
   #registered(requestId: number, results: readonly RegistrationResult[]): void {
     const batch = this.#batches.get(requestId) ?? [];
     this.#batches.delete(requestId);
+    if (results.every(({ kind }) => kind === "accepted")) this.#busyBackoff.reset();
+    let busyMs: number | undefined;
+    const busyRetryMs = () => (busyMs ??= Math.round(this.#busyBackoff.nextMs()));
     batch.forEach((entry, i) => {
       const result = results[i];
       if (result?.kind === "accepted") this.#accepted(entry, result);
-      else if (result?.kind === "refused") this.#refused(entry, result);
+      else if (result?.kind === "refused") this.#refused(entry, result, busyRetryMs);
     });
   }
 
@@ -275,7 +282,11 @@ export class RegistrationClient {
     this.#scheduleBeat();
   }
 
-  #refused(entry: LocalRegistration, { code, reason, message }: Refused): void {
+  #refused(
+    entry: LocalRegistration,
+    { code, reason, message }: Refused,
+    busyRetryMs: () => number,
+  ): void {
     if (reason === "SUPERSEDED" || reason === "EVICTED") {
       this.#ended(entry, reason === "EVICTED" ? "evicted" : "superseded", message);
       return;
@@ -284,7 +295,7 @@ export class RegistrationClient {
     entry.detail = message;
     entry.reason = reason;
     this.#become(entry, isWrong ? "refused" : "away");
-    const retryInMs = isWrong ? REFUSED_RETRY_MS : BUSY_RETRY_MS;
+    const retryInMs = isWrong ? REFUSED_RETRY_MS : busyRetryMs();
     const fields = { instance: entry.local.key, reason, problem: message, retryInMs };
     this.#options.log.error(fields, "the control plane refused the instance");
     this.#retryIn(retryInMs, isWrong);

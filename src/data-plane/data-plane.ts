@@ -1,26 +1,22 @@
 import type { ConnectionNews, ConnectionState } from "../client/connection-loop.ts";
-import { EndpointWatch } from "../client/endpoint-watch.ts";
+import { ControlPlaneClient } from "../client/control-plane-client.ts";
+import type { EndpointWatch } from "../client/endpoint-watch.ts";
 import { HealthMonitor } from "../client/health-monitor.ts";
 import { InstanceLocator } from "../client/instance-locator.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
 import type { RegistrationView } from "../client/local-registration.ts";
-import { RegistrationClient } from "../client/registration-client.ts";
-import { ReplicaList } from "../client/replica-list.ts";
+import type { RegistrationClient } from "../client/registration-client.ts";
 import { StateSaver } from "../client/state-saver.ts";
 import type { Health } from "../core/model/instance.ts";
 import { serviceKey } from "../core/model/names.ts";
-import type { Random } from "../core/model/random.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
 import { type PathRoute, routeTable } from "../core/routing/match.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
-import type { AttachSource } from "../ports/attach-source.ts";
-import type { Clock } from "../ports/clock.ts";
+import type { StreamDependencies } from "../ports/client-dependencies.ts";
 import type { LastKnownGood } from "../ports/last-known-good.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
-import type { Log } from "../ports/log.ts";
-import type { NameResolver } from "../ports/name-resolver.ts";
 import type { Prober } from "../ports/prober.ts";
-import type { WatchSource } from "../ports/watch-source.ts";
+import { repeat } from "../timing/repeat.ts";
 import { TrustedProxies } from "./request/client-address.ts";
 import { OutsideHosts } from "./request/outside-hosts.ts";
 import { RequestPath } from "./request/request-path.ts";
@@ -40,20 +36,7 @@ import { SessionDrains } from "./upstream/session-drains.ts";
 const TRAFFIC_MS = 1_000;
 
 /** Everything outside the data plane that it uses. */
-export interface DataPlaneWorld {
-  readonly softwareVersion: string;
-  readonly clock: Clock;
-  /** For the request path: fast, not secure. */
-  readonly random: Random;
-  readonly log: Log;
-  /** Never returns the same id twice. */
-  readonly newId: () => string;
-  readonly watchSource: WatchSource;
-  readonly attachSource: AttachSource;
-  /** Whether to connect to replicas that are not configured, but listed by servers. Default: `true`, for agents without a token. */
-  readonly usesListedReplicas?: boolean;
-  /** Without it, the sources resolve host names themselves. */
-  readonly nameResolver?: NameResolver;
+export interface DataPlaneWorld extends StreamDependencies {
   /** Without it, addresses that settings leave open are 127.0.0.1. */
   readonly network?: LocalNetwork;
   readonly prober: Prober;
@@ -105,7 +88,7 @@ export class DataPlane {
   readonly #monitor: HealthMonitor;
   readonly #locator: InstanceLocator | undefined;
   readonly #ejections: Ejections;
-  readonly #replicas: ReplicaList;
+  readonly #client: ControlPlaneClient;
   readonly #sockets: AllowedSockets;
   readonly #sessionDrains: SessionDrains | undefined;
   readonly #longConnections: LongConnections;
@@ -116,12 +99,12 @@ export class DataPlane {
   #cancelTraffic: () => void = () => undefined;
 
   constructor(options: DataPlaneOptions, world: DataPlaneWorld) {
-    const { clock, random, log, prober, lastKnownGood, retirePool, usesListedReplicas } = world;
+    const { clock, random, log, prober, lastKnownGood, retirePool } = world;
     const { config, routes, routeHosts, trustForwardedFor = [], passesOutside } = options;
     const { accessLog = new AccessLog(log) } = options;
     this.#options = options;
     this.#world = world;
-    this.#replicas = new ReplicaList(config.controlPlane, random, usesListedReplicas);
+    this.#client = new ControlPlaneClient(config.controlPlane, world);
     this.#sockets = new AllowedSockets(config.unixSockets, world.network?.machine);
     const locating = { controlPlanes: config.controlPlane, prober, clock, log };
     this.#locator = world.network && new InstanceLocator({ ...locating, network: world.network });
@@ -169,10 +152,21 @@ export class DataPlane {
 
   /** Connects to the control plane. Call it once the listeners accept requests. */
   start(): void {
-    this.#watch = this.#newWatch();
-    this.#registrations = this.#newRegistrationClient();
+    const { config, id, onConnection, onRegistration, metricsAddress } = this.#options;
+    const { clock, newId } = this.#world;
+    const about = { locality: config.locality, metricsAddress: metricsAddress?.() ?? "" };
+    this.#watch = this.#client.watch(
+      { agentId: id(), runId: newId(), isDataPlane: true, ...about },
+      { services: this.table, requests: this.table, seen: this.#seen, onConnection },
+    );
+    this.#registrations = this.#client.registrations({ clientId: id(), onChange: onRegistration });
     this.#watch.start();
-    this.#tellTraffic();
+    this.#cancelTraffic = repeat(clock, TRAFFIC_MS, () => {
+      // Taken also without a stream: later it could not be matched with what callers reported.
+      const served = this.#options.takeServed?.() ?? [];
+      const sent = () => this.#traffic.take(this.table.upstreams(), this.#source());
+      this.#watch?.reportTraffic(() => [...sent(), ...served]);
+    });
   }
 
   /**
@@ -233,16 +227,6 @@ export class DataPlane {
     return knowsNothing ? [...missing, `no service is known yet (${server})`] : missing;
   }
 
-  #tellTraffic(): void {
-    this.#cancelTraffic = this.#world.clock.after(TRAFFIC_MS, () => {
-      // Taken also without a stream: later it could not be matched with what callers reported.
-      const served = this.#options.takeServed?.() ?? [];
-      const sent = () => this.#traffic.take(this.table.upstreams(), this.#source());
-      this.#watch?.reportTraffic(() => [...sent(), ...served]);
-      this.#tellTraffic();
-    });
-  }
-
   /** The service that the requests come from, if the local instances are all of one. */
   #source(): string {
     const services = new Set(this.instances().map(({ key }) => key.slice(0, key.lastIndexOf("/"))));
@@ -270,43 +254,6 @@ export class DataPlane {
         retirePool(poolKey(key, endpoint.id, endpoint.registrationId));
       },
       onChange: () => this.#saver.changed(),
-    });
-  }
-
-  #newWatch(): EndpointWatch {
-    const { config, id, onConnection } = this.#options;
-    const { clock, random, log, softwareVersion, watchSource, newId, nameResolver } = this.#world;
-    const { locality } = config;
-    const metricsAddress = this.#options.metricsAddress?.() ?? "";
-    const about = { locality, softwareVersion, metricsAddress };
-    return new EndpointWatch({
-      source: watchSource,
-      replicas: this.#replicas,
-      ...(nameResolver && { resolver: nameResolver }),
-      hello: { agentId: id(), runId: newId(), isDataPlane: true, ...about },
-      services: this.table,
-      seen: this.#seen,
-      clock,
-      random,
-      log,
-      ...(onConnection && { onConnection }),
-    });
-  }
-
-  #newRegistrationClient(): RegistrationClient {
-    const { id, onRegistration } = this.#options;
-    const { clock, random, log, softwareVersion, attachSource, newId, nameResolver } = this.#world;
-    return new RegistrationClient({
-      source: attachSource,
-      replicas: this.#replicas,
-      ...(nameResolver && { resolver: nameResolver }),
-      clientId: id(),
-      softwareVersion,
-      newId,
-      clock,
-      random,
-      log,
-      ...(onRegistration && { onChange: onRegistration }),
     });
   }
 

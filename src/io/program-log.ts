@@ -10,14 +10,16 @@ import { textLog } from "./text-log.ts";
 const STDERR = 2;
 
 export interface ProgramLogOptions {
-  readonly level: string;
+  /** The environment, for WEIR_LOG_LEVEL. */
+  readonly env: Readonly<Record<string, string | undefined>>;
   /** The program, such as `agent` or `server`. */
   readonly name: string;
   readonly format: "auto" | "text" | "json" | "ecs";
 }
 
 /** A program's log on standard error: by default short lines at a terminal, otherwise JSON lines. */
-export function programLog({ level, name, format }: ProgramLogOptions): Log {
+export function programLog({ env, name, format }: ProgramLogOptions): Log {
+  const level = env["WEIR_LOG_LEVEL"] ?? "info";
   if (format === "ecs") return ecsLog(level, `weir-${name}`);
   const isTerminal = isatty(STDERR);
   if (format === "json" || (format === "auto" && !isTerminal))

@@ -2,7 +2,7 @@ import type { Health, Instance, ServiceDefaults } from "../core/model/instance.t
 import type { Destination, ReplicaAddress } from "./destination.ts";
 import type { StreamEnd } from "./stream-end.ts";
 
-/** Identifies one registration of an instance. */
+/** Identifies one registration of an instance. In operators' calls, an empty `registrationId` matches any. */
 export interface LeaseName {
   readonly namespace: string;
   readonly service: string;

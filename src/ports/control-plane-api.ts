@@ -1,6 +1,6 @@
-import type { Update } from "../core/discovery/update.ts";
 import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance, Locality, Metadata, ServiceDefaults } from "../core/model/instance.ts";
+import type { LeaseName, Registration } from "./attach-source.ts";
 import type { ClusterSummary } from "./cluster-api.ts";
 import type { PolicyApi } from "./policy-api.ts";
 import type { PolicyStoreState } from "./policy-store.ts";
@@ -22,6 +22,7 @@ export interface ControlPlaneApi {
    * @param key what a hashing policy identifies a client by; any client when left out
    */
   explain(namespace: string, service: string, key?: string): Promise<ServiceExplanation>;
+  /** The server derives an empty `registrationId` from the content, so that repeating the call changes nothing. */
   register(registration: Registration): Promise<LeaseGrant>;
   renew(lease: LeaseName): Promise<RenewOutcome>;
   /** @returns the id of the removed registration. */
@@ -40,26 +41,8 @@ export interface ControlPlaneApi {
   readonly policies: PolicyApi;
   /** What clients see of services. */
   readonly traffic: TrafficApi;
-  /** Watches services as an observer, for which drains never wait. */
-  observe(request: ObserveRequest, observer: Observer): Observation;
   /** Closes the connection; pending calls reject. */
   close(): void;
-}
-
-/** An empty `registrationId` matches any registration of the instance id. */
-export interface LeaseName {
-  readonly namespace: string;
-  readonly service: string;
-  readonly instanceId: string;
-  readonly registrationId: string;
-}
-
-export interface Registration {
-  /** The server derives an empty `registrationId` from the content, so that repeating the call changes nothing. */
-  readonly instance: Instance;
-  readonly defaults: ServiceDefaults | undefined;
-  /** From an earlier grant of the same registration; empty the first time. */
-  readonly leaseToken: Uint8Array;
 }
 
 export interface LeaseGrant {
@@ -178,24 +161,4 @@ export interface ServerState {
   readonly stateDirectory: StateDirectoryState | undefined;
   readonly process: ProcessState | undefined;
   readonly policyStore: PolicyStoreState | undefined;
-}
-
-/** An undefined `service` selects every service. */
-export interface ObserveRequest {
-  readonly namespace: string;
-  readonly service: string | undefined;
-  readonly agentId: string;
-  readonly softwareVersion: string;
-}
-
-/** Called synchronously, in the order of the stream. `ended` is called once, as the last. */
-export interface Observer {
-  opened(replicaId: string): void;
-  updated(update: Update): void;
-  ended(error: Error | undefined): void;
-}
-
-export interface Observation {
-  /** Ends the stream in order; `ended` is called without an error. */
-  stop(): void;
 }

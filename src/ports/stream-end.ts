@@ -1,3 +1,5 @@
+import type { MeshError } from "../core/model/mesh-error.ts";
+
 /** Why a stream to the control plane ended. */
 export interface StreamEnd {
   /** A gRPC status code; 0 when the server ended the stream normally. */
@@ -8,4 +10,6 @@ export interface StreamEnd {
   readonly message: string;
   /** From the server's `RetryInfo`; `undefined` without one. */
   readonly retryAfterMs: number | undefined;
+  /** The same as a command reports it, with the address and a fix. */
+  readonly error?: MeshError | undefined;
 }

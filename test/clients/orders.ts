@@ -1,7 +1,8 @@
 import { NO_METADATA } from "../../src/core/model/instance.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
 import { connectApi } from "../../src/io/grpc/client/api-client.ts";
-import type { ControlPlaneApi, LeaseName } from "../../src/ports/control-plane-api.ts";
+import type { LeaseName } from "../../src/ports/attach-source.ts";
+import type { ControlPlaneApi } from "../../src/ports/control-plane-api.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { anInstance } from "../support/builders.ts";
 import { freePort } from "../support/free-port.ts";

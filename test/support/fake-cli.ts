@@ -6,6 +6,7 @@ import { VERBS } from "../../src/apps/cli/verbs.ts";
 import type { SendResult } from "../../src/apps/control-plane/alarms/ports/alarm-channel.ts";
 import type { MigrationConfig, MirrorConfig } from "../../src/apps/mirror/config.ts";
 import type { MigrationPlan } from "../../src/apps/mirror/main.ts";
+import { ControlPlaneClient } from "../../src/client/control-plane-client.ts";
 import type { StopSignal } from "../../src/core/model/signals.ts";
 import type { ServicePolicy } from "../../src/core/policies/service-policy.ts";
 import type { ControlPlaneAccessSettings } from "../../src/ports/control-plane-access.ts";
@@ -13,6 +14,7 @@ import { FakeCheckProbe } from "./fake-check-probe.ts";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeControlPlaneApi } from "./fake-control-plane-api.ts";
 import { fakeNetwork } from "./fake-network.ts";
+import { FakeAttachSource, FakeLog, FakeWatchSource } from "./fake-streams.ts";
 
 // Loaded in advance, so that a command waits only for promises during a test.
 await Promise.all(VERBS.map(({ load }) => load()));
@@ -22,6 +24,8 @@ export class FakeCli {
   readonly api = new FakeControlPlaneApi();
   /** Control planes at further addresses. */
   readonly others = new Map<string, FakeControlPlaneApi>();
+  readonly watches = new FakeWatchSource();
+  readonly attachments = new FakeAttachSource();
   readonly probe = new FakeCheckProbe();
   readonly clock = new FakeClock();
   /** Existing text files by path. */
@@ -117,6 +121,12 @@ export class FakeCli {
         this.access = access;
         return this.others.get(address) ?? this.api;
       },
+      client: async (addresses) =>
+        new ControlPlaneClient(addresses, {
+          ...{ clock: this.clock, random: () => 0.5, log: new FakeLog() },
+          ...{ softwareVersion: "1.2.3", newId: () => "process-1" },
+          ...{ watchSource: this.watches, attachSource: this.attachments },
+        }),
       openMethods: async (_address, _access, { namespace, service }) => ({
         call: async (call, onAnswer) => {
           this.calls.push({ ...call, service: `${namespace}/${service}` });

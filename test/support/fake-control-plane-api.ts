@@ -1,4 +1,5 @@
 import { MeshError } from "../../src/core/model/mesh-error.ts";
+import type { LeaseName, Registration } from "../../src/ports/attach-source.ts";
 import type { ClusterSummary } from "../../src/ports/cluster-api.ts";
 import type {
   AgentSummary,
@@ -6,11 +7,6 @@ import type {
   DrainReport,
   InstanceListing,
   LeaseGrant,
-  LeaseName,
-  Observation,
-  ObserveRequest,
-  Observer,
-  Registration,
   RenewOutcome,
   ServerState,
   ServiceSummary,
@@ -91,7 +87,6 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
     },
     policyStore: { kind: "file", where: "/p", isWritable: true, problem: "", note: "" },
   };
-  observer: Observer | undefined;
   isClosed = false;
 
   async listServices(namespace: string): Promise<ServiceSummary[]> {
@@ -147,12 +142,6 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   }
   async status(): Promise<ServerState> {
     return this.#answer("status", this.state);
-  }
-  observe(request: ObserveRequest, observer: Observer): Observation {
-    this.calls.push(`observe ${request.namespace}/${request.service}`);
-    if (this.failure === undefined) this.observer = observer;
-    else observer.ended(this.failure);
-    return { stop: () => observer.ended(undefined) };
   }
   close(): void {
     this.isClosed = true;

@@ -1,5 +1,5 @@
-import { repeat } from "../../src/apps/control-plane/repeat.ts";
 import { Envelope } from "../../src/gen/weir/replication/v1/replication.ts";
+import { repeat } from "../../src/timing/repeat.ts";
 import type { ReplicaPair } from "./replica-pair.ts";
 import { aHeartbeat } from "./replication.ts";
 

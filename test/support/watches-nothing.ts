@@ -1,13 +1,4 @@
-import type { WatchedServices } from "../../src/client/endpoint-watch.ts";
+import { EndpointCache } from "../../src/client/endpoint-cache.ts";
 
 /** No subscriptions, for tests of the connection alone. */
-export const WATCHES_NOTHING: WatchedServices = {
-  wantsAll: false,
-  subscriptions: () => [],
-  apply: () => undefined,
-  forgetPosition: () => undefined,
-  resumeOf: (namespace, service) => ({ namespace, service, resume: undefined }),
-  inFlightOf: () => 0,
-  drainingOf: () => [],
-  retiredOf: () => [],
-};
+export const WATCHES_NOTHING = new EndpointCache([], () => undefined);

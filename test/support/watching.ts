@@ -39,6 +39,7 @@ export function watching(options: { wantsAll?: boolean; services?: string[] } = 
     replicas: new ReplicaList(["one:1"], () => 0),
     hello: { agentId: "a1", isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" },
     services: table,
+    requests: table,
     clock,
     random: () => 0,
     log,

@@ -1,16 +1,10 @@
-import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { proberByKind } from "../../client/prober-by-kind.ts";
-import { newFastRandom } from "../../core/model/fast-random.ts";
 import { portOf } from "../../core/model/host-port.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
-import { controlPlaneAccess } from "../../io/control-plane-access.ts";
+import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
-import { connectApi } from "../../io/grpc/client/api-client.ts";
-import { grpcAttachSource } from "../../io/grpc/client/attach-client.ts";
 import { grpcProber } from "../../io/grpc/client/grpc-prober.ts";
-import { grpcWatchSource } from "../../io/grpc/client/watch-client.ts";
-import { systemNameResolver } from "../../io/host-lookup.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
 import { type OpenListenerSecurity, openListenerSecurity } from "../../io/listener-security.ts";
 import { systemNetwork } from "../../io/local-network.ts";
@@ -73,8 +67,7 @@ export async function runAgent(
   softwareVersion = "unknown",
   startedFor: StartedFor = {},
 ): Promise<RunningAgent> {
-  const level = process.env["WEIR_LOG_LEVEL"] ?? "info";
-  const log = programLog({ level, name: "agent", format: config.logFormat });
+  const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, systemClock, log);
   try {
     const resolved = await withInboundAddresses(config, systemNetwork);
@@ -86,7 +79,6 @@ export async function runAgent(
 }
 
 const NETWORK = {
-  nameResolver: systemNameResolver,
   network: systemNetwork,
   prober: proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber }),
 };
@@ -101,18 +93,10 @@ async function startAgent(
   config: AgentConfig,
   { softwareVersion, movable = new Set(), hasCommand = false, log, security }: Start,
 ): Promise<RunningAgent> {
-  const access = accessOf(config, log);
+  const client = clientDependencies(accessOf(config), softwareVersion, log);
   const pools = new EndpointPools();
   const agent = assembleAgent(config, hasCommand, {
-    softwareVersion,
-    clock: systemClock,
-    random: newFastRandom(Math.floor(Math.random() * 2 ** 32)),
-    log,
-    newId: randomUUID,
-    watchSource: grpcWatchSource(access),
-    attachSource: grpcAttachSource(access),
-    usesListedReplicas: access.usesListedReplicas,
-    openApi: (address) => connectApi(address, access),
+    ...client,
     ...NETWORK,
     lastKnownGood: lastKnownGoodIn(config.stateDir, "--state-dir", systemClock, log),
     signer: sessionSigner(config.sessionKeyFile),
@@ -163,11 +147,10 @@ function poolControl(pools: EndpointPools) {
   return { retirePool: pools.retire.bind(pools), cutPool: pools.cut.bind(pools) };
 }
 
-function accessOf({ controlPlaneTls, controlPlaneTokenFile, insecure }: AgentConfig, log: Log) {
+function accessOf({ controlPlaneTls, controlPlaneTokenFile, insecure }: AgentConfig) {
   const tokenFile = controlPlaneTokenFile;
   const token = process.env["WEIR_TOKEN"] || undefined;
-  const settings = { ...controlPlaneTls, tokenFile, token, insecure, program: "agent" } as const;
-  return controlPlaneAccess(settings, systemClock, log);
+  return { ...controlPlaneTls, tokenFile, token, insecure, program: "agent" } as const;
 }
 
 /** The same answer as that of its admin port. */

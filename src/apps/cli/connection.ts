@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { withFailover } from "../../client/failover.ts";
 import { parseHostPort as readHostPort } from "../../core/model/host-port.ts";
 import { DEFAULT_NAMESPACE } from "../../core/model/names.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
@@ -11,7 +12,7 @@ export const DEFAULT_SERVER = "127.0.0.1:7400";
 
 /** How a verb reaches a control plane, and as which client. */
 export interface AccessOptions {
-  readonly server?: string;
+  readonly server?: readonly string[];
   readonly namespace?: string;
   readonly ca?: string;
   readonly cert?: string;
@@ -37,13 +38,12 @@ export function withConnection(command: Command): Command {
 
 /** The same without `--output`, for a program that runs until it is stopped. */
 export function withControlPlane(command: Command): Command {
-  const server = new Option("--server <host:port>", "control plane to use (WEIR_SERVER)");
-  return withAccess(command.addOption(server.argParser(parseHostPort)));
-}
-
-/** Adds the options for TLS and tokens, and `--namespace`. */
-export function withAccess(command: Command): Command {
   return command
+    .option(
+      "--server <host:port,...>",
+      "replicas of the control plane; repeatable (WEIR_SERVER)",
+      (text: string, former: readonly string[] = []) => [...former, ...parseServers(text)],
+    )
     .option("--ca <file>", "use TLS and trust this CA (PEM), or `system` (WEIR_CA)")
     .option("--cert <file>", "client certificate (WEIR_CERT)")
     .option("--key <file>", "private key of the client certificate (WEIR_KEY)")
@@ -64,13 +64,27 @@ export function parseHostPort(text: string): string {
   return text;
 }
 
+function parseServers(text: string): string[] {
+  return text.split(",").map((one) => parseHostPort(one.trim()));
+}
+
+/** The API of whichever replica responds. */
+export async function connectAny(
+  context: CliContext,
+  options: AccessOptions,
+): Promise<ControlPlaneApi> {
+  const access = accessOf(context, options);
+  const addresses = serversOf(context, options);
+  return withFailover(await Promise.all(addresses.map((one) => context.connect(one, access))));
+}
+
 /** Connects, runs `use`, and closes the connection also after a failure. */
 export async function withApi<T>(
   context: CliContext,
   options: ConnectionOptions,
   use: (api: ControlPlaneApi) => Promise<T>,
 ): Promise<T> {
-  const api = await context.connect(serverOf(context, options), accessOf(context, options));
+  const api = await connectAny(context, options);
   try {
     return await use(api);
   } finally {
@@ -78,13 +92,13 @@ export async function withApi<T>(
   }
 }
 
-/** The address of the control plane, from flag, variable or default. @throws UsageError */
-export function serverOf({ env }: CliContext, { server }: AccessOptions): string {
+/** The addresses of the control plane, from flag, variable or default. @throws UsageError */
+export function serversOf({ env }: CliContext, { server }: AccessOptions): readonly string[] {
   if (server !== undefined) return server;
   const fromEnv = env["WEIR_SERVER"];
-  if (fromEnv === undefined || fromEnv === "") return DEFAULT_SERVER;
+  if (fromEnv === undefined || fromEnv === "") return [DEFAULT_SERVER];
   try {
-    return parseHostPort(fromEnv);
+    return parseServers(fromEnv);
   } catch {
     throw new UsageError(`WEIR_SERVER is "${fromEnv}"; write HOST:PORT like ${DEFAULT_SERVER}`);
   }

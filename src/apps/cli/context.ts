@@ -1,3 +1,4 @@
+import type { ControlPlaneClient } from "../../client/control-plane-client.ts";
 import type { StopSignal } from "../../core/model/signals.ts";
 import type { ServicePolicy } from "../../core/policies/service-policy.ts";
 import type { CheckProbe } from "../../ports/check-probe.ts";
@@ -21,9 +22,14 @@ export interface CliContext {
   readonly version: string;
   /** @param address `host:port` of a control plane. */
   connect(address: string, access: ControlPlaneAccessSettings): Promise<ControlPlaneApi>;
+  /** For streams, which fail over by themselves. @param addresses `host:port` of replicas */
+  client(
+    addresses: readonly string[],
+    access: ControlPlaneAccessSettings,
+  ): Promise<ControlPlaneClient>;
   /** Joins the mesh of a control plane, to call methods of one of its services. @throws MeshError */
   openMethods(
-    address: string,
+    addresses: readonly string[],
     access: ControlPlaneAccessSettings,
     service: { readonly namespace: string; readonly service: string },
   ): Promise<MethodCaller>;

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
-import type { DrainReport, LeaseName, PendingDrain } from "../../ports/control-plane-api.ts";
+import type { LeaseName } from "../../ports/attach-source.ts";
+import type { DrainReport, PendingDrain } from "../../ports/control-plane-api.ts";
 import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { formatDuration, parseDuration } from "./duration.ts";

@@ -5,9 +5,9 @@ import {
   type AccessOptions,
   accessOf,
   parseHostPort,
-  serverOf,
+  serversOf,
   serviceOf,
-  withAccess,
+  withControlPlane,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
@@ -33,14 +33,9 @@ export function defineHaproxy(
   programs: Programs,
 ): void {
   withLogFlags(
-    withAccess(
+    withControlPlane(
       command
         .argument("<service...>", "SERVICE=BACKEND, or SERVICE for the backend of the same name")
-        .option(
-          "--server <host:port,...>",
-          "control planes, tried in turn (WEIR_SERVER)",
-          parseServers,
-        )
         .requiredOption(
           "--socket <path|host:port>",
           "a `stats socket` of HAProxy, level admin; repeatable",
@@ -56,7 +51,7 @@ export function defineHaproxy(
     ),
   ).action((services: readonly string[], flags: HaproxyFlags) => {
     const settings: HaproxySettings = {
-      controlPlane: serverOf(context, flags).split(","),
+      controlPlane: serversOf(context, flags),
       access: accessOf(context, flags),
       sockets: flags.socket,
       backends: services.map((text) => backendOf(context, flags, text)),
@@ -79,10 +74,6 @@ function backendOf(context: CliContext, flags: HaproxyFlags, text: string) {
   if (!isName(served.service) || !isName(served.namespace) || !BACKEND.test(backend))
     throw new UsageError(`"${text}" is not SERVICE or SERVICE=BACKEND, for example orders=shop`);
   return { ...served, backend };
-}
-
-function parseServers(text: string): string {
-  return text.split(",").map(parseHostPort).join(",");
 }
 
 function parseSocket(text: string, former: readonly string[] = []): readonly string[] {

@@ -56,9 +56,19 @@ async function connect(
   return connectApi(address, controlPlaneAccess(settings, systemClock, await log()));
 }
 
+/** Its own log is silent: commands report the state of a connection in their own words. */
+async function client(addresses: readonly string[], settings: ControlPlaneAccessSettings) {
+  const [{ ControlPlaneClient }, { clientDependencies }] = await Promise.all([
+    import("../../client/control-plane-client.ts"),
+    import("../../io/client-dependencies.ts"),
+  ]);
+  const dependencies = clientDependencies(settings, context.version, await log());
+  return new ControlPlaneClient(addresses, { ...dependencies, log: await log("silent") });
+}
+
 /** Joins the mesh like any program, so that the service's policy picks the endpoint and drains wait for the call. */
 async function openMethods(
-  address: string,
+  addresses: readonly string[],
   { ca, cert, key, serverName, token, tokenFile, insecure }: ControlPlaneAccessSettings,
   { namespace, service }: { readonly namespace: string; readonly service: string },
 ): Promise<MethodCaller> {
@@ -68,7 +78,7 @@ async function openMethods(
   ]);
   const name = `${namespace}/${service}`;
   const mesh = await Mesh.connect({
-    controlPlane: [address],
+    controlPlane: [...addresses],
     subscribe: [name],
     tls: { ca, cert, key, serverName },
     token,
@@ -115,10 +125,10 @@ async function readText(path: string, maxMib?: number): Promise<string> {
   }
 }
 
-async function log() {
+async function log(level = "warn") {
   const { textLog } = await import("../../io/text-log.ts");
   const write = (line: string): void => void process.stderr.write(`${line}\n`);
-  return textLog({ level: "warn", name: "weir", hasColours: false, now: () => new Date(), write });
+  return textLog({ level, name: "weir", hasColours: false, now: () => new Date(), write });
 }
 
 const context: CliContext = {
@@ -139,6 +149,7 @@ const context: CliContext = {
     onHangup,
   },
   connect,
+  client,
   openMethods,
   checkProbe: async () => (await import("../../io/probe/check-probe.ts")).socketCheckProbe,
   network: async () => (await import("../../io/local-network.ts")).systemNetwork,

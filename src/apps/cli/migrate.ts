@@ -7,7 +7,7 @@ import {
   accessOf,
   type ConnectionOptions,
   namespaceOf,
-  serverOf,
+  serversOf,
   withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
@@ -99,7 +99,7 @@ function configOf(
   const user = decodeURIComponent(from.username);
   const path = kind === "eureka" && from.pathname === "/" ? "/eureka" : from.pathname;
   return {
-    server: serverOf(context, options),
+    servers: serversOf(context, options),
     access: accessOf(context, options),
     from: {
       ...{ kind, ca, cert, key },
@@ -132,7 +132,7 @@ function printPlan(
   for (const { path, reason } of leftBehind) terminal.say(`${path} stays behind: ${reason}`);
   if (!isWeirKnown)
     terminal.say(
-      `no control plane at ${serverOf(context, options)} yet; start one: weir server --${kind} HOST:PORT`,
+      `no control plane at ${serversOf(context, options).join(", ")} yet; start one: weir server --${kind} HOST:PORT`,
     );
   terminal.say("Nothing was changed. Next, the same command with --run lets both sides find all.");
 }

@@ -16,7 +16,7 @@ test("services and folders are pairs", async () => {
   const pairs = "orders=shop/ team/carts=/a/b";
   expect(await cli.run(`mirror etcd --to http://a:2379,b:2379 ${pairs}`)).toBe(EXIT.ok);
   expect(cli.mirrored).toMatchObject({
-    server: "127.0.0.1:7400",
+    servers: ["127.0.0.1:7400"],
     store: { kind: "etcd", servers: ["a:2379", "b:2379"], tls: { ca: undefined } },
     pairs: [
       { namespace: "default", service: "orders", path: "shop" },

@@ -6,7 +6,7 @@ import {
   accessOf,
   type ConnectionOptions,
   parseHostPort,
-  serverOf,
+  serversOf,
   serviceOf,
   withControlPlane,
 } from "./connection.ts";
@@ -96,7 +96,7 @@ function configOf(
 ): MirrorConfig {
   const { to, only, name, remove, format, logFormat = "auto" } = options;
   return {
-    server: serverOf(context, options),
+    servers: serversOf(context, options),
     access: accessOf(context, options),
     store: { kind, servers: to.servers, tls: tlsOf(options), user: userOf(options) },
     pairs: pairs.map((text) => pairOf(context, kind, options, text)),

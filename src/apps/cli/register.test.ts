@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCli } from "../../../test/support/fake-cli.ts";
+import { streamEnd } from "../../../test/support/fake-streams.ts";
 
 let cli: FakeCli;
 
@@ -45,19 +46,96 @@ describe("register", () => {
     expect(cli.out).toBe("registered default/orders 127.0.0.1:8081 for 15s\n");
   });
 
-  test("stays until Ctrl-C, then deregisters", async () => {
+  /** Starts the command, and accepts its registration. */
+  async function registered() {
     const ended = cli.run("register orders 127.0.0.1:8081 --id orders-1");
     await settled();
-    expect(cli.api.calls).toEqual(["register orders-1 1"]);
-    cli.press("SIGINT");
-    expect(await ended).toBe(130);
-    expect(cli.api.calls.at(-1)).toBe("deregister orders-1 process-1");
+    cli.attachments.last.welcome();
+    cli.attachments.last.accept();
+    return { ended, session: cli.attachments.last };
+  }
+
+  function reconnected() {
+    cli.attachments.last.listener.end(streamEnd(14, { message: "gone" }));
+    cli.clock.advance(1_000);
+    cli.attachments.last.welcome();
+    return cli.attachments.last;
+  }
+
+  test.each([
+    ["SIGINT", 130],
+    ["SIGTERM", 0],
+  ] as const)("stays until %s, then deregisters", async (signal, exit) => {
+    const { ended, session } = await registered();
+    cli.press(signal);
+    expect(await ended).toBe(exit);
+    expect(session.calls).toEqual(["register process-1", "deregister process-1"]);
+    expect(cli.said).toBe(
+      "registered default/orders orders-1 at 127.0.0.1:8081, renewing every 5 s; Ctrl-C deregisters\n" +
+        "deregistered orders-1\n",
+    );
   });
 
-  test("SIGTERM is a clean end", async () => {
+  test("after an outage it registers the same process again, with its lease token", async () => {
+    await registered();
+    const session = reconnected();
+    session.accept();
+    expect(session.batches[0]?.registrations).toMatchObject([
+      {
+        instance: { registrationId: "process-1", generation: 2 },
+        leaseToken: Buffer.from("token"),
+      },
+    ]);
+    expect(cli.said).toMatch(/\(gone\); connecting again\nrenewing again\n$/);
+  });
+
+  test.each([
+    ["superseded", /--id \(SUPERSEDED\)/],
+    ["evicted", /by an operator \(EVICTED\)/],
+  ] as const)("ends when it is %s", async (kind, says) => {
+    const { ended, session } = await registered();
+    const lease = { namespace: "default", service: "orders", instanceId: "orders-1" };
+    session.listener.notice({
+      lease: { ...lease, registrationId: "process-1" },
+      kind,
+      detail: "by an operator",
+    });
+    expect(await ended).toBe(6);
+    expect(cli.said).toMatch(says);
+  });
+
+  test.each([
+    { code: 3, reason: "INVALID_ARGUMENT", exit: 2 },
+    { code: 7, reason: "PERMISSION_DENIED", exit: 5 },
+    { code: 8, reason: "LIMIT_REACHED", exit: 1 },
+  ])("a first registration that is refused with $reason ends it", async ({ exit, ...refusal }) => {
     const ended = cli.run("register orders 127.0.0.1:8081");
     await settled();
+    cli.attachments.last.welcome();
+    cli.attachments.last.listener.registered(1, [{ kind: "refused", message: "no", ...refusal }]);
+    expect(await ended).toBe(exit);
+  });
+
+  test("a server that is full later on is tried again", async () => {
+    const { ended } = await registered();
+    const session = reconnected();
+    session.listener.registered(2, [
+      { kind: "refused", code: 8, reason: "LIMIT_REACHED", message: "full" },
+    ]);
+    cli.clock.advance(6_000);
+    session.accept();
     cli.press("SIGTERM");
     expect(await ended).toBe(0);
+    expect(cli.said).toContain("full; trying again\nrenewing again\n");
+  });
+
+  test("a deregistration that no replica confirms is a failure", async () => {
+    const { ended, session } = await registered();
+    session.answersGoodbye = false;
+    cli.press("SIGTERM");
+    await settled();
+    cli.clock.advance(2_000);
+    expect(await ended).toBe(4);
+    expect(cli.said).not.toContain("deregistered");
   });
 });

@@ -13,20 +13,19 @@ import {
 import { isLoopback, isThisMachine } from "../../core/model/loopback.ts";
 import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
 import { DEFAULT_LEASE_MS } from "../../core/model/validate-instance.ts";
-import type { ControlPlaneApi, Registration } from "../../ports/control-plane-api.ts";
+import type { Registration } from "../../ports/attach-source.ts";
 import {
   type ConnectionOptions,
-  serverOf,
+  serversOf,
   serviceOf,
   withApi,
   withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { formatDuration, parseDuration } from "./duration.ts";
-import { EXIT } from "./exit-code.ts";
 import { collectPair } from "./filters.ts";
-import { keepRegistered } from "./keep-registered.ts";
 import { printJson } from "./output.ts";
+import { stayRegistered } from "./stay-registered.ts";
 import { idFromTarget, parseTarget } from "./target.ts";
 import type { Verdict } from "./verdict.ts";
 
@@ -68,20 +67,17 @@ export function defineRegister(command: Command, context: CliContext, verdict: V
     .action(async (text: string, address: string, options: RegisterOptions) => {
       const where = await withOwnAddress(context, options, address);
       const registration = registrationOf(context, options, text, where);
-      await withApi(context, options, async (api) => {
-        if (options.once) await registerOnce(context, options, api, registration);
-        else await stayRegistered(context, api, registration, verdict);
-      });
+      if (options.once) await registerOnce(context, options, registration);
+      else verdict.exitCode = await stayRegistered(context, options, registration);
     });
 }
 
 async function registerOnce(
   context: CliContext,
   options: RegisterOptions,
-  api: ControlPlaneApi,
   registration: Registration,
 ): Promise<void> {
-  const grant = await api.register(registration);
+  const grant = await withApi(context, options, (api) => api.register(registration));
   const { namespace, service, id } = registration.instance;
   if (options.output === "json") {
     const { registrationId, generation, leaseMs, renewIntervalMs } = grant;
@@ -93,23 +89,6 @@ async function registerOnce(
   }
 }
 
-async function stayRegistered(
-  context: CliContext,
-  api: ControlPlaneApi,
-  registration: Registration,
-  verdict: Verdict,
-): Promise<void> {
-  const stopping = new AbortController();
-  const stopped = context.signals.stop().then((signal) => {
-    if (signal === "SIGINT") verdict.exitCode = EXIT.interrupted;
-    stopping.abort();
-  });
-  const { clock, terminal } = context;
-  const say = (line: string): void => terminal.say(line);
-  await keepRegistered({ api, clock, registration, stopping: stopping.signal, say });
-  await stopped;
-}
-
 /** Replaces the host `auto`, and warns of loopback when the control plane runs on another machine. */
 async function withOwnAddress(
   context: CliContext,
@@ -117,12 +96,13 @@ async function withOwnAddress(
   where: string,
 ): Promise<string> {
   const { address, port } = parseArgument(where);
-  const server = serverOf(context, options);
+  const servers = serversOf(context, options);
   if (address.kind === "hostname" && address.value === AUTO) {
-    const value = await ownAddress("auto", [server], await context.network());
+    const value = await ownAddress("auto", servers, await context.network());
     return formatAddress({ kind: "ip", value }, port);
   }
-  if (!isThisMachine(address.value) || isLoopback(server)) return where;
+  const server = servers.find((one) => !isLoopback(one));
+  if (!isThisMachine(address.value) || server === undefined) return where;
   // A server without a route is reported by the call itself.
   const route = await (await context.network()).routeTo(server).catch(() => undefined);
   if (route?.isLocal === false) {
@@ -140,7 +120,7 @@ function registrationOf(
   where: string,
 ): Registration {
   const { address, port } = parseArgument(where);
-  const { weight, priority, metadata, protocol, policy, lease, once } = options;
+  const { weight, priority, metadata, protocol, policy, lease } = options;
   return {
     instance: {
       ...serviceOf(context, options, text),
@@ -152,9 +132,9 @@ function registrationOf(
       locality: NO_LOCALITY,
       metadata: metadata ?? NO_METADATA,
       health: "healthy",
-      // Without an id the server derives it, so that repeating the command changes nothing.
-      registrationId: (once ? "" : context.newId()) as RegistrationId,
-      generation: once ? 0 : 1,
+      // With --once the server derives it, so that repeating the command changes nothing.
+      registrationId: "" as RegistrationId,
+      generation: 0,
       leaseMs: lease,
     },
     defaults: { protocol, policy: policy ?? "" },

@@ -1,3 +1,4 @@
+import { pause } from "../../timing/pause.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 
@@ -13,7 +14,7 @@ export async function untilStopped(
     isStopped = true;
   });
   for (;;) {
-    await Promise.race([stopped, new Promise<void>((wake) => clock.after(pauseMs, wake))]);
+    await Promise.race([stopped, pause(clock, pauseMs)]);
     if (isStopped) return EXIT.interrupted;
     await step();
   }

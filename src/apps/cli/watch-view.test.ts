@@ -1,15 +1,27 @@
 import { beforeEach, expect, test } from "vitest";
+import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
 import type { EndpointsUpdate } from "../../core/discovery/update.ts";
 import { EMPTY_DIGEST } from "../../core/model/digest.ts";
 import type { Endpoint, Removal } from "../../core/model/endpoint.ts";
-import { NO_LOCALITY } from "../../core/model/instance.ts";
+import { type Metadata, NO_LOCALITY } from "../../core/model/instance.ts";
 import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
 import { type WatchEvent, WatchView } from "./watch-view.ts";
 
-let view: WatchView;
+let view: { apply(update: EndpointsUpdate): WatchEvent[] };
+
+/** A view of the endpoints that the client holds after each update. */
+function viewOf(filter: Metadata): typeof view {
+  const [set, shown] = [new EndpointSet(), new WatchView(filter)];
+  return {
+    apply(update) {
+      const { outcome } = set.apply({ ...update, fromVersion: set.version ?? 0 }, 1);
+      return outcome === "applied" ? shown.apply(set.endpoints(), update) : [];
+    },
+  };
+}
 
 beforeEach(() => {
-  view = new WatchView(new Map());
+  view = viewOf(new Map());
 });
 
 function endpoint(id: string, changes: Partial<Endpoint> = {}): Endpoint {
@@ -91,12 +103,16 @@ test.each<{ changes: Partial<Endpoint>; says: string }>([
   { changes: { state: "unhealthy", weight: 0 }, says: "healthy -> unhealthy, weight 100 -> 0" },
 ])("a change says what changed: $says", ({ changes, says }) => {
   view.apply(snapshot(endpoint("a")));
-  expect(notes(view.apply(update({ upserts: [endpoint("a", changes)] })))).toEqual([`~a ${says}`]);
+  expect(notes(view.apply(update({ upserts: [endpoint("a", { hash: 3n, ...changes })] })))).toEqual(
+    [`~a ${says}`],
+  );
 });
 
 test("a snapshot after a lost connection shows only what changed meanwhile", () => {
   view.apply(snapshot(endpoint("a"), endpoint("b"), endpoint("c")));
-  const events = view.apply(snapshot(endpoint("a"), endpoint("b", { weight: 1 }), endpoint("d")));
+  const events = view.apply(
+    snapshot(endpoint("a"), endpoint("b", { weight: 1, hash: 2n }), endpoint("d")),
+  );
   expect(notes(events)).toEqual(["-c no longer listed", "~b weight 100 -> 1", "+d registered"]);
 });
 
@@ -116,10 +132,19 @@ test("the chunks of a snapshot are combined", () => {
 
 test("with a filter, an endpoint that loses its label leaves", () => {
   const labelled = new Map([["version", "v2"]]);
-  view = new WatchView(labelled);
-  const events = view.apply(snapshot(endpoint("a", { metadata: labelled }), endpoint("b")));
+  view = viewOf(labelled);
+  const events = view.apply(
+    snapshot(endpoint("a", { metadata: labelled, hash: 2n }), endpoint("b")),
+  );
   expect(notes(events)).toEqual(["+a already registered"]);
   expect(notes(view.apply(update({ upserts: [endpoint("a")] })))).toEqual([
     "-a its labels no longer match",
   ]);
+});
+
+test("a process that replaces another one in one update is a removal and an arrival", () => {
+  view.apply(snapshot(endpoint("a")));
+  const upserts = [endpoint("a", { registrationId: "r2" as RegistrationId, hash: 2n })];
+  const events = view.apply(update({ upserts, removals: [removal("a", "superseded")] }));
+  expect(notes(events)).toEqual(["-a superseded", "+a registered"]);
 });

@@ -14,13 +14,9 @@ export interface WatchEvent {
   readonly reason: string;
 }
 
-/**
- * What `weir watch` has already printed of one service. Turns updates into events, so that a snapshot
- * after a lost connection prints only what has changed meanwhile.
- */
+/** What `weir watch` has already printed of one service. Turns its endpoints into the changes since then. */
 export class WatchView {
-  #seen = new Map<string, Endpoint>();
-  #snapshot: Map<string, Endpoint> | undefined;
+  readonly #seen = new Map<string, Endpoint>();
   #isFirst = true;
   readonly #filter: Metadata;
 
@@ -29,44 +25,20 @@ export class WatchView {
     this.#filter = filter;
   }
 
-  apply(update: EndpointsUpdate): WatchEvent[] {
-    switch (update.kind) {
-      case "pending":
-      case "resumed":
-        return [];
-      case "delta":
-        return this.#applyDelta(update);
-      case "absent":
-        return this.#replace(update, new Map());
-      case "snapshot":
-        return this.#applyChunk(update);
-    }
-  }
-
-  #applyDelta(update: EndpointsUpdate): WatchEvent[] {
-    const removed = update.removals.flatMap(({ id, reason }) => this.#remove(update, id, reason));
-    return [...removed, ...update.upserts.flatMap((endpoint) => this.#put(update, endpoint))];
-  }
-
-  #applyChunk(update: EndpointsUpdate): WatchEvent[] {
-    if (update.chunk === 0 || this.#snapshot === undefined) this.#snapshot = new Map();
-    for (const endpoint of update.upserts) this.#snapshot.set(endpoint.id, endpoint);
-    if (!update.isLastChunk) return [];
-    const snapshot = this.#snapshot;
-    this.#snapshot = undefined;
-    return this.#replace(update, snapshot);
-  }
-
-  /** Missing endpoints count as removed only when the server has settled. */
-  #replace(update: EndpointsUpdate, now: ReadonlyMap<string, Endpoint>): WatchEvent[] {
-    const gone = update.settled ? [...this.#seen.keys()].filter((id) => !now.has(id)) : [];
-    const reasons = new Map(update.removals.map(({ id, reason }) => [id as string, reason]));
-    const removed = gone.flatMap((id) =>
-      this.#remove(update, id, reasons.get(id) ?? "no longer listed"),
+  /** @param endpoints of the service after `update` */
+  apply(endpoints: readonly Endpoint[], update: EndpointsUpdate): WatchEvent[] {
+    const now = new Map(endpoints.map((endpoint) => [endpoint.id, endpoint]));
+    const reasons = new Map(update.removals.map(({ id, reason }) => [id, reason]));
+    const gone = [...this.#seen.values()].filter(
+      ({ id, registrationId }) =>
+        !now.has(id) || (reasons.has(id) && now.get(id)?.registrationId !== registrationId),
     );
-    const others = [...now.values()].flatMap((endpoint) => this.#put(update, endpoint));
+    const events = [
+      ...gone.flatMap(({ id }) => this.#remove(update, id, reasons.get(id) ?? "no longer listed")),
+      ...endpoints.flatMap((one) => (this.#seen.get(one.id) === one ? [] : this.#put(update, one))),
+    ];
     this.#isFirst = false;
-    return [...removed, ...others];
+    return events;
   }
 
   #put(update: EndpointsUpdate, endpoint: Endpoint): WatchEvent[] {

@@ -1,8 +1,9 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCli } from "../../../test/support/fake-cli.ts";
+import { streamEnd } from "../../../test/support/fake-streams.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import { NO_LOCALITY } from "../../core/model/instance.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
+import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
 
 let cli: FakeCli;
@@ -30,53 +31,61 @@ const endpoint: Endpoint = {
   operatorRevision: 0,
 };
 
+/** Ends the present stream, and waits until the next one is open. */
+function fail(code: MeshErrorCode, message: string): void {
+  const { length } = cli.watches.streams;
+  cli.watches.last.listener.end(streamEnd(14, { error: new MeshError(code, message) }));
+  while (cli.watches.streams.length === length) cli.clock.advance(50);
+}
+
 describe("watch", () => {
-  test("fails at once when no control plane answers", async () => {
-    cli.api.failure = new MeshError("UNREACHABLE", "no answer");
-    expect(await cli.run("watch orders")).toBe(4);
+  test("fails when none of the named replicas responds, and names each", async () => {
+    const ended = cli.run("watch orders --server a:1,b:2");
+    await settled();
+    fail("UNREACHABLE", "a:1 is away; start one");
+    fail("UNREACHABLE", "b:2 is away; start one");
+    expect(await ended).toBe(4);
+    expect(cli.said).toBe("weir: a:1 is away; b:2 is away; start one (UNREACHABLE)\n");
   });
 
-  test("connects again after it was connected once", async () => {
-    const ended = cli.run("watch --all");
+  test("a replica that accepts the connection and stays silent is a timeout", async () => {
+    expect(await cli.runToEnd("watch orders")).toBe(7);
+  });
+
+  test("a name that the server refuses ends it", async () => {
+    const ended = cli.run("watch Orders!");
     await settled();
-    cli.api.observer?.opened("one");
-    cli.api.observer?.ended(new MeshError("UNREACHABLE", "gone"));
-    await settled();
-    cli.clock.advance(1_000);
-    await settled();
-    expect(cli.api.calls).toEqual(["observe /undefined", "observe /undefined"]);
-    cli.press("SIGINT");
-    expect(await ended).toBe(130);
+    cli.watches.last.welcome();
+    fail("INVALID_ARGUMENT", "no name");
+    expect(await ended).toBe(2);
   });
 
   test("reports an outage once, a different error during it once, and its end", async () => {
     const ended = cli.run("watch --all");
     await settled();
-    cli.api.observer?.opened("one");
-    const unreachable = new MeshError("UNREACHABLE", "gone");
-    const denied = new MeshError("UNAUTHENTICATED", "no such token");
-    for (const error of [unreachable, unreachable, denied, unreachable, denied]) {
-      cli.api.observer?.ended(error);
-      await settled();
-      cli.clock.advance(1_000);
-      await settled();
+    cli.watches.last.welcome();
+    expect(cli.watches.hellos).toMatchObject([{ isDataPlane: false }]);
+    for (const isDenied of [false, false, true, false, true]) {
+      if (isDenied) fail("UNAUTHENTICATED", "no such token");
+      else fail("UNREACHABLE", "gone");
     }
-    cli.api.observer?.opened("two");
+    cli.watches.last.welcome();
+    expect(cli.watches.last.subscribed).toEqual(["all"]);
     cli.press("SIGINT");
-    await ended;
+    expect(await ended).toBe(130);
     expect(cli.said.trimEnd().split("\n")).toEqual([
-      "watching through replica one",
-      "gone; connecting again every 1 s",
-      "no such token; connecting again every 1 s",
-      "connected again, watching through replica two",
+      "watching through replica r1",
+      "gone; connecting again",
+      "no such token; connecting again",
+      "connected again, watching through replica r1",
     ]);
   });
 
   test("prints one line of JSON for each event", async () => {
     const ended = cli.run("watch orders -o json");
     await settled();
-    cli.api.observer?.opened("one");
-    cli.api.observer?.updated({
+    cli.watches.last.welcome();
+    cli.watches.last.listener.update({
       type: "endpoints",
       kind: "snapshot",
       namespace: "default",

@@ -2,6 +2,7 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { isTransient } from "../../core/model/transient-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { InstanceListing } from "../../ports/control-plane-api.ts";
+import { pause } from "../../timing/pause.ts";
 
 /** Most programs start and pass their first probe within seconds. */
 const WAIT_MS = 60_000;
@@ -35,7 +36,7 @@ export async function whenHealthy(
         `${healthyCount} of ${wanted} instances are healthy after a minute; ${advice}`,
       );
     }
-    await new Promise<void>((wake) => clock.after(LOOK_INTERVAL_MS, wake));
+    await pause(clock, LOOK_INTERVAL_MS);
   }
 }
 

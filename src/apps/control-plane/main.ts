@@ -26,6 +26,7 @@ import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { Log } from "../../ports/log.ts";
 import type { ServerCheck } from "../../ports/server-check.ts";
+import { repeat } from "../../timing/repeat.ts";
 import { adminChanges } from "./admin/admin-changes.ts";
 import { adminPages, probePages } from "./admin/admin-pages.ts";
 import { Alarms, type AlarmsOptions } from "./alarms/alarms.ts";
@@ -35,7 +36,6 @@ import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
 import { openDoors } from "./compat/main.ts";
 import type { ServerConfig } from "./config.ts";
 import { LeaderLease } from "./leader/leader-lease.ts";
-import { repeat } from "./repeat.ts";
 import { openResourceStore } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
 import { type ControlPlane, startControlPlane } from "./start.ts";
@@ -70,8 +70,7 @@ export async function runServer(
   softwareVersion: string,
   check?: ServerCheck,
 ): Promise<RunningServer> {
-  const level = process.env["WEIR_LOG_LEVEL"] ?? "info";
-  const log = programLog({ level, name: "server", format: config.logFormat });
+  const log = programLog({ env: process.env, name: "server", format: config.logFormat });
   const security = openListenerSecurity(
     { ...config, token: process.env["WEIR_TOKEN"] },
     systemClock,

@@ -5,6 +5,7 @@ import {
 import { SelfPreservation } from "../../core/registry/self-preservation.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
+import { pause } from "../../timing/pause.ts";
 import { type GuardedPorts, openAccess } from "./access/access.ts";
 import { AdminViews } from "./admin/admin-views.ts";
 import { assemble, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
@@ -169,12 +170,6 @@ function settleWhen(
     log.info({}, "settled: answers are complete from now on");
   });
   return () => cancel();
-}
-
-function pause(clock: Clock, ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    clock.after(ms, resolve);
-  });
 }
 
 /** The first call runs `task`; later ones return the same promise. */

@@ -1,14 +1,10 @@
-import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { isLoopback } from "../../core/model/loopback.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
-import { controlPlaneAccess } from "../../io/control-plane-access.ts";
-import { grpcWatchSource } from "../../io/grpc/client/watch-client.ts";
-import { systemNameResolver } from "../../io/host-lookup.ts";
+import { clientDependencies } from "../../io/client-dependencies.ts";
 import { systemNetwork } from "../../io/local-network.ts";
 import { programLog } from "../../io/program-log.ts";
-import { systemClock } from "../../io/system-clock.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { Log } from "../../ports/log.ts";
 import { haproxyAt } from "./io/runtime-api.ts";
@@ -32,25 +28,16 @@ export async function runHaproxy(
   settings: HaproxySettings,
   softwareVersion: string,
 ): Promise<() => void> {
-  const level = process.env["WEIR_LOG_LEVEL"] ?? "info";
-  const log = programLog({ level, name: "haproxy", format: settings.logFormat });
+  const log = programLog({ env: process.env, name: "haproxy", format: settings.logFormat });
   const haproxies = settings.sockets.map((socket) => haproxyAt(socket, settings.serverOptions));
   for (const haproxy of haproxies) {
     for (const { backend } of settings.backends) await check(haproxy, backend, log);
   }
-  const access = controlPlaneAccess(settings.access, systemClock, log);
   return followServices(settings, {
+    ...clientDependencies(settings.access, softwareVersion, log),
     agentId: `${hostPartOfId(hostname(), "host")}:haproxy`,
-    runId: randomUUID(),
-    softwareVersion,
     haproxies,
-    clock: systemClock,
-    random: Math.random,
-    log,
-    nameResolver: systemNameResolver,
     machine: settings.sockets.every(isHere) ? systemNetwork.machine : "",
-    watchSource: grpcWatchSource(access),
-    usesListedReplicas: access.usesListedReplicas,
   });
 }
 

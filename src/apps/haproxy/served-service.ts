@@ -1,6 +1,5 @@
-import type { ApplyResult } from "../../core/discovery/apply-result.ts";
-import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
-import type { EndpointsUpdate } from "../../core/discovery/update.ts";
+import type { CachedService } from "../../client/endpoint-cache.ts";
+import type { RejectedEndpoint } from "../../core/discovery/update.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { Log } from "../../ports/log.ts";
 import { BackendKeeper, type WantedServers } from "./backend-keeper.ts";
@@ -32,12 +31,10 @@ export interface ServedServiceWorld extends ServerWorld {
 export class ServedService {
   readonly namespace: string;
   readonly service: string;
-  readonly set = new EndpointSet();
   readonly #options: ServedServiceOptions;
   readonly #world: ServedServiceWorld;
   readonly #keepers: readonly BackendKeeper[];
-  /** A settled control plane has listed all endpoints: what is not among them has left. */
-  #isComplete = false;
+  #cached: CachedService | undefined;
 
   constructor(options: ServedServiceOptions, world: ServedServiceWorld) {
     const { namespace, service, backend, onLook } = options;
@@ -61,15 +58,14 @@ export class ServedService {
     for (const keeper of this.#keepers) keeper.stop();
   }
 
-  apply(update: EndpointsUpdate, epoch: number): ApplyResult {
-    const result = this.set.apply(update, epoch);
-    if (result.outcome === "applied" && update.settled) this.#isComplete = true;
+  /** @returns those of the updated endpoints that HAProxy cannot take */
+  changed(cached: CachedService, updated: readonly Endpoint[]): RejectedEndpoint[] {
+    this.#cached = cached;
     for (const keeper of this.#keepers) keeper.changed();
-    const rejected = update.upserts.flatMap((endpoint) => {
+    return updated.flatMap((endpoint) => {
       const reason = whyNoServer(endpoint, this.#options.port, this.#world);
       return reason === undefined ? [] : [{ id: endpoint.id, reason }];
     });
-    return { ...result, rejected: [...result.rejected, ...rejected] };
   }
 
   /** Resolves when every HAProxy has the endpoints that are known now. */
@@ -85,13 +81,14 @@ export class ServedService {
 
   async #wanted(): Promise<WantedServers> {
     const { port } = this.#options;
-    const endpoints = this.set.endpoints();
+    const endpoints = this.#cached?.set.endpoints() ?? [];
+    const isComplete = this.#cached?.isComplete ?? false;
     const usable = endpoints.filter(
       (endpoint) => whyNoServer(endpoint, port, this.#world) === undefined,
     );
     const serving = servingEndpoints(usable);
     const servers = await Promise.all(serving.map((one) => serverOf(one, port, this.#world)));
     const listed = new Set(endpoints.map(serverName));
-    return { servers, mayRemove: (name) => this.#isComplete || listed.has(name) };
+    return { servers, mayRemove: (name) => isComplete || listed.has(name) };
   }
 }

@@ -1,52 +1,58 @@
-import { EndpointWatch } from "../../client/endpoint-watch.ts";
-import { ReplicaList } from "../../client/replica-list.ts";
-import { NO_LOCALITY } from "../../core/model/instance.ts";
-import type { Random } from "../../core/model/random.ts";
-import type { WatchSource } from "../../ports/watch-source.ts";
-import { acknowledgingLate } from "./late-acknowledgements.ts";
+import { ControlPlaneClient } from "../../client/control-plane-client.ts";
+import { EndpointCache } from "../../client/endpoint-cache.ts";
+import type { Requests } from "../../client/endpoint-watch.ts";
+import type { Endpoint } from "../../core/model/endpoint.ts";
+import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
+import type { StreamDependencies } from "../../ports/client-dependencies.ts";
 import { type ServedBackend, ServedService, type ServedServiceWorld } from "./served-service.ts";
-import { HaproxyServices } from "./watched-services.ts";
 
 export interface HaproxyOptions {
-  /** `host:port` of replicas of the control plane, tried in turn. */
+  /** `host:port` of replicas of the control plane. */
   readonly controlPlane: readonly string[];
   readonly backends: readonly ServedBackend[];
   /** Name of the port of the instances. Default: the one that fits HTTP best. */
   readonly port: string | undefined;
 }
 
-export interface HaproxyWorld extends ServedServiceWorld {
-  /** Stays the same after a restart. */
-  readonly agentId: string;
-  readonly runId: string;
-  readonly softwareVersion: string;
-  readonly random: Random;
-  readonly watchSource: WatchSource;
-  readonly usesListedReplicas: boolean;
-}
+export type HaproxyWorld = ServedServiceWorld &
+  StreamDependencies & {
+    /** Stays the same after a restart. */
+    readonly agentId: string;
+  };
 
 /** Keeps the servers of all backends equal to the instances of their services. @returns a function that stops it */
 export function followServices(options: HaproxyOptions, world: HaproxyWorld): () => void {
-  const { agentId, runId, softwareVersion, clock, random, log, nameResolver } = world;
+  /** Draining endpoints that were reported with requests, by registration id. They stay here after they have left. */
+  const busy = new Map<string, { readonly key: ServiceKey; readonly endpoint: Endpoint }>();
   const reportIdle = (): void => {
-    for (const { key, endpoint } of services.takeIdle()) watch.becameIdle(key, endpoint);
+    for (const [id, { key, endpoint }] of busy) {
+      if (requestsTo(key, endpoint) > 0) continue;
+      busy.delete(id);
+      watch.becameIdle(key, endpoint);
+    }
   };
   const served = options.backends.map(
     (backend) => new ServedService({ ...backend, port: options.port, onLook: reportIdle }, world),
   );
-  const services = new HaproxyServices(served);
-  const watch = new EndpointWatch({
-    source: acknowledgingLate(world.watchSource, ({ namespace, service }) =>
-      services.applied(namespace, service),
-    ),
-    replicas: new ReplicaList(options.controlPlane, random, world.usesListedReplicas),
-    resolver: nameResolver,
-    hello: { agentId, runId, isDataPlane: true, locality: NO_LOCALITY, softwareVersion },
-    services,
-    clock,
-    random,
-    log,
-  });
+  const byKey = Map.groupBy(served, ({ namespace, service }) => serviceKey(namespace, service));
+  const backendsOf = (key: ServiceKey) => byKey.get(key) ?? [];
+  const requestsTo = (key: ServiceKey, endpoint: Endpoint): number =>
+    backendsOf(key).reduce((sum, one) => sum + one.requestsTo(endpoint), 0);
+  const services = new EndpointCache([...byKey.keys()], (service, { upserts }) =>
+    backendsOf(service.key).flatMap((one) => one.changed(service, upserts)),
+  );
+  const requests: Requests = {
+    applied: (key) => Promise.all(backendsOf(key).map((one) => one.applied())),
+    inFlightOf(key, endpoint) {
+      const count = requestsTo(key, endpoint);
+      if (count > 0) busy.set(endpoint.registrationId, { key, endpoint });
+      return count;
+    },
+  };
+  const watch = new ControlPlaneClient(options.controlPlane, world).watch(
+    { agentId: world.agentId, runId: world.newId(), isDataPlane: true },
+    { services, requests },
+  );
   for (const service of served) service.start();
   watch.start();
   return () => {

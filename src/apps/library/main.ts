@@ -1,21 +1,15 @@
 import "./node-version.ts";
-import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { Server } from "node:http";
 import { hostname } from "node:os";
 import { getGlobalDispatcher } from "undici";
 import { proberByKind } from "../../client/prober-by-kind.ts";
-import { newFastRandom } from "../../core/model/fast-random.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { ChannelBalancer } from "../../data-plane/upstream/channel-balancer.ts";
-import { controlPlaneAccess } from "../../io/control-plane-access.ts";
+import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
-import { connectApi } from "../../io/grpc/client/api-client.ts";
-import { grpcAttachSource } from "../../io/grpc/client/attach-client.ts";
 import { grpcProber } from "../../io/grpc/client/grpc-prober.ts";
-import { grpcWatchSource } from "../../io/grpc/client/watch-client.ts";
-import { systemNameResolver } from "../../io/host-lookup.ts";
 import { systemNetwork } from "../../io/local-network.ts";
 import { pinoLog } from "../../io/pino-log.ts";
 import { httpProber } from "../../io/probe/http-prober.ts";
@@ -98,26 +92,15 @@ export function reportLoadInterceptor(): ServerInterceptor {
 
 function meshWorld(config: MeshConfig, log: Log): MeshWorld<MeshFetch> {
   const { tls, token, tokenFile, insecure } = config;
-  const access = controlPlaneAccess(
-    { ...tls, token, tokenFile, insecure, program: "library" },
-    systemClock,
-    log,
-  );
-  const random = newFastRandom(Math.floor(Math.random() * 2 ** 32));
+  const access = { ...tls, token, tokenFile, insecure, program: "library" } as const;
+  const client = clientDependencies(access, version, log);
+  const { random } = client;
   const pools = new UpstreamPools();
   return {
-    softwareVersion: version,
-    clock: systemClock,
-    random,
-    log,
-    newId: randomUUID,
+    ...client,
     hostName,
     servedPorts,
     stopSignal: () => stopSignal(["SIGINT", "SIGTERM"]),
-    watchSource: grpcWatchSource(access),
-    attachSource: grpcAttachSource(access),
-    usesListedReplicas: access.usesListedReplicas,
-    nameResolver: systemNameResolver,
     network: systemNetwork,
     prober: proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber }),
     lastKnownGood:
@@ -127,7 +110,6 @@ function meshWorld(config: MeshConfig, log: Log): MeshWorld<MeshFetch> {
     signer: sessionSigner(config.sessionKeyFile),
     retirePool: (key) => pools.retire(key),
     cutPool: (key, why, graceMs) => pools.cut(key, why, graceMs),
-    openApi: (address) => connectApi(address, access),
     openHttp: (handler, identity): HttpClients<MeshFetch> => {
       const elsewhere = getGlobalDispatcher();
       const dispatcher = new MeshDispatcher({ handler, pools, identity, elsewhere });

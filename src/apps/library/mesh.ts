@@ -8,6 +8,7 @@ import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
 import { splitServiceName } from "../../data-plane/settings.ts";
 import type { ServiceTable } from "../../data-plane/upstream/service-table.ts";
 import type { ExchangeHandler } from "../../ports/exchange.ts";
+import { pause } from "../../timing/pause.ts";
 import { type InstanceOptions, localInstanceFrom, type MeshConfig } from "./options.ts";
 import type { Pick } from "./pick.ts";
 import { Picker, type PickOptions } from "./picker.ts";
@@ -201,7 +202,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     const { clock } = this.#world;
     const deadlineMs = clock.nowMs() + timeoutMs;
     while (this.inFlight > 0 && clock.nowMs() < deadlineMs) {
-      await new Promise<void>((resolve) => clock.after(IDLE_CHECK_MS, resolve));
+      await pause(clock, IDLE_CHECK_MS);
     }
   }
 

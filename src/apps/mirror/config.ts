@@ -22,8 +22,8 @@ export interface StoreConfig {
 
 /** What a mirror does, however it reaches both registries. */
 export interface MirrorTask {
-  /** `host:port` of a control plane. */
-  readonly server: string;
+  /** `host:port` of replicas of the control plane. */
+  readonly servers: readonly string[];
   readonly pairs: readonly MirroredPair[];
   readonly format: EntryFormat;
   readonly direction: Direction;
@@ -63,8 +63,8 @@ export interface FormerRegistry {
 
 /** What `weir migrate` was asked to do. */
 export interface MigrationConfig {
-  /** `host:port` of a control plane. */
-  readonly server: string;
+  /** `host:port` of replicas of the control plane. */
+  readonly servers: readonly string[];
   readonly access: ControlPlaneAccessSettings;
   readonly from: FormerRegistry;
   /** Of Weir: the other registry has none. */

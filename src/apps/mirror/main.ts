@@ -1,10 +1,6 @@
-import { randomUUID } from "node:crypto";
-import { newFastRandom } from "../../core/model/fast-random.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import { clientDependencies } from "../../io/client-dependencies.ts";
 import { controlPlaneAccess } from "../../io/control-plane-access.ts";
-import { connectApi } from "../../io/grpc/client/api-client.ts";
-import { grpcWatchSource } from "../../io/grpc/client/watch-client.ts";
-import { systemNameResolver } from "../../io/host-lookup.ts";
 import { programLog } from "../../io/program-log.ts";
 import { systemClock } from "../../io/system-clock.ts";
 import { readTextFile } from "../../io/text-file.ts";
@@ -14,7 +10,7 @@ import type { FormerRegistry, MigrationConfig, MirrorConfig, StoreConfig } from 
 import { etcdStore } from "./io/etcd/etcd-store.ts";
 import { Migration, type MigrationPlan, planMigration, REGISTRY_NAMES } from "./migration.ts";
 import type { EntryStore, ServiceRegistry } from "./ports/entry-store.ts";
-import { Mirror, type MirrorWorld } from "./start.ts";
+import { Mirror } from "./start.ts";
 
 export type { MigrationPlan };
 
@@ -22,7 +18,10 @@ export type { MigrationPlan };
 export async function runMirror(config: MirrorConfig, softwareVersion: string): Promise<Mirror> {
   const log = logOf(config);
   const store = await openStore(config.store, log);
-  const mirror = new Mirror(config, { ...worldOf(config, softwareVersion, log), store });
+  const mirror = new Mirror(config, {
+    ...clientDependencies(config.access, softwareVersion, log),
+    store,
+  });
   mirror.start();
   return mirror;
 }
@@ -34,7 +33,10 @@ export async function runMigration(
 ): Promise<Migration> {
   const log = logOf(config);
   const store = await openFormer(config.from, log);
-  const migration = new Migration(config, { ...worldOf(config, softwareVersion, log), store });
+  const migration = new Migration(config, {
+    ...clientDependencies(config.access, softwareVersion, log),
+    store,
+  });
   await migration.start();
   return migration;
 }
@@ -42,32 +44,12 @@ export async function runMigration(
 /** What a migration would do. Changes nothing. @throws MeshError */
 export async function planOfMigration(config: MigrationConfig): Promise<MigrationPlan> {
   const log = logOf(config);
-  const { openApi } = worldOf(config, "", log);
+  const { openApi } = clientDependencies(config.access, "", log);
   return planMigration(config, { openApi, store: await openFormer(config.from, log) });
 }
 
 function logOf({ logFormat }: Pick<MirrorConfig, "logFormat">): Log {
-  const level = process.env["WEIR_LOG_LEVEL"] ?? "info";
-  return programLog({ level, name: "mirror", format: logFormat });
-}
-
-function worldOf(
-  config: Pick<MirrorConfig, "access">,
-  softwareVersion: string,
-  log: Log,
-): Omit<MirrorWorld, "store"> {
-  const access = controlPlaneAccess(config.access, systemClock, log);
-  return {
-    clock: systemClock,
-    random: newFastRandom(Math.floor(Math.random() * 2 ** 32)),
-    log,
-    newId: randomUUID,
-    softwareVersion,
-    watchSource: grpcWatchSource(access),
-    usesListedReplicas: access.usesListedReplicas,
-    nameResolver: systemNameResolver,
-    openApi: (address) => connectApi(address, access),
-  };
+  return programLog({ env: process.env, name: "mirror", format: logFormat });
 }
 
 async function openFormer(from: FormerRegistry, log: Log): Promise<ServiceRegistry> {

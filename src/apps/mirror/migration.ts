@@ -1,3 +1,4 @@
+import { withFailover } from "../../client/failover.ts";
 import { serviceNameOf } from "../../core/consul/names.ts";
 import { type Instance, NO_METADATA } from "../../core/model/instance.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
@@ -49,7 +50,7 @@ export class Migration {
   constructor(config: MigrationConfig, world: MigrationWorld) {
     this.#config = config;
     this.#world = world;
-    this.#api = world.openApi(config.server);
+    this.#api = withFailover(config.servers.map(world.openApi));
   }
 
   /** @throws MeshError when one of both registries cannot be reached */
@@ -116,7 +117,7 @@ export async function planMigration(
   config: MigrationConfig,
   { store, openApi }: Pick<MigrationWorld, "store" | "openApi">,
 ): Promise<MigrationPlan> {
-  const api = openApi(config.server);
+  const api = withFailover(config.servers.map(openApi));
   try {
     const isWeirKnown = await api.status().then(() => true, isAway);
     const { pairs, left } = await pairsNow(config, { store }, isWeirKnown ? api : undefined);
@@ -168,9 +169,9 @@ async function instancesOf(
 }
 
 function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorTask {
-  const { server, namespace, from, isRemoval } = config;
+  const { servers, namespace, from, isRemoval } = config;
   return {
-    ...{ server, isRemoval, direction: "both", registry: from.kind, mesh: "" },
+    ...{ servers, isRemoval, direction: "both", registry: from.kind, mesh: "" },
     pairs: pairs.map((pair) => ({ ...pair, namespace })),
     format: ENTRY_FORMATS[from.kind],
   };

@@ -85,6 +85,7 @@ export class ServiceMirror {
   }
 
   endpointsChanged(endpoints: readonly Endpoint[]): void {
+    if (endpoints === this.#endpoints) return;
     const isFirst = this.#endpoints === undefined;
     this.#endpoints = endpoints;
     this.#compare(true);

@@ -1,20 +1,17 @@
-import { EndpointWatch } from "../../client/endpoint-watch.ts";
-import { ReplicaList } from "../../client/replica-list.ts";
-import { NO_LOCALITY } from "../../core/model/instance.ts";
+import { ControlPlaneClient } from "../../client/control-plane-client.ts";
+import { EndpointCache } from "../../client/endpoint-cache.ts";
+import type { EndpointWatch } from "../../client/endpoint-watch.ts";
 import { serviceKey } from "../../core/model/names.ts";
-import type { Random } from "../../core/model/random.ts";
-import type { Clock } from "../../ports/clock.ts";
+import type { ClientDependencies } from "../../ports/client-dependencies.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
-import type { Log } from "../../ports/log.ts";
-import type { NameResolver } from "../../ports/name-resolver.ts";
-import type { WatchSource } from "../../ports/watch-source.ts";
+import { pause } from "../../timing/pause.ts";
+import { repeat } from "../../timing/repeat.ts";
 import type { MirrorTask } from "./config.ts";
 import { type MirroredService, markOf } from "./core/mirrored-service.ts";
 import type { ServiceMove } from "./core/service-move.ts";
 import type { EntryStore } from "./ports/entry-store.ts";
 import { ServiceMirror } from "./service-mirror.ts";
 import { StoreLink } from "./store-link.ts";
-import { WatchedEndpoints } from "./watched-endpoints.ts";
 
 /** How often differences are looked for that no news explain. */
 const CHECK_MS = 1_000;
@@ -25,16 +22,7 @@ const REMOVED_CHECK_MS = 100;
 const RENEW_MS = 60_000;
 
 /** What a mirror needs from outside. */
-export interface MirrorWorld {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly newId: () => string;
-  readonly softwareVersion: string;
-  readonly watchSource: WatchSource;
-  readonly usesListedReplicas: boolean;
-  readonly nameResolver: NameResolver;
-  readonly openApi: (address: string) => ControlPlaneApi;
+export interface MirrorWorld extends ClientDependencies {
   readonly store: EntryStore;
 }
 
@@ -48,7 +36,7 @@ export class Mirror {
   #cancels: readonly (() => void)[] = [];
 
   constructor(config: MirrorTask, world: MirrorWorld) {
-    const { clock, random, log, store, newId, softwareVersion } = world;
+    const { clock, random, log, store, newId } = world;
     this.#world = world;
     const registries = { weir: () => this.#weir(), store: () => this.#link.session };
     const { direction, isRemoval } = config;
@@ -56,26 +44,21 @@ export class Mirror {
       (mirrored) => new ServiceMirror({ mirrored, direction, isRemoval, registries, clock, log }),
     );
     const keyOf = ({ mirrored }: ServiceMirror) => serviceKey(mirrored.namespace, mirrored.service);
-    this.#watch = new EndpointWatch({
-      source: world.watchSource,
-      hello: {
-        agentId: `mirror-${newId()}`,
-        isDataPlane: false,
-        locality: NO_LOCALITY,
-        softwareVersion,
-      },
-      services: new WatchedEndpoints(this.#services.map(keyOf), (key, endpoints) => {
-        for (const one of this.#services) if (keyOf(one) === key) one.endpointsChanged(endpoints);
-      }),
-      replicas: new ReplicaList([config.server], random, world.usesListedReplicas),
-      resolver: world.nameResolver,
-      clock,
-      random,
-      log,
-      onConnection: ({ isConnected }) => {
-        if (isConnected) for (const service of this.#services) service.weirFound();
-      },
+    const services = new EndpointCache(this.#services.map(keyOf), ({ key, set, isComplete }) => {
+      // Until then, what is missing may still come.
+      if (!isComplete) return;
+      for (const one of this.#services)
+        if (keyOf(one) === key) one.endpointsChanged(set.endpoints());
     });
+    this.#watch = new ControlPlaneClient(config.servers, world).watch(
+      { agentId: `mirror-${newId()}` },
+      {
+        services,
+        onConnection: ({ isConnected }) => {
+          if (isConnected) for (const service of this.#services) service.weirFound();
+        },
+      },
+    );
     this.#link = new StoreLink({
       store,
       name: config.registry,
@@ -109,7 +92,7 @@ export class Mirror {
   /** Resolves when nothing is left that mirrors wrote. */
   async removed(): Promise<void> {
     while (!this.#services.every(({ isGone }) => isGone))
-      await new Promise<void>((resolve) => this.#world.clock.after(REMOVED_CHECK_MS, resolve));
+      await pause(this.#world.clock, REMOVED_CHECK_MS);
   }
 
   /** Leaves everything as it is, for the next mirror. */
@@ -121,15 +104,9 @@ export class Mirror {
   }
 
   #every(periodMs: number, task: (service: ServiceMirror) => void): () => void {
-    let cancel = (): void => undefined;
-    const next = (): void => {
-      cancel = this.#world.clock.after(periodMs, () => {
-        for (const service of this.#services) task(service);
-        next();
-      });
-    };
-    next();
-    return () => cancel();
+    return repeat(this.#world.clock, periodMs, () => {
+      for (const service of this.#services) task(service);
+    });
   }
 
   /** The replica whose news this mirror hears; `undefined` without one. */

@@ -1,5 +1,5 @@
 import type { Random } from "../../core/model/random.ts";
-import { fullJitterMs } from "../../core/resilience/backoff.ts";
+import { Backoff } from "../../core/resilience/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "./ports/entry-store.ts";
@@ -27,12 +27,13 @@ export class StoreLink {
   readonly #options: StoreLinkOptions;
   #session: StoreSession | undefined;
   #hasListed = false;
-  #failures = 0;
+  readonly #backoff: Backoff;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
   #cancelRetry: () => void = () => undefined;
 
   constructor(options: StoreLinkOptions) {
     this.#options = options;
+    this.#backoff = new Backoff(options.random, BACKOFF);
   }
 
   /** `undefined` until it has listed a folder. */
@@ -47,7 +48,7 @@ export class StoreLink {
       listed: (folder, entries) => {
         if (!this.#hasListed) log.info({ registry: name }, "connected to the other registry");
         this.#hasListed = true;
-        this.#failures = 0;
+        this.#backoff.reset();
         listed(folder, entries);
       },
       ended: (problem) => this.#ended(problem),
@@ -60,7 +61,7 @@ export class StoreLink {
   }
 
   #ended(problem: string): void {
-    const { clock, random, log, name, lost } = this.#options;
+    const { clock, log, name, lost } = this.#options;
     const isNews = this.#hasListed || clock.nowMs() - this.#warnedAtMs >= WARN_EVERY_MS;
     this.#session = undefined;
     this.#hasListed = false;
@@ -71,8 +72,6 @@ export class StoreLink {
       log.warn({ registry: name, problem }, message);
     }
     lost();
-    this.#cancelRetry = clock.after(fullJitterMs(this.#failures++, random, BACKOFF), () =>
-      this.start(),
-    );
+    this.#cancelRetry = clock.after(this.#backoff.nextMs(), () => this.start());
   }
 }

@@ -1,5 +1,5 @@
 import type { Random } from "../model/random.ts";
-import { fullJitterMs } from "../resilience/backoff.ts";
+import { Backoff } from "../resilience/backoff.ts";
 import type { PullChunk, PullRequest, PullWant } from "./messages.ts";
 import { PullSession, type SessionState } from "./pull-session.ts";
 import type { PullSlots } from "./pull-slots.ts";
@@ -11,16 +11,15 @@ const SLOT_WAIT_MS = 50;
 export class CatchUp {
   /** Sessions opened since the start, by kind. */
   readonly counts: Record<PullWant["kind"], number> = { changes: 0, differences: 0 };
-  readonly #random: Random;
+  readonly #backoff: Backoff;
   readonly #slots: PullSlots;
   readonly #wake: (dueMs: number) => void;
   #need: { readonly kind: PullWant["kind"]; readonly dueMs: number } | undefined;
   #session: PullSession | undefined;
-  #failures = 0;
 
   /** @param wake calls `tick` at that time */
   constructor(random: Random, slots: PullSlots, wake: (dueMs: number) => void) {
-    this.#random = random;
+    this.#backoff = new Backoff(random);
     this.#slots = slots;
     this.#wake = wake;
   }
@@ -31,7 +30,7 @@ export class CatchUp {
 
   /** The last request was not answered. */
   get isFailing(): boolean {
-    return this.#failures > 0;
+    return this.#backoff.failures > 0;
   }
 
   /** Differences include the changes. During a session, the need is looked at after it. */
@@ -45,7 +44,7 @@ export class CatchUp {
   cancel(): void {
     this.#end();
     this.#need = undefined;
-    this.#failures = 0;
+    this.#backoff.reset();
   }
 
   /** @param request builds the first request of a session. @returns the requests to send now */
@@ -83,7 +82,7 @@ export class CatchUp {
     if (state === "more") return undefined;
     if (state === "done") {
       this.#end();
-      this.#failures = 0;
+      this.#backoff.reset();
       return session;
     }
     this.failed(nowMs, state);
@@ -96,7 +95,7 @@ export class CatchUp {
     if (session === undefined) return;
     this.#end();
     const { kind } = session.request.want;
-    const wait = fullJitterMs(this.#failures++, this.#random);
+    const wait = this.#backoff.nextMs();
     this.want(state === "too-old" ? "differences" : kind, nowMs + wait);
   }
 

@@ -1,6 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { fullJitterMs } from "./backoff.ts";
+import { Backoff, NO_JITTER } from "./backoff.ts";
+
+function waitAfter(failures: number, ...parts: ConstructorParameters<typeof Backoff>) {
+  const backoff = new Backoff(...parts);
+  for (let i = 0; i < failures; i++) backoff.nextMs();
+  return backoff.nextMs();
+}
 
 test.each([
   { attempt: 0, boundMs: 200 },
@@ -9,15 +15,22 @@ test.each([
   { attempt: 6, boundMs: 10_000 },
   { attempt: 5_000, boundMs: 10_000 },
 ])("attempt $attempt waits up to $boundMs ms", ({ attempt, boundMs }) => {
-  expect(fullJitterMs(attempt, () => 0)).toBe(0);
-  expect(fullJitterMs(attempt, () => 0.5)).toBe(boundMs / 2);
+  expect(waitAfter(attempt, () => 0)).toBe(0);
+  expect(waitAfter(attempt, () => 0.5)).toBe(boundMs / 2);
 });
 
 test("is never negative, infinite or above the cap", () => {
   fc.assert(
     fc.property(fc.nat(10_000), fc.double({ min: 0, max: 0.999, noNaN: true }), (attempt, draw) => {
-      const waitMs = fullJitterMs(attempt, () => draw, { baseMs: 50, capMs: 2_000 });
+      const waitMs = waitAfter(attempt, () => draw, { baseMs: 50, capMs: 2_000 });
       expect(waitMs >= 0 && waitMs <= 2_000).toBe(true);
     }),
   );
+});
+
+test("a success starts again at the first wait, which includes the minimum", () => {
+  const backoff = new Backoff(NO_JITTER, { minMs: 10, baseMs: 100, capMs: 1_000 });
+  expect([backoff.nextMs(), backoff.nextMs(), backoff.failures]).toEqual([110, 210, 2]);
+  backoff.reset();
+  expect(backoff.nextMs()).toBe(110);
 });

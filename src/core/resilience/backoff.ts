@@ -5,20 +5,43 @@ export interface BackoffOptions {
   readonly baseMs: number;
   /** Upper bound of every wait. */
   readonly capMs: number;
+  /** Added to every wait, where an immediate retry would fail again. Default: 0. */
+  readonly minMs?: number;
 }
 
 /** 0.2 s hides a restart from users; 10 s keeps a waiting fleet from overloading a server that comes back. */
 export const DEFAULT_BACKOFF: BackoffOptions = { baseMs: 200, capMs: 10_000 };
 
 /**
- * How long to wait before attempt `attempt` (0 is the first retry): uniform between 0 and a
- * bound that doubles. Full jitter spreads many clients best.
+ * The waits of a retry loop: uniform between 0 and a bound that doubles. Full jitter spreads many clients best.
  * Source: AWS Architecture Blog, "Exponential Backoff And Jitter", 2015.
  */
-export function fullJitterMs(
-  attempt: number,
-  random: Random,
-  options: BackoffOptions = DEFAULT_BACKOFF,
-): number {
-  return random() * Math.min(options.capMs, options.baseMs * 2 ** attempt);
+export class Backoff {
+  readonly #random: Random;
+  readonly #options: BackoffOptions;
+  #failures = 0;
+
+  constructor(random: Random, options: BackoffOptions = DEFAULT_BACKOFF) {
+    this.#random = random;
+    this.#options = options;
+  }
+
+  /** Since the last `reset`. */
+  get failures(): number {
+    return this.#failures;
+  }
+
+  /** Counts a failure. @returns how long to wait before the next attempt */
+  nextMs(): number {
+    const { baseMs, capMs, minMs = 0 } = this.#options;
+    return minMs + this.#random() * Math.min(capMs, baseMs * 2 ** this.#failures++);
+  }
+
+  /** After a success. */
+  reset(): void {
+    this.#failures = 0;
+  }
 }
+
+/** In place of randomness, for a loop that has no others to spread from: every wait is its bound. */
+export const NO_JITTER: Random = () => 1;

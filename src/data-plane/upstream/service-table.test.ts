@@ -177,13 +177,11 @@ test("saved services are served, resumed from, and replaced by the first answer"
   table.restore(services);
   expect(table.lookup("default", "orders")?.endpointCount).toBe(2);
   expect(table.entry(KEY)).toMatchObject({ origin: "saved", defaults: { policy: "peak_ewma" } });
-  expect(table.subscriptions()).toEqual([
-    {
-      namespace: "default",
-      service: "orders",
-      resume: { epoch: EPOCH, version: 4, digest: digestOf([A, B]) },
-    },
-  ]);
+  expect(table.entry(KEY)?.set.resumeToken()).toEqual({
+    epoch: EPOCH,
+    version: 4,
+    digest: digestOf([A, B]),
+  });
   table.apply(snapshot([A], { version: 9 }), EPOCH + 1);
   expect(table.lookup("default", "orders")?.endpointCount).toBe(1);
   expect(table.entry(KEY)?.origin).toBe("live");

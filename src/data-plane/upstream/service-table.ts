@@ -1,4 +1,4 @@
-import type { WatchedServices } from "../../client/endpoint-watch.ts";
+import type { Requests, WatchedServices } from "../../client/endpoint-watch.ts";
 import { readBalancing } from "../../core/balancing/balancing.ts";
 import type { ApplyResult } from "../../core/discovery/apply-result.ts";
 import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
@@ -11,7 +11,6 @@ import type { DeliveredResource } from "../../core/resources/resource.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { SavedService } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
-import type { ServiceSubscription } from "../../ports/watch-source.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
 import type { LongConnections } from "./long-connections.ts";
 import type { SessionDrains } from "./session-drains.ts";
@@ -70,7 +69,7 @@ export interface ServiceTableOptions {
 }
 
 /** All services that this agent watches, by name. */
-export class ServiceTable implements WatchedServices {
+export class ServiceTable implements WatchedServices, Requests {
   readonly wantsAll: boolean;
   readonly #options: ServiceTableOptions;
   readonly #entries = new Map<ServiceKey, ServiceEntry>();
@@ -214,19 +213,6 @@ export class ServiceTable implements WatchedServices {
     return saved;
   }
 
-  subscriptions(): ServiceSubscription[] {
-    return Array.from(this.#entries.values(), subscriptionOf);
-  }
-
-  resumeOf(namespace: string, service: string): ServiceSubscription {
-    const entry = this.#entries.get(serviceKey(namespace, service));
-    return entry ? subscriptionOf(entry) : { namespace, service, resume: undefined };
-  }
-
-  forgetPosition(namespace: string, service: string): void {
-    this.#entries.get(serviceKey(namespace, service))?.set.forgetPosition();
-  }
-
   inFlightOf(key: ServiceKey, { id, registrationId }: Endpoint): number {
     return this.#entries.get(key)?.upstream.inFlightOf(id, registrationId) ?? 0;
   }
@@ -234,11 +220,6 @@ export class ServiceTable implements WatchedServices {
   retiredOf(key: ServiceKey): readonly Endpoint[] {
     const retired = this.#entries.get(key)?.upstream.retired ?? [];
     return Array.from(retired, ({ endpoint }) => endpoint);
-  }
-
-  drainingOf(key: ServiceKey): readonly Endpoint[] {
-    const endpoints = this.#entries.get(key)?.set.endpoints() ?? [];
-    return endpoints.filter(({ state }) => state === "draining");
   }
 
   apply(update: Update, epoch: number): ApplyResult | undefined {
@@ -388,8 +369,4 @@ function refusedDefaults(reason: string): ApplyResult {
     draining: [],
     evicted: [],
   };
-}
-
-function subscriptionOf({ key, set }: ServiceEntry): ServiceSubscription {
-  return { ...splitServiceKey(key), resume: set.resumeToken() };
 }

@@ -1,21 +1,18 @@
 import type { NatsConnection } from "nats";
 import type { Random } from "../../core/model/random.ts";
-import { fullJitterMs } from "../../core/resilience/backoff.ts";
+import { Backoff } from "../../core/resilience/backoff.ts";
 import type { DeniedSubject } from "../../ports/bus.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { permissionFix } from "./nats-problem.ts";
 
 /** Operators repair permissions, and a server applies them to open connections. */
-const RETRY = { baseMs: 2_000, capMs: 30_000 };
-
-/** The wait has reached its cap by then. */
-const MAX_ATTEMPTS = 6;
+const RETRY = { minMs: 1_000, baseMs: 2_000, capMs: 30_000 };
 
 /** There is no limit to reply subjects, and an operator needs only a few of them to find the cause. */
 const MAX_DENIED = 64;
 
 interface Denial extends DeniedSubject {
-  attempt: number;
+  readonly backoff: Backoff;
   /** Time of the next attempt. */
   retryAtMs: number;
 }
@@ -42,13 +39,12 @@ export class NatsDenials {
   /** @returns the wait before the next attempt, in ms */
   add(operation: DeniedSubject["operation"], subject: string): number {
     const key = `${operation} ${subject}`;
-    const attempt = Math.min((this.#denials.get(key)?.attempt ?? -1) + 1, MAX_ATTEMPTS);
-    // At least half of the base, because an immediate retry would be refused again.
-    const waitMs = RETRY.baseMs / 2 + fullJitterMs(attempt, this.#random, RETRY);
+    const backoff = this.#denials.get(key)?.backoff ?? new Backoff(this.#random, RETRY);
+    const waitMs = backoff.nextMs();
     const retryAtMs = this.#clock.nowMs() + waitMs;
     const fix = permissionFix(operation, subject);
     this.#denials.delete(key);
-    this.#denials.set(key, { operation, subject, fix, attempt, retryAtMs });
+    this.#denials.set(key, { operation, subject, fix, backoff, retryAtMs });
     const oldest = this.#denials.keys().next();
     if (this.#denials.size > MAX_DENIED && !oldest.done) this.#denials.delete(oldest.value);
     return waitMs;

@@ -1,6 +1,6 @@
 import { DebugEvents, ErrorCode, Events, type NatsConnection, type Status } from "nats";
 import type { Random } from "../../core/model/random.ts";
-import { fullJitterMs } from "../../core/resilience/backoff.ts";
+import { Backoff } from "../../core/resilience/backoff.ts";
 import type { BusProblem } from "../../ports/bus.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { problemAt } from "./nats-problem.ts";
@@ -16,9 +16,6 @@ const BACKOFF = { baseMs: 200, capMs: 2_000 };
 
 /** After a connection that lasted this long, the backoff starts from its shortest wait again. */
 const HEALTHY_AFTER_MS = 10_000;
-
-/** The wait has reached its cap by then. */
-const MAX_FAILURES = 8;
 
 /** Needed because `drain` never ends while the link is down. */
 const DRAIN_LIMIT_MS = 3_000;
@@ -57,13 +54,14 @@ export class NatsLink {
   readonly #options: NatsLinkOptions;
   readonly #servers: readonly NatsServer[];
   #next = 0;
-  #failures = 0;
+  readonly #backoff: Backoff;
   #current: NatsConnection | undefined;
   #isClosed = false;
   #wake: (() => void) | undefined;
 
   constructor(options: NatsLinkOptions) {
     this.#options = options;
+    this.#backoff = new Backoff(options.random, BACKOFF);
     this.#servers = shuffled(options.servers, options.random);
   }
 
@@ -87,12 +85,11 @@ export class NatsLink {
   async #keep(): Promise<void> {
     while (!this.#isClosed) {
       const hold = await this.#attempt();
-      if (hold === undefined) this.#failures++;
-      else {
+      if (hold !== undefined) {
         const sinceMs = this.#options.clock.nowMs();
         await hold.isOver;
         const heldMs = this.#options.clock.nowMs() - sinceMs;
-        this.#failures = heldMs >= HEALTHY_AFTER_MS ? 0 : this.#failures + 1;
+        if (heldMs >= HEALTHY_AFTER_MS) this.#backoff.reset();
       }
       await this.#pause();
     }
@@ -172,10 +169,8 @@ export class NatsLink {
 
   #pause(): Promise<void> {
     if (this.#isClosed) return Promise.resolve();
-    const { clock, random } = this.#options;
-    const attempt = Math.min(this.#failures, MAX_FAILURES);
     return new Promise((resolve) => {
-      const cancel = clock.after(fullJitterMs(attempt, random, BACKOFF), resolve);
+      const cancel = this.#options.clock.after(this.#backoff.nextMs(), resolve);
       this.#wake = () => {
         cancel();
         resolve();

@@ -61,6 +61,7 @@ function startWatcher(options: CrowdStart["watchers"][number], seed: number): vo
     replicas: new ReplicaList(replicas, random),
     hello: { agentId: watcher, isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "e2e" },
     services: table,
+    requests: table,
     onConnection: (news) => {
       const now = news.isConnected ? news.replicaId : "";
       if (now !== replicaId) moves.push({ watcher, replicaId: now });

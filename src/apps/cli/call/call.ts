@@ -3,7 +3,7 @@ import { NO_METADATA } from "../../../core/model/instance.ts";
 import {
   accessOf,
   type ConnectionOptions,
-  serverOf,
+  serversOf,
   serviceOf,
   withApi,
   withConnection,
@@ -86,7 +86,7 @@ async function callOnce(
   const { signal } = stopping;
   const indent = options.output === "json" ? undefined : 2;
   const access = accessOf(context, options);
-  const caller = await context.openMethods(serverOf(context, options), access, service);
+  const caller = await context.openMethods(serversOf(context, options), access, service);
   try {
     const end = await caller.call({ ...call, signal }, (answer) =>
       context.terminal.out(`${JSON.stringify(answer, undefined, indent)}\n`),

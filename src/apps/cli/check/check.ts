@@ -1,4 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { whyAway } from "../../../client/failover.ts";
+import { pause } from "../../../timing/pause.ts";
 import { DEFAULT_AGENT } from "../ask-agent.ts";
 import {
   accessOf,
@@ -6,7 +8,8 @@ import {
   DEFAULT_SERVER,
   namespaceOf,
   parseHostPort,
-  serverOf,
+  serversOf,
+  withApi,
   withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -82,9 +85,8 @@ export function defineCheck(command: Command, context: CliContext, verdict: Verd
 async function check(context: CliContext, options: CheckOptions): Promise<number> {
   const { clock, terminal } = context;
   const probe = await context.checkProbe();
-  const question = questionOf(context, options);
   const look = async (): Promise<Look> => {
-    const facts = await gather(context, probe, question);
+    const facts = await gather(context, probe, await questionOf(context, options));
     const verdicts = judge(ALL_RULES, facts);
     return { facts, verdicts, failing: verdicts.findings.filter(isFailure(options.failOn)) };
   };
@@ -95,7 +97,7 @@ async function check(context: CliContext, options: CheckOptions): Promise<number
     const waitsFor = last.failing.map(({ id, subject }) => `${subject} [${id}]`).join(", ");
     if (waitsFor !== said) terminal.say(`waiting for ${waitsFor}`);
     said = waitsFor;
-    await new Promise<void>((wake) => clock.after(RETRY_MS, wake));
+    await pause(clock, RETRY_MS);
     last = await look();
   }
   const exitCode = exitOf(last, options);
@@ -103,14 +105,26 @@ async function check(context: CliContext, options: CheckOptions): Promise<number
   return exitCode;
 }
 
-function questionOf(context: CliContext, options: CheckOptions): CheckQuestion {
+/** The first replica that responds. When none does, the rules examine the first one. */
+async function replicaToCheck(context: CliContext, options: CheckOptions): Promise<string> {
+  const addresses = serversOf(context, options);
+  for (const address of addresses.length > 1 ? addresses : []) {
+    const failure = await withApi(context, { ...options, server: [address] }, whyAway);
+    if (failure === undefined) return address;
+    context.terminal.say(`skipped: ${failure.message}`);
+  }
+  return addresses[0] ?? DEFAULT_SERVER;
+}
+
+async function questionOf(context: CliContext, options: CheckOptions): Promise<CheckQuestion> {
+  const address = await replicaToCheck(context, options);
   const access = accessOf(context, options);
   const { ca, cert, token, tokenFile, serverName } = access;
   const target = {
-    address: serverOf(context, options),
+    address,
     usesTls: ca !== undefined || cert !== undefined,
     hasToken: token !== undefined || tokenFile !== undefined,
-    flags: flagsOf(serverOf(context, options), options),
+    flags: flagsOf(address, options),
     trust: { caFile: ca === "system" ? undefined : ca, serverName },
   };
   return {

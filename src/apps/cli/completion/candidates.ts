@@ -2,13 +2,7 @@ import type { Command, Option } from "commander";
 import { NO_METADATA } from "../../../core/model/instance.ts";
 import { DEFAULT_NAMESPACE } from "../../../core/model/names.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
-import {
-  accessOf,
-  type ConnectionOptions,
-  namespaceOf,
-  serverOf,
-  serviceOf,
-} from "../connection.ts";
+import { type ConnectionOptions, connectAny, namespaceOf, serviceOf } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 
 /** The longest wait after a press of Tab; enough for an answer from another continent. */
@@ -42,7 +36,7 @@ export async function candidates(
   let api: ControlPlaneApi | undefined;
   const ask = async (): Promise<string[]> => {
     const { options } = typed;
-    api = await context.connect(serverOf(context, options), accessOf(context, options));
+    api = await connectAny(context, options);
     return wanted === "service" ? services(api, context, options) : instances(api, context, typed);
   };
   let forget: () => void = () => undefined;
@@ -97,6 +91,7 @@ function read(program: Command, words: readonly string[]): Typed {
     else if (sub !== undefined && operands.length === 0) command = sub;
     else if (!word.startsWith("-")) operands.push(word);
   }
+  if (typeof options["server"] === "string") options["server"] = options["server"].split(",");
   return { command, operands, options: options as unknown as ConnectionOptions };
 }
 

@@ -146,7 +146,8 @@ export function mirrorLines({ pairs, direction, registry }: MirrorConfig): strin
 }
 
 /** For `weir migrate ... --run` and `--remove`. */
-export function migrationLines({ server, from, isRemoval }: MigrationConfig): string[] {
+export function migrationLines({ servers, from, isRemoval }: MigrationConfig): string[] {
+  const server = servers.join(", ");
   if (isRemoval) return [`removing what was copied between ${from.url} and ${server}`];
   return [
     `the services of ${from.url} and ${server} are kept alike until Ctrl-C`,

@@ -1,4 +1,5 @@
 import type { StopSignal } from "../../../core/model/signals.ts";
+import { pause } from "../../../timing/pause.ts";
 import type { AgentConfig } from "../../agent/config.ts";
 import type { RunningAgent } from "../../agent/main.ts";
 import type { CliContext } from "../context.ts";
@@ -87,7 +88,7 @@ async function untilReady(
   const startedAtMs = clock.nowMs();
   let hasSaid = false;
   for (let pauseMs = 0; ; pauseMs = READY_POLL_MS) {
-    const paused = new Promise<void>((wake) => clock.after(pauseMs, wake));
+    const paused = pause(clock, pauseMs);
     if (await Promise.race([stopped, paused])) return false;
     const { isReady, text } = agent.readiness();
     if (isReady) return true;

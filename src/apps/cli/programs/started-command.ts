@@ -3,6 +3,7 @@ import { constants } from "node:os";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { StopSignal } from "../../../core/model/signals.ts";
 import type { Log } from "../../../ports/log.ts";
+import { pause } from "../../../timing/pause.ts";
 import type { CliContext } from "../context.ts";
 import { formatDuration } from "../duration.ts";
 import {
@@ -135,7 +136,7 @@ export class StartedCommand {
       const waitedMs = clock.nowMs() - startedAtMs;
       if (running.length === 0 || waitedMs > limitMs) return running;
       look(running, waitedMs);
-      await new Promise<void>((wake) => clock.after(LOOK_MS, wake));
+      await pause(clock, LOOK_MS);
     }
   }
 

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { TrafficCounters } from "../../../ports/traffic-counters.ts";
+import { pause } from "../../../timing/pause.ts";
 import { askAgent, DEFAULT_AGENT, withAgent } from "../ask-agent.ts";
 import { type ConnectionOptions, serviceOf, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -82,7 +83,7 @@ async function trafficOfNextSecond(
   read: () => Promise<TrafficCounters>,
 ): Promise<ServiceRates[]> {
   const before = await read();
-  await new Promise<void>((wake) => clock.after(REFRESH_MS, wake));
+  await pause(clock, REFRESH_MS);
   const after = await read();
   if (after.atMs > before.atMs) return trafficBetween(before, after);
   throw new MeshError("UNREACHABLE", "the agent was restarted just now: try again");

@@ -4,7 +4,7 @@ import { clusterOf } from "../cluster-of.ts";
 import {
   accessOf,
   type ConnectionOptions,
-  serverOf,
+  serversOf,
   withApi,
   withConnection,
 } from "../connection.ts";
@@ -67,17 +67,20 @@ function print({ terminal }: CliContext, bootstrap: object): void {
   terminal.out(`${JSON.stringify(bootstrap, undefined, 2)}\n`);
 }
 
-/** The replica that was named first, and the others that it knows: clients go to them when it is away. */
-async function replicas(context: CliContext, options: ConnectionOptions): Promise<string[]> {
-  const server = serverOf(context, options);
+/** The replicas that were named, and the others that they know: clients go to those when they are away. */
+async function replicas(
+  context: CliContext,
+  options: ConnectionOptions,
+): Promise<readonly string[]> {
+  const named = serversOf(context, options);
   try {
     const members = (await withApi(context, options, clusterOf))?.members ?? [];
     const others = members.filter(({ isSelf, address }) => !isSelf && address !== "");
-    return [server, ...others.map(({ address }) => address)];
+    return [...new Set([...named, ...others.map(({ address }) => address)])];
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
-    context.terminal.say(`${server} was not asked for other replicas: ${error.message}`);
-    return [server];
+    context.terminal.say(`${named.join(", ")} was not asked for other replicas: ${error.message}`);
+    return named;
   }
 }
 

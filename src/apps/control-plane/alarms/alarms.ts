@@ -4,7 +4,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { SavedBody } from "../../../ports/saved-body.ts";
-import { repeat } from "../repeat.ts";
+import { repeat } from "../../../timing/repeat.ts";
 import { AlarmSight, seenAgents, type WatchedPlane } from "./alarm-facts.ts";
 import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
 import { AlarmBook, type RuleSettings } from "./core/alarm-book.ts";

@@ -1,11 +1,10 @@
+import { Backoff, NO_JITTER } from "../../../core/resilience/backoff.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type Alarm, type AlarmNotice, alarmKey } from "./core/alarm.ts";
 import type { AlarmChannel, SendResult } from "./ports/alarm-channel.ts";
 
-/** The wait after the first failure; it doubles with each further one. */
-const FIRST_RETRY_MS = 5_000;
-const LAST_RETRY_MS = 300_000;
+const RETRY = { baseMs: 5_000, capMs: 300_000 };
 
 export interface ToldAlarmsOptions {
   readonly channel: AlarmChannel;
@@ -28,8 +27,7 @@ export class ToldAlarms {
   #changedAtMs: number | undefined;
   #notBeforeMs = 0;
   #isSending = false;
-  /** Attempts that failed since the last success. */
-  failures = 0;
+  readonly #backoff = new Backoff(NO_JITTER, RETRY);
   sentCount = 0;
   failedCount = 0;
   problem = "";
@@ -92,10 +90,10 @@ export class ToldAlarms {
     const { log, told } = this.#options;
     const channel = this.name;
     if (problem !== "") log.warn({ channel }, `an alarm did not reach all recipients: ${problem}`);
-    else if (this.failures > 0) log.info({ channel }, "alarms can be sent again");
+    else if (this.#backoff.failures > 0) log.info({ channel }, "alarms can be sent again");
     this.#told = byKey([...ongoing, ...started]);
     this.#changedAtMs = undefined;
-    this.failures = 0;
+    this.#backoff.reset();
     this.sentCount++;
     this.problem = problem;
     told();
@@ -103,13 +101,11 @@ export class ToldAlarms {
 
   #failed({ problem, retryAfterMs = 0 }: Extract<SendResult, { isSent: false }>): void {
     const { clock, log } = this.#options;
-    if (this.failures === 0) {
+    if (this.#backoff.failures === 0) {
       log.error({ channel: this.name }, `alarms cannot be sent, and are tried again: ${problem}`);
     }
-    const backoffMs = Math.min(LAST_RETRY_MS, FIRST_RETRY_MS * 2 ** this.failures);
-    const waitMs = Math.max(backoffMs, Math.min(retryAfterMs, LAST_RETRY_MS));
+    const waitMs = Math.max(this.#backoff.nextMs(), Math.min(retryAfterMs, RETRY.capMs));
     this.#notBeforeMs = clock.nowMs() + waitMs;
-    this.failures++;
     this.failedCount++;
     this.problem = problem;
   }

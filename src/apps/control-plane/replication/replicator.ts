@@ -25,7 +25,7 @@ import type { Bus, BusMessage } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ReplicationCodec } from "../../../ports/replication-codec.ts";
-import { repeat } from "../repeat.ts";
+import { repeat } from "../../../timing/repeat.ts";
 import { IncomingStates } from "./incoming-states.ts";
 import { LongAbsence } from "./long-absence.ts";
 import { OwnChanges } from "./own-changes.ts";

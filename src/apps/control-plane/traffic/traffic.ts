@@ -8,7 +8,7 @@ import { UnreportedTraffic } from "../../../core/telemetry/unreported-traffic.ts
 import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { TrafficCodec } from "../../../ports/traffic-codec.ts";
-import { repeat } from "../repeat.ts";
+import { repeat } from "../../../timing/repeat.ts";
 
 /** How often agents' reports are added up and told to the other replicas. */
 const SHARE_MS = 1_000;

@@ -5,7 +5,7 @@ import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { repeat } from "../repeat.ts";
+import { repeat } from "../../../timing/repeat.ts";
 import { type LoadFactor, nextFactors } from "./core/load-factors.ts";
 import { type Cost, RequestCosts, STALE_AFTER_MS } from "./core/request-costs.ts";
 import { decodeFactors, encodeFactors, type FactorEntry } from "./factor-messages.ts";

@@ -6,7 +6,7 @@ import { hlcWallMs } from "../../../core/registry/hlc.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
 import type { Discovery } from "../discovery/discovery.ts";
-import { repeat } from "../repeat.ts";
+import { repeat } from "../../../timing/repeat.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import {
   baseWeight,

@@ -5,13 +5,8 @@ import { AdminServiceClient } from "../../../gen/weir/v1/admin.ts";
 import { DiscoveryServiceClient } from "../../../gen/weir/v1/discovery.ts";
 import { PolicyServiceClient } from "../../../gen/weir/v1/policy.ts";
 import { LeaseResult, RegistryServiceClient } from "../../../gen/weir/v1/registry.ts";
-import type {
-  ControlPlaneApi,
-  LeaseName,
-  ObserveRequest,
-  Observer,
-  RenewOutcome,
-} from "../../../ports/control-plane-api.ts";
+import type { LeaseName } from "../../../ports/attach-source.ts";
+import type { ControlPlaneApi, RenewOutcome } from "../../../ports/control-plane-api.ts";
 import { msToDuration } from "../../wire/duration.ts";
 import { defaultsToWire, instanceToWire } from "../../wire/instance.ts";
 import { metadataToWire } from "../../wire/parts.ts";
@@ -28,7 +23,6 @@ import {
 } from "./api-listings.ts";
 import { trafficApi } from "./api-traffic.ts";
 import { type ChannelAccess, PLAIN_ACCESS } from "./channel-access.ts";
-import { observe } from "./observe.ts";
 import { policyApi } from "./policy-client.ts";
 
 /** Added to a drain's own deadline, so that the answer DEADLINE still arrives. */
@@ -116,8 +110,6 @@ export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS
     },
     policies: policyApi(policies, call),
     traffic: trafficApi(admin, call),
-    observe: (request: ObserveRequest, observer: Observer) =>
-      observe(discovery, address, request, observer, access),
     close: () => registry.close(),
   };
 }

@@ -24,8 +24,13 @@ export async function apiError(
   const known = fromServiceError(error);
   const why =
     known.code === "UNREACHABLE" ? await access.explain(address, known.message) : undefined;
-  const sentence = why ?? sentenceFor(known, address);
-  return sentence === undefined ? known : new MeshError(known.code, sentence, { cause: error });
+  return withAdvice(known, address, why);
+}
+
+/** @param why the diagnosis of a failed connection, if there is one */
+export function withAdvice(error: MeshError, address: string, why?: string): MeshError {
+  const sentence = why ?? sentenceFor(error, address);
+  return sentence === undefined ? error : new MeshError(error.code, sentence, { cause: error });
 }
 
 function sentenceFor({ code, message }: MeshError, address: string): string | undefined {

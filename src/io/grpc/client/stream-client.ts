@@ -11,7 +11,8 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { Destination } from "../../../ports/destination.ts";
 import type { StreamEnd } from "../../../ports/stream-end.ts";
 import { readError } from "../error-details.ts";
-import { DETAILS_KEY, grpcCode } from "../status.ts";
+import { DETAILS_KEY, fromServiceError, grpcCode } from "../status.ts";
+import { withAdvice } from "./api-error.ts";
 import type { ChannelAccess } from "./channel-access.ts";
 import { OwnedSockets } from "./owned-sockets.ts";
 
@@ -50,6 +51,7 @@ export class StreamClient<Request> {
   readonly #sockets: OwnedSockets;
   readonly #ended: (end: StreamEnd) => void;
   readonly #explain: Explain;
+  readonly #name: string;
   #isOver = false;
   #isClosed = false;
   #hasAnswered = false;
@@ -58,7 +60,7 @@ export class StreamClient<Request> {
   constructor(
     call: ClientDuplexStream<Request, unknown>,
     client: Client,
-    { sockets, explain }: StreamSetup,
+    { sockets, explain, name }: StreamSetup,
     ended: (end: StreamEnd) => void,
   ) {
     this.#call = call;
@@ -66,6 +68,7 @@ export class StreamClient<Request> {
     this.#sockets = sockets;
     this.#ended = ended;
     this.#explain = explain;
+    this.#name = name;
     call.once("metadata", () => {
       this.#hasAnswered = true;
     });
@@ -106,13 +109,16 @@ export class StreamClient<Request> {
   end(end: StreamEnd): void {
     if (this.#isOver) return;
     this.#release();
-    if (end.code !== UNAVAILABLE || this.#hasAnswered) {
-      this.#ended(end);
-      return;
-    }
-    void this.#explain(end.message).then((why) => {
-      if (!this.#isClosed) this.#ended(why === undefined ? end : { ...end, message: why });
-    });
+    const notify = (why?: string): void => {
+      const error = withAdvice(
+        end.error ?? new MeshError("UNREACHABLE", end.message || "it ended the stream"),
+        this.#name,
+        why,
+      );
+      if (!this.#isClosed) this.#ended({ ...end, message: why ?? end.message, error });
+    };
+    if (end.code !== UNAVAILABLE || this.#hasAnswered) notify();
+    else void this.#explain(end.message).then(notify);
   }
 
   #release(): void {
@@ -127,6 +133,8 @@ export class StreamClient<Request> {
 
 /** Everything that a new stream takes from its access. */
 export interface StreamSetup {
+  /** The destination as it was configured. */
+  readonly name: string;
   /** The destination's address for grpc-js. */
   readonly target: string;
   readonly channel: ChannelOptions;
@@ -142,6 +150,7 @@ export function prepareStream(
 ): StreamSetup | StreamEnd {
   try {
     return {
+      name,
       // Otherwise grpc-js makes a DNS resolver for each stream, which is a tenth of the work to connect.
       target: isIPv4(withoutPort(address)) ? `ipv4:${address}` : address,
       // An address looked up from a name is still checked for the name's certificate, and proxies route by it.
@@ -156,14 +165,15 @@ export function prepareStream(
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     const { code, message } = error;
-    return { code: grpcCode(code), reason: code, message, retryAfterMs: undefined };
+    return { code: grpcCode(code), reason: code, message, retryAfterMs: undefined, error };
   }
 }
 
 /** Finds out why a connection failed; never rejects. */
 type Explain = (details: string) => Promise<string | undefined>;
 
-function endOf({ code, details, message, metadata }: ServiceError): StreamEnd {
+function endOf(failure: ServiceError): StreamEnd {
+  const { code, details, message, metadata } = failure;
   const [packed] = metadata?.get(DETAILS_KEY) ?? [];
   const described = packed instanceof Uint8Array ? readError(packed) : undefined;
   return {
@@ -171,5 +181,6 @@ function endOf({ code, details, message, metadata }: ServiceError): StreamEnd {
     reason: described?.reason ?? "",
     message: details || message,
     retryAfterMs: described?.detail.retryAfterMs,
+    error: fromServiceError(failure),
   };
 }

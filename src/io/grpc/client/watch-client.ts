@@ -128,6 +128,7 @@ function translated<T>(translate: () => T, stream: StreamClient<WatchRequest>): 
       reason: error.code,
       message: error.message,
       retryAfterMs: undefined,
+      error,
     });
     return undefined;
   }

@@ -11,7 +11,7 @@ import type {
   AttachSink,
   RegistryService,
 } from "../../../../ports/registry-service.ts";
-import { repeat } from "../../repeat.ts";
+import { repeat } from "../../../../timing/repeat.ts";
 import type { KeptService } from "./kept-service.ts";
 
 /** Two beats may be late. */

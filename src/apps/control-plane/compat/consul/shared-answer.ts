@@ -1,6 +1,7 @@
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
+import { pause } from "../../../../timing/pause.ts";
 
 /** Making an answer takes at most a sixth of the time while others wait for the next one. */
 const REST_FACTOR = 5;
@@ -129,6 +130,6 @@ export class SharedAnswer {
 
   async #rest(): Promise<void> {
     const delayMs = this.#readyAtMs - this.#clock.nowMs();
-    if (delayMs > 0) await new Promise<void>((resolve) => void this.#clock.after(delayMs, resolve));
+    if (delayMs > 0) await pause(this.#clock, delayMs);
   }
 }

@@ -1,5 +1,6 @@
 import { errorParts } from "../../../../io/error-text.ts";
 import type { Clock } from "../../../../ports/clock.ts";
+import { pause } from "../../../../timing/pause.ts";
 import { consulText } from "../../core/consul-format.ts";
 import { MARK } from "../../core/mirrored-service.ts";
 import type {
@@ -124,7 +125,7 @@ class ConsulSession implements StoreSession {
       index = next >= index ? next : 0;
       this.#answered.set(folder, new Map((json as HealthEntry[]).map(entryOf)));
       this.#list(folder);
-      await new Promise<void>((resolve) => this.#clock.after(PAUSE_MS, resolve));
+      await pause(this.#clock, PAUSE_MS);
     }
   }
 

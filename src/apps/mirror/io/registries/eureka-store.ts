@@ -1,5 +1,6 @@
 import { errorParts } from "../../../../io/error-text.ts";
 import type { Clock } from "../../../../ports/clock.ts";
+import { pause } from "../../../../timing/pause.ts";
 import { eurekaText } from "../../core/eureka-format.ts";
 import type {
   ServiceRegistry,
@@ -94,7 +95,7 @@ class EurekaSession implements StoreSession {
       this.#listed = await applications(this.#client);
       if (this.#isOver) return;
       for (const folder of this.#folders) this.#listener.listed(folder, this.#entriesOf(folder));
-      await new Promise<void>((resolve) => this.#clock.after(ASK_MS, resolve));
+      await pause(this.#clock, ASK_MS);
     }
   }
 

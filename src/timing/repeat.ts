@@ -1,4 +1,4 @@
-import type { Clock } from "../../ports/clock.ts";
+import type { Clock } from "../ports/clock.ts";
 
 /** Runs `task` every so often, the first time after that time. @returns how to stop */
 export function repeat(clock: Clock, everyMs: number, task: () => void): () => void {

@@ -1,0 +1,30 @@
+import type { ConnectionNews } from "../../client/connection-loop.ts";
+import { allFailed } from "../../client/failover.ts";
+import type { MeshError } from "../../core/model/mesh-error.ts";
+import type { Terminal } from "./context.ts";
+import { printable } from "./table.ts";
+
+/**
+ * Follows the connection of a command that keeps running. Each kind of failure is printed once per outage.
+ * @param fail is called when no replica accepts the first connection: the address is probably wrong
+ */
+export function outageReport(
+  terminal: Terminal,
+  fail: (error: MeshError) => void,
+): (news: ConnectionNews) => void {
+  const failures: MeshError[] = [];
+  const printed = new Set<string>();
+  let hasConnected = false;
+  return ({ error, isRoundOver }) => {
+    if (error === undefined) {
+      hasConnected = true;
+      printed.clear();
+    } else if (!hasConnected) {
+      failures.push(error);
+      if (isRoundOver) fail(allFailed(failures));
+    } else if (!printed.has(error.code)) {
+      printed.add(error.code);
+      terminal.say(`${printable(error.message)}; connecting again`);
+    }
+  };
+}

@@ -1,0 +1,76 @@
+import type { RegistrationView } from "../../client/local-registration.ts";
+import { formatAddress } from "../../core/model/instance.ts";
+import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
+import { renewIntervalMs } from "../../core/registry/lease.ts";
+import type { Registration } from "../../ports/attach-source.ts";
+import { type AccessOptions, accessOf, serversOf } from "./connection.ts";
+import type { CliContext } from "./context.ts";
+import { EXIT } from "./exit-code.ts";
+import { outageReport } from "./outage-report.ts";
+
+/**
+ * Keeps one instance registered until a signal, then deregisters it. @returns the exit code
+ * @throws MeshError when the control plane refuses it, in particular SUPERSEDED when another process took over the id.
+ */
+export async function stayRegistered(
+  context: CliContext,
+  options: AccessOptions,
+  { instance, defaults }: Registration,
+): Promise<number> {
+  const { terminal, signals } = context;
+  const { namespace, service, id, address, ports, leaseMs } = instance;
+  const failure = Promise.withResolvers<never>();
+  const report = outageReport(terminal, failure.reject);
+  let wasRegistered = false;
+  /** The code of the last failure since it was registered. */
+  let trouble = "";
+  const registered = (): void => {
+    const at = formatAddress(address, ports[0]?.port ?? 0);
+    const renewing = `renewing every ${renewIntervalMs(leaseMs) / 1_000} s; Ctrl-C deregisters`;
+    const first = `registered ${namespace}/${service} ${id} at ${at}, ${renewing}`;
+    if (!wasRegistered) terminal.say(first);
+    else if (trouble !== "") terminal.say("renewing again");
+    wasRegistered = true;
+    trouble = "";
+  };
+  const onChange = (view: RegistrationView): void => {
+    if (view.status === "registered") registered();
+    if (view.reason === "" || view.status === "sent") return;
+    // A full server or disk can have room again a moment later.
+    if (view.status !== "away" || !wasRegistered) failure.reject(refusalOf(view, id));
+    else if (view.reason !== trouble) terminal.say(`${view.detail}; trying again`);
+    trouble = view.reason;
+  };
+  const client = await context.client(serversOf(context, options), accessOf(context, options));
+  const session = client.registrations({
+    clientId: `register-${context.newId()}`,
+    onChange,
+    onConnection(news) {
+      if (news.isRefused && wasRegistered) failure.reject(news.error);
+      else report(news);
+      trouble ||= news.error?.code ?? "";
+    },
+  });
+  session.add({ key: `${namespace}/${service}/${id}`, instance, defaults, probe: undefined });
+  const signal = await Promise.race([signals.stop(), failure.promise]).catch(
+    async (error: unknown) => {
+      await session.stop();
+      throw error;
+    },
+  );
+  if (!(await session.stop())) {
+    const problem = `no replica confirmed the deregistration of ${id}; it ends with its lease`;
+    throw new MeshError("UNREACHABLE", problem);
+  }
+  if (wasRegistered) terminal.say(`deregistered ${id}`);
+  return signal === "SIGINT" ? EXIT.interrupted : EXIT.ok;
+}
+
+function refusalOf({ status, reason, detail }: RegistrationView, id: string): MeshError {
+  if (status !== "superseded") return new MeshError(reason as MeshErrorCode, detail);
+  return new MeshError(
+    "SUPERSEDED",
+    `another process has taken over the instance id ${id}, so this one stops; ` +
+      "give each process its own id with --id",
+  );
+}

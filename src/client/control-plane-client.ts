@@ -1,0 +1,41 @@
+import { NO_LOCALITY } from "../core/model/instance.ts";
+import type { StreamDependencies } from "../ports/client-dependencies.ts";
+import type { AgentHello } from "../ports/watch-source.ts";
+import type { LoopDependencies } from "./connection-loop.ts";
+import { EndpointWatch, type EndpointWatchOptions } from "./endpoint-watch.ts";
+import { RegistrationClient, type RegistrationClientOptions } from "./registration-client.ts";
+import { ReplicaList } from "./replica-list.ts";
+
+/** Without `isDataPlane` the watcher is an observer, for which drains never wait. */
+type Watcher = Pick<AgentHello, "agentId"> & Partial<AgentHello>;
+
+type WatchOptions = Omit<EndpointWatchOptions, keyof LoopDependencies | "source" | "hello">;
+
+type SessionOptions = Pick<RegistrationClientOptions, "clientId" | "onChange" | "onConnection">;
+
+/** A program's streams to the control plane. They share what is known of its replicas, and fail over by themselves. */
+export class ControlPlaneClient {
+  readonly #dependencies: StreamDependencies;
+  readonly #loop: LoopDependencies;
+
+  /** @param addresses `host:port` of replicas */
+  constructor(addresses: readonly string[], dependencies: StreamDependencies) {
+    const { clock, random, log, nameResolver: resolver, usesListedReplicas } = dependencies;
+    const replicas = new ReplicaList(addresses, random, usesListedReplicas);
+    this.#dependencies = dependencies;
+    this.#loop = { replicas, resolver, clock, random, log };
+  }
+
+  /** Connects with `start`. */
+  watch(watcher: Watcher, options: WatchOptions): EndpointWatch {
+    const { watchSource: source, softwareVersion } = this.#dependencies;
+    const hello = { isDataPlane: false, locality: NO_LOCALITY, softwareVersion, ...watcher };
+    return new EndpointWatch({ ...this.#loop, ...options, source, hello });
+  }
+
+  /** Connects with the first instance. */
+  registrations(options: SessionOptions): RegistrationClient {
+    const { attachSource: source, softwareVersion, newId } = this.#dependencies;
+    return new RegistrationClient({ ...this.#loop, ...options, source, softwareVersion, newId });
+  }
+}

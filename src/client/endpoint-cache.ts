@@ -1,0 +1,56 @@
+import type { ApplyResult } from "../core/discovery/apply-result.ts";
+import { EndpointSet } from "../core/discovery/endpoint-set.ts";
+import type { EndpointsUpdate, Update } from "../core/discovery/update.ts";
+import { type ServiceKey, serviceKey } from "../core/model/names.ts";
+import type { WatchedService, WatchedServices } from "./endpoint-watch.ts";
+
+export interface CachedService extends WatchedService {
+  /** A settled server has listed all endpoints, so a missing one has left. */
+  isComplete: boolean;
+}
+
+/** Called after each applied update, before it is acknowledged. @returns endpoints that the consumer cannot use */
+export type CacheListener = (
+  service: CachedService,
+  update: EndpointsUpdate,
+) => ApplyResult["rejected"] | undefined;
+
+/** The endpoints of watched services, for programs that do not route requests themselves. */
+export class EndpointCache implements WatchedServices {
+  readonly wantsAll: boolean;
+  readonly #services = new Map<ServiceKey, CachedService>();
+  readonly #listener: CacheListener;
+
+  constructor(keys: readonly ServiceKey[] | "all", listener: CacheListener) {
+    this.wantsAll = keys === "all";
+    this.#listener = listener;
+    if (keys !== "all") for (const key of keys) this.#add(key);
+  }
+
+  entries(): Iterable<CachedService> {
+    return this.#services.values();
+  }
+
+  entry(key: ServiceKey): CachedService | undefined {
+    return this.#services.get(key);
+  }
+
+  apply(update: Update, epoch: number): ApplyResult | undefined {
+    if (update.type !== "endpoints") return undefined;
+    const key = serviceKey(update.namespace, update.service);
+    const service = this.#services.get(key) ?? (this.wantsAll ? this.#add(key) : undefined);
+    const result = service?.set.apply(update, epoch);
+    if (service === undefined || result?.outcome !== "applied") return result;
+    service.isComplete ||= update.settled;
+    const rejected = this.#listener(service, update) ?? [];
+    const isGone = update.kind === "absent" && !update.exists && update.settled;
+    if (isGone && this.wantsAll) this.#services.delete(key);
+    return { ...result, rejected: [...result.rejected, ...rejected] };
+  }
+
+  #add(key: ServiceKey): CachedService {
+    const service = { key, set: new EndpointSet(), isComplete: false };
+    this.#services.set(key, service);
+    return service;
+  }
+}

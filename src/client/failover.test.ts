@@ -1,0 +1,54 @@
+import { expect, test } from "vitest";
+import { FakeControlPlaneApi } from "../../test/support/fake-control-plane-api.ts";
+import { MeshError, type MeshErrorCode } from "../core/model/mesh-error.ts";
+import { withFailover } from "./failover.ts";
+
+const LEASE = { namespace: "default", service: "orders", instanceId: "a", registrationId: "" };
+
+function twoReplicas() {
+  const [one, two] = [new FakeControlPlaneApi(), new FakeControlPlaneApi()];
+  return { one, two, api: withFailover([one, two]) };
+}
+
+test("calls go to the first replica that responds, and stay there", async () => {
+  const { one, two, api } = twoReplicas();
+  one.failure = new MeshError("TIMEOUT", "frozen");
+  await api.evict(LEASE);
+  await api.traffic.list("shop");
+  expect(one.calls).toEqual(["status"]);
+  expect(two.calls).toEqual(["status", "evict a", "traffic shop"]);
+  api.close();
+  expect([one.isClosed, two.isClosed]).toEqual([true, true]);
+});
+
+test("a read moves on when its replica dies between two calls", async () => {
+  const { one, two, api } = twoReplicas();
+  await api.listAgents();
+  one.failure = new MeshError("UNREACHABLE", "gone");
+  await api.listAgents();
+  expect(two.calls).toEqual(["status", "listAgents"]);
+});
+
+test.each<[MeshErrorCode, boolean]>([
+  ["TIMEOUT", false],
+  ["UNREACHABLE", false],
+  ["INSTANCE_NOT_FOUND", false],
+  ["DRAINING", true],
+  ["NOT_SYNCED", true],
+])("a change that fails with %s is repeated elsewhere: %s", async (code, isRepeated) => {
+  const { one, two, api } = twoReplicas();
+  one.evict = () => Promise.reject(new MeshError(code, "no"));
+  const outcome = await api.evict(LEASE).catch((error: MeshError) => error.code);
+  expect(outcome).toBe(isRepeated ? "r1" : code);
+  expect(two.calls.includes("evict a")).toBe(isRepeated);
+});
+
+test("when all fail, the error names each", async () => {
+  const { one, two, api } = twoReplicas();
+  one.failure = new MeshError("UNREACHABLE", "one is away; start it");
+  two.failure = new MeshError("UNREACHABLE", "two is away; start it");
+  await expect(api.status()).rejects.toMatchObject({
+    code: "UNREACHABLE",
+    message: "one is away; two is away; start it",
+  });
+});

@@ -1,0 +1,30 @@
+import type { Random } from "../core/model/random.ts";
+import type { AttachSource } from "./attach-source.ts";
+import type { Clock } from "./clock.ts";
+import type { ControlPlaneApi } from "./control-plane-api.ts";
+import type { Log } from "./log.ts";
+import type { NameResolver } from "./name-resolver.ts";
+import type { WatchSource } from "./watch-source.ts";
+
+/** What a program needs to keep streams to the control plane open. */
+export interface StreamDependencies {
+  readonly softwareVersion: string;
+  readonly clock: Clock;
+  /** Fast, not secure. */
+  readonly random: Random;
+  readonly log: Log;
+  /** Never returns the same id twice. */
+  readonly newId: () => string;
+  readonly watchSource: WatchSource;
+  readonly attachSource: AttachSource;
+  /** Whether to connect to replicas that are not configured, but listed by servers. Default: `true`, for clients without a token. */
+  readonly usesListedReplicas?: boolean;
+  /** Without it, the sources resolve host names themselves. */
+  readonly nameResolver?: NameResolver;
+}
+
+/** The same, and unary calls. */
+export interface ClientDependencies extends StreamDependencies {
+  /** Connects with the first call. @param address `host:port` of one replica */
+  readonly openApi: (address: string) => ControlPlaneApi;
+}

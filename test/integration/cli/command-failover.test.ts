@@ -1,0 +1,86 @@
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { natsServer } from "../../support/nats-bus.ts";
+import { findNatsServer } from "../../support/nats-server.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+const LIMIT_MS = 60_000;
+
+function weir(...args: string[]) {
+  const process = new WeirProcess(args);
+  onTestFinished(async () => void (await process.end("SIGKILL")));
+  return process;
+}
+
+async function aReplica(id: string, nats: string) {
+  const address = `127.0.0.1:${await freePort()}`;
+  const ports = ["--listen", address, "--advertise", address, "--admin", "127.0.0.1:0"];
+  const process = weir(
+    "server",
+    "--replica-id",
+    id,
+    "--nats",
+    nats,
+    "--settle-after",
+    "0s",
+    ...ports,
+  );
+  const [, admin] = await process.line(/dashboard.*http:\/\/([\d.:]+)/i);
+  const page = async (path: string) => (await fetch(`http://${admin}${path}`)).json();
+  return { address, process, page };
+}
+
+test.skipIf(findNatsServer() === undefined)(
+  "commands survive the death of their replica",
+  { timeout: 4 * LIMIT_MS },
+  async () => {
+    const { url } = await natsServer();
+    const [one, two] = await Promise.all([aReplica("one", url), aReplica("two", url)]);
+    await waitUntil("one knows two", LIMIT_MS, async () =>
+      JSON.stringify(await one.page("/members")).includes(two.address),
+    );
+    // They are given one address, and learn the other one from that replica.
+    const watching = weir("watch", "orders", "--server", one.address);
+    const registering = weir(
+      "register",
+      "orders",
+      "127.0.0.1:8081",
+      "--id",
+      "a",
+      "--server",
+      one.address,
+    );
+    await registering.line(/registered default\/orders/);
+    await watching.line(/^\+ .* a 127/m);
+
+    await one.process.end("SIGKILL");
+    await watching.line(/connected again, watching through replica two/, LIMIT_MS);
+    await registering.line(/renewing again/, LIMIT_MS);
+    expect(await two.page("/instances?service=orders")).toMatchObject([
+      { id: "a", state: "healthy", generation: 2, session: expect.stringMatching(/./) },
+    ]);
+
+    const both = ["--server", one.address, "--server", two.address];
+    expect(
+      await weir("register", "orders", "127.0.0.1:8082", "--id", "b", "--once", ...both).exited,
+    ).toBe(0);
+    await watching.line(/^\+ .* b 127/m);
+    await weir("watch", "orders", ...both).line(/^\+ .* b 127.*already registered/m);
+    const check = weir(
+      "check",
+      "-o",
+      "json",
+      "--server",
+      `${one.address},${two.address}`,
+      "--agent",
+      one.address,
+    );
+    await check.exited;
+    expect(JSON.parse(check.stdout).server).toBe(two.address);
+
+    expect(await registering.end("SIGTERM")).toBe(0);
+    await watching.line(/^- .* a 127.*deregistered/m);
+    expect(watching.stdout.match(/^[-+~] .* a 127/gm)).toHaveLength(2);
+  },
+);
