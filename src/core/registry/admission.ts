@@ -63,7 +63,7 @@ const DERIVED = "derived-";
 /**
  * The id under which a process registers: its own one. A manual registration has none: its id is derived from its
  * content, so that repeating it changes nothing. After such a registration has ended, and after a process was
- * superseded by one that is gone, a new id lets it register again at once.
+ * superseded by one that is gone or silent, a new id lets it register again at once.
  */
 export function registrationIdOf(
   key: ServiceKey,
@@ -72,7 +72,9 @@ export function registrationIdOf(
 ): RegistrationId {
   const holder = served(state);
   const own = state.find(({ registrationId }) => registrationId === instance.registrationId);
-  const mayReturn = holder === undefined && own?.end?.reason === "superseded";
+  // A service's last instance is kept for a day after its death, and must not displace a live process for so long.
+  const isFree = holder === undefined || holder.attachment.isSuspect;
+  const mayReturn = isFree && own?.end?.reason === "superseded";
   if (instance.registrationId !== "" && !mayReturn) return instance.registrationId;
   if (
     holder?.registrationId.startsWith(DERIVED) &&

@@ -70,6 +70,31 @@ describe("while a replica is unreachable, silence ends no registration", () => {
     expect(removed).toEqual(["i0"]);
   });
 
+  test("it also ends when its machine answers no probe for 30 s in a row", () => {
+    round(15_000, false);
+    const { unowned } = registry;
+    for (const record of unowned.group.members()) {
+      unowned.unanswered(record, 16_000);
+      unowned.answered(record);
+      for (const atMs of [26_000, 50_000]) unowned.unanswered(record, atMs);
+      expect(round(51_000, false).silent).toBe(0);
+      unowned.unanswered(record, 56_000);
+    }
+    expect(round(57_000, false).silent).toBe(1);
+    expect(removed).toEqual(["i0"]);
+  });
+
+  test("machines that answer no probe are kept when they are many", () => {
+    fleet(100, 50);
+    const { unowned } = registry;
+    for (const record of sessions.slice(0, 16).flatMap((group) => group.members())) {
+      registry.regroup(record, unowned.group);
+      for (const atMs of [0, 30_000]) unowned.unanswered(record, atMs);
+    }
+    run(31_000, 40_000, 16);
+    expect(removed).toEqual([]);
+  });
+
   test("a silent client with an open session keeps its registration, which is healthy after the next renewal", () => {
     expect(round(15_000, true)).toEqual({ silent: 0, refused: 0, replaced: 0 });
     expect([stateOf(0), registry.unowned.group.size]).toEqual(["suspect", 0]);

@@ -17,7 +17,7 @@ export interface ExpiryHold {
 }
 
 /**
- * Why a registration expires. `silent`: its lease ran out. `refused`: it is unowned, and its port is closed.
+ * Why a registration expires. `silent`: its lease ran out, or it is unowned and unreachable. `refused`: it is unowned, and its port is closed.
  * `replaced`: it is silent, and another process has registered its address since.
  */
 export const EXPIRY_REASONS = ["silent", "refused", "replaced"] as const;
@@ -49,7 +49,7 @@ export function rearmAll(registry: Registry, nowMs: number): void {
 }
 
 /**
- * One round: removes registrations whose lease ran out, and unowned ones whose port is closed, as far as
+ * One round: removes registrations whose lease ran out, and unowned ones whose port is closed or unreachable, as far as
  * self-preservation allows; and silent ones whose address belongs to another process by now.
  * @param hold while given, silent registrations are kept and only evidence removes one
  */
@@ -67,7 +67,8 @@ export function expireDue(
     expired.replaced++;
   }
   const condemned = registry.unowned.condemned();
-  if (due.length + condemned.length === 0) {
+  const unreachable = registry.unowned.unreachable();
+  if (due.length + condemned.length + unreachable.length === 0) {
     if (guard.frozenScopes().length > 0) review(registry, guard, [], time.nowMs);
     return expired;
   }
@@ -77,6 +78,7 @@ export function expireDue(
   expired.refused += believed.length;
   const others = condemned.filter(({ isGone }) => !isGone);
   expired.refused += others.filter((one) => expireOne(registry, guard, one, time)).length;
+  expired.silent += unreachable.filter((one) => expireOne(registry, guard, one, time)).length;
   for (const group of due) {
     const members = group.members();
     if (hold === undefined)
@@ -155,6 +157,7 @@ function review(
     if (group.isOverdue(nowMs)) group.members().forEach(isSilent);
   };
   registry.unowned.condemned().forEach(isSilent);
+  registry.unowned.unreachable().forEach(isSilent);
   for (const group of due) count(group);
   for (const group of registry.leases.groups()) count(group);
   const fleet: ScopeCount = { total, overdue };

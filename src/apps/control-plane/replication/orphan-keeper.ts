@@ -59,7 +59,7 @@ export interface OrphanKeeperOptions {
 /**
  * Cares for registrations whose owner is gone: leaves them alone while their clients look for another
  * replica, then adopts unclaimed ones as suspect, and ends them with evidence only. Probes these, and those whose
- * silence self-preservation does not believe. The reaper expires instances that refused.
+ * silence self-preservation does not believe. The reaper expires instances that refused, or did not answer for long.
  */
 export class OrphanKeeper {
   readonly #options: OrphanKeeperOptions;
@@ -114,7 +114,10 @@ export class OrphanKeeper {
     if (nowMs - this.#tickedAtMs > 3 * TICK_MS) this.#sureSinceMs = undefined;
     this.#tickedAtMs = nowMs;
     this.#missOwners(nowMs);
-    if (!this.#isSure) return;
+    if (!this.#isSure) {
+      this.#options.registry.unowned.forgetEvidence();
+      return;
+    }
     this.#queue = this.#due();
     this.#fill();
     if (this.#adoptedCount === 0) return;
@@ -222,7 +225,8 @@ export class OrphanKeeper {
     if (!unowned.isSilent(record)) return;
     registry.suspect(record, nowMs);
     if (result.isRefused === true) unowned.refused(record);
-    else unowned.answered(record);
+    else if (result.ok || result === UNASKED) unowned.answered(record);
+    else unowned.unanswered(record, nowMs);
     const pauseMs = PROBE_AGAIN_MS * (1 - PROBE_JITTER + 2 * PROBE_JITTER * random());
     this.#nextAtMs.set(record, nowMs + pauseMs);
     const instance = `${record.service.key}/${record.id}`;
@@ -231,4 +235,4 @@ export class OrphanKeeper {
 }
 
 const ADOPTED =
-  "no client claimed instances whose replica is gone; they are kept here as suspect until their clients come or nothing listens there";
+  "no client claimed instances whose replica is gone; they are kept here as suspect until their clients come or nothing answers there";
