@@ -166,6 +166,7 @@ export class DataPlane {
       const served = this.#options.takeServed?.() ?? [];
       const sent = () => this.#traffic.take(this.table.upstreams(), this.#source());
       this.#watch?.reportTraffic(() => [...sent(), ...served]);
+      this.table.forgetUnused();
     });
   }
 
@@ -238,6 +239,7 @@ export class DataPlane {
     const { config } = this.#options;
     const { clock, log, random, retirePool } = this.#world;
     const seed = config.pool.maxEndpoints === undefined ? 0 : random() * 2 ** 32;
+    const configured = new Set(config.subscribe.map((of) => serviceKey(of.namespace, of.service)));
     return new ServiceTable({
       clock,
       log,
@@ -247,6 +249,7 @@ export class DataPlane {
       sessionDrains: this.#sessionDrains,
       longConnections: this.#longConnections,
       isPolicyFixed: (key) => config.services.get(key)?.policy !== undefined,
+      isConfigured: (key) => configured.has(key),
       onSubscribe: (namespace, service) => this.#watch?.subscribe(namespace, service),
       onForget: (namespace, service) => this.#watch?.unsubscribe(namespace, service),
       onIdle: (key, endpoint) => {

@@ -51,6 +51,8 @@ export interface ControlPlaneOptions {
   readonly xds: { readonly encoder: XdsEncoder; readonly resolver: NameResolver };
   readonly host: ServerHost;
   readonly settleAfterMs?: number;
+  /** How long tombstones and services without instances are kept. */
+  readonly retentionMs?: number;
   /** The replicas that clients may use, this one included. Default: none. */
   readonly peers?: () => readonly ReplicaAddress[];
   /** Mean age at which streams are asked to move to another replica, if there is one. */
@@ -76,12 +78,12 @@ export type ReplicaParts = ReturnType<typeof assemble>;
  * @param settlesAtMs monotonic time at which its view is complete
  */
 export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtMs: number) {
-  const { replicaId, clock, log, store, softwareVersion } = options;
-  const members = new ClusterMembers({ replicaId, epoch }, clock, log);
+  const { replicaId, clock, log, store, softwareVersion, retentionMs } = options;
+  const members = new ClusterMembers({ replicaId, epoch }, clock, log, retentionMs);
   const sharedClock = clusterClock(clock, () => members.clockOffsetsMs);
   const self = { replicaId, epoch };
   const asksUnowned = options.cluster?.prober !== undefined;
-  const rules = { self, asksUnowned, recoversUntilMs: settlesAtMs };
+  const rules = { self, asksUnowned, retentionMs, recoversUntilMs: settlesAtMs };
   const registry = new JournaledRegistry({ ...rules, clock: sharedClock, log, store });
   const discovery = new Discovery(clock, runEpoch(replicaId, epoch));
   const around = { members, registry, discovery, softwareVersion, clock, log, epoch };
@@ -95,7 +97,7 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   const turnover = newTurnover(options, epoch, others.peers);
   const sessions = new AttachSessions(registry, turnover, clock);
   const encoder = encoderOf(options.encoder, others.positions);
-  const traffic = new Traffic(clock, replicaId, trafficPeers(options.cluster));
+  const traffic = new Traffic(clock, replicaId, registry.records, trafficPeers(options.cluster));
   const weighing = { replicaId, clock: sharedClock, discovery, traffic, peers: options.cluster };
   const weights = new Weights({ ...weighing, registry: registry.records });
   registry.observe(weights);

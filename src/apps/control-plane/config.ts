@@ -19,6 +19,7 @@ import {
 import { idField } from "../../config/word-fields.ts";
 import { DEFAULT_SETTLE_AFTER_MS } from "../../core/discovery/settling.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
+import { DEFAULT_RETENTION_MS } from "../../core/registry/retention.ts";
 
 export const schema = z.object({
   /** gRPC. Loopback by default, because the port is unprotected by default. */
@@ -37,6 +38,8 @@ export const schema = z.object({
   advertise: address.optional(),
   /** For this long after a start a missing instance may still exist: agents and sessions need three backoffs. */
   settleAfter: duration({ minMs: 0, maxMs: 3_600_000 }).default(DEFAULT_SETTLE_AFTER_MS),
+  /** How long ended instances and services without instances are remembered. The same at all replicas. */
+  retention: duration({ minMs: 5_000, maxMs: 86_400_000 }).default(DEFAULT_RETENTION_MS),
   /** HTTP for clients of Eureka, `127.0.0.1:8761` for example; without it there is none. */
   eureka: address.optional(),
   /** gRPC for clients of Nacos, which add 1000 to the port that they are given; without it there is none. */

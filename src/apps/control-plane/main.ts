@@ -132,6 +132,7 @@ function startPlane(
     encoder: updateEncoder,
     xds: { encoder: xdsEncoder, resolver: systemNameResolver },
     settleAfterMs: settleAfter,
+    retentionMs: config.retention,
     fenced,
     peers: () => (address === "" ? [] : [{ replicaId, address }]),
     ...(cluster && {

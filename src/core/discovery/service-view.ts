@@ -50,7 +50,7 @@ export class ServiceView {
   defaults: ServiceDefaults | undefined;
   /** Part of the record, like the defaults; most services have none. */
   resources: readonly DeliveredResource[] | undefined;
-  /** True once any instance has registered. */
+  /** True from the first registration until the service is forgotten. */
   exists = false;
   readonly #endpoints = new IdMap<Endpoint>();
   readonly #removals = new Map<InstanceId, Versioned<Removal>>();
@@ -165,6 +165,17 @@ export class ServiceView {
     this.defaults = defaults;
     this.serviceVersion = version;
     this.exists = true;
+  }
+
+  /** The service is unknown again: its history goes, and its followers get a list that says so. */
+  forget(version: number): void {
+    this.exists = false;
+    this.version = version;
+    this.#floor = version;
+    this.#removals.clear();
+    this.#changedIds.length = 0;
+    this.#changedAt.length = 0;
+    this.#history = undefined;
   }
 
   /** Endpoints ordered by id, so that the same set gives the same bytes. */

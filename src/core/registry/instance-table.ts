@@ -25,7 +25,7 @@ export class InstanceTable {
   readonly services: ReadonlyMap<ServiceKey, RegisteredService> = this.directory.byKey;
   /** Of all states, so that two replicas can compare theirs. */
   readonly digest = new TableDigest();
-  readonly tombstones = new Tombstones(this.digest);
+  readonly tombstones: Tombstones;
   instanceCount = 0;
   /** Services with an instance. */
   usedServiceCount = 0;
@@ -33,7 +33,8 @@ export class InstanceTable {
   changeCount = 0;
   readonly #listener: RegistryListener;
 
-  constructor(listener: RegistryListener) {
+  constructor(listener: RegistryListener, retentionMs: number) {
+    this.tombstones = new Tombstones(this.digest, retentionMs);
     this.#listener = listener;
   }
 

@@ -10,6 +10,8 @@ export interface RegistryListener {
   /** @param process the state of the record's process, with its end */
   removed(record: InstanceRecord, reason: RemovalReason, process: ProcessState): void;
   serviceChanged(service: RegisteredService): void;
+  /** A service was without instances for so long that it is unknown again. */
+  forgotten?(service: ServiceKey): void;
   /** This replica changed the state of an instance: other replicas must be informed. */
   written(service: ServiceKey, id: InstanceId): void;
   /** A record of this replica now belongs to another one, which its client attached to, or which took it over. */

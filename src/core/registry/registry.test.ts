@@ -9,7 +9,7 @@ import { FOR_GOOD, type ProcessState } from "./instance-state.ts";
 import { LeaseGroup } from "./lease.ts";
 import type { InstanceRecord } from "./record.ts";
 import type { Registry } from "./registry.ts";
-import { TOMBSTONE_TTL_MS } from "./tombstones.ts";
+import { DEFAULT_RETENTION_MS } from "./retention.ts";
 
 const WALL_MS = 1_700_000_000_000;
 let changes: string[];
@@ -158,6 +158,16 @@ describe("endings", () => {
     expect(registered(byHand).instance.generation).toBe(2);
   });
 
+  test("a superseded process gets its id back from a successor that is silent, though that one is kept", () => {
+    const old = anInstance({ registrationId: named("old") });
+    registered(old);
+    const successor = registered(anInstance({ registrationId: named("new") }));
+    expect(() => registered({ ...old, generation: 2 })).toThrow();
+    registry.suspect(successor, 1);
+    expect(registered({ ...old, generation: 3 }).endpoint.state).toBe("healthy");
+    expect(registry.renew(aLease("a", "new"), 2)).toBe("superseded");
+  });
+
   test("renewing distinguishes unknown leases from superseded ones", () => {
     registered(anInstance({ registrationId: named("old") }));
     registered(anInstance({ registrationId: named("new") }));
@@ -293,7 +303,7 @@ describe("what another replica knows", () => {
   });
 
   test("of ends that all replicas forget is not remembered", () => {
-    const hlc = hlcAt(WALL_MS - 2 * TOMBSTONE_TTL_MS);
+    const hlc = hlcAt(WALL_MS - 2 * DEFAULT_RETENTION_MS);
     const end = { generation: FOR_GOOD, adoption: 0, reason: "evicted", hlc } as const;
     merge({ ...aProcess(), attachment: undefined, end });
     expect(registry.tombstones.size).toBe(0);

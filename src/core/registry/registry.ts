@@ -34,6 +34,7 @@ import { InstanceTable } from "./instance-table.ts";
 import { DEFAULT_LEASE_MS, LeaseGroup, LeaseWheel } from "./lease.ts";
 import type { InstanceRecord, RecordLeases, RegisteredService } from "./record.ts";
 import type { RegistryListener } from "./registry-listener.ts";
+import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import type { TableDigest } from "./table-digest.ts";
 import { isForgotten, type Tombstones } from "./tombstones.ts";
 import { newLease, UnownedRecords } from "./unowned.ts";
@@ -70,6 +71,7 @@ export interface RegistryOptions {
   readonly recoversUntilMs?: number;
   /** Whether instances without a client are probed; if not, their leases run as well. */
   readonly asksUnowned?: boolean;
+  readonly retentionMs?: number | undefined;
 }
 
 /**
@@ -89,12 +91,15 @@ export class Registry {
   readonly #limits: RegistryLimits;
   readonly #recoversUntilMs: number;
   readonly asksUnowned: boolean;
+  /** How long tombstones and empty services are kept. */
+  readonly retentionMs: number;
   readonly #listener: RegistryListener;
   readonly #table: InstanceTable;
 
   constructor(listener: RegistryListener, options: RegistryOptions) {
     this.#listener = listener;
-    this.#table = new InstanceTable(listener);
+    this.retentionMs = options.retentionMs ?? DEFAULT_RETENTION_MS;
+    this.#table = new InstanceTable(listener, this.retentionMs);
     this.services = this.#table.services;
     this.tombstones = this.#table.tombstones;
     this.#self = options.self;
@@ -294,7 +299,8 @@ export class Registry {
     group?: RecordLeases,
   ): { readonly isNews: boolean; readonly isOutdated: boolean } {
     const ours = this.stateOf(service, id);
-    if (ours.length === 0 && served(theirs) === undefined && isForgotten(theirs, time.wallMs))
+    const isOver = ours.length === 0 && served(theirs) === undefined;
+    if (isOver && isForgotten(theirs, time.wallMs, this.retentionMs))
       return { isNews: false, isOutdated: false };
     for (const { firstHlc, end } of theirs) this.hlc.advance(Math.max(firstHlc, end?.hlc ?? 0));
     const joined = join(ours, theirs);
@@ -328,7 +334,8 @@ export class Registry {
 
   forgetOld(time: RegistryTime): void {
     this.tombstones.forgetOld(time);
-    this.#table.directory.forgetOld(time.nowMs);
+    for (const { key } of this.#table.directory.forgetOld(time.nowMs, this.retentionMs))
+      this.#listener.forgotten?.(key);
   }
 
   #attachmentOf(

@@ -1,9 +1,6 @@
 import { type ServiceKey, serviceKey } from "../model/names.ts";
 import { type InstanceRecord, type RegisteredService, ServiceEntry } from "./record.ts";
 
-/** For this long, an empty service is reported as empty instead of unknown. */
-const EMPTY_SERVICE_TTL_MS = 3_600_000;
-
 /** Names that are used once, such as those of previews, must not fill the memory. */
 const MAX_EMPTY_SERVICES = 10_000;
 
@@ -29,15 +26,20 @@ export class ServiceDirectory {
     return this.find(namespace, name) ?? this.add(serviceKey(namespace, name), namespace, name);
   }
 
-  /** Called now and then: an empty service ages from the first call that finds it so. */
-  forgetOld(nowMs: number): void {
+  /**
+   * Called now and then: an empty service ages from the first call that finds it so.
+   * @param retentionMs for this long, it is reported as empty instead of unknown
+   * @returns the services that are forgotten
+   */
+  forgetOld(nowMs: number, retentionMs: number): RegisteredService[] {
     const empty = [...this.byKey.values()].filter(({ records }) => records.size === 0);
     const surplus = empty.length - MAX_EMPTY_SERVICES;
-    for (const [i, service] of empty.entries()) {
-      if (service.emptySinceMs === 0) service.emptySinceMs = nowMs;
-      const isOld = nowMs - service.emptySinceMs > EMPTY_SERVICE_TTL_MS;
-      if (isOld || i < surplus) this.#forget(service);
-    }
+    for (const service of empty) service.emptySinceMs ||= nowMs;
+    const old = empty.filter(
+      ({ emptySinceMs }, i) => nowMs - emptySinceMs > retentionMs || i < surplus,
+    );
+    for (const service of old) this.#forget(service);
+    return old;
   }
 
   #forget({ key, namespace, name }: RegisteredService): void {

@@ -2,14 +2,9 @@ import { expect, test } from "vitest";
 import type { InstanceId, RegistrationId, ServiceKey } from "../model/names.ts";
 import { hlcAt } from "./hlc.ts";
 import { FOR_GOOD, type InstanceState, UNDECIDED } from "./instance-state.ts";
+import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import { TableDigest } from "./table-digest.ts";
-import {
-  isForgotten,
-  MAX_TOMBSTONES,
-  MAX_UNSEEN,
-  TOMBSTONE_TTL_MS,
-  Tombstones,
-} from "./tombstones.ts";
+import { isForgotten, MAX_TOMBSTONES, MAX_UNSEEN, Tombstones } from "./tombstones.ts";
 
 const service = "default/orders" as ServiceKey;
 const WALL_MS = 1_700_000_000_000;
@@ -24,22 +19,22 @@ function ended(atMs: number, firstHlc = 1): InstanceState {
 
 test("what ended is forgotten by the time at which it did, not by that of its arrival", () => {
   const tombstones = new Tombstones(new TableDigest());
-  tombstones.set(service, idOf("old"), ended(WALL_MS - TOMBSTONE_TTL_MS));
+  tombstones.set(service, idOf("old"), ended(WALL_MS - DEFAULT_RETENTION_MS));
   tombstones.set(service, idOf("new"), ended(WALL_MS));
   tombstones.forgetOld({ nowMs: 0, wallMs: WALL_MS + 1_000 });
   expect(tombstones.get(service, idOf("old"))).toBeUndefined();
   expect(tombstones.get(service, idOf("new"))).toBeDefined();
-  expect(isForgotten(ended(WALL_MS - TOMBSTONE_TTL_MS), WALL_MS + 1_000)).toBe(true);
+  expect(isForgotten(ended(WALL_MS - DEFAULT_RETENTION_MS), WALL_MS + 1_000)).toBe(true);
 });
 
 test("a wall clock that is set right makes nothing old", () => {
   const tombstones = new Tombstones(new TableDigest());
   tombstones.forgetOld({ nowMs: 0, wallMs: WALL_MS });
   tombstones.set(service, idOf("a"), ended(WALL_MS));
-  const later = WALL_MS + TOMBSTONE_TTL_MS + 60_000;
+  const later = WALL_MS + DEFAULT_RETENTION_MS + 60_000;
   tombstones.forgetOld({ nowMs: 60_000, wallMs: later });
   expect(tombstones.get(service, idOf("a"))).toBeDefined();
-  tombstones.forgetOld({ nowMs: TOMBSTONE_TTL_MS + 60_000, wallMs: 2 * later - WALL_MS });
+  tombstones.forgetOld({ nowMs: DEFAULT_RETENTION_MS + 60_000, wallMs: 2 * later - WALL_MS });
   expect(tombstones.get(service, idOf("a"))).toBeUndefined();
 });
 

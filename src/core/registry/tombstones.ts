@@ -1,10 +1,9 @@
 import type { InstanceId, RegistrationId, ServiceKey } from "../model/names.ts";
 import { hlcWallMs } from "./hlc.ts";
 import type { InstanceState, ProcessState } from "./instance-state.ts";
+import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import type { TableDigest } from "./table-digest.ts";
 
-/** Longer than a client can be paused without noticing it. */
-export const TOMBSTONE_TTL_MS = 3_600_000;
 /** Bounds the memory to some 30 MB. */
 export const MAX_TOMBSTONES = 100_000;
 
@@ -21,9 +20,10 @@ export interface Tombstone {
   readonly state: InstanceState;
 }
 
-/** The instances that are over, each for `TOMBSTONE_TTL_MS`. The oldest make room. */
+/** The instances that are over, each for the retention time. The oldest make room. */
 export class Tombstones {
   readonly #digest: TableDigest;
+  readonly #retentionMs: number;
   /** Most ids have no tombstone; this index avoids building a key for them. */
   readonly #countById = new Map<InstanceId, number>();
   /** Oldest first: a Map keeps the order of insertion. */
@@ -33,7 +33,8 @@ export class Tombstones {
   #lookedAtMs = 0;
   #wallMs = Number.POSITIVE_INFINITY;
 
-  constructor(digest: TableDigest) {
+  constructor(digest: TableDigest, retentionMs = DEFAULT_RETENTION_MS) {
+    this.#retentionMs = retentionMs;
     this.#digest = digest;
   }
 
@@ -81,7 +82,8 @@ export class Tombstones {
     const passedWallMs = this.#wallMs + (nowMs - this.#lookedAtMs);
     this.#wallMs = Math.min(wallMs, passedWallMs);
     this.#lookedAtMs = nowMs;
-    const isOld = ({ end, firstHlc }: ProcessState) => isPast(end?.hlc ?? firstHlc, this.#wallMs);
+    const isOld = ({ end, firstHlc }: ProcessState) =>
+      isPast(end?.hlc ?? firstHlc, this.#wallMs, this.#retentionMs);
     for (const { service, id, state } of this.values())
       if (state.every(isOld)) this.delete(service, id);
   }
@@ -102,10 +104,14 @@ export class Tombstones {
 }
 
 /** Whether replicas have forgotten these processes, or are about to. */
-export function isForgotten(state: InstanceState, wallMs: number): boolean {
-  return state.every(({ end }) => end !== undefined && isPast(end.hlc, wallMs));
+export function isForgotten(
+  state: InstanceState,
+  wallMs: number,
+  retentionMs = DEFAULT_RETENTION_MS,
+): boolean {
+  return state.every(({ end }) => end !== undefined && isPast(end.hlc, wallMs, retentionMs));
 }
 
-function isPast(hlc: number, wallMs: number): boolean {
-  return wallMs - hlcWallMs(hlc) > TOMBSTONE_TTL_MS;
+function isPast(hlc: number, wallMs: number, retentionMs: number): boolean {
+  return wallMs - hlcWallMs(hlc) > retentionMs;
 }

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { aLease } from "../../../test/support/builders.ts";
 import { aProcess, aRegistry, merged } from "../../../test/support/registry.ts";
 import type { InstanceRecord } from "../registry/record.ts";
-import { TOMBSTONE_TTL_MS } from "../registry/tombstones.ts";
+import { DEFAULT_RETENTION_MS } from "../registry/retention.ts";
 import { differencesFrom } from "./differences.ts";
 
 const WALL_MS = 1_700_000_000_000;
@@ -33,6 +33,6 @@ test("what differs is found: a missing instance, a later state, an end", () => {
 test("what was forgotten leaves no trace", () => {
   const registry = aTable("a", "b");
   registry.remove(registry.find(aLease("a")) as InstanceRecord, "evicted", WALL_MS);
-  registry.forgetOld({ nowMs: 0, wallMs: WALL_MS + 2 * TOMBSTONE_TTL_MS });
+  registry.forgetOld({ nowMs: 0, wallMs: WALL_MS + 2 * DEFAULT_RETENTION_MS });
   expect(registry.digest.sums).toEqual(aTable("b").digest.sums);
 });

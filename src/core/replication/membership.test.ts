@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { aHeartbeat } from "../../../test/support/replication.ts";
-import { TOMBSTONE_TTL_MS } from "../registry/tombstones.ts";
+import { DEFAULT_RETENTION_MS } from "../registry/retention.ts";
 import { adopterOf } from "./adopter.ts";
 import { Membership, type MembershipChange } from "./membership.ts";
 import type { Heartbeat } from "./messages.ts";
@@ -140,12 +140,12 @@ describe("a replica that may itself be in trouble", () => {
 
   test("reports when it was isolated for longer than tombstones are kept", () => {
     take(members.busChanged(false, nowMs));
-    pass(TOMBSTONE_TTL_MS / 2_000 + 1);
+    pass(DEFAULT_RETENTION_MS / 2_000 + 1);
     expect(told).not.toContain("stale");
     take(members.busChanged(true, nowMs));
     expect(told.filter((what) => what === "stale")).toHaveLength(1);
     told = [];
-    nowMs += TOMBSTONE_TTL_MS / 2 + 5_000;
+    nowMs += DEFAULT_RETENTION_MS / 2 + 5_000;
     take(members.tick(nowMs));
     expect(told).toEqual(["paused", "stale"]);
   });

@@ -1,6 +1,6 @@
 import type { Origin } from "../model/origin.ts";
 import type { ReplicaState } from "../model/replica-state.ts";
-import { TOMBSTONE_TTL_MS } from "../registry/tombstones.ts";
+import { DEFAULT_RETENTION_MS } from "../registry/retention.ts";
 import { adopterOf } from "./adopter.ts";
 import { Member, type MemberView } from "./member.ts";
 import type { Control, Heartbeat } from "./messages.ts";
@@ -15,9 +15,6 @@ export const MEMBERSHIP_TICK_MS = 1_000;
 
 /** A longer gap between two ticks means that this process was paused. */
 const PAUSED_AFTER_MS = 2 * MEMBERSHIP_TICK_MS;
-
-/** After a longer isolation, this replica may have missed ends whose tombstones the others have dropped. */
-const STALE_AFTER_MS = TOMBSTONE_TTL_MS / 2;
 
 /**
  * When most other replicas fall silent at once, this one is probably cut off. When that lasts for five minutes
@@ -71,7 +68,11 @@ export class Membership {
   /** Another process with our id, and the time of its last heartbeat. */
   #twin: { readonly epoch: number; readonly heardMs: number } | undefined;
 
-  constructor(self: Origin, nowMs: number) {
+  /** After a longer isolation, this replica may have missed ends whose tombstones the others have dropped. */
+  readonly #staleAfterMs: number;
+
+  constructor(self: Origin, nowMs: number, retentionMs = DEFAULT_RETENTION_MS) {
+    this.#staleAfterMs = retentionMs / 2;
     this.#self = self;
     this.#lastTickMs = nowMs;
     this.#contactMs = nowMs;
@@ -202,7 +203,7 @@ export class Membership {
       changes.push({ kind: isIsolated ? "isolated" : "connected" });
     }
     if (!isIsolated) {
-      if (nowMs - this.#contactMs > STALE_AFTER_MS) changes.push({ kind: "stale" });
+      if (nowMs - this.#contactMs > this.#staleAfterMs) changes.push({ kind: "stale" });
       this.#contactMs = nowMs;
     }
     return changes;

@@ -84,10 +84,10 @@ export class TrafficBook {
     return this.#services.get(key)?.[steps].points(nowMs) ?? [];
   }
 
-  /** Drops what nothing was heard of for long. Call it about once a minute. */
-  forgetSilent(nowMs: number): void {
+  /** Drops what nothing was heard of for long, and services that are gone. Call it about once a minute. */
+  forgetSilent(nowMs: number, exists: (key: ServiceKey) => boolean = () => true): void {
     for (const [key, { recent, endpoints, callers }] of this.#services) {
-      if (nowMs - recent.heardAtMs > FORGET_AFTER_MS) this.#services.delete(key);
+      if (nowMs - recent.heardAtMs > FORGET_AFTER_MS || !exists(key)) this.#services.delete(key);
       forgetParts(endpoints, nowMs);
       forgetParts(callers, nowMs);
     }

@@ -38,6 +38,7 @@ function tableWith(
       maxConnectionsPerEndpoint: 1,
     }),
     isPolicyFixed: () => options.isPolicyFixed ?? false,
+    isConfigured: (key) => key.endsWith("/configured"),
     onSubscribe: (namespace, service) => asked.push(`${namespace}/${service}`),
     onForget: (_namespace, service) => forgotten.push(service),
     onIdle: () => undefined,
@@ -247,4 +248,41 @@ test("a service with listeners is not dropped to make room", () => {
   expect(table.subscribe("default", "late")).toBeUndefined();
   stop();
   expect(table.subscribe("default", "late")?.key).toBe("default/late");
+});
+
+function absent(service: string, exists: boolean) {
+  return { ...BASE, service, kind: "absent", exists, digest: digestOf([]) } as const;
+}
+
+test("a service that the server has forgotten is dropped, unless it is configured or followed", () => {
+  const { table, forgotten } = tableWith();
+  for (const service of ["preview", "configured", "followed", "empty"]) {
+    const entry = table.subscribe("default", service) as ServiceEntry;
+    if (service === "followed") table.follow(entry, () => undefined);
+    table.apply(absent(service, true), EPOCH);
+    if (service !== "empty") table.apply(absent(service, false), EPOCH);
+  }
+  table.forgetUnused();
+  expect([forgotten, table.size]).toEqual([["preview"], 3]);
+});
+
+test("a name that never existed is dropped ten minutes after its last request", () => {
+  const { clock, table, forgotten } = tableWith();
+  for (const service of ["once", "again"]) {
+    table.subscribe("default", service);
+    table.apply(absent(service, false), EPOCH);
+  }
+  clock.advance(300_000);
+  table.lookup("default", "again");
+  clock.advance(300_000);
+  table.forgetUnused();
+  expect(forgotten).toEqual(["once"]);
+});
+
+test("in a full table, a service without instances makes room for a new one", () => {
+  const { table, forgotten } = tableWith({ wantsAll: true });
+  for (let i = 0; i < MAX_SERVICES; i++) table.apply(absent(`preview-${i}`, true), EPOCH);
+  table.apply(snapshot([A]), EPOCH);
+  expect(forgotten).toEqual(["preview-0"]);
+  expect(table.lookup("default", "orders")?.candidates).toHaveLength(1);
 });

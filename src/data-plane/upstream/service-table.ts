@@ -14,6 +14,7 @@ import type { Log } from "../../ports/log.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
 import type { LongConnections } from "./long-connections.ts";
 import type { SessionDrains } from "./session-drains.ts";
+import { UnusedServices } from "./unused-services.ts";
 import { type ServiceSettings, UpstreamService } from "./upstream-service.ts";
 import { whyForbidden } from "./why-empty.ts";
 
@@ -34,7 +35,7 @@ export interface ServiceEntry {
   resources: readonly DeliveredResource[] | undefined;
   /** Source of its endpoints: `saved` on disk, or `live` from a server. `waiting` before the first answer. */
   origin: "waiting" | "saved" | "live";
-  /** `false` when the server has never seen an instance of it. */
+  /** `false` when the server has never seen an instance of it, or has forgotten it. */
   exists: boolean;
   /** Monotonic time of the last update, or of saving it; `undefined` when neither is known. */
   updatedAtMs: number | undefined;
@@ -58,6 +59,8 @@ export interface ServiceTableOptions {
   readonly longConnections?: LongConnections;
   /** Whether the configuration sets this service's policy, which overrides the service's own default. */
   readonly isPolicyFixed: (key: ServiceKey) => boolean;
+  /** Whether the configuration subscribes to this service, which then stays in the table. Default: to none. */
+  readonly isConfigured?: (key: ServiceKey) => boolean;
   /** Called for each service that is watched from now on. */
   readonly onSubscribe: (namespace: string, service: string) => void;
   /** Called for each service that is not watched any more. */
@@ -76,11 +79,7 @@ export class ServiceTable implements WatchedServices, Requests {
   readonly #waiters = new Map<ServiceKey, Set<(upstream: UpstreamService) => void>>();
   /** Listeners for changes of a service's endpoints. */
   readonly #followers = new Map<ServiceKey, Set<() => void>>();
-  /**
-   * Services that, as far as is known, never had an instance: names that clients guess or misspell. The one that was
-   * requested least recently comes first.
-   */
-  readonly #strangers = new Set<ServiceKey>();
+  readonly #unused = new UnusedServices();
   #isFullReported = false;
 
   constructor(options: ServiceTableOptions) {
@@ -150,7 +149,7 @@ export class ServiceTable implements WatchedServices, Requests {
     const entry = this.#add(namespace, service);
     if (entry === undefined) return undefined;
     // The server lists all services that exist, and does not answer for others.
-    if (this.wantsAll) this.#strangers.add(entry.key);
+    if (this.wantsAll) this.#unused.set(entry.key, "unknown", this.#options.clock.nowMs());
     this.#options.onSubscribe(namespace, service);
     return entry;
   }
@@ -191,7 +190,7 @@ export class ServiceTable implements WatchedServices, Requests {
       if (defaults !== undefined) this.#setDefaults(entry, defaults);
       entry.upstream.update(entry.set.endpoints());
       entry.updatedAtMs = savedAtMs;
-      this.#strangers.delete(entry.key);
+      this.#unused.delete(entry.key);
       this.#answered(entry, "saved");
       this.#changed(entry.key);
     }
@@ -242,9 +241,9 @@ export class ServiceTable implements WatchedServices, Requests {
     }
     if (result.outcome === "applied") {
       this.#options.longConnections?.evicted(entry.upstream, result.evicted);
-      entry.exists = update.kind !== "absent" || update.exists;
-      if (entry.exists) this.#strangers.delete(entry.key);
-      else this.#strangers.add(entry.key);
+      const exists = update.kind !== "absent" || update.exists;
+      this.#noteUse(entry, exists);
+      entry.exists = exists;
       entry.updatedAtMs = this.#options.clock.nowMs();
       this.#answered(entry, "live");
       this.#options.onChange();
@@ -277,21 +276,30 @@ export class ServiceTable implements WatchedServices, Requests {
     return entry;
   }
 
-  /**
-   * Forgets a service that never had an instance, so that names that clients guess cannot fill the table. Its next request
-   * subscribes again. Services with listeners stay, because the listeners would get no more updates.
-   */
+  /** Forgets the services that have ended, and names that are not asked for any more. Call it about once a second. */
+  forgetUnused(): void {
+    for (const key of this.#unused.due(this.#options.clock.nowMs())) this.#forget(key);
+  }
+
+  /** Its next request subscribes again. @returns false for a service that something still needs */
+  #forget(key: ServiceKey): boolean {
+    const isNeeded =
+      this.#followers.has(key) ||
+      (this.#waiters.get(key)?.size ?? 0) > 0 ||
+      (this.#entries.get(key)?.upstream.stats.inFlight ?? 0) > 0 ||
+      this.#options.isConfigured?.(key) === true;
+    if (isNeeded) return false;
+    this.#entries.delete(key);
+    this.#unused.delete(key);
+    this.#waiters.delete(key);
+    const { namespace, service } = splitServiceKey(key);
+    this.#options.onForget(namespace, service);
+    return true;
+  }
+
+  /** Forgets a service without endpoints, so that neither guessed names nor finished services can fill the table. */
   #makeRoom(): boolean {
-    for (const key of this.#strangers) {
-      const isNeeded = this.#followers.has(key) || (this.#waiters.get(key)?.size ?? 0) > 0;
-      if (isNeeded) continue;
-      this.#entries.delete(key);
-      this.#strangers.delete(key);
-      this.#waiters.delete(key);
-      const { namespace, service } = splitServiceKey(key);
-      this.#options.onForget(namespace, service);
-      return true;
-    }
+    for (const key of this.#unused.all()) if (this.#forget(key)) return true;
     if (!this.#isFullReported) {
       this.#isFullReported = true;
       const fields = { limit: MAX_SERVICES };
@@ -303,9 +311,15 @@ export class ServiceTable implements WatchedServices, Requests {
     return false;
   }
 
-  /** Moves a stranger to the end. */
   #requested(key: ServiceKey): void {
-    if (this.#strangers.delete(key)) this.#strangers.add(key);
+    this.#unused.requested(key, this.#options.clock.nowMs());
+  }
+
+  /** To be called after an answer, before `exists` and `origin` follow it. */
+  #noteUse({ key, set, origin, exists: existed }: ServiceEntry, exists: boolean): void {
+    const gone = existed && origin !== "waiting" ? "ended" : "unknown";
+    if (set.endpoints().length > 0) this.#unused.delete(key);
+    else this.#unused.set(key, exists ? "empty" : gone, this.#options.clock.nowMs());
   }
 
   /** @returns why this agent cannot balance as they say; `""` when it can. */

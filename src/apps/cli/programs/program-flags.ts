@@ -22,6 +22,7 @@ export function withServerFlags(command: Command): Command {
           "--settle-after <duration>",
           "time to let instances return after a start (default 30s)",
         )
+        .option("--retention <duration>", "time to remember what has ended (default 1h)")
         .option("--eureka <host:port>", "serve clients of Eureka, for example on 127.0.0.1:8761")
         .option("--nacos <host:port>", "serve clients of Nacos, for example on 127.0.0.1:9848")
         .option("--alarms <file>", "tell people of faults, as this file says (YAML)"),

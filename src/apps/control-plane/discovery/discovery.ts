@@ -65,6 +65,10 @@ export class Discovery implements RegistryObserver, FollowedServices {
     this.#stage(service.key).stageDefaults(service.defaults);
   }
 
+  forgotten(key: ServiceKey): void {
+    if (this.#services.has(key)) this.#stage(key).stageEnd();
+  }
+
   /** An operator's policy overrides what instances registered; `undefined` removes it. `publish` sends the change. */
   overrule(key: ServiceKey, overrides: PolicyOverrides | undefined): void {
     if (overrides === undefined) this.#overrides.delete(key);
@@ -192,6 +196,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
       for (const follower of this.#followers) {
         if (follower.changed(view, before)) isFollowed = true;
       }
+      if (!view.exists && service.holders === 0) this.#services.delete(view.key);
     }
     this.#staged.clear();
     return isFollowed;
@@ -205,6 +210,7 @@ class PublishedService {
   holders = 0;
   #changes: (Endpoint | Removal)[] = [];
   #hasNewDefaults = false;
+  #isEnding = false;
   /** Defaults that instances registered, and the operator's overrides, which take precedence. */
   #defaults: ServiceDefaults | undefined;
   #overrides: PolicyOverrides | undefined;
@@ -222,6 +228,11 @@ class PublishedService {
   stageDefaults(defaults: ServiceDefaults | undefined): void {
     this.#defaults = defaults;
     this.#hasNewDefaults = true;
+  }
+
+  stageEnd(): void {
+    this.#isEnding = true;
+    if (this.#defaults !== undefined) this.stageDefaults(undefined);
   }
 
   stageOverrides(overrides: PolicyOverrides | undefined): void {
@@ -249,9 +260,13 @@ class PublishedService {
     this.#changes = [];
     // The first registration of a service that already has resources, without defaults of its own.
     const isFirst = (this.#overrides ?? resources) !== undefined && this.view.serviceVersion === 0;
-    if (!this.#hasNewDefaults && !isFirst) return;
-    this.view.resources = resources;
-    this.view.setDefaults(withOverrides(this.#defaults, this.#overrides), version);
+    if (this.#hasNewDefaults || isFirst) {
+      this.view.resources = resources;
+      this.view.setDefaults(withOverrides(this.#defaults, this.#overrides), version);
+    }
     this.#hasNewDefaults = false;
+    // An instance may have registered since.
+    if (this.#isEnding && this.view.size === 0) this.view.forget(version);
+    this.#isEnding = false;
   }
 }

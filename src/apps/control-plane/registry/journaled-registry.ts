@@ -163,6 +163,9 @@ export class JournaledRegistry {
       serviceChanged(service) {
         for (const observer of observers) observer.serviceChanged?.(service);
       },
+      forgotten(service) {
+        for (const observer of observers) observer.forgotten?.(service);
+      },
       written(service, id) {
         for (const observer of observers) observer.written?.(service, id);
       },

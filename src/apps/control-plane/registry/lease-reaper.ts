@@ -9,15 +9,13 @@ import {
   rearmAll,
   wasPaused,
 } from "../../../core/registry/expiry.ts";
+import { sweepIntervalMs } from "../../../core/registry/retention.ts";
 import type { SelfPreservation } from "../../../core/registry/self-preservation.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { MeshEvents } from "../events/mesh-events.ts";
 import type { AttachSessions } from "./attach-sessions.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
-
-/** How often old tombstones and empty services are removed. */
-const FORGET_INTERVAL_MS = 60_000;
 
 /** A reconnected replica re-sends missed changes within this time, such as clients that moved to it. */
 const SURE_AFTER_MS = 5_000;
@@ -86,10 +84,11 @@ export class LeaseReaper {
     }
     this.#last = time;
     this.#sayFrozen();
+    if (time.nowMs - this.#forgotAtMs >= sweepIntervalMs(records.retentionMs)) {
+      this.#forgotAtMs = time.nowMs;
+      records.forgetOld(time);
+    }
     registry.publish();
-    if (time.nowMs - this.#forgotAtMs < FORGET_INTERVAL_MS) return;
-    this.#forgotAtMs = time.nowMs;
-    records.forgetOld(time);
   }
 
   #expiryHold(nowMs: number): ExpiryHold | undefined {

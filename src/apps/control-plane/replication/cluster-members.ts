@@ -44,8 +44,8 @@ export class ClusterMembers {
   /** Lives that were settled when they were last heard. */
   readonly #ready = new Map<string, number>();
 
-  constructor(self: Origin, clock: Clock, log: Log) {
-    this.membership = new Membership(self, clock.nowMs());
+  constructor(self: Origin, clock: Clock, log: Log, retentionMs?: number) {
+    this.membership = new Membership(self, clock.nowMs(), retentionMs);
     this.#clock = clock;
     this.#log = log;
   }

@@ -1,4 +1,6 @@
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
+import type { Registry } from "../../../core/registry/registry.ts";
+import { sweepIntervalMs } from "../../../core/registry/retention.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
@@ -13,7 +15,7 @@ import { repeat } from "../../../timing/repeat.ts";
 /** How often agents' reports are added up and told to the other replicas. */
 const SHARE_MS = 1_000;
 
-const FORGET_MS = 60_000;
+type Services = Pick<Registry, "services" | "retentionMs">;
 
 /** How replicas tell each other. */
 export interface TrafficPeers {
@@ -27,6 +29,7 @@ export class Traffic {
   readonly book = new TrafficBook();
   readonly clock: Clock;
   readonly #replicaId: string;
+  readonly #registry: Services;
   readonly #peers: TrafficPeers | undefined;
   readonly #own = new TrafficTally();
   readonly #unreported = new UnreportedTraffic();
@@ -35,7 +38,13 @@ export class Traffic {
   readonly totals = new Map<ServiceKey, TrafficSum>();
 
   /** @param peers none for a replica that runs alone */
-  constructor(clock: Clock, replicaId: string, peers: TrafficPeers | undefined) {
+  constructor(
+    clock: Clock,
+    replicaId: string,
+    registry: Services,
+    peers: TrafficPeers | undefined,
+  ) {
+    this.#registry = registry;
     this.clock = clock;
     this.#replicaId = replicaId;
     this.#peers = peers;
@@ -45,7 +54,7 @@ export class Traffic {
   start(): () => void {
     const ends = [
       repeat(this.clock, SHARE_MS, () => this.#share()),
-      repeat(this.clock, FORGET_MS, () => this.book.forgetSilent(this.clock.nowMs())),
+      repeat(this.clock, sweepIntervalMs(this.#registry.retentionMs), () => this.#forget()),
     ];
     if (this.#peers !== undefined) ends.push(this.#hear(this.#peers));
     return () => {
@@ -69,6 +78,13 @@ export class Traffic {
       this.#record(codec.decode(payload));
     });
     return () => subscription.close();
+  }
+
+  /** A service's history and metric series end with it. */
+  #forget(): void {
+    const exists = (key: ServiceKey): boolean => this.#registry.services.has(key);
+    this.book.forgetSilent(this.clock.nowMs(), exists);
+    for (const key of this.totals.keys()) if (!exists(key)) this.totals.delete(key);
   }
 
   #share(): void {

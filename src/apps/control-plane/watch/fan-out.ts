@@ -37,9 +37,10 @@ export class FanOut {
 
   /** Most watchers are up to date, and get one write of shared bytes. @returns whether the service has watchers */
   changed(view: ServiceView, before: number): boolean {
-    const isWatched = this.#services.has(view.key) || this.#all.size > 0;
+    const isWatched = this.#services.has(view.key) || (view.exists && this.#all.size > 0);
     if (!isWatched) return false;
     const service = this.#serviceOf(view.key);
+    this.#joinAll(service);
     service.changed(view.version > before);
     const nowMs = this.#clock.nowMs();
     const canDelta = view.version > before && view.canDeltaFrom(before);
@@ -100,11 +101,13 @@ export class FanOut {
   }
 
   subscribeAll(watcher: Watcher): void {
-    for (const { key } of this.#discovery.views()) {
+    for (const { key, exists } of this.#discovery.views()) {
       // A service that was subscribed by name before keeps its cursor, and with it its resume token.
-      if (!watcher.subscriptions.has(key)) this.subscribe(watcher, key, undefined);
+      if (exists && !watcher.subscriptions.has(key)) this.subscribe(watcher, key, undefined);
     }
     this.#all.add(watcher);
+    for (const subscription of [...watcher.subscriptions.values()])
+      if (!watcher.isDirty(subscription)) this.#dropIfUnknown(subscription);
   }
 
   /** Whether the watcher gets every service, whatever it subscribes to by name. */
@@ -135,7 +138,9 @@ export class FanOut {
       const service = this.#serviceOf(subscription.view.key);
       const isSettled = this.#isSettledFor(watcher);
       const step = { subscription, service, isSettled, nowMs: this.#clock.nowMs() };
-      if (!sendNext(step)) watcher.clean(subscription);
+      if (sendNext(step)) continue;
+      watcher.clean(subscription);
+      this.#dropIfUnknown(subscription);
     }
   }
 
@@ -171,7 +176,6 @@ export class FanOut {
     if (known !== undefined) return known;
     const service = new WatchedService(this.#discovery.hold(key), this.#encoder);
     this.#services.set(key, service);
-    for (const watcher of this.#all) service.subscribers.add(watcher.add(service.view));
     return service;
   }
 
@@ -189,6 +193,22 @@ export class FanOut {
     if (version === undefined) return;
     subscription.sentVersion = version;
     subscription.lastSent = "by-other-replica";
+  }
+
+  #joinAll(service: WatchedService): void {
+    const { view, subscribers } = service;
+    if (view.exists && !service.isJoinedByAll) {
+      for (const watcher of this.#all)
+        if (!watcher.subscriptions.has(view.key)) subscribers.add(watcher.add(view));
+    }
+    service.isJoinedByAll = view.exists;
+  }
+
+  /** A stream that watches all services keeps none that it was told does not exist: it gets it again when it does. */
+  #dropIfUnknown(subscription: StreamSubscription): void {
+    const { watcher, view, lastSent } = subscription;
+    if (!view.exists && lastSent === "settled" && this.#all.has(watcher))
+      this.#drop(watcher, subscription);
   }
 
   #drop(watcher: Watcher, subscription: StreamSubscription): void {

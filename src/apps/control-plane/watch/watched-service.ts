@@ -17,6 +17,8 @@ type NoticeKind = "pending" | "resumed" | "absent";
 export class WatchedService {
   readonly view: ServiceView;
   readonly subscribers = new Set<StreamSubscription>();
+  /** The streams that watch all services are among the subscribers. They are not while it does not exist. */
+  isJoinedByAll = false;
   readonly #encoder: UpdateEncoder;
   #deltas = new Map<number, Uint8Array>();
   readonly #notices = new Map<NoticeKind, Uint8Array>();

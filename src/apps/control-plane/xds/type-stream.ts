@@ -3,7 +3,7 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices } from "../../../ports/follower.ts";
-import { collectionOfMember } from "./core/collection-name.ts";
+import { byCollection } from "./core/collection-name.ts";
 import type { XdsType } from "./core/resource.ts";
 import type { LoadReports } from "./load-reports.ts";
 import type { LostClients } from "./lost-clients.ts";
@@ -90,6 +90,8 @@ export class TypeStream implements SubscriptionOwner {
   readonly #heldIn = new Map<string, Map<string, string>>();
   /** Follows every resource of the type, also those to come. */
   #isWildcard = false;
+  /** Names that it asked for beside all: each keeps its answer. */
+  readonly #named = new Set<string>();
   /** It asked for all, and an empty list is an answer, too. */
   #owesList = false;
   /** Those that may need an answer. */
@@ -151,6 +153,16 @@ export class TypeStream implements SubscriptionOwner {
   appeared(name: string, service: ServiceKey): void {
     if (this.subscriptions.has(name) || this.#stream.client.refusal(service) !== undefined) return;
     this.#follow(name);
+    this.pump();
+  }
+
+  /** A service that is forgotten. */
+  disappeared(name: string): void {
+    const subscription = this.subscriptions.get(name);
+    if (subscription === undefined || this.#named.has(name)) return;
+    this.#remove(name, subscription);
+    this.#held.set(name, "");
+    this.#owesList = true;
     this.pump();
   }
 
@@ -310,12 +322,17 @@ export class TypeStream implements SubscriptionOwner {
       this.#check(name);
       this.#follow(name);
     }
+    if (this.type === "cluster") this.#named.add(name);
   }
 
   #unsubscribe(name: string): void {
     if (name === WILDCARD) this.#stopFollowingAll();
     const subscription = this.subscriptions.get(name);
-    if (subscription === undefined || this.#isWildcard) return;
+    this.#named.delete(name);
+    if (subscription !== undefined && !this.#isWildcard) this.#remove(name, subscription);
+  }
+
+  #remove(name: string, subscription: XdsSubscription): void {
     this.subscriptions.delete(name);
     this.#due.delete(subscription);
     this.#leave(subscription, true);
@@ -371,16 +388,6 @@ export class TypeStream implements SubscriptionOwner {
       quota: { subject: "xds-names", description },
     });
   }
-}
-
-function byCollection(held: ReadonlyMap<string, string>): Map<string, Map<string, string>> {
-  const collections = new Map<string, Map<string, string>>();
-  for (const [name, version] of held) {
-    const collection = collectionOfMember(name);
-    const members = collections.get(collection) ?? new Map<string, string>();
-    collections.set(collection, members.set(name, version));
-  }
-  return collections;
 }
 
 /** Whether a text names this resource, and not one whose name contains it. */

@@ -137,9 +137,13 @@ export class XdsSessions implements Follower {
   }
 
   changed({ key, exists }: ServiceView): boolean {
+    if (!exists) this.#loads.totals.delete(key);
     if (this.#wildcards.size === 0 && this.#context.topics.of(key).length === 0) return false;
     const name = clusterName({ key, port: undefined });
-    if (exists) for (const clusters of this.#wildcards) clusters.appeared(name, key);
+    for (const clusters of this.#wildcards) {
+      if (exists) clusters.appeared(name, key);
+      else clusters.disappeared(name);
+    }
     this.#refresh(key);
     return true;
   }

@@ -40,6 +40,17 @@ export function memberName(collection: string, id: string): string {
 }
 
 /** `.../*` for `.../ID`. */
-export function collectionOfMember(member: string): string {
+function collectionOfMember(member: string): string {
   return `${member.slice(0, member.lastIndexOf("/"))}/*`;
+}
+
+/** Versions of members by their names, grouped by collection. */
+export function byCollection(held: ReadonlyMap<string, string>): Map<string, Map<string, string>> {
+  const collections = new Map<string, Map<string, string>>();
+  for (const [name, version] of held) {
+    const collection = collectionOfMember(name);
+    const members = collections.get(collection) ?? new Map<string, string>();
+    collections.set(collection, members.set(name, version));
+  }
+  return collections;
 }
