@@ -10,6 +10,8 @@ export interface DocumentKind<Content> {
   /** `a policy`, for messages. */
   readonly name: string;
   readonly schema: z.ZodType<Content>;
+  /** Decides the types of scalars, where `schema` leaves them open. */
+  readonly types?: z.ZodType;
   /** Names that a misspelled one may mean. */
   readonly fields: readonly string[];
   /** What to write into an empty file. */
@@ -28,18 +30,21 @@ export function parseDocuments<Content, Result>(
   path: string,
   text: string,
   kind: DocumentKind<Content>,
-  accept: (content: Content) => { result: Result; violations: readonly FieldViolation[] },
+  accept: (
+    content: Content,
+    place: string,
+  ) => { result: Result; violations: readonly FieldViolation[] },
 ): Result[] {
   const found: FieldViolation[] = [];
   const results: Result[] = [];
   for (const [index, content, { length }] of withPlaces(contentsOf(path, text, kind))) {
     const place = length === 1 ? path : `${path} #${index + 1}`;
-    const { data, error } = kind.schema.safeParse(typedValues(content, kind.schema));
+    const { data, error } = kind.schema.safeParse(typedValues(content, kind.types ?? kind.schema));
     if (error !== undefined) {
       for (const issue of error.issues) found.push(violationOf(place, issue, kind));
       continue;
     }
-    const { result, violations } = accept(data);
+    const { result, violations } = accept(data, place);
     results.push(result);
     for (const { field, description } of violations) {
       found.push({ field: `${place}: ${field}`, description });

@@ -4,11 +4,12 @@ const PIECE_BYTES = 64 * 1024;
 
 /**
  * Reads a file that a user named, and stops at a limit: it may be the wrong one, a device or a pipe.
+ * @param path 0 for standard input
  * @param maxMib the default is above any settings file, certificate bundle or token list
  * @throws Error as `node:fs` does, or one that names the limit.
  */
-export function readTextFile(path: string, maxMib = 1): string {
-  const file = openSync(path, "r");
+export function readTextFile(path: string | 0, maxMib = 1): string {
+  const file = path === 0 ? 0 : openSync(path, "r");
   try {
     const pieces: Buffer[] = [];
     for (let size = 0; size <= maxMib * 2 ** 20; ) {
@@ -20,6 +21,6 @@ export function readTextFile(path: string, maxMib = 1): string {
     }
     throw new RangeError(`it is larger than ${maxMib} MiB`);
   } finally {
-    closeSync(file);
+    if (path !== 0) closeSync(file);
   }
 }

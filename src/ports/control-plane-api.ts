@@ -1,5 +1,7 @@
 import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance, Locality, Metadata, ServiceDefaults } from "../core/model/instance.ts";
+import type { BackupServiceService } from "../gen/weir/v1/backup.ts";
+import type { ResourceServiceService } from "../gen/weir/v1/resource.ts";
 import type { LeaseName, Registration } from "./attach-source.ts";
 import type { ClusterSummary } from "./cluster-api.ts";
 import type { PolicyApi } from "./policy-api.ts";
@@ -7,6 +9,7 @@ import type { PolicyStoreState } from "./policy-store.ts";
 import type { ProcessState, StateDirectoryState } from "./server-host.ts";
 import type { ServiceExplanation } from "./service-explanation.ts";
 import type { TrafficApi } from "./traffic-rates.ts";
+import type { UnaryApi } from "./unary-api.ts";
 
 /**
  * The control plane as seen by the command line. Every method rejects with a MeshError whose message
@@ -39,6 +42,8 @@ export interface ControlPlaneApi {
   listMembers(): Promise<ClusterSummary>;
   /** Operators' policies for services. */
   readonly policies: PolicyApi;
+  readonly resources: UnaryApi<ResourceServiceService>;
+  readonly backups: UnaryApi<BackupServiceService>;
   /** What clients see of services. */
   readonly traffic: TrafficApi;
   /** Closes the connection; pending calls reject. */

@@ -18,7 +18,7 @@ const SERVER_PAGES = [
 ];
 
 const AGENT_PAGES = [
-  ...["/version", "/config", "/instances", "/endpoints", "/traffic"],
+  ...["/version", "/config", "/instances", "/endpoints", "/traffic", "/resources"],
   "/explain?service=default/orders",
   "/tap?service=default/orders&after=0",
 ];
@@ -55,6 +55,15 @@ const COMMANDS: readonly (readonly string[])[] = [
   ["policy rollback orders 1 --dry-run"],
   ["policy import one/policies-last-good --dry-run"],
   [CARTS, "policy delete carts"],
+  ["apply -f desks.yaml --wait"],
+  ["get"],
+  ["get policy orders"],
+  ["get policy orders --history"],
+  ["rollback policy orders 1 --dry-run"],
+  ["delete policy desks"],
+  ["diff -f desks.yaml"],
+  ["backup saved"],
+  ["restore saved --state-dir restored --replica-id one"],
 ];
 
 /** Commands that print a document per line until they are stopped. */

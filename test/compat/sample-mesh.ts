@@ -151,6 +151,7 @@ function writeFiles(folder: string, at: SampleMesh["at"]): void {
       rules: { "service-without-endpoints": { for: "0s" } },
     },
     "orders.yaml": { service: "orders", balancing: "peak_ewma" },
+    "desks.yaml": { kind: "Policy", name: "desks", spec: { balancing: "random" } },
     "carts.yaml": { service: "carts", balancing: "random" },
   };
   for (const [name, content] of Object.entries(files))

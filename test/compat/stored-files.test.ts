@@ -12,7 +12,7 @@ import { serviceKey } from "../../src/core/model/names.ts";
 import { ALARMS_FILE, CONSUL_FILE } from "../../src/io/file/formats.ts";
 import { lastKnownGoodFile } from "../../src/io/file/last-known-good.ts";
 import { openRegistryStore } from "../../src/io/file/registry-store.ts";
-import { savedBodyFile } from "../../src/io/file/saved-body-file.ts";
+import { StateFiles } from "../../src/io/file/state-files.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import { decodeLeaseToken } from "../../src/io/wire/lease-token.ts";
 import { quietLog } from "../support/control-plane.ts";
@@ -111,7 +111,9 @@ describe("what an earlier commit stored opens whole:", () => {
   });
 
   test("the alarms that were sent", () => {
-    const body = savedBodyFile(fixture("1b26b0f/alarms"), ALARMS_FILE, quietLog).load();
+    const body = new StateFiles(stateFolder("1b26b0f/alarms"), quietLog)
+      .document("alarms", ALARMS_FILE)
+      .load();
     expect(body && decodeAlarms(body)).toMatchObject(contents.ALARMS);
   });
 
@@ -209,7 +211,7 @@ test("state that uses no newer feature is written in the versions that 0.1 reads
     ["alarms", ALARMS_FILE],
     ["consul", CONSUL_FILE],
   ] as const) {
-    const file = savedBodyFile(join(folder, name), format, quietLog);
+    const file = new StateFiles(folder, quietLog).document(name, format);
     await file.save(file.load() ?? fail(`no ${name}`));
   }
   expect(

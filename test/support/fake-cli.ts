@@ -9,6 +9,7 @@ import type { MigrationPlan } from "../../src/apps/mirror/main.ts";
 import { ControlPlaneClient } from "../../src/client/control-plane-client.ts";
 import type { StopSignal } from "../../src/core/model/signals.ts";
 import type { ServicePolicy } from "../../src/core/policies/service-policy.ts";
+import { keyOfName } from "../../src/core/resources/resource.ts";
 import type { ControlPlaneAccessSettings } from "../../src/ports/control-plane-access.ts";
 import { FakeCheckProbe } from "./fake-check-probe.ts";
 import { FakeClock } from "./fake-clock.ts";
@@ -138,7 +139,13 @@ export class FakeCli {
       network: async () => fakeNetwork,
       checkProbe: async () => this.probe,
       readText: async (path) => this.files.get(path) ?? "",
-      readPolicies: async () => this.kept,
+      readPolicies: async () =>
+        this.kept.map(({ namespace, service, balancing }) => ({
+          key: keyOfName({ kind: "Policy", namespace, name: service }),
+          spec: JSON.stringify({ balancing }),
+        })),
+      readDocuments: () => Promise.reject(new Error("no files here")),
+      backupFolder: () => Promise.reject(new Error("no folders here")),
       testAlarms: async () => this.alarmResults,
       agentPage: async (address, path, access) => {
         this.connected.push(address);

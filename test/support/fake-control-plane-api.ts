@@ -34,6 +34,9 @@ export const ALONE: ClusterSummary = {
 export class FakeControlPlaneApi implements ControlPlaneApi {
   readonly calls: string[] = [];
   readonly policies = new FakePolicyApi();
+  /** Tested against real servers. */
+  readonly resources = {} as ControlPlaneApi["resources"];
+  readonly backups = {} as ControlPlaneApi["backups"];
   readonly registrations: Registration[] = [];
   /** Of every registration. */
   refusal: MeshError | undefined;

@@ -1,12 +1,13 @@
 import type { ControlPlaneClient } from "../../client/control-plane-client.ts";
 import type { StopSignal } from "../../core/model/signals.ts";
-import type { ServicePolicy } from "../../core/policies/service-policy.ts";
 import type { CheckProbe } from "../../ports/check-probe.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import type { LocalNetwork } from "../../ports/local-network.ts";
 import type { SendResult } from "../control-plane/alarms/ports/alarm-channel.ts";
+import type { Revision } from "../control-plane/resources/core/revision.ts";
+import type { BackupFolder } from "./backup/ports/backup-folder.ts";
 import type { MethodCaller } from "./call/ports/method-caller.ts";
 
 /**
@@ -42,8 +43,11 @@ export interface CliContext {
   testAlarms(path: string): Promise<ReadonlyMap<string, SendResult>>;
   /** Reads a text file. @throws MeshError INVALID_ARGUMENT when it cannot be read. */
   readText(path: string, maxMib?: number): Promise<string>;
-  /** The policies in the state directory of a server without NATS. @throws MeshError */
-  readPolicies(path: string): Promise<readonly ServicePolicy[]>;
+  /** A file, standard input for `-`, or the YAML and JSON files of a folder. @throws MeshError INVALID_ARGUMENT */
+  readDocuments(path: string, maxMib: number): Promise<{ path: string; text: string }[]>;
+  /** The resources in a file of a server's state directory. @throws MeshError */
+  readPolicies(path: string): Promise<readonly Pick<Revision, "key" | "spec">[]>;
+  backupFolder(path: string): Promise<BackupFolder>;
   /** Asks an agent's admin port for a page. @throws MeshError UNREACHABLE */
   agentPage(
     address: string,

@@ -105,7 +105,7 @@ function printReport({ terminal }: CliContext, report: DrainReport, deadlineMs: 
   terminal.say(`the instance is still draining; run the command ${again} to keep waiting`);
 }
 
-function parseDeadline(text: string): number {
+export function parseDeadline(text: string): number {
   const ms = parseDuration(text);
   if (ms === undefined || ms > MAX_DEADLINE_MS) {
     throw new InvalidArgumentError("Write a duration of at most 10m with its unit, like 30s.");

@@ -159,14 +159,11 @@ const context: CliContext = {
       text: await readText(path),
     }),
   readText,
+  readDocuments: async (path, maxMib) =>
+    (await import("./resources/io/source-files.ts")).readSourceFiles(path, maxMib),
   readPolicies: async (path) =>
-    (await import("../control-plane/resources/io/file-store.ts"))
-      .readResourceFile(path)
-      .flatMap(({ key, spec = "{}" }) => {
-        const { balancing } = JSON.parse(spec) as { balancing?: string };
-        const [, namespace = "", service = ""] = key.split("/");
-        return balancing === undefined ? [] : [{ namespace, service, balancing }];
-      }),
+    (await import("../control-plane/resources/io/file-store.ts")).readResourceFile(path),
+  backupFolder: async (path) => (await import("./backup/io/backup-folder.ts")).backupFolder(path),
   agentPage,
 };
 

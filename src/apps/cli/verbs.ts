@@ -108,6 +108,36 @@ export const VERBS: readonly Verb[] = [
     load: async () => (await import("./evict.ts")).defineEvict,
   },
   {
+    name: "apply",
+    description: "create or replace the resources of files or folders",
+    load: async () => (await import("./resources/apply.ts")).defineApply,
+  },
+  {
+    name: "diff",
+    description: "show what `weir apply` would change",
+    load: async () => (await import("./resources/apply.ts")).defineDiff,
+  },
+  {
+    name: "get",
+    description: "list resources, or show one or its history",
+    load: async () => (await import("./resources/get.ts")).defineGet,
+  },
+  {
+    name: "delete",
+    description: "delete resources",
+    load: async () => (await import("./resources/apply.ts")).defineDelete,
+  },
+  {
+    name: "rollback",
+    description: "restore an earlier revision of a resource",
+    load: async () => (await import("./resources/apply.ts")).defineRollback,
+  },
+  {
+    name: "schema",
+    description: "print the JSON Schema of resource files, for editors",
+    load: async () => (await import("./resources/get.ts")).defineSchema,
+  },
+  {
     name: "policy",
     description: "set how agents balance a service, whatever its instances ask for",
     load: async () => (await import("./policy/policy.ts")).definePolicy,
@@ -141,6 +171,16 @@ export const VERBS: readonly Verb[] = [
     name: "members",
     description: "list the replicas of the cluster, and the state of NATS",
     load: async () => (await import("./members.ts")).defineMembers,
+  },
+  {
+    name: "backup",
+    description: "save the durable state of every replica in a folder",
+    load: async () => (await import("./backup/backup.ts")).defineBackup,
+  },
+  {
+    name: "restore",
+    description: "fill a state directory from a backup, or JetStream from a replica",
+    load: async () => (await import("./backup/backup.ts")).defineRestore,
   },
   {
     name: "check",

@@ -11,6 +11,7 @@ import type { NameResolver } from "../../ports/name-resolver.ts";
 import type { RegistryStore } from "../../ports/registry-store.ts";
 import type { ServerHost } from "../../ports/server-host.ts";
 import type { UpdateEncoder } from "../../ports/update-encoder.ts";
+import type { StateCopy } from "./backup/ports/backup-service.ts";
 import { Discovery } from "./discovery/discovery.ts";
 import { DrainWaits } from "./drains/drain-waits.ts";
 import { OperatorDrains } from "./drains/operator-drains.ts";
@@ -46,6 +47,10 @@ export interface ControlPlaneOptions {
   readonly resourceStore: ResourceStore;
   /** Default: `RESOURCE_KINDS`. */
   readonly kinds?: readonly ResourceKind[];
+  /** Problems of the state files that features keep. Default: none. */
+  readonly fileProblems?: () => readonly string[];
+  /** Reads the state files for a backup. Default: there are none. */
+  readonly copyState?: () => Promise<StateCopy>;
   readonly encoder: UpdateEncoder;
   /** For clients that speak xDS. */
   readonly xds: { readonly encoder: XdsEncoder; readonly resolver: NameResolver };

@@ -1,13 +1,12 @@
-import { join } from "node:path";
 import type { DoorAddresses } from "../../core/model/door.ts";
 import { Tally } from "../../core/model/tally.ts";
 import { type ClusterBus, openClusterBus } from "../../io/cluster-bus.ts";
 import { ALARMS_FILE } from "../../io/file/formats.ts";
 import { openRegistryStore } from "../../io/file/registry-store.ts";
-import { savedBodyFile } from "../../io/file/saved-body-file.ts";
+import { StateFiles } from "../../io/file/state-files.ts";
 import { FinishedCalls } from "../../io/grpc/server/finished-calls.ts";
 import { HealthRegistry } from "../../io/grpc/server/health.ts";
-import { startGrpcServer } from "../../io/grpc/server/server.ts";
+import { type GrpcService, startGrpcServer } from "../../io/grpc/server/server.ts";
 import { weirServices } from "../../io/grpc/services/weir-services.ts";
 import { systemNameResolver } from "../../io/host-lookup.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
@@ -32,11 +31,13 @@ import { adminPages, probePages } from "./admin/admin-pages.ts";
 import { Alarms, type AlarmsOptions } from "./alarms/alarms.ts";
 import { alarmChannels } from "./alarms/io/alarm-channels.ts";
 import { parseAlarmSettings } from "./alarms/settings.ts";
+import type { ControlPlaneOptions } from "./assemble.ts";
+import { backupService } from "./backup/io/backup-server.ts";
 import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
 import { openDoors } from "./compat/main.ts";
 import type { ServerConfig } from "./config.ts";
 import { LeaderLease } from "./leader/leader-lease.ts";
-import { openResourceStore } from "./resources/io/open-store.ts";
+import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
 import { type ControlPlane, startControlPlane } from "./start.ts";
 import { xdsEncoder } from "./xds/io/encoder.ts";
@@ -102,13 +103,35 @@ function codecOf({ cluster }: ServerConfig, log: Log): ReplicationWire {
   });
 }
 
+/** The store of resources, and the state files as health checks and backups see them. @throws MeshError */
+function storageOf(
+  { stateDir }: ServerConfig,
+  cluster: ClusterBus | undefined,
+  stateFiles: StateFiles | undefined,
+  log: Log,
+): Pick<ControlPlaneOptions, "resourceStore" | "fileProblems" | "copyState"> {
+  const resourceStore = openResourceStore({
+    ...{ stateDir, clock: systemClock, log },
+    ...(cluster && { cluster: cluster.policies }),
+    onDamage: (reason) => stateFiles?.reportDamage(reason),
+  });
+  return {
+    resourceStore,
+    fileProblems: () => stateFiles?.problems ?? [],
+    async copyState() {
+      const files = await stateFiles?.copy(["snapshot", "alarms", "consul"]);
+      return new Map([...(files ?? []), await resourceFileOf(resourceStore)]);
+    },
+  };
+}
+
 /** The replica with its storage and the connection to its peers. @throws MeshError */
 function startPlane(
   config: ServerConfig,
   softwareVersion: string,
   log: Log,
   { certificates }: ListenerSecurity,
-  fenced: (reason: string) => void,
+  { fenced, stateFiles }: { fenced: (reason: string) => void; stateFiles: StateFiles | undefined },
 ) {
   const { stateDir, replicaId, settleAfter, advertise } = config;
   const store = stateDir === undefined ? noRegistryStore : openRegistryStore(stateDir);
@@ -118,7 +141,6 @@ function startPlane(
   const facts = { finishedCalls, dnsAnswers: dnsAnswers.counts, certificates };
   const host = new NodeServerHost(stateDir, facts);
   const cluster = clusterOf(config, log);
-  const policies = { stateDir, clock: systemClock, log };
   const address = advertise ?? "";
   const around = { replicaId, clock: systemClock, log };
   const lead = cluster && {
@@ -126,9 +148,7 @@ function startPlane(
   };
   const plane = startControlPlane({
     ...{ ...around, softwareVersion, store, host },
-    resourceStore: openResourceStore(
-      cluster ? { ...policies, cluster: cluster.policies } : policies,
-    ),
+    ...storageOf(config, cluster, stateFiles, log),
     encoder: updateEncoder,
     xds: { encoder: xdsEncoder, resolver: systemNameResolver },
     settleAfterMs: settleAfter,
@@ -160,13 +180,16 @@ function startPlane(
  * Watches the mesh as the alarms file says; without one, only pages and metrics tell of alarms.
  * @throws MeshError when the file cannot be used
  */
-function alarmsOf({ alarms: path, cluster, stateDir }: ServerConfig, log: Log) {
+function alarmsOf(
+  { alarms: path, cluster }: ServerConfig,
+  stateFiles: StateFiles | undefined,
+  log: Log,
+) {
   const text = path === undefined ? "" : readSecretFile(path);
   const settings = parseAlarmSettings({ path: path ?? "", text });
   const { rules, groupWait: groupWaitMs, resolveAfter: resolveAfterMs } = settings;
   const watch = { rules, groupWaitMs, resolveAfterMs, channels: alarmChannels(settings) };
-  const memory =
-    stateDir === undefined ? undefined : savedBodyFile(join(stateDir, "alarms"), ALARMS_FILE, log);
+  const memory = stateFiles?.document("alarms", ALARMS_FILE);
   const around = { memory, log, clock: systemClock, name: cluster };
   return (plane: ControlPlane, peers: AlarmsOptions["peers"]) =>
     new Alarms({ ...watch, ...around, plane, peers });
@@ -182,6 +205,15 @@ function sayHealth(pages: PlainRoutes, health: HealthRegistry): () => void {
   return repeat(systemClock, READINESS_CHECK_MS, look);
 }
 
+function grpcServices({ access }: ControlPlane, health: HealthRegistry): GrpcService[] {
+  const others = [
+    ...xdsServices(access.xds),
+    resourceService(access.resources),
+    backupService(access.backups),
+  ];
+  return weirServices({ ...access, health, others });
+}
+
 async function startServer(
   config: ServerConfig,
   softwareVersion: string,
@@ -190,8 +222,13 @@ async function startServer(
   check: ServerCheck | undefined,
 ): Promise<RunningServer> {
   const fence = Promise.withResolvers<string>();
-  const openAlarms = alarmsOf(config, log);
-  const started = startPlane(config, softwareVersion, log, security, fence.resolve);
+  const stateFiles =
+    config.stateDir === undefined ? undefined : new StateFiles(config.stateDir, log);
+  const openAlarms = alarmsOf(config, stateFiles, log);
+  const started = startPlane(config, softwareVersion, log, security, {
+    fenced: fence.resolve,
+    stateFiles,
+  });
   const { plane, host, calls, dnsAnswers, peers, stop } = started;
   const health = new HealthRegistry();
   let isDraining = false;
@@ -203,19 +240,21 @@ async function startServer(
   /** Those that are open so far, for when another one cannot be opened. */
   const open: { stop(): Promise<void> }[] = [];
   try {
-    const services = weirServices({
-      ...plane.access,
-      health,
-      others: [...xdsServices(plane.access.xds), resourceService(plane.access.resources)],
-    });
-    const changes = adminChanges(plane.access);
-    const files = dashboardFiles();
+    const services = grpcServices(plane, health);
+    const [changes, files] = [adminChanges(plane.access), dashboardFiles()];
     const admin = await startAdmin(config.admin, pages, { security, changes, files });
     open.push(admin);
     const grpc = await startGrpcServer(config.listen, services, security, calls);
     open.push(grpc);
     const { registry } = plane.access;
-    const doors = await openDoors(config, { registry, security, log, softwareVersion, dnsAnswers });
+    const doors = await openDoors(config, {
+      registry,
+      security,
+      log,
+      softwareVersion,
+      dnsAnswers,
+      stateFiles,
+    });
     const isTls = security.certificates !== undefined;
     const addresses = { grpc: grpc.address, admin: admin.address, ...doors.addresses };
     for (const [name, address] of Object.entries(addresses)) {

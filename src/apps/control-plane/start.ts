@@ -5,6 +5,7 @@ import {
 import { SelfPreservation } from "../../core/registry/self-preservation.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
+import type { LoadedState } from "../../ports/registry-store.ts";
 import { pause } from "../../timing/pause.ts";
 import { type GuardedPorts, openAccess } from "./access/access.ts";
 import { AdminViews } from "./admin/admin-views.ts";
@@ -18,6 +19,7 @@ import { longestLeaseMs, nextEpoch, restore } from "./registry/restore.ts";
 import { SnapshotKeeper } from "./registry/snapshot-keeper.ts";
 import type { RegistryReplica } from "./registry-replica.ts";
 import type { Resources } from "./resources/resources.ts";
+import { StoreHealth } from "./resources/store-health.ts";
 import type { StreamTurnover } from "./stream-turnover.ts";
 import type { Traffic } from "./traffic/traffic.ts";
 import type { WatchSessions } from "./watch/watch-sessions.ts";
@@ -60,17 +62,9 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
   const parts = assemble(options, epoch, settlesAtMs);
-  const { registry, cluster, discovery, resources } = parts;
+  const { registry, cluster, resources } = parts;
   const { records } = registry;
-  const restoredCount = restore(
-    records,
-    loaded,
-    { nowMs: startedAtMs, wallMs: clock.wallMs() },
-    settlesAtMs,
-  );
-  if (restoredCount > 0) log.info({ restoredCount, epoch }, "restored instances of the last run");
-  registry.publish();
-  if (restoredCount > 0 && cluster === undefined) discovery.restored();
+  restoreLastRun(parts, loaded, options, { epoch, settlesAtMs });
 
   const identity = { epoch, replicaId };
   const snapshots = new SnapshotKeeper({ clock, log, store, registry: records, identity });
@@ -79,7 +73,19 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const rebalancer = newRebalancer(parts, clock, log);
   joinCluster(parts, rebalancer, (reason) => void stop().then(() => options.fenced?.(reason)));
   const endLeaderWork = startLeaderWork({ ...options, clock: parts.sharedClock });
-  const ends = [parts.traffic.start(), parts.weights.start()];
+  const storeHealth = new StoreHealth({
+    ...parts,
+    replicaId,
+    clock,
+    store: resources.store,
+    peers: options.cluster,
+  });
+  const ends = [
+    storeHealth.start(),
+    parts.delivery.stop,
+    parts.traffic.start(),
+    parts.weights.start(),
+  ];
   const cancelSettle = settleWhen(parts, clock, log, settlesAtMs - startedAtMs);
   let isDraining = false;
   const refusals = newRefusalTally();
@@ -87,15 +93,17 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     ...{ ...options, ...parts, preservation, reaper, refusals, startedAtMs },
     cluster: cluster?.view,
     isDraining: () => isDraining,
+    resourceStore: storeHealth,
     degraded: () =>
       nonEmpty(
         ...loaded.problems,
+        ...(options.fileProblems?.() ?? []),
         snapshots.failure,
-        resources.store.state.problem,
-        parts.delivery.problem,
+        storeHealth.state.problem,
       ),
   });
-  const access = openAccess({ ...options, ...parts, admin, refusals });
+  const access = openAccess({ ...options, ...parts, admin, refusals, snapshots });
+  ends.push(() => access.backups.stop());
   const stop = once(async () => {
     isDraining = true;
     cancelSettle();
@@ -106,11 +114,23 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     rebalancer.planFarewell();
     await sendAway(clock, parts);
     await snapshots.stop();
-    parts.delivery.stop();
     await Promise.all([termEnded, resources.store.close()]);
     await store.close();
   });
   return { ...parts, access, admin, stop };
+}
+
+function restoreLastRun(
+  { registry, cluster, discovery }: ReplicaParts,
+  loaded: LoadedState,
+  { clock, log }: ControlPlaneOptions,
+  { epoch, settlesAtMs }: { readonly epoch: number; readonly settlesAtMs: number },
+): void {
+  const time = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
+  const restoredCount = restore(registry.records, loaded, time, settlesAtMs);
+  if (restoredCount > 0) log.info({ restoredCount, epoch }, "restored instances of the last run");
+  registry.publish();
+  if (restoredCount > 0 && cluster === undefined) discovery.restored();
 }
 
 function newRebalancer(

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, renameSync } from "node:fs";
+import { existsSync, linkSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { setImmediate } from "node:timers/promises";
 import { replaceFile } from "./atomic-file.ts";
 import { type FileFormat, versionOf } from "./formats.ts";
 import { errorCode, storageFailed } from "./storage-error.ts";
@@ -42,6 +43,23 @@ export function writeChecksummed(
   });
 }
 
+/** The bytes that `writeChecksummed` writes. The event loop runs between two chunks. */
+export async function checksummedBytes(
+  format: FileFormat,
+  chunks: Iterable<Uint8Array>,
+): Promise<Buffer> {
+  const hash = createHash("sha256");
+  const body: Uint8Array[] = [];
+  let bodyBytes = 0;
+  for (const chunk of chunks) {
+    hash.update(chunk);
+    bodyBytes += chunk.length;
+    body.push(chunk);
+    await setImmediate();
+  }
+  return Buffer.concat([Buffer.from(headLine(format, hash.digest("hex"), bodyBytes)), ...body]);
+}
+
 function headLine({ magic, version }: FileFormat, sha256: string, bodyBytes: number): string {
   return `${magic} ${version} ${sha256} ${String(bodyBytes).padStart(16, "0")}\n`;
 }
@@ -74,15 +92,18 @@ function corrupt(reason: string): ChecksummedContent {
 /**
  * Renames an unusable file, so that it is not read again but can be inspected.
  *
+ * @param isKept also leaves it under its name, because a part of it is still used.
  * @returns its new name.
  * @throws MeshError STORAGE_FAILED
  */
-export function setAside(path: string): string {
+export function setAside(path: string, isKept = false): string {
   let number = 1;
   while (number < MAX_SET_ASIDE && existsSync(`${path}.corrupt-${number}`)) number++;
   const aside = `${path}.corrupt-${number}`;
   try {
-    renameSync(path, aside);
+    // A link needs no free space.
+    if (isKept) rmSync(aside, { force: true });
+    (isKept ? linkSync : renameSync)(path, aside);
   } catch (error) {
     throw storageFailed("set aside", path, error);
   }

@@ -1,5 +1,14 @@
 import { randomUUID } from "node:crypto";
-import { linkSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  linkSync,
+  lstatSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { errorCode, storageFailed } from "./storage-error.ts";
@@ -16,7 +25,9 @@ interface Holder {
 /** Each attempt removes one stale lock; needing more means that another program writes here. */
 const MAX_ATTEMPTS = 3;
 
-const TOKEN = randomUUID();
+const TOKEN = randomUUID().slice(-12);
+
+const NO_SPACE = ["ENOSPC", "EDQUOT", "EFBIG"];
 
 /**
  * Locks a folder for this process. A lock that a dead process left behind is replaced. Processes on other
@@ -29,7 +40,7 @@ export function lockFolder(folder: string): () => void {
   const path = join(folder, "lock");
   const own: Holder = { pid: process.pid, started: startOf(process.pid), token: TOKEN };
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-    if (create(path, JSON.stringify(own))) return () => release(path);
+    if (create(path, own)) return () => release(path);
     const holder = readHolder(path);
     if (holder !== undefined && isAlive(holder)) throw inUse(folder, path, holder.pid);
     removeStale(path, holder);
@@ -37,11 +48,22 @@ export function lockFolder(folder: string): () => void {
   throw inUse(folder, path, readHolder(path)?.pid ?? 0);
 }
 
-function create(path: string, content: string): boolean {
+function create(path: string, own: Holder): boolean {
   try {
-    writeFileSync(path, content, { flag: "wx", mode: 0o600 });
+    writeFileSync(path, JSON.stringify(own), { flag: "wx", mode: 0o600 });
     return true;
   } catch (error) {
+    if (errorCode(error) === "EEXIST") return false;
+    if (!NO_SPACE.includes(errorCode(error))) throw storageFailed("lock", path, error);
+  }
+  try {
+    // The target of a link is stored in its inode while it is this short, so it needs no free block.
+    rmSync(path, { force: true });
+    symlinkSync(JSON.stringify(fieldsOf(own)), path);
+    return true;
+  } catch (error) {
+    // Without a free inode no process can hold the folder, or write into it.
+    if (NO_SPACE.includes(errorCode(error))) return true;
     if (errorCode(error) === "EEXIST") return false;
     throw storageFailed("lock", path, error);
   }
@@ -50,11 +72,17 @@ function create(path: string, content: string): boolean {
 /** `undefined` for a lock file that a crash left incomplete; no process holds it. */
 function readHolder(path: string): Holder | undefined {
   try {
-    const { pid, started, token } = JSON.parse(readFileSync(path, "utf8"));
+    const [pid, started, token] = lstatSync(path).isSymbolicLink()
+      ? JSON.parse(readlinkSync(path))
+      : fieldsOf(JSON.parse(readFileSync(path, "utf8")));
     return Number.isSafeInteger(pid) && pid > 0 ? { pid, started, token } : undefined;
   } catch {
     return undefined;
   }
+}
+
+function fieldsOf({ pid, started, token }: Holder): unknown[] {
+  return [pid, started, token];
 }
 
 function isAlive({ pid, started, token }: Holder): boolean {

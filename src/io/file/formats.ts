@@ -32,6 +32,11 @@ const SERVER_FILES: readonly (readonly [RegExp, FileFormat])[] = [
   [/^consul$/, CONSUL_FILE],
 ];
 
+/** `undefined` for a name that a server does not write. */
+export function formatOfServerFile(name: string): FileFormat | undefined {
+  return SERVER_FILES.find(([pattern]) => pattern.test(name))?.[1];
+}
+
 /** Enough for any magic and version. */
 const HEAD_BYTES = 64;
 
@@ -79,7 +84,7 @@ export function refuseLaterState(stateDir: string): void {
     throw storageFailed("list", stateDir, error);
   }
   for (const name of names) {
-    const [, format] = SERVER_FILES.find(([pattern]) => pattern.test(name)) ?? [];
+    const format = formatOfServerFile(name);
     if (format !== undefined) refuseLaterFile(join(stateDir, name), format);
   }
 }

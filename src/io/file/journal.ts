@@ -46,9 +46,9 @@ export class Journal {
       const segment = readSegment(path);
       for (const entry of segment.entries) entries.push(entry);
       if (segment.problem === undefined) continue;
-      // The next snapshot deletes segments, but an unreadable one is kept for inspection.
-      const aside = segment.entries.length === 0 ? `; it was set aside as ${setAside(path)}` : "";
-      problems.push(`${path}: ${segment.problem}${aside}`);
+      // The next snapshot deletes segments, but a damaged one is kept for inspection.
+      const aside = setAside(path, segment.entries.length > 0);
+      problems.push(`${path}: ${segment.problem}; it was set aside as ${aside}`);
     }
     return { entries, problems };
   }

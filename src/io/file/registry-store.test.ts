@@ -145,7 +145,9 @@ test("an incomplete last line is dropped silently, a damaged one loses only itse
   store = openRegistryStore(folder);
   const { journal, problems } = store.load();
   expect(journal).toEqual([entry(0), entry(2), entry(3)]);
-  expect(problems).toEqual([`${path}: 1 of 3 entries are damaged and were skipped`]);
+  expect(problems).toEqual([
+    `${path}: 1 of 3 entries are damaged and were skipped; it was set aside as ${path}.corrupt-1`,
+  ]);
   await store.close();
 });
 

@@ -3,6 +3,7 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 /** Cause and fix for errors of the file system, by code. */
 const FIXES: Readonly<Record<string, string>> = {
   ENOSPC: "the disk is full; free some space",
+  EFBIG: "the file size limit is reached; raise it (ulimit -f)",
   EDQUOT: "the disk quota is used up; free some space",
   EACCES: "permission denied; give this user the right to write there, or name another directory",
   EPERM: "not permitted; give this user the right to write there, or name another directory",

@@ -1,47 +1,22 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import {
   DiscoveryServiceClient,
   type ResolveResponse,
 } from "../../../src/gen/weir/v1/discovery.ts";
+import { aTerminal } from "../../support/commands.ts";
 import { connectForTest } from "../../support/grpc-test-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
 
 /** Policies as operators use them: real processes, and a server that restarts. */
-const ANY_PORT = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--settle-after", "0s"];
-
-interface Stage {
-  readonly folder: string;
-  /** Address of the server that was started last. */
-  server(): string;
-  start(...flags: string[]): Promise<WeirProcess>;
-  run(...args: string[]): Promise<{ exit: number | string; weir: WeirProcess }>;
-}
-
-function stage(): Stage {
-  const folder = scratchFolder();
-  let address = "";
-  const started: WeirProcess[] = [];
-  const weir = (...args: string[]): WeirProcess => {
-    const child = new WeirProcess(args, { cwd: folder, env: { WEIR_SERVER: address } });
-    started.push(child);
-    return child;
-  };
-  onTestFinished(async () => {
-    for (const child of started) await child.end("SIGKILL");
-  });
+function stage() {
+  const terminal = aTerminal();
   return {
-    folder,
-    server: () => address,
-    async start(...flags) {
-      const server = weir("server", ...ANY_PORT, ...flags);
-      [, address = ""] = await server.line(/gRPC API +(\S+)/);
-      return server;
-    },
-    async run(...args) {
-      const child = weir(...args);
+    folder: terminal.folder,
+    server: () => terminal.address,
+    start: terminal.server,
+    async run(...args: string[]) {
+      const child = terminal.start(...args);
       return { exit: await child.exited, weir: child };
     },
   };

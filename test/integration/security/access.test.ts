@@ -11,8 +11,10 @@ import { loadSync } from "@grpc/proto-loader";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { adminChanges } from "../../../src/apps/control-plane/admin/admin-changes.ts";
 import { adminPages, probePages } from "../../../src/apps/control-plane/admin/admin-pages.ts";
+import { backupService } from "../../../src/apps/control-plane/backup/io/backup-server.ts";
 import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
+import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { xdsServices } from "../../../src/apps/control-plane/xds/io/xds-server.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
@@ -30,6 +32,7 @@ import { waitUntil } from "../../support/wait-until.ts";
 /** Every way into a control plane, and the right that it needs: one that is missing here fails the last tests. */
 const lease = { service: "orders", instance_id: "a" };
 const policy = { service: "orders", balancing: "random" };
+const name = { kind: "Policy", name: "orders" };
 const instance = { service: "orders", id: "b", address: { ip: "10.0.0.1" }, ports: [{ port: 80 }] };
 
 const CALLS: Record<string, { readonly verb: Verb; readonly request: object }> = {
@@ -48,6 +51,20 @@ const CALLS: Record<string, { readonly verb: Verb; readonly request: object }> =
   "weir.v1.AdminService/ListMembers": { verb: "admin", request: {} },
   "weir.v1.AdminService/ListTraffic": { verb: "list", request: {} },
   "weir.v1.AdminService/GetTraffic": { verb: "list", request: { service: "orders" } },
+  "weir.v1.ResourceService/ApplyResources": {
+    verb: "policy",
+    request: { resources: [{ name, spec: "{}" }] },
+  },
+  "weir.v1.ResourceService/GetResource": { verb: "list", request: { name } },
+  "weir.v1.ResourceService/ListResources": { verb: "list", request: {} },
+  "weir.v1.ResourceService/DeleteResource": { verb: "policy", request: { name } },
+  "weir.v1.ResourceService/ListResourceRevisions": { verb: "list", request: { name } },
+  "weir.v1.ResourceService/RollbackResource": { verb: "policy", request: { name } },
+  "weir.v1.ResourceService/WaitForResource": { verb: "list", request: { name } },
+  "weir.v1.ResourceService/ListResourceKinds": { verb: "list", request: {} },
+  "weir.v1.BackupService/CreateBackup": { verb: "admin", request: {} },
+  "weir.v1.BackupService/ReadBackup": { verb: "admin", request: {} },
+  "weir.v1.BackupService/RepairStore": { verb: "admin", request: {} },
   "weir.v1.PolicyService/ApplyPolicy": { verb: "policy", request: { policy } },
   "weir.v1.PolicyService/GetPolicy": { verb: "list", request: { service: "orders" } },
   "weir.v1.PolicyService/ListPolicies": { verb: "list", request: {} },
@@ -163,7 +180,11 @@ beforeEach(async () => {
   services = weirServices({
     ...plane.access,
     health: new HealthRegistry(),
-    others: xdsServices(plane.access.xds),
+    others: [
+      ...xdsServices(plane.access.xds),
+      resourceService(plane.access.resources),
+      backupService(plane.access.backups),
+    ],
   });
   address = await serveForTest(services);
 });
@@ -171,7 +192,9 @@ beforeEach(async () => {
 /** A client that was made without our code. */
 function clientOf(path: string): { readonly client: Client; readonly method: string } {
   const [service = "", method = ""] = path.split("/");
-  const files = ["registry", "discovery", "admin", "policy"].map((name) => `weir/v1/${name}.proto`);
+  const files = ["registry", "discovery", "admin", "policy", "resource", "backup"].map(
+    (name) => `weir/v1/${name}.proto`,
+  );
   files.push("envoy/service/discovery/v3/ads.proto", "envoy/service/load_stats/v3/lrs.proto");
   const loaded = loadPackageDefinition(loadSync(files, { includeDirs: ["proto"], keepCase: true }));
   const found = service

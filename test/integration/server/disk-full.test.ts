@@ -38,7 +38,7 @@ test.skipIf(!canMount())(
     const small = new SmallDisk(disk);
     onTestFinished(() => small.unmount());
     const stateDir = join(disk, "state");
-    const { process, at } = await aServer(stateDir);
+    let { process, at } = await aServer(stateDir);
     const register = (id: string, port: string) =>
       weir(
         "register",
@@ -59,6 +59,11 @@ test.skipIf(!canMount())(
       readdirSync(stateDir).every((name) => !name.startsWith("journal-")),
     );
     small.fill();
+
+    await process.end("SIGKILL");
+    ({ process, at } = await aServer(stateDir));
+    expect(await idsAt(at)).toEqual(["a"]);
+    expect((await weir("server", "--state-dir", stateDir)).said).toContain("is in use by process");
 
     expect((await register("c", "8083")).code).toBe(0);
     const refused = await weir("evict", "orders", "a", ...at);

@@ -108,7 +108,7 @@ export const NATS_FAULTS: readonly Fault[] = [
     id: "policies-replaced",
     change: policies({ problem: "made anew", problemKind: "replaced" }),
     says: /Made anew/,
-    mends: /weir policy import/,
+    mends: /weir restore --to-nats/,
   },
   {
     id: "policies-forbidden",

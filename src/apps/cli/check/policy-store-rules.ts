@@ -83,7 +83,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     why: "Replicas keep the policies that they know, and refuse changes until an operator decides which ones are right.",
     find: troubledBy(
       "replaced",
-      "mv STATE_DIR/policies-last-good . && weir policy import ./policies-last-good    # stop each replica, move its file and start it again; then import one of the copies",
+      "weir restore --to-nats --server ADDRESS    # the address of the replica whose `weir get` is right",
     ),
   },
   {

@@ -109,7 +109,7 @@ describe.each(["bash", "zsh", "fish"])("the script for %s", (shell) => {
 test("fish offers the verbs of config only after config", async () => {
   await cli.run("completion fish");
   const lines = cli.out.split("\n");
-  const ofServer = lines.filter((line) => line.includes("-l replica-id"));
+  const ofServer = lines.filter((line) => / server.* -l replica-id/.test(line));
   expect(ofServer).toEqual([
     expect.stringContaining(
       "'__fish_seen_subcommand_from server; and not __fish_seen_subcommand_from config'",

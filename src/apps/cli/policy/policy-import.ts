@@ -1,8 +1,9 @@
 import type { Command } from "commander";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServicePolicy } from "../../../core/policies/service-policy.ts";
-import { ETAG_OF_NONE } from "../../../core/resources/resource.ts";
-import type { PolicyApi } from "../../../ports/policy-api.ts";
+import { ETAG_OF_NONE, splitResourceKey } from "../../../core/resources/resource.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { isPlainPolicy, type Revision } from "../../control-plane/resources/core/revision.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
@@ -13,6 +14,7 @@ interface ImportOptions extends ConnectionOptions {
 }
 
 interface Imported {
+  readonly kind: string;
   readonly policy: ServicePolicy;
   readonly outcome: "imported" | "there";
   readonly warning: string;
@@ -21,14 +23,14 @@ interface Imported {
 /** `weir policy import PATH`: copies policies from the file of a single server to another server or a cluster. */
 export function addPolicyImport(policy: Command, context: CliContext): void {
   withConnection(policy.command("import"))
-    .description("copy the policies from another server's state directory")
+    .description("copy the policies and other resources from another server's state directory")
     .argument("<path>", "the file `policies` in that directory")
     .option("--dry-run", "let the server validate them, but change nothing")
     .action(async (path: string, options: ImportOptions) => {
       const kept = await context.readPolicies(path);
-      const results = await withApi(context, options, async ({ policies }) => {
+      const results = await withApi(context, options, async (api) => {
         const done: Imported[] = [];
-        for (const one of kept) done.push(await importOne(policies, one, context, options));
+        for (const one of kept) done.push(await importOne(api, one, context, options));
         return done;
       });
       if (options.output === "json") printJson(context, { policies: results.map(asJson) });
@@ -36,20 +38,27 @@ export function addPolicyImport(policy: Command, context: CliContext): void {
     });
 }
 
-/** Never replaces an existing policy, because it is newer than the file. */
+/** Never replaces an existing resource, because it is newer than the file. */
 async function importOne(
-  policies: PolicyApi,
-  policy: ServicePolicy,
+  api: ControlPlaneApi,
+  { key, spec = "{}" }: Pick<Revision, "key" | "spec">,
   context: CliContext,
   { dryRun = false }: ImportOptions,
 ): Promise<Imported> {
-  const change = { etag: ETAG_OF_NONE, isValidateOnly: dryRun, requestId: context.newId() };
+  const name = splitResourceKey(key);
+  const { balancing = "" } = JSON.parse(spec) as { balancing?: string };
+  const policy = { namespace: name.namespace, service: name.name, balancing };
+  const [etag, requestId] = [ETAG_OF_NONE, context.newId()];
+  const resources = [{ name, spec, etag, revision: 0n, changedAt: undefined, changedBy: "" }];
   try {
-    const { warning } = await policies.apply(policy, change);
-    return { policy, outcome: "imported", warning };
+    // Servers of release 0.1 have only the API of policies.
+    const { warning } = await (isPlainPolicy({ key, spec })
+      ? api.policies.apply(policy, { etag, isValidateOnly: dryRun, requestId })
+      : api.resources.applyResources({ resources, sources: [], validateOnly: dryRun, requestId }));
+    return { kind: name.kind, policy, outcome: "imported", warning };
   } catch (error) {
     const isThere = error instanceof MeshError && error.code === "ETAG_MISMATCH";
-    if (isThere) return { policy, outcome: "there", warning: "" };
+    if (isThere) return { kind: name.kind, policy, outcome: "there", warning: "" };
     throw error;
   }
 }
@@ -63,15 +72,17 @@ function print(
   for (const warning of new Set(results.map((one) => one.warning))) {
     if (warning !== "") terminal.say(`note: ${printable(warning)}`);
   }
-  for (const { policy, outcome } of results) {
+  for (const { kind, policy, outcome } of results) {
     if (outcome === "imported") continue;
-    terminal.say(`${policy.namespace}/${policy.service} has a policy already, which is kept`);
+    terminal.say(
+      `${policy.namespace}/${policy.service} has a ${kind === "Policy" ? "policy" : `resource ${kind}`} already, which is kept`,
+    );
   }
   const count = results.filter(({ outcome }) => outcome === "imported").length;
   const verb = dryRun ? "would import" : "imported";
   terminal.out(`${verb} ${count} ${count === 1 ? "policy" : "policies"} from ${path}\n`);
 }
 
-function asJson({ policy, outcome }: Imported): object {
-  return { ...policy, outcome };
+function asJson({ kind, policy, outcome }: Imported): object {
+  return { ...policy, kind, outcome };
 }

@@ -126,8 +126,8 @@ function changeOf(context: CliContext, options: ChangeOptions, etag: string): Po
   };
 }
 
-function parseRevision(text: string): number {
+export function parseRevision(text: string): number {
   const revision = Number(text);
   if (Number.isSafeInteger(revision) && revision > 0) return revision;
-  throw new InvalidArgumentError("Write the number that `weir policy history` shows.");
+  throw new InvalidArgumentError("Write the number that the history shows.");
 }

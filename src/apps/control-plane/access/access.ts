@@ -6,13 +6,13 @@ import type { AdminService, RegistryService } from "../../../ports/registry-serv
 import type { TrafficService } from "../../../ports/traffic-service.ts";
 import type { WatchService } from "../../../ports/watch-service.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
+import { Backups, type BackupsOptions } from "../backup/backups.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { DrainWaits } from "../drains/drain-waits.ts";
 import { policyAccess } from "../policies/policies.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { ResourceService } from "../resources/ports/resource-service.ts";
 import { resourceAccess } from "../resources/resource-access.ts";
-import type { Resources } from "../resources/resources.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { Weights } from "../weights/weights.ts";
@@ -33,17 +33,17 @@ export interface GuardedPorts {
   readonly policies: PolicyService;
   readonly resources: ResourceService;
   readonly admin: AdminService;
+  readonly backups: Backups;
   readonly traffic: TrafficService;
 }
 
-export interface AccessOptions {
+export interface AccessOptions extends BackupsOptions {
   /** Default: every caller may do everything. */
   readonly authorizer?: Authorizer;
   readonly replica: RegistryReplica;
   readonly discovery: Discovery;
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
-  readonly resources: Resources;
   readonly drains: DrainWaits;
   readonly admin: AdminViews;
   readonly traffic: Traffic;
@@ -61,6 +61,7 @@ export function openAccess(options: AccessOptions): GuardedPorts {
     xds: new XdsAccess(guard, options.xds),
     policies: policyAccess(guard, options.resources),
     resources: resourceAccess(guard, options.resources, options.drains),
+    backups: new Backups(guard, options),
     admin: new AdminAccess(guard, options.admin),
     traffic: new TrafficAccess(guard, options.replica, options.traffic),
   };

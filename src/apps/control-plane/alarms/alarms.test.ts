@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import {
   aControlPlane,
@@ -11,7 +10,7 @@ import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
 import { scratchFolder } from "../../../../test/support/scratch-folder.ts";
 import type { Health } from "../../../core/model/instance.ts";
 import { ALARMS_FILE } from "../../../io/file/formats.ts";
-import { savedBodyFile } from "../../../io/file/saved-body-file.ts";
+import { StateFiles } from "../../../io/file/state-files.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ControlPlane } from "../start.ts";
 import { Alarms, type AlarmsOptions } from "./alarms.ts";
@@ -95,7 +94,7 @@ test("a channel that fails is tried again, logged once, and misses nothing", asy
 test("a restart repeats nothing, and resolves what ended meanwhile", async () => {
   const clock = new FakeClock();
   const channel = new TestChannel();
-  const memory = savedBodyFile(join(scratchFolder(), "alarms"), ALARMS_FILE, quietLog);
+  const memory = new StateFiles(scratchFolder(), quietLog).document("alarms", ALARMS_FILE);
   const former = aControlPlane(clock);
   const { end } = watchOver(former, channel, { clock, memory });
   report(former, "unhealthy", 1);

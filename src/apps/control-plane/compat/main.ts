@@ -1,9 +1,8 @@
-import { join } from "node:path";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
 import { DOOR_NAMES, type DoorAddresses, type DoorName } from "../../../core/model/door.ts";
 import type { Tally } from "../../../core/model/tally.ts";
 import { CONSUL_FILE } from "../../../io/file/formats.ts";
-import { savedBodyFile } from "../../../io/file/saved-body-file.ts";
+import type { StateFiles } from "../../../io/file/state-files.ts";
 import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
 import { startGrpcServer } from "../../../io/grpc/server/server.ts";
 import { startRegistryHttp } from "../../../io/http/registry/registry-listener.ts";
@@ -33,6 +32,7 @@ interface DoorsWorld {
   readonly security: ListenerSecurity;
   readonly log: Log;
   readonly softwareVersion: string;
+  readonly stateFiles: StateFiles | undefined;
   /** Counts answers by DNS. */
   readonly dnsAnswers: Tally<DnsCode>;
 }
@@ -42,13 +42,10 @@ type OpenOne = (listen: string, world: DoorsWorld, config: ServerConfig) => Prom
 /** By their settings. */
 const DOORS: Readonly<Record<DoorName, OpenOne>> = {
   dns: (listen, { registry, dnsAnswers }) => startDns(listen, registry, dnsAnswers),
-  async consul(listen, { registry, security, log, softwareVersion }, { stateDir, advertise }) {
+  async consul(listen, { registry, security, log, softwareVersion, stateFiles }, { advertise }) {
     const prober = proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber });
     const around = { clock: systemClock, random: Math.random, prober, log };
-    const memory =
-      stateDir === undefined
-        ? undefined
-        : savedBodyFile(join(stateDir, "consul"), CONSUL_FILE, log);
+    const memory = stateFiles?.document("consul", CONSUL_FILE);
     const door = openConsulDoor({ ...around, registry, memory, softwareVersion, advertise });
     const port = { name: "the Consul API", flag: "--consul", security };
     const http = await startRegistryHttp(listen, door.api, port).catch(async (error: unknown) => {

@@ -1,6 +1,6 @@
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
-import { echo } from "../../../core/model/text.ts";
+import { echo, utf8Length } from "../../../core/model/text.ts";
 import { invalidArgument, type Violations, violation } from "../../../core/model/violations.ts";
 import {
   ETAG_OF_NONE,
@@ -19,7 +19,6 @@ import {
   isPlainPolicy,
   type Revision,
 } from "./core/revision.ts";
-import { byteLength } from "./core/spec-text.ts";
 import type { ResourceKind } from "./kind.ts";
 import type { Changed, WantedResource } from "./ports/resource-service.ts";
 import type { ResourceStore } from "./ports/resource-store.ts";
@@ -180,7 +179,7 @@ export class Resources {
       const isStale = !isExpected(change.etag, present) && !this.#repeated(change.key, request);
       if (isJudgedHere && isStale) throw etagMismatch(change.key, change.etag, present);
       after.count += Number(change.spec !== undefined) - Number(present !== undefined);
-      after.bytes += byteLength(change.spec) - byteLength(present?.spec);
+      after.bytes += utf8Length(change.spec ?? "") - utf8Length(present?.spec ?? "");
     }
     if (after.count > Math.max(MAX_RESOURCES, history.usage.count)) {
       throw limitReached(`${after.count} resources are more than the limit of ${MAX_RESOURCES}`);

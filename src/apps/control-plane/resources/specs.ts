@@ -1,17 +1,17 @@
 import { z } from "zod";
 import { closest } from "../../../config/closest.ts";
 import type { FieldViolation } from "../../../core/model/mesh-error.ts";
-import { echo } from "../../../core/model/text.ts";
+import { echo, utf8Length } from "../../../core/model/text.ts";
 import { MAX_VIOLATIONS } from "../../../core/model/violations.ts";
 import { MAX_SPEC_BYTES } from "../../../core/resources/resource.ts";
-import { byteLength, canonicalJson, depthOf, MAX_SPEC_DEPTH } from "./core/spec-text.ts";
+import { canonicalJson, depthOf, MAX_SPEC_DEPTH } from "./core/spec-text.ts";
 import type { ResourceKind } from "./kind.ts";
 
 /** Validates a spec. @returns the text to store, or what is wrong, with fields below `spec`. */
 export function checkSpec(kind: ResourceKind, json: string): string | FieldViolation[] {
   const refusal = (description: string): FieldViolation[] => [{ field: "spec", description }];
   const tooLarge = refusal(`is larger than the limit of ${MAX_SPEC_BYTES / 1024} KiB`);
-  if (byteLength(json) > MAX_SPEC_BYTES) return tooLarge;
+  if (utf8Length(json) > MAX_SPEC_BYTES) return tooLarge;
   if (depthOf(json) > MAX_SPEC_DEPTH) return refusal(`nests deeper than ${MAX_SPEC_DEPTH} levels`);
   let value: unknown;
   try {
@@ -24,7 +24,7 @@ export function checkSpec(kind: ResourceKind, json: string): string | FieldViola
     return error.issues.slice(0, MAX_VIOLATIONS).map((issue) => violationOf(kind, issue));
   }
   const text = canonicalJson(data);
-  return byteLength(text) > MAX_SPEC_BYTES ? tooLarge : text;
+  return utf8Length(text) > MAX_SPEC_BYTES ? tooLarge : text;
 }
 
 /** What editors check a spec with. */

@@ -1,4 +1,5 @@
 import type { ClientUnaryCall, Metadata as GrpcMetadata, ServiceError } from "@grpc/grpc-js";
+import type { UnaryApi } from "../../../ports/unary-api.ts";
 import { apiError } from "./api-error.ts";
 import type { ChannelAccess } from "./channel-access.ts";
 
@@ -33,6 +34,19 @@ export function caller(address: string, access: ChannelAccess): Call {
         else void apiError(error, address, access).then(reject);
       });
     });
+}
+
+/** Every method of a generated client as such a call. */
+export function unaryApi<Definition extends object>(
+  definition: Definition,
+  client: object,
+  call: Call,
+): UnaryApi<Definition> {
+  const methods = Object.keys(definition).map((name) => {
+    const method = (Reflect.get(client, name) as Unary<unknown, unknown>).bind(client);
+    return [name, (request: unknown, timeoutMs?: number) => call(method, request, timeoutMs)];
+  });
+  return Object.fromEntries(methods) as UnaryApi<Definition>;
 }
 
 /** Follows page tokens to the end. */

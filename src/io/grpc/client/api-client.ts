@@ -1,16 +1,18 @@
-import type { ClientOptions } from "@grpc/grpc-js";
+import type { ChannelCredentials, ClientOptions } from "@grpc/grpc-js";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { AdminServiceClient } from "../../../gen/weir/v1/admin.ts";
+import { BackupServiceClient, BackupServiceService } from "../../../gen/weir/v1/backup.ts";
 import { DiscoveryServiceClient } from "../../../gen/weir/v1/discovery.ts";
 import { PolicyServiceClient } from "../../../gen/weir/v1/policy.ts";
 import { LeaseResult, RegistryServiceClient } from "../../../gen/weir/v1/registry.ts";
+import { ResourceServiceClient, ResourceServiceService } from "../../../gen/weir/v1/resource.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
 import type { ControlPlaneApi, RenewOutcome } from "../../../ports/control-plane-api.ts";
 import { msToDuration } from "../../wire/duration.ts";
 import { defaultsToWire, instanceToWire } from "../../wire/instance.ts";
 import { metadataToWire } from "../../wire/parts.ts";
-import { allPages, caller, PAGE_SIZE } from "./api-call.ts";
+import { allPages, type Call, caller, PAGE_SIZE, unaryApi } from "./api-call.ts";
 import { clusterSummary } from "./api-cluster.ts";
 import { explanationFromWire } from "./api-explanation.ts";
 import {
@@ -31,8 +33,8 @@ const DRAIN_GRACE_MS = 5_000;
 const CHANNEL: ClientOptions = {
   // A command tries once and reports a failure at once; the person who typed it decides on a retry.
   "grpc.enable_retries": 0,
-  // A page of 1,000 instances with 4 KiB of metadata each is larger than grpc-js's 4 MiB.
-  "grpc.max_receive_message_length": 16 * 1024 * 1024,
+  // A page of instances, or the former specs of a batch of resources, can be larger than grpc-js's 4 MiB.
+  "grpc.max_receive_message_length": 64 * 1024 * 1024,
 };
 
 /** The control plane's API over gRPC. Connects with the first call. @param address `host:port`. */
@@ -42,7 +44,6 @@ export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS
   const sharing = { ...CHANNEL, channelOverride: registry.getChannel() };
   const admin = new AdminServiceClient(address, credentials, sharing);
   const discovery = new DiscoveryServiceClient(address, credentials, sharing);
-  const policies = new PolicyServiceClient(address, credentials, sharing);
   const call = caller(address, access);
 
   return {
@@ -108,9 +109,30 @@ export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS
     async listMembers() {
       return clusterSummary(await call(admin.listMembers.bind(admin), {}));
     },
-    policies: policyApi(policies, call),
+    ...generatedApis(address, credentials, sharing, call),
     traffic: trafficApi(admin, call),
     close: () => registry.close(),
+  };
+}
+
+function generatedApis(
+  address: string,
+  credentials: ChannelCredentials,
+  options: ClientOptions,
+  call: Call,
+): Pick<ControlPlaneApi, "resources" | "backups" | "policies"> {
+  return {
+    resources: unaryApi(
+      ResourceServiceService,
+      new ResourceServiceClient(address, credentials, options),
+      call,
+    ),
+    backups: unaryApi(
+      BackupServiceService,
+      new BackupServiceClient(address, credentials, options),
+      call,
+    ),
+    policies: policyApi(new PolicyServiceClient(address, credentials, options), call),
   };
 }
 

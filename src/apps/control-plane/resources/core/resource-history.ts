@@ -1,7 +1,7 @@
 import { hash64 } from "../../../../core/model/hash.ts";
+import { utf8Length } from "../../../../core/model/text.ts";
 import { MAX_TOTAL_BYTES, type ResourceKey } from "../../../../core/resources/resource.ts";
 import { MAX_REVISIONS, type Revision } from "./revision.ts";
-import { byteLength } from "./spec-text.ts";
 import { TermGate } from "./term-gate.ts";
 
 /** Of the revisions that were replaced; beyond it the oldest are forgotten. */
@@ -28,6 +28,11 @@ export class ResourceHistory {
 
   get lastRevision(): number {
     return this.#lastRevision;
+  }
+
+  /** All kept revisions. */
+  get size(): number {
+    return this.#histories.size + this.#replaced.size;
   }
 
   /** The highest leader term seen so far; 0 for none. */
@@ -119,7 +124,7 @@ export class ResourceHistory {
   #count(revision: Revision | undefined, sign: 1 | -1): void {
     if (revision?.spec === undefined) return;
     this.usage.count += sign;
-    this.usage.bytes += sign * byteLength(revision.spec);
+    this.usage.bytes += sign * utf8Length(revision.spec);
   }
 
   /** Clears nothing for a former leader: its revision counts as an ordinary deletion. */

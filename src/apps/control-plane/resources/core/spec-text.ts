@@ -9,19 +9,6 @@ export function canonicalJson(spec: unknown): string {
   });
 }
 
-/** The length of the text in UTF-8. */
-export function byteLength(text: string | undefined = ""): number {
-  let bytes = text.length;
-  for (const [run] of text.matchAll(/[\u0080-\uffff]+/g)) {
-    for (let i = 0; i < run.length; i++) {
-      const unit = run.charCodeAt(i);
-      // Each half of a surrogate pair stands for two bytes.
-      bytes += unit < 0x800 || (unit >= 0xd800 && unit <= 0xdfff) ? 1 : 2;
-    }
-  }
-  return bytes;
-}
-
 /** How deeply the arrays and objects of a JSON text nest. */
 export function depthOf(json: string): number {
   let depth = 0;

@@ -1,8 +1,13 @@
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { readChecksummed, setAside, writeChecksummed } from "../../../../io/file/checksummed.ts";
-import { POLICY_FILE } from "../../../../io/file/formats.ts";
+import {
+  checksummedBytes,
+  readChecksummed,
+  setAside,
+  writeChecksummed,
+} from "../../../../io/file/checksummed.ts";
+import { type FileFormat, POLICY_FILE } from "../../../../io/file/formats.ts";
 import { storageFailed } from "../../../../io/file/storage-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
@@ -80,9 +85,17 @@ async function save(path: string, content: SavedResources): Promise<void> {
   } catch (error) {
     throw storageFailed("create", dirname(path), error);
   }
-  // Version 1 keeps the way back to release 0.1 open.
-  const version = content.revisions.every(isPlainPolicy) ? 1 : POLICY_FILE.version;
-  await writeChecksummed(path, { ...POLICY_FILE, version }, fileChunks(content));
+  await writeChecksummed(path, formatFor(content), fileChunks(content));
+}
+
+/** What either file would hold. */
+export function fileBytes(content: SavedResources): Promise<Buffer> {
+  return checksummedBytes(formatFor(content), fileChunks(content));
+}
+
+/** Version 1 keeps the way back to release 0.1 open. */
+function formatFor({ revisions }: SavedResources): FileFormat {
+  return revisions.every(isPlainPolicy) ? { ...POLICY_FILE, version: 1 } : POLICY_FILE;
 }
 
 function load(path: string, problem: (reason: string) => void): SavedResources | undefined {

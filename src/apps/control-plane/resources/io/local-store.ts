@@ -43,6 +43,10 @@ export class LocalStore implements ResourceStore {
     this.#persist = persist;
   }
 
+  content(): SavedResources {
+    return { identity: this.#identity, revisions: this.history.revisions() };
+  }
+
   watch(listener: (key: ResourceKey) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -5,7 +5,7 @@ import type { Log } from "../../../../ports/log.ts";
 import { whyForked } from "../core/forks.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import type { Revision } from "../core/revision.ts";
-import type { LastGoodCopy } from "../ports/resource-store.ts";
+import type { LastGoodCopy, SavedResources } from "../ports/resource-store.ts";
 import type { BucketState, NatsBucket } from "./nats-bucket.ts";
 
 /** Reading the whole stream fails when no entry arrives for this long. */
@@ -40,6 +40,8 @@ export class NatsFollower {
   readonly #options: FollowerOptions;
   /** The latest revision that the watch reported. */
   #seenRevision = 0;
+  /** Messages that the stream is expected to hold beyond the revisions of `history`; fewer mean that some were removed. */
+  #surplus = 0;
   #stopWatch: () => void = () => undefined;
   #reading: Promise<void> | undefined;
   /** Counts connections, so that a late answer over a former one starts no watch. */
@@ -57,10 +59,10 @@ export class NatsFollower {
     if (!this.isSuspect && this.#reading === undefined) {
       // As of the question, because this replica can learn of newer revisions before the answer arrives.
       const { found: former, history } = this;
-      const { lastRevision } = history;
+      const { lastRevision, size } = history;
       const found = await bucket.state();
       const isSame =
-        found.identity === former?.identity && found.messageCount >= former.messageCount;
+        found.identity === former?.identity && found.messageCount >= size + this.#surplus;
       const isExpected =
         this.alarm === ""
           ? found.lastRevision >= lastRevision
@@ -81,6 +83,10 @@ export class NatsFollower {
     const fields = { lastRevision: dueRevision, seen: this.#seenRevision };
     this.#options.log.warn(fields, "the watch of policies was interrupted and starts again");
     this.isSuspect = true;
+  }
+
+  content(): SavedResources {
+    return { identity: this.identity, revisions: this.history.revisions() };
   }
 
   learn(revision: Revision): void {
@@ -110,9 +116,11 @@ export class NatsFollower {
     this.isSuspect = false;
     this.#raise(whyForked(known, { ...found, history: read }));
     this.untrusted = this.alarm === "" ? undefined : read;
+    this.#surplus = found.messageCount - history.size;
     if (this.alarm !== "") return this.#stopWatch();
     // Older history, and what this replica wrote during the read.
     for (const own of found.identity === identity ? history.revisions() : []) read.record(own);
+    this.#surplus = Math.min(0, found.messageCount - read.size);
     this.history = read;
     this.identity = found.identity;
     const keys = new Set([...history.list(), ...read.list()].map(({ key }) => key));
@@ -168,7 +176,7 @@ export class NatsFollower {
     const { lastGood, log } = this.#options;
     if (this.history.lastRevision === 0) return;
     this.saving = lastGood
-      .save(() => ({ identity: this.identity, revisions: this.history.revisions() }))
+      .save(() => this.content())
       .catch((err: unknown) => log.error({ err }, "cannot write the last good copy of policies"));
   }
 }

@@ -16,7 +16,12 @@ import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
 import { repairs } from "../core/forks.ts";
 import type { ResourceHistory } from "../core/resource-history.ts";
 import { etagMismatch, isExpected, type NewRevision, type Revision } from "../core/revision.ts";
-import type { ResourceChange, ResourceStore, SharedStore } from "../ports/resource-store.ts";
+import type {
+  ResourceChange,
+  ResourceStore,
+  SavedResources,
+  SharedStore,
+} from "../ports/resource-store.ts";
 import { NatsBucket } from "./nats-bucket.ts";
 import { type FollowerOptions, NatsFollower } from "./nats-follower.ts";
 
@@ -92,6 +97,10 @@ export class NatsStore implements ResourceStore, SharedStore {
     }
     const problem = this.#bucket?.unreadable ?? "";
     return { ...base, isWritable: true, problem, ...(problem !== "" && { problemKind: "other" }) };
+  }
+
+  content(): SavedResources {
+    return this.#copy.content();
   }
 
   watch(listener: (key: ResourceKey) => void): () => void {

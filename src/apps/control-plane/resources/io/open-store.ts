@@ -5,7 +5,7 @@ import type { SharedBucket } from "../../../../io/cluster-bus.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { LastGoodCopy, ResourceStore } from "../ports/resource-store.ts";
-import { lastGoodFile, openFileStore } from "./file-store.ts";
+import { fileBytes, lastGoodFile, openFileStore } from "./file-store.ts";
 import { memoryStore } from "./local-store.ts";
 import { NatsStore } from "./nats-store.ts";
 
@@ -21,6 +21,8 @@ export interface StoreOptions {
   readonly cluster?: Omit<SharedBucket, "clock">;
   readonly clock: Clock;
   readonly log: Log;
+  /** Gets the reason why the last good copy was set aside. Default: the log. */
+  readonly onDamage?: (reason: string) => void;
 }
 
 /**
@@ -30,12 +32,18 @@ export interface StoreOptions {
  * @throws MeshError INVALID_ARGUMENT when there are policies from two sources, because only the operator
  * knows which ones are meant.
  */
-export function openResourceStore({ stateDir, cluster, clock, log }: StoreOptions): ResourceStore {
+export function openResourceStore({
+  stateDir,
+  cluster,
+  clock,
+  log,
+  onDamage = (reason) => log.warn({}, reason),
+}: StoreOptions): ResourceStore {
   const own = stateDir === undefined ? undefined : join(stateDir, OWN_FILE);
   const copy = stateDir === undefined ? undefined : join(stateDir, COPY_FILE);
   if (cluster !== undefined) {
     if (own !== undefined && existsSync(own)) throw alsoOwn(own);
-    const lastGood = copy === undefined ? NO_COPY : copyAt(copy, log);
+    const lastGood = copy === undefined ? NO_COPY : lastGoodFile(copy, onDamage);
     return new NatsStore({ ...cluster, lastGood, clock, log });
   }
   if (copy !== undefined && existsSync(copy)) throw alsoCluster(copy);
@@ -44,8 +52,9 @@ export function openResourceStore({ stateDir, cluster, clock, log }: StoreOption
 
 const NO_COPY: LastGoodCopy = { load: () => undefined, save: async () => undefined };
 
-function copyAt(path: string, log: Log): LastGoodCopy {
-  return lastGoodFile(path, (reason) => log.warn({}, reason));
+/** The store's file in a backup, made from memory: a replica of a cluster needs no state directory. */
+export async function resourceFileOf(store: ResourceStore): Promise<[name: string, Uint8Array]> {
+  return [store.shared ? COPY_FILE : OWN_FILE, await fileBytes(store.content())];
 }
 
 function alsoOwn(path: string): MeshError {

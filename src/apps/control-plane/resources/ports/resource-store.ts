@@ -18,6 +18,8 @@ export interface ResourceStore {
   readonly state: PolicyStoreState;
   /** Not to be kept: a shared store replaces it after it was read again. */
   readonly history: Omit<ResourceHistory, "record" | "forget">;
+  /** All of it, as a file holds it. */
+  content(): SavedResources;
   /** A retry with the same `changeId` is not applied twice. @throws MeshError ETAG_MISMATCH, STORAGE_FAILED */
   write(change: ResourceChange): Promise<Revision>;
   /** Calls `listener` after each change, also of other replicas. @returns a function that unsubscribes. */

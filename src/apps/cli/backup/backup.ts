@@ -1,0 +1,139 @@
+import type { Command } from "commander";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { type ConnectionOptions, serversOf, withApi, withConnection } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { EXIT, UsageError } from "../exit-code.ts";
+import { counted, printJson } from "../output.ts";
+import { printable } from "../table.ts";
+import type { Verdict } from "../verdict.ts";
+
+/** A replica writes a snapshot first, and a repair may write every resource. */
+const LONG_CALL_MS = 600_000;
+
+interface RestoreOptions extends ConnectionOptions {
+  readonly stateDir?: string;
+  readonly replicaId?: string;
+  readonly toNats?: boolean;
+}
+
+/** What became of each replica. */
+interface Outcome {
+  readonly saved: Map<string, string[]>;
+  /** Why a replica is not in the backup, by its id or address. */
+  readonly missing: Map<string, string>;
+}
+
+/** `weir backup FOLDER`: the state files of every replica, each in a folder of its own. */
+export function defineBackup(command: Command, context: CliContext, verdict: Verdict): void {
+  withConnection(command)
+    .argument("<folder>", "a new or empty folder")
+    .action(async (folder: string, options: ConnectionOptions) => {
+      (await context.backupFolder(folder)).checkEmpty();
+      const { saved, missing } = await backUpAll(context, options, folder);
+      if (missing.size > 0) verdict.exitCode = EXIT.failed;
+      for (const [replica, why] of missing)
+        context.terminal.say(printable(`the backup lacks ${replica}: ${why}`));
+      const replicas = Array.from(saved, ([replicaId, files]) => ({ replicaId, files }));
+      if (options.output === "json")
+        return printJson(context, { replicas, missing: [...missing.keys()] });
+      for (const { replicaId, files } of replicas)
+        context.terminal.out(`${printable(`saved ${replicaId}: ${files.join(", ")}`)}\n`);
+    });
+}
+
+/** `weir restore FOLDER --state-dir DIR`, and `weir restore --to-nats`. */
+export function defineRestore(command: Command, context: CliContext): void {
+  withConnection(command)
+    .argument("[folder]", "of `weir backup`")
+    .option(
+      "--state-dir <folder>",
+      "new or empty state directory to fill, before its server starts",
+    )
+    .option("--replica-id <id>", "the replica to restore, if the backup has several")
+    .option("--to-nats", "write the resources of the running replica at --server into JetStream")
+    .action(async (folder: string | undefined, options: RestoreOptions) => {
+      const { stateDir, replicaId, toNats } = options;
+      if (toNats && (folder ?? stateDir ?? replicaId) === undefined)
+        return restoreToNats(context, options);
+      if (toNats || folder === undefined || stateDir === undefined) {
+        throw new UsageError("give either FOLDER and --state-dir, or --to-nats");
+      }
+      const restored = await (await context.backupFolder(folder)).restore(replicaId, stateDir);
+      if (options.output === "json") printJson(context, restored);
+      else
+        context.terminal.out(
+          `${printable(`restored ${restored.replicaId} into ${stateDir}: ${restored.files.join(", ")}`)}\n`,
+        );
+      if (!restored.files.includes("policies-last-good")) return;
+      context.terminal.say(
+        "if JetStream was lost too, start the replicas, then run: weir restore --to-nats --server ADDRESS",
+      );
+    });
+}
+
+async function restoreToNats(context: CliContext, options: RestoreOptions): Promise<void> {
+  if (serversOf(context, options).length > 1) {
+    throw new UsageError("--to-nats takes the resources of one replica; name it with --server");
+  }
+  const repaired = await withApi(context, options, (api) =>
+    api.backups.repairStore({}, LONG_CALL_MS),
+  );
+  if (options.output === "json") return printJson(context, repaired);
+  const { writtenCount, resourceCount } = repaired;
+  context.terminal.out(
+    `wrote ${counted(writtenCount, "revision")}; NATS holds ${counted(resourceCount, "resource")}\n`,
+  );
+}
+
+/** The named addresses come first, because those that replicas advertise may not be reachable from here. */
+async function backUpAll(
+  context: CliContext,
+  options: ConnectionOptions,
+  folder: string,
+): Promise<Outcome> {
+  const outcome: Outcome = { saved: new Map(), missing: new Map() };
+  const target = await context.backupFolder(folder);
+  const tryAt = (address: string): Promise<string> =>
+    withApi(context, { ...options, server: [address] }, async (api) => {
+      const { replicaId, files } = await download(api);
+      if (!outcome.saved.has(replicaId)) await target.save(replicaId, files);
+      outcome.saved.set(replicaId, [...files.keys()]);
+      return `another replica answers at ${address}`;
+    }).catch((error: unknown) => {
+      if (error instanceof MeshError) return error.message;
+      throw error;
+    });
+  const { members } = await withApi(context, options, (api) => api.listMembers());
+  const reasons = new Map<string, string>();
+  for (const address of serversOf(context, options)) reasons.set(address, await tryAt(address));
+  for (const { id, address, state } of members) {
+    if (outcome.saved.has(id) || state === "left") continue;
+    const why =
+      address === ""
+        ? "it advertises no address; name it with --server"
+        : (reasons.get(address) ?? (await tryAt(address)));
+    if (!outcome.saved.has(id)) outcome.missing.set(id, why);
+  }
+  if (outcome.saved.size === 0)
+    for (const [address, why] of reasons) outcome.missing.set(address, why);
+  return outcome;
+}
+
+async function download({
+  backups,
+}: ControlPlaneApi): Promise<{ replicaId: string; files: Map<string, Uint8Array> }> {
+  const { backupId, replicaId, files: listed } = await backups.createBackup({}, LONG_CALL_MS);
+  const files = new Map<string, Uint8Array>();
+  for (const { name, size } of listed) {
+    const content = new Uint8Array(size);
+    for (let offset = 0; offset < size; ) {
+      const { data } = await backups.readBackup({ backupId, name, offset }, LONG_CALL_MS);
+      if (data.length === 0) throw new MeshError("PROTOCOL_VIOLATION", `${name} ended early`);
+      content.set(data, offset);
+      offset += data.length;
+    }
+    files.set(name, content);
+  }
+  return { replicaId, files };
+}

@@ -1,0 +1,103 @@
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { replaceFile } from "../../../../io/file/atomic-file.ts";
+import { readChecksummed } from "../../../../io/file/checksummed.ts";
+import { lockFolder } from "../../../../io/file/folder-lock.ts";
+import { formatOfServerFile } from "../../../../io/file/formats.ts";
+import { errorCode, storageFailed } from "../../../../io/file/storage-error.ts";
+import type { BackupFolder } from "../ports/backup-folder.ts";
+
+export function backupFolder(folder: string): BackupFolder {
+  return {
+    checkEmpty() {
+      if (namesIn(folder).length > 0) throw refusal(`${folder} is not empty; name a new folder`);
+    },
+    async save(replicaId, files) {
+      const own = join(folder, folderName(replicaId));
+      const unknown = [...files.keys()].find((name) => formatOfServerFile(name) === undefined);
+      if (unknown !== undefined)
+        throw refusal(`the server has the file ${unknown}; use \`weir\` of its release`);
+      await write(own, files);
+      verified(own);
+    },
+    async restore(wanted, stateDir) {
+      const replicaId = chosen(folder, wanted);
+      const files = verified(join(folder, folderName(replicaId)));
+      create(stateDir);
+      const unlock = lockFolder(stateDir);
+      try {
+        const present = namesIn(stateDir).filter((name) => formatOfServerFile(name) !== undefined);
+        if (present.length > 0)
+          throw refusal(
+            `${stateDir} holds state already (${present.join(", ")}); move it away, or name another folder`,
+          );
+        await write(stateDir, files);
+      } finally {
+        unlock();
+      }
+      return { replicaId, files: [...files.keys()] };
+    },
+  };
+}
+
+/** A server chooses its id, so it must not lead out of the folder. */
+function folderName(replicaId: string): string {
+  return encodeURIComponent(replicaId).replace(/^\./, "%2E");
+}
+
+function chosen(folder: string, wanted: string | undefined): string {
+  const ids = namesIn(folder)
+    .filter((name) => !name.startsWith("."))
+    .map(decodeURIComponent);
+  const id = wanted ?? (ids.length === 1 ? ids[0] : undefined);
+  if (id !== undefined && ids.includes(id)) return id;
+  if (ids.length === 0) throw refusal(`${folder} holds no backup`);
+  throw refusal(
+    `${folder} holds the replicas ${ids.join(", ")}; name one of them with --replica-id`,
+  );
+}
+
+function verified(folder: string): Map<string, Uint8Array> {
+  const files = new Map<string, Uint8Array>();
+  for (const name of namesIn(folder).filter((one) => !one.startsWith("."))) {
+    const path = join(folder, name);
+    const format = formatOfServerFile(name);
+    if (format === undefined) throw refusal(`${path} is no file of \`weir backup\``);
+    const file = readChecksummed(path, format);
+    if (file.kind !== "ok")
+      throw refusal(
+        `${path} is damaged: ${file.kind === "corrupt" ? file.reason : "it is missing"}`,
+      );
+    files.set(name, readFileSync(path));
+  }
+  if (files.size === 0) throw refusal(`${folder} holds no backup`);
+  return files;
+}
+
+async function write(folder: string, files: ReadonlyMap<string, Uint8Array>): Promise<void> {
+  create(folder);
+  for (const [name, bytes] of files)
+    await replaceFile(join(folder, name), (file) => file.writeFile(bytes));
+}
+
+function create(folder: string): void {
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+  } catch (error) {
+    throw storageFailed("create", folder, error);
+  }
+}
+
+function namesIn(folder: string): string[] {
+  try {
+    return readdirSync(folder).sort();
+  } catch (error) {
+    if (errorCode(error) === "ENOENT") return [];
+    throw storageFailed("list", folder, error);
+  }
+}
+
+function refusal(message: string): MeshError {
+  return new MeshError("INVALID_ARGUMENT", message);
+}

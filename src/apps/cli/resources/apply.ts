@@ -1,0 +1,216 @@
+import type { Command } from "commander";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ResourceChange } from "../../../gen/weir/v1/resource.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { EXIT, UsageError } from "../exit-code.ts";
+import { printJson } from "../output.ts";
+import { parseRevision } from "../policy/policy.ts";
+import { printable, styled } from "../table.ts";
+import type { Verdict } from "../verdict.ts";
+import {
+  type ChangeOptions,
+  labelOf,
+  nameOf,
+  outcomeOf,
+  report,
+  wantedIn,
+  withChange,
+} from "./changes.ts";
+import type { Wanted } from "./documents.ts";
+import { specDifferences } from "./spec-differences.ts";
+
+/** The API's limit for one request, and a size that stays below its 4 MiB in any encoding. */
+const BATCH = { count: 1_000, characters: 1024 * 1024 };
+
+/** A batch is a thousand writes. */
+const BATCH_TIMEOUT_MS = 60_000;
+
+const FILE_FLAG = "-f, --file <path>";
+const FILE_HELP = "a YAML or JSON file, a folder of them, or - for standard input; repeatable";
+const ETAG_HELP = "only if the resource has not changed since";
+const collect = (path: string, former: readonly string[] = []): string[] => [...former, path];
+
+interface FileOptions {
+  readonly file: readonly string[];
+}
+
+/** `weir apply -f PATH`. */
+export function defineApply(command: Command, context: CliContext, verdict: Verdict): void {
+  withChange(command)
+    .requiredOption(FILE_FLAG, FILE_HELP, collect)
+    .action((options: ChangeOptions & FileOptions) =>
+      withApi(context, options, async (api) => {
+        const batches = batchesOf(await wantedIn(context, api, options, options.file));
+        const isDry = options.dryRun ?? false;
+        if (batches.length > 1 && !isDry) await applyAll(context, api, batches, true);
+        await report(
+          { context, verdict },
+          api,
+          options,
+          await applyAll(context, api, batches, isDry),
+        );
+      }),
+    );
+}
+
+/** `weir diff -f PATH`: exits with 1 when `weir apply` would change something, as diff(1) does. */
+export function defineDiff(command: Command, context: CliContext, verdict: Verdict): void {
+  withConnection(command)
+    .requiredOption(FILE_FLAG, FILE_HELP, collect)
+    .action(async (options: ConnectionOptions & FileOptions) => {
+      const all = await withApi(context, options, async (api) =>
+        applyAll(
+          context,
+          api,
+          batchesOf(await wantedIn(context, api, options, options.file)),
+          true,
+        ),
+      );
+      const changes = all.filter((change) => outcomeOf(change) !== "unchanged");
+      if (changes.length > 0) verdict.exitCode = EXIT.failed;
+      if (options.output === "table")
+        for (const change of changes) printDifferences(context, change);
+      else {
+        const resources = changes.map((change) => ({
+          ...change.resource?.name,
+          outcome: outcomeOf(change),
+          differences: specDifferences(change.formerSpec, change.resource?.spec ?? ""),
+        }));
+        printJson(context, { resources });
+      }
+    });
+}
+
+/** `weir delete KIND NAME`, or `weir delete -f PATH`. */
+export function defineDelete(command: Command, context: CliContext, verdict: Verdict): void {
+  type Options = ChangeOptions & Partial<FileOptions> & { readonly etag?: string };
+  withChange(command)
+    .argument("[kind]", "for example Policy")
+    .argument("[service]", "its name, or NAMESPACE/NAME")
+    .option(FILE_FLAG, "delete the resources of these files, where they exist; repeatable", collect)
+    .option("--etag <etag>", ETAG_HELP)
+    .action((kind: string | undefined, service: string | undefined, options: Options) => {
+      const { file, etag, dryRun: validateOnly = false } = options;
+      if (file === undefined ? service === undefined : (kind ?? etag) !== undefined) {
+        throw new UsageError("name either KIND and SERVICE, or files with -f");
+      }
+      return withApi(context, options, async (api) => {
+        const wanted = file
+          ? await wantedIn(context, api, options, file)
+          : [{ name: nameOf(context, options, kind ?? "", service ?? ""), etag: etag ?? "" }];
+        const changes: ResourceChange[] = [];
+        for (const { name, etag } of wanted) {
+          const deleted = api.resources.deleteResource({
+            name,
+            etag,
+            validateOnly,
+            requestId: context.newId(),
+          });
+          const response = await deleted.catch((error: unknown) =>
+            skipMissing(context, options, error),
+          );
+          if (response?.change) changes.push(response.change);
+        }
+        await report({ context, verdict }, api, options, changes);
+      });
+    });
+}
+
+/** `weir rollback KIND NAME REVISION`. */
+export function defineRollback(command: Command, context: CliContext, verdict: Verdict): void {
+  withChange(command)
+    .argument("<kind>", "for example Policy")
+    .argument("<service>", "its name, or NAMESPACE/NAME")
+    .argument("<revision>", "its number in `weir get --history`", parseRevision)
+    .option("--etag <etag>", ETAG_HELP)
+    .action(
+      (
+        kind: string,
+        service: string,
+        revision: number,
+        options: ChangeOptions & { etag?: string },
+      ) =>
+        withApi(context, options, async (api) => {
+          const { change } = await api.resources.rollbackResource({
+            name: nameOf(context, options, kind, service),
+            revision: BigInt(revision),
+            etag: options.etag ?? "",
+            validateOnly: options.dryRun ?? false,
+            requestId: context.newId(),
+          });
+          await report({ context, verdict }, api, options, change ? [change] : []);
+        }),
+    );
+}
+
+function skipMissing(
+  { terminal }: CliContext,
+  { file }: Partial<FileOptions>,
+  error: unknown,
+): undefined {
+  const isMissing = error instanceof MeshError && error.code === "RESOURCE_NOT_FOUND";
+  if (!isMissing || file === undefined) throw error;
+  terminal.say(printable(error.message));
+  return undefined;
+}
+
+function batchesOf(wanted: readonly Wanted[]): Wanted[][] {
+  const batches: Wanted[][] = [];
+  let characters = 0;
+  for (const one of wanted) {
+    const last = batches.at(-1);
+    characters += one.spec.length;
+    if (last && last.length < BATCH.count && characters <= BATCH.characters) last.push(one);
+    else {
+      batches.push([one]);
+      characters = one.spec.length;
+    }
+  }
+  return batches;
+}
+
+async function applyAll(
+  { newId, terminal }: CliContext,
+  api: ControlPlaneApi,
+  batches: readonly Wanted[][],
+  validateOnly: boolean,
+): Promise<ResourceChange[]> {
+  const changes: ResourceChange[] = [];
+  let warning = "";
+  try {
+    for (const batch of batches) {
+      const unset = { revision: 0n, changedAt: undefined, changedBy: "" };
+      const resources = batch.map(({ name, spec, etag }) => ({ name, spec, etag, ...unset }));
+      const request = {
+        resources,
+        sources: batch.map(({ source }) => source),
+        validateOnly,
+        requestId: newId(),
+      };
+      const response = await api.resources.applyResources(request, BATCH_TIMEOUT_MS);
+      changes.push(...response.changes);
+      ({ warning } = response);
+    }
+  } catch (error) {
+    if (changes.length > 0 && !validateOnly)
+      terminal.say(`the first ${changes.length} resources were applied`);
+    throw error;
+  }
+  if (warning !== "" && !validateOnly) terminal.say(`note: ${printable(warning)}`);
+  return changes;
+}
+
+function printDifferences({ terminal }: CliContext, change: ResourceChange): void {
+  const line = (colour: "red" | "green", text: string): void =>
+    terminal.out(`${terminal.hasColours ? styled(colour, printable(text)) : printable(text)}\n`);
+  terminal.out(`${labelOf(change.resource)}${change.formerSpec === "" ? " (new)" : ""}\n`);
+  for (const { field, from, to } of specDifferences(
+    change.formerSpec,
+    change.resource?.spec ?? "",
+  )) {
+    if (from !== undefined) line("red", `- ${field}: ${JSON.stringify(from)}`);
+    if (to !== undefined) line("green", `+ ${field}: ${JSON.stringify(to)}`);
+  }
+}

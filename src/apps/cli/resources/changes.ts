@@ -1,0 +1,147 @@
+import { type Command, Option } from "commander";
+import { DEFAULT_NAMESPACE, serviceKey } from "../../../core/model/names.ts";
+import type { ResourceName } from "../../../core/resources/resource.ts";
+import type { PendingAgent } from "../../../gen/weir/v1/registry.ts";
+import type { Resource, ResourceChange } from "../../../gen/weir/v1/resource.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { type ConnectionOptions, namespaceOf, serviceOf, withConnection } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { parseDeadline } from "../drain.ts";
+import { EXIT } from "../exit-code.ts";
+import { counted, printJson } from "../output.ts";
+import { type Column, printable, table } from "../table.ts";
+import type { Verdict } from "../verdict.ts";
+import { MAX_FILES_MIB, parseResources, type Wanted } from "./documents.ts";
+
+/** Resources that are waited for at once. */
+const WAITS_AT_ONCE = 16;
+
+/** Added to a wait's own deadline, so that its response still arrives. */
+const WAIT_GRACE_MS = 5_000;
+
+export interface ChangeOptions extends ConnectionOptions {
+  readonly dryRun?: boolean;
+  readonly wait?: boolean;
+  readonly deadline: number;
+}
+
+/** An agent or replica that lacks a change. */
+interface Pending extends Pick<PendingAgent, "agentId" | "detail"> {
+  readonly resource: string;
+}
+
+const PENDING_COLUMNS: readonly Column<Pending>[] = [
+  { title: "RESOURCE", text: ({ resource }) => resource },
+  { title: "AGENT", text: ({ agentId }) => agentId },
+  { title: "DETAIL", text: ({ detail }) => detail },
+];
+
+/** Adds the options of every verb that changes resources. */
+export function withChange(command: Command): Command {
+  const deadline = new Option(
+    "--deadline <duration>",
+    "how long --wait waits, at most 10m; implies it",
+  );
+  return withConnection(command)
+    .option("--dry-run", "let the server validate it, but change nothing")
+    .addOption(new Option("--wait", "return when every agent has the change").conflicts("dryRun"))
+    .addOption(
+      deadline
+        .argParser(parseDeadline)
+        .default(30_000, "30s")
+        .implies({ wait: true })
+        .conflicts("dryRun"),
+    );
+}
+
+export function nameOf(
+  context: CliContext,
+  options: ConnectionOptions,
+  kind: string,
+  text: string,
+): ResourceName {
+  const { namespace, service } = serviceOf(context, options, text);
+  return { kind, namespace, name: service };
+}
+
+/** The resources of the files and folders. */
+export async function wantedIn(
+  context: CliContext,
+  api: ControlPlaneApi,
+  options: ConnectionOptions,
+  paths: readonly string[],
+): Promise<Wanted[]> {
+  const files = await Promise.all(paths.map((path) => context.readDocuments(path, MAX_FILES_MIB)));
+  const { kinds } = await api.resources.listResourceKinds({});
+  return parseResources(files.flat(), kinds, namespaceOf(context, options) ?? DEFAULT_NAMESPACE);
+}
+
+/** `Policy default/orders`. */
+export function labelOf(resource: Pick<Resource, "name"> | undefined): string {
+  const { kind = "", namespace = "", name = "" } = resource?.name ?? {};
+  return printable(`${kind} ${serviceKey(namespace, name)}`);
+}
+
+export function outcomeOf({ resource, formerSpec }: ResourceChange): string {
+  if (resource?.spec === formerSpec) return "unchanged";
+  if (formerSpec === "") return "created";
+  return resource?.spec === "" ? "deleted" : "changed";
+}
+
+/** Prints what changed, and waits for agents when asked to. */
+export async function report(
+  { context, verdict }: { readonly context: CliContext; readonly verdict: Verdict },
+  api: ControlPlaneApi,
+  options: ChangeOptions,
+  changes: readonly ResourceChange[],
+): Promise<void> {
+  const { terminal } = context;
+  const isJson = options.output === "json";
+  for (const change of isJson ? [] : changes) {
+    const suffix = options.dryRun ? "dry run" : `revision ${change.resource?.revision}`;
+    terminal.out(`${labelOf(change.resource)} ${outcomeOf(change)} (${suffix})\n`);
+  }
+  const waited = options.wait ? await waitFor(context, api, changes, options.deadline) : undefined;
+  if (waited?.pending.length) verdict.exitCode = EXIT.timeout;
+  if (isJson) {
+    const resources = changes.map((change) => {
+      const { name, revision = 0n, etag } = change.resource ?? {};
+      return { ...name, outcome: outcomeOf(change), revision: Number(revision), etag };
+    });
+    printJson(context, { dryRun: options.dryRun ?? false, resources, ...waited });
+  } else if (waited?.pending.length) {
+    terminal.out(table(PENDING_COLUMNS, waited.pending, terminal.hasColours));
+    terminal.say("the change is stored, but these did not have it at the deadline");
+  } else if (waited) terminal.out(`every agent has it (${counted(waited.agentCount, "agent")})\n`);
+}
+
+/** @returns `agentCount`: of the resource that the most agents use */
+async function waitFor(
+  { clock }: CliContext,
+  { resources }: ControlPlaneApi,
+  changes: readonly ResourceChange[],
+  deadlineMs: number,
+): Promise<{ pending: Pending[]; agentCount: number }> {
+  const endMs = clock.nowMs() + deadlineMs;
+  const queue = changes.flatMap(({ resource }) => resource ?? []).values();
+  const result = { pending: [] as Pending[], agentCount: 0 };
+  const work = async (): Promise<void> => {
+    for (const resource of queue) {
+      const leftMs = Math.max(0, Math.round(endMs - clock.nowMs()));
+      const deadline = {
+        seconds: BigInt(Math.floor(leftMs / 1_000)),
+        nanos: (leftMs % 1_000) * 1e6,
+      };
+      const request = { name: resource.name, revision: resource.revision, deadline };
+      const { pending, agentCount } = await resources.waitForResource(
+        request,
+        leftMs + WAIT_GRACE_MS,
+      );
+      result.agentCount = Math.max(result.agentCount, agentCount);
+      for (const { agentId, detail } of pending)
+        result.pending.push({ resource: labelOf(resource), agentId, detail });
+    }
+  };
+  await Promise.all(Array.from({ length: WAITS_AT_ONCE }, work));
+  return result;
+}

@@ -1,0 +1,110 @@
+import { stringify } from "yaml";
+import { z } from "zod";
+import { type DocumentKind, parseDocuments } from "../../../config/yaml-documents.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { utf8Length } from "../../../core/model/text.ts";
+import {
+  keyOfName,
+  MAX_RESOURCES,
+  MAX_TOTAL_BYTES,
+  type ResourceName,
+} from "../../../core/resources/resource.ts";
+import type { Resource, ResourceKind } from "../../../gen/weir/v1/resource.ts";
+
+/** Of all files of one command. YAML takes more room than the JSON that is stored. */
+export const MAX_FILES_MIB = (2 * MAX_TOTAL_BYTES) / 2 ** 20;
+
+/** A resource as users write it, or as `weir get` prints it; fields set by the server are ignored. */
+const document = z.strictObject({
+  kind: z.string({ error: 'is missing; write "kind: Policy", for example' }),
+  name: z.string({ error: "is missing; write the name of the service" }),
+  namespace: z.string().optional(),
+  spec: z.record(z.string(), z.unknown(), { error: "must be a map of the kind's fields" }),
+  etag: z.string().default(""),
+  apiVersion: z.literal("weir/v1").optional(),
+  $schema: z.string().optional(),
+  revision: z.unknown().optional(),
+  changedAt: z.unknown().optional(),
+  changedBy: z.unknown().optional(),
+});
+
+export interface SourceFile {
+  readonly path: string;
+  readonly text: string;
+}
+
+/** A resource of a file. The server validates its spec. */
+export interface Wanted {
+  readonly name: ResourceName;
+  readonly spec: string;
+  readonly etag: string;
+  /** File and position, for messages. */
+  readonly source: string;
+}
+
+/**
+ * @param kinds their schemas decide whether `1.10` is a number or text.
+ * @param namespace the default for resources without one.
+ * @throws MeshError INVALID_ARGUMENT, LIMIT_REACHED
+ */
+export function parseResources(
+  files: readonly SourceFile[],
+  kinds: readonly ResourceKind[],
+  namespace: string,
+): Wanted[] {
+  const typed = kinds.map(({ name, jsonSchema }) =>
+    document.extend({ kind: z.literal(name), spec: z.fromJSONSchema(JSON.parse(jsonSchema)) }),
+  );
+  const format: DocumentKind<z.infer<typeof document>> = {
+    name: "a resource",
+    schema: document,
+    types: z.union([...typed, document]),
+    fields: ["kind", "name", "namespace", "spec", "etag"],
+    example: '"kind: Policy", "name: orders" and "spec: { balancing: peak_ewma }"',
+    maxMib: MAX_FILES_MIB,
+  };
+  const sources = new Map<string, string>();
+  const wanted = files.flatMap(({ path, text }) =>
+    parseDocuments(path, text, format, ({ kind, spec, etag, ...names }, source) => {
+      const name = { kind, namespace: names.namespace ?? namespace, name: names.name };
+      const key = keyOfName({ ...name, kind: kind.toLowerCase() });
+      const other = sources.get(key);
+      sources.set(key, source);
+      const violations = other ? [{ field: "name", description: `is also given in ${other}` }] : [];
+      return { result: { name, spec: JSON.stringify(spec), etag, source }, violations };
+    }),
+  );
+  const bytes = wanted.reduce((sum, { spec }) => sum + utf8Length(spec), 0);
+  if (wanted.length <= MAX_RESOURCES && bytes <= MAX_TOTAL_BYTES) return wanted;
+  const limits = `${MAX_RESOURCES} resources and ${MAX_TOTAL_BYTES / 2 ** 20} MiB`;
+  const message = `the files hold ${wanted.length} resources of ${bytes} bytes; the limits are ${limits}`;
+  throw new MeshError("LIMIT_REACHED", message);
+}
+
+/** Documents that `weir apply` accepts. @param hasEtags makes it refuse a resource that has changed since */
+export function toYaml(resources: readonly Resource[], hasEtags: boolean): string {
+  const texts = resources.map(({ name, spec, etag }) =>
+    stringify({ ...name, ...(hasEtags && { etag }), spec: JSON.parse(spec || "null") as unknown }),
+  );
+  return texts.join("---\n");
+}
+
+/** What editors check a file with: a document of any kind, or a list of them. */
+export function fileSchema(kinds: readonly ResourceKind[]): object {
+  const { $schema, properties, ...envelope } = z.toJSONSchema(document, {
+    io: "input",
+    target: "draft-7",
+  });
+  const resource = {
+    ...envelope,
+    properties: { ...properties, kind: { enum: kinds.map(({ name }) => name) } },
+    allOf: kinds.map(({ name, jsonSchema }) => ({
+      if: { properties: { kind: { const: name } } },
+      // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema.
+      then: { properties: { spec: JSON.parse(jsonSchema) as unknown } },
+    })),
+  };
+  const one = { $ref: "#/definitions/resource" };
+  const either = [one, { type: "array", items: one }];
+  return { $schema, title: "Weir resources", anyOf: either, definitions: { resource } };
+}

@@ -1,0 +1,123 @@
+import type { Command } from "commander";
+import type { Resource, ResourceName } from "../../../gen/weir/v1/resource.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import {
+  type ConnectionOptions,
+  namespaceOf,
+  withApi,
+  withConnection,
+  withControlPlane,
+} from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { UsageError } from "../exit-code.ts";
+import { printJson } from "../output.ts";
+import { type Column, table } from "../table.ts";
+import { nameOf } from "./changes.ts";
+import { fileSchema, toYaml } from "./documents.ts";
+
+/** Of a spec in a table. */
+const MAX_SHOWN = 80;
+
+const HISTORY_COLUMNS: readonly Column<Resource>[] = [
+  { title: "REVISION", text: ({ revision }) => String(revision), isFigure: true },
+  { title: "CHANGED", text: ({ changedAt }) => changedAt?.toISOString() ?? "" },
+  { title: "BY", text: ({ changedBy }) => changedBy },
+  {
+    title: "SPEC",
+    text: ({ spec }) =>
+      spec.length > MAX_SHOWN ? `${spec.slice(0, MAX_SHOWN)}...` : spec || "(deleted)",
+  },
+];
+
+const COLUMNS: readonly Column<Resource>[] = [
+  { title: "KIND", text: ({ name }) => name?.kind ?? "" },
+  { title: "NAMESPACE", text: ({ name }) => name?.namespace ?? "" },
+  { title: "NAME", text: ({ name }) => name?.name ?? "" },
+  ...HISTORY_COLUMNS,
+];
+
+type GetOptions = ConnectionOptions & { readonly history?: boolean };
+
+/** `weir get [KIND [NAME]]`. */
+export function defineGet(command: Command, context: CliContext): void {
+  withConnection(command)
+    .argument("[kind]", "for example Policy; all kinds when left out")
+    .argument(
+      "[service]",
+      "its name, or NAMESPACE/NAME; prints a document that `weir apply` accepts",
+    )
+    .option("--history", "list the latest revisions of one resource, newest first")
+    .action((kind: string | undefined, service: string | undefined, options: GetOptions) => {
+      if (options.history && service === undefined)
+        throw new UsageError("--history needs KIND and SERVICE");
+      return withApi(context, options, async (api) => {
+        if (service !== undefined)
+          return printOne(context, api, options, nameOf(context, options, kind ?? "", service));
+        printList(
+          context,
+          options,
+          await list(api, kind ?? "", namespaceOf(context, options) ?? ""),
+        );
+      });
+    });
+  command.options.find(({ long }) => long === "--output")?.choices(["table", "json", "yaml"]);
+}
+
+/** `weir schema`: the JSON Schema of resource files, as the server's release reads them. */
+export function defineSchema(command: Command, context: CliContext): void {
+  withControlPlane(command).action(async (options: ConnectionOptions) => {
+    const { kinds } = await withApi(context, options, (api) => api.resources.listResourceKinds({}));
+    context.terminal.out(`${JSON.stringify(fileSchema(kinds), undefined, 2)}\n`);
+  });
+}
+
+async function list(
+  { resources }: ControlPlaneApi,
+  kind: string,
+  namespace: string,
+): Promise<Resource[]> {
+  const all: Resource[] = [];
+  let pageToken = "";
+  do {
+    const page = await resources.listResources({ kind, namespace, pageSize: 1_000, pageToken });
+    all.push(...page.resources);
+    pageToken = page.nextPageToken;
+  } while (pageToken !== "");
+  return all;
+}
+
+async function printOne(
+  context: CliContext,
+  { resources }: ControlPlaneApi,
+  options: GetOptions,
+  name: ResourceName,
+): Promise<void> {
+  if (options.history)
+    return printList(context, options, (await resources.listResourceRevisions({ name })).revisions);
+  const { resource } = await resources.getResource({ name });
+  if (resource && options.output === "json") printJson(context, asJson(resource));
+  else if (resource) context.terminal.out(toYaml([resource], true));
+}
+
+function printList(
+  context: CliContext,
+  { output, history }: GetOptions,
+  resources: readonly Resource[],
+): void {
+  const { terminal } = context;
+  if (output === "json")
+    printJson(context, { [history ? "revisions" : "resources"]: resources.map(asJson) });
+  else if (resources.length === 0) terminal.say("no resources; `weir apply -f FILE` creates them");
+  else if (output === "table")
+    terminal.out(table(history ? HISTORY_COLUMNS : COLUMNS, resources, terminal.hasColours));
+  else terminal.out(toYaml(resources, false));
+}
+
+function asJson({ name, spec, revision, ...rest }: Resource): object {
+  return {
+    ...name,
+    spec: JSON.parse(spec || "null") as unknown,
+    revision: Number(revision),
+    ...rest,
+  };
+}

@@ -1,0 +1,83 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { Principal } from "../../../ports/authorizer.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Guard } from "../access/guard.ts";
+import type { SnapshotKeeper } from "../registry/snapshot-keeper.ts";
+import type { Resources } from "../resources/resources.ts";
+import type { Backup, BackupService, StateCopy } from "./ports/backup-service.ts";
+
+/** Half of the message size that gRPC clients accept by default. */
+const CHUNK_BYTES = 2 * 1024 * 1024;
+
+const KEEP_MS = 60_000;
+
+export interface BackupsOptions {
+  readonly replicaId: string;
+  readonly clock: Clock;
+  readonly snapshots: Pick<SnapshotKeeper, "write" | "failure">;
+  readonly resources: Resources;
+  /** Reads the state files as they are now. Default: there are none. */
+  readonly copyState?: () => Promise<StateCopy>;
+}
+
+/** Holds one copy of the state files while a client reads it, because the files themselves change every second. */
+export class Backups implements BackupService {
+  readonly #guard: Guard;
+  readonly #options: BackupsOptions;
+  #latest: Backup | undefined;
+  #cancelExpiry: () => void = () => undefined;
+
+  constructor(guard: Guard, options: BackupsOptions) {
+    this.#guard = guard;
+    this.#options = options;
+  }
+
+  async create(caller: Principal): Promise<Backup> {
+    this.#guard.allowAll(caller, "admin");
+    const { replicaId, snapshots, copyState, resources } = this.#options;
+    const { state, history } = resources.store;
+    if (history.lastRevision === 0 && !state.isWritable) {
+      throw new MeshError("STORAGE_FAILED", `the backup could lack resources: ${state.problem}`);
+    }
+    // A new snapshot includes the journal.
+    await snapshots.write();
+    if (snapshots.failure !== "") throw new MeshError("STORAGE_FAILED", snapshots.failure);
+    const files = (await copyState?.()) ?? new Map();
+    this.#latest = { backupId: crypto.randomUUID(), replicaId, files };
+    this.#keep();
+    return this.#latest;
+  }
+
+  read(caller: Principal, backupId: string, name: string, offset: number): Uint8Array {
+    this.#guard.allowAll(caller, "admin");
+    const file = this.#latest?.backupId === backupId ? this.#latest.files.get(name) : undefined;
+    if (file === undefined) {
+      const message = "this backup has expired, or another one began meanwhile; start it again";
+      throw new MeshError("RESOURCE_NOT_FOUND", message);
+    }
+    this.#keep();
+    return file.subarray(offset, offset + CHUNK_BYTES);
+  }
+
+  async repairStore(caller: Principal): Promise<{ writtenCount: number; resourceCount: number }> {
+    this.#guard.allowAll(caller, "admin");
+    const { resources } = this.#options;
+    const { shared } = resources.store;
+    if (shared === undefined) {
+      throw new MeshError("INVALID_ARGUMENT", "this server runs alone, and keeps nothing in NATS");
+    }
+    resources.needAllReplicas();
+    const writtenCount = await shared.repair();
+    return { writtenCount, resourceCount: resources.store.history.usage.count };
+  }
+
+  stop(): void {
+    this.#cancelExpiry();
+    this.#latest = undefined;
+  }
+
+  #keep(): void {
+    this.#cancelExpiry();
+    this.#cancelExpiry = this.#options.clock.after(KEEP_MS, () => this.stop());
+  }
+}

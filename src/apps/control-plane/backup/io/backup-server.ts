@@ -1,0 +1,20 @@
+import { type BackupServiceServer, BackupServiceService } from "../../../../gen/weir/v1/backup.ts";
+import { unary } from "../../../../io/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../io/grpc/server/server.ts";
+import { asBuffer } from "../../../../io/wire/update.ts";
+import type { BackupService } from "../ports/backup-service.ts";
+
+/** `weir.v1.BackupService`. */
+export function backupService(backups: BackupService): GrpcService {
+  const handlers: BackupServiceServer = {
+    createBackup: unary(async (_, { principal }) => {
+      const { files, ...ids } = await backups.create(principal);
+      return { ...ids, files: Array.from(files, ([name, { length }]) => ({ name, size: length })) };
+    }),
+    readBackup: unary(({ backupId, name, offset }, { principal }) => ({
+      data: asBuffer(backups.read(principal, backupId, name, offset)),
+    })),
+    repairStore: unary((_, { principal }) => backups.repairStore(principal)),
+  };
+  return { definition: BackupServiceService, handlers };
+}

@@ -1,0 +1,164 @@
+import { expect, test } from "vitest";
+import { z } from "zod";
+import { aControlPlane, anInput, TestAgent } from "../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { policyChange } from "../../../../test/support/policy-changes.ts";
+import { serviceKey } from "../../../core/model/names.ts";
+import { MAX_RESOURCES, MAX_SPEC_BYTES, resourceKey } from "../../../core/resources/resource.ts";
+import { fileSchema } from "../../cli/resources/documents.ts";
+import { memoryStore } from "./io/local-store.ts";
+import { RESOURCE_KINDS } from "./kinds.ts";
+import { Resources } from "./resources.ts";
+
+const NOTE = {
+  name: "Note",
+  description: "A text.",
+  schema: z.strictObject({ text: z.string().optional(), count: z.number().optional() }),
+  isForAgents: true,
+};
+const ME = { name: "ann", peer: "" };
+const ANY = { etag: "", isValidateOnly: false, requestId: "", changedBy: "ann" };
+const orders = serviceKey("default", "orders");
+
+function note(name: string, spec: object | string = {}, more = {}) {
+  const json = typeof spec === "string" ? spec : JSON.stringify(spec);
+  return { kind: "note", namespace: "default", name, spec: json, etag: "", source: "", ...more };
+}
+
+function open(waitingFor: () => string | undefined = () => undefined) {
+  return new Resources({
+    store: memoryStore(new FakeClock()),
+    kinds: [...RESOURCE_KINDS, NOTE],
+    waitingFor,
+  });
+}
+
+test.each([
+  [
+    note("b", { txet: "" }, { source: "b.yaml #2" }),
+    /b\.yaml #2: spec: "txet" is not a field of Note; did you mean "text"/,
+  ],
+  [note("b", { count: "1" }), /spec\.count: .*expected number/],
+  [note("b", "{"), /is not JSON/],
+  [note("b", "[".repeat(100_000)), /deeper than 32 levels/],
+  [note("b", { text: "ä".repeat(MAX_SPEC_BYTES / 2) }), /limit of 256 KiB/],
+  [note("b", {}, { kind: "Memo" }), /"Memo" is unknown; use one of Policy, .*Note/],
+  [note("b", {}, { etag: "stale" }), /no longer exists/],
+  [note("a"), /given twice/],
+])("one bad resource keeps all others from being written: %#", async (bad, message) => {
+  const resources = open();
+  await expect(resources.apply([note("a"), bad], ANY)).rejects.toThrow(message);
+  expect(resources.store.history.usage.count).toBe(0);
+});
+
+test("the same spec in another order makes no revision, and a repeated request happens once", async () => {
+  const resources = open();
+  const request = { ...ANY, requestId: "one" };
+  const first = await resources.apply(
+    [note("a", { text: "x", count: 1 }, { etag: "none" })],
+    request,
+  );
+  expect(
+    await resources.apply([note("a", { text: "x", count: 1 }, { etag: "none" })], request),
+  ).toEqual(first);
+  await resources.apply([note("a", { count: 1, text: "x" })], ANY);
+  expect(resources.store.history.lastRevision).toBe(1);
+});
+
+test("concurrent updates of one resource all count", async () => {
+  const resources = open();
+  const add = () =>
+    resources.update(NOTE, orders, (spec) => ({ count: (spec?.count ?? 0) + 1 }), ANY);
+  await Promise.all([add(), add(), add(), add()]);
+  expect(resources.get(resourceKey("Note", orders)).spec).toBe('{"count":4}');
+});
+
+test("the number of resources is limited; a deletion makes room", async () => {
+  const resources = open();
+  for (let from = 0; from < MAX_RESOURCES; from += 2_000) {
+    await resources.apply(
+      Array.from({ length: 2_000 }, (_, i) => note(`s${from + i}`)),
+      ANY,
+    );
+  }
+  await expect(resources.apply([note("more")], ANY)).rejects.toThrow(/limit of 20000/);
+  await resources.apply([note("s1", { count: 1 })], ANY);
+  await resources.delete(resourceKey("Note", serviceKey("default", "s0")), ANY);
+  await resources.apply([note("more")], ANY);
+});
+
+test("their total size is limited, and pages stay small", async () => {
+  const plane = aControlPlane(new FakeClock(), { kinds: [NOTE] });
+  const text = "x".repeat(MAX_SPEC_BYTES - '{"text":""}'.length);
+  await plane.resources.apply(
+    Array.from({ length: 256 }, (_, i) => note(`s${i}`, { text })),
+    ANY,
+  );
+  await expect(plane.resources.apply([note("more")], ANY)).rejects.toThrow(/limit of 64 MiB/);
+  const page = plane.access.resources.list(ME, "", "", { size: 1_000, token: "" });
+  expect([page.items.length, page.nextPageToken]).toEqual([4, "Note/default/s100"]);
+});
+
+test("beside an older replica only balancing policies are taken", async () => {
+  const resources = open(() => "r2 is older");
+  await resources.apply([note("a", { balancing: "random" }, { kind: "Policy" })], ANY);
+  await expect(resources.apply([note("a")], ANY)).rejects.toThrow("r2 is older");
+});
+
+test("a wait names the agent that cannot read a kind, and ends when the others have acknowledged", async () => {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock, { kinds: [...RESOURCE_KINDS, NOTE] });
+  plane.replica.register(anInput({ id: "a" }));
+  clock.advance(10);
+  const agent = new TestAgent(plane, "old").watch();
+  const pending = async (kind: string, revision: number) => {
+    const limits = { deadlineMs: 0, signal: new AbortController().signal };
+    const result = await plane.access.resources.wait(
+      ME,
+      note("orders", {}, { kind }),
+      revision,
+      limits,
+    );
+    return result.pending.map(({ agentId, detail }) => `${agentId}: ${detail}`).join();
+  };
+  await plane.resources.apply(
+    [note("orders", { balancing: "random" }, { kind: "Policy" }), note("orders")],
+    ANY,
+  );
+  expect(await pending("Policy", 1)).toBe("old: it has not acknowledged the change yet");
+  const acks = (["service", "endpoints"] as const).map((type) => {
+    const view = plane.replica.resolve(orders);
+    const version = type === "service" ? view.serviceVersion : view.version;
+    const nonce = { type, namespace: "default", service: "orders", version, chunk: 0 };
+    return { nonce, rejected: [], digestMismatch: false, held: false };
+  });
+  agent.session.acknowledge(acks);
+  expect(await pending("Policy", 1)).toBe("");
+  expect(await pending("Policy", 3)).toBe("cp: the change has not arrived there yet");
+  expect(await pending("Note", 2)).toBe("old: its release reads no resources; upgrade it");
+});
+
+test("a stored spec that the schema refuses is reported, and the one before stays in force", async () => {
+  const plane = aControlPlane(new FakeClock());
+  plane.replica.register(anInput({ id: "a" }));
+  await plane.resources.store.write(policyChange(orders, "random"));
+  await plane.resources.store.write(policyChange(orders, "of_a_later_release"));
+  expect(plane.replica.resolve(orders).defaults?.policy).toBe("random");
+  expect(plane.admin.policyStore.problem).toMatch(/Policy of default\/orders is not in force/);
+});
+
+test("docs/resource.schema.json is that of the kinds", async () => {
+  const schema = fileSchema(aControlPlane(new FakeClock()).access.resources.kinds(ME));
+  await expect(`${JSON.stringify(schema, undefined, 2)}\n`).toMatchFileSnapshot(
+    "../../../../docs/resource.schema.json",
+  );
+  const fileOf = (spec: object) => ({ kind: "Policy", name: "orders", spec });
+  const { $schema: _, ...policy } = JSON.parse(JSON.stringify(schema)).definitions.resource.allOf[0]
+    .then;
+  const check = z.fromJSONSchema({ type: "object", ...policy });
+  expect(
+    [{ balancing: "random" }, { balancng: "random" }].map(
+      (spec) => check.safeParse(fileOf(spec)).success,
+    ),
+  ).toEqual([true, false]);
+});

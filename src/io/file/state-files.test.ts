@@ -1,0 +1,34 @@
+import { mkdirSync, readFileSync, rmdirSync, truncateSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { quietLog } from "../../../test/support/control-plane.ts";
+import { scratchFolder } from "../../../test/support/scratch-folder.ts";
+import { CONSUL_FILE } from "./formats.ts";
+import { StateFiles } from "./state-files.ts";
+
+function open() {
+  const folder = scratchFolder();
+  const files = new StateFiles(folder, quietLog);
+  return { files, path: join(folder, "consul"), document: files.document("consul", CONSUL_FILE) };
+}
+
+test("a damaged document is set aside and reported, not written over", async () => {
+  const { files, path, document } = open();
+  await document.save(Buffer.from("first, and its end"));
+  truncateSync(path, readFileSync(path).length - 5);
+  expect(document.load()).toBeUndefined();
+  await document.save(Buffer.from("second"));
+  expect(readFileSync(`${path}.corrupt-1`, "utf8")).toContain("first");
+  expect(files.problems).toEqual([expect.stringContaining("set aside as")]);
+});
+
+test("a document that cannot be read stops the start; a failed write is reported until one succeeds", async () => {
+  const { files, path, document } = open();
+  mkdirSync(path);
+  expect(() => document.load()).toThrow(/cannot read/);
+  await expect(document.save(Buffer.from("a"))).rejects.toThrow();
+  expect(files.problems).toEqual([expect.stringContaining("cannot write")]);
+  rmdirSync(path);
+  await document.save(Buffer.from("a"));
+  expect(files.problems).toEqual([]);
+});

@@ -1,0 +1,108 @@
+import { expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
+import { RESOURCE_KINDS } from "../../../src/apps/control-plane/resources/kinds.ts";
+import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
+import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import { updateEncoder } from "../../../src/io/wire/update.ts";
+import { anAgent } from "../../support/agent.ts";
+import { aTerminal } from "../../support/commands.ts";
+import { aControlPlane, anInput } from "../../support/control-plane.ts";
+import { FakeClock } from "../../support/fake-clock.ts";
+import { freePort } from "../../support/free-port.ts";
+import { serveForTest } from "../../support/grpc-test-server.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** All that a new kind takes. The command and the agent are the unchanged programs. */
+const GREETING = {
+  name: "Greeting",
+  description: "What a service says first.",
+  schema: z.strictObject({ text: z.string(), times: z.int().min(1).default(1) }),
+  isForAgents: true,
+};
+
+const resourcesAt = async (admin: string) =>
+  ((await (await fetch(`http://${admin}/resources`)).json()) as { resources: object[] }).resources;
+
+test("a new kind is applied, reaches the agents that use it, and outlasts their restart", async () => {
+  const kinds = [...RESOURCE_KINDS, GREETING];
+  const plane = aControlPlane(new FakeClock(), {
+    kinds,
+    clock: systemClock,
+    encoder: updateEncoder,
+  });
+  onTestFinished(() => plane.stop());
+  for (const service of ["orders", "carts"])
+    plane.replica.register(anInput({ service, leaseMs: 300_000 }));
+  const terminal = aTerminal();
+  const others = [resourceService(plane.access.resources)];
+  terminal.address = await serveForTest(
+    weirServices({ ...plane.access, health: new HealthRegistry(), others }),
+  );
+  const stateDir = scratchFolder();
+  const agent = await anAgent(terminal.address, "subscribe: [orders]", { stateDir });
+  await waitUntil(
+    "the agent watches",
+    20_000,
+    async () => (await fetch(`http://${agent.adminAddress}/ready`)).ok,
+  );
+
+  terminal.write(
+    "mesh/orders.yaml",
+    "kind: Greeting\nname: orders\nspec: { text: 1.10, times: '2' }\n",
+  );
+  terminal.write(
+    "mesh/more/carts.json",
+    '{ "kind": "greeting", "name": "carts", "spec": { "text": "hi" } }',
+  );
+  terminal.write("mesh/.hidden.yaml", "not: read");
+  expect(await terminal.run("apply -f mesh --dry-run")).toMatchObject({
+    exit: 0,
+    out: expect.stringContaining("created (dry run)"),
+  });
+  expect((await terminal.run("apply -f mesh --wait")).out).toBe(
+    "Greeting default/carts created (revision 1)\nGreeting default/orders created (revision 2)\nevery agent has it (1 agent)\n",
+  );
+  const first = {
+    kind: "Greeting",
+    namespace: "default",
+    name: "orders",
+    revision: 2,
+    spec: { text: "1.10", times: 2 },
+  };
+  expect(await resourcesAt(agent.adminAddress)).toEqual([first]);
+
+  const { out: stored } = await terminal.run("get greeting orders");
+  terminal.write("edit.yaml", stored.replace("times: 2", "times: 3"));
+  expect(await terminal.run("diff -f edit.yaml")).toMatchObject({
+    exit: 1,
+    out: "Greeting default/orders\n- spec.times: 2\n+ spec.times: 3\n",
+  });
+  expect((await terminal.run("apply -f edit.yaml")).exit).toBe(0);
+  expect(await terminal.run("apply -f edit.yaml")).toMatchObject({
+    exit: 6,
+    err: expect.stringContaining("ETAG_MISMATCH"),
+  });
+  terminal.write("edit.yaml", "kind: Greeting\nname: orders\nspec: { text: a, times: 0 }\n");
+  expect(await terminal.run("apply -f edit.yaml")).toMatchObject({
+    exit: 2,
+    err: expect.stringContaining("edit.yaml: spec.times"),
+  });
+  expect((await terminal.run("delete greeting orders --wait")).exit).toBe(0);
+  expect(await resourcesAt(agent.adminAddress)).toEqual([]);
+  expect((await terminal.run("get greeting orders")).exit).toBe(3);
+  expect((await terminal.run("rollback greeting orders 2 --wait")).exit).toBe(0);
+  const { revisions } = JSON.parse(
+    (await terminal.run("get greeting orders --history -o json")).out,
+  );
+  expect(revisions).toMatchObject([{ revision: 5 }, { spec: null }, { spec: { times: 3 } }, first]);
+  terminal.write("all.yaml", (await terminal.run("get -o yaml")).out);
+  expect(await terminal.run("diff -f all.yaml")).toMatchObject({ exit: 0, out: "" });
+  expect((await terminal.run("schema")).out).toContain(GREETING.description);
+
+  await agent.stop();
+  const alone = await anAgent(`127.0.0.1:${await freePort()}`, "subscribe: [orders]", { stateDir });
+  expect(await resourcesAt(alone.adminAddress)).toEqual([{ ...first, revision: 5 }]);
+});
