@@ -24,9 +24,10 @@ const AGENT_PAGES = [
 ];
 
 const SPARE = "register spare SERVICE --id spare-1 --lease 5m --once";
+const DESKS = "apply -f desks.yaml --wait";
 const CARTS = "policy apply -f carts.yaml";
 
-/** The last command of a row is the probe; those before it prepare it. Words in capitals are addresses of the mesh. */
+/** The last command of a row is the probe; those before it prepare it. Words in capitals are addresses of the mesh, but for `NEW`, a new folder. */
 const COMMANDS: readonly (readonly string[])[] = [
   ["version"],
   ["config server"],
@@ -55,15 +56,14 @@ const COMMANDS: readonly (readonly string[])[] = [
   ["policy rollback orders 1 --dry-run"],
   ["policy import one/policies-last-good --dry-run"],
   [CARTS, "policy delete carts"],
-  ["apply -f desks.yaml --wait"],
+  [DESKS],
   ["get"],
   ["get policy orders"],
   ["get policy orders --history"],
   ["rollback policy orders 1 --dry-run"],
-  ["delete policy desks"],
-  ["diff -f desks.yaml"],
-  ["backup saved"],
-  ["restore saved --state-dir restored --replica-id one"],
+  [DESKS, "delete policy desks"],
+  ["delete policy desks", "diff -f desks.yaml"],
+  ["backup NEW"],
 ];
 
 /** Commands that print a document per line until they are stopped. */
@@ -89,7 +89,9 @@ function* shapeOf(value: unknown, path = ""): Generator<string> {
 }
 
 function start(mesh: SampleMesh, command: string) {
-  const line = command.replace(/[A-Z]{5,}/g, (word) => mesh.at[word.toLowerCase() as PortName]);
+  const line = command
+    .replace(/\bNEW\b/, crypto.randomUUID())
+    .replace(/[A-Z]{5,}/g, (word) => mesh.at[word.toLowerCase() as PortName]);
   return mesh.weir([...line.split(" "), "-o", "json"]);
 }
 

@@ -104,6 +104,11 @@ describe("what an earlier commit stored opens whole:", () => {
     ]);
   });
 
+  test("resources of several kinds", () => {
+    const store = openFileStore(join(stateFolder("02634e7/policies"), "policies"), clock);
+    expect(store.content().revisions).toMatchObject(contents.RESOURCE_CHANGES);
+  });
+
   test("the last good copy of a cluster's policies", () => {
     const path = join(stateFolder("70f3af6/policies-last-good"), "policies-last-good");
     const revisions = lastGoodFile(path, fail).load()?.revisions.map(asPolicy) ?? [];
