@@ -1,11 +1,11 @@
-/** `npm run fuzz -- http|http2 [--seconds N] [--seed N] [--json]`. */
+/** `npm run fuzz -- http|http2|registries [--seconds N] [--seed N] [--json]`. */
 import { parseArgs } from "node:util";
 import type { Random } from "../../src/core/model/random.ts";
 import { seededRandom } from "../support/seeded-random.ts";
 import { fuzzHttp, newReport } from "./http.ts";
 import { fuzzHttp2 } from "./http2.ts";
 
-const USAGE = "usage: npm run fuzz -- http|http2 [--seconds N] [--seed N] [--json]";
+const USAGE = "usage: npm run fuzz -- http|http2|registries [--seconds N] [--seed N] [--json]";
 
 /** Between two looks at the clock. */
 const CASES_AT_ONCE = 10_000;
@@ -35,9 +35,20 @@ async function relayHttp2(random: Random, endAtMs: number): Promise<Findings> {
   return { figures, examples: examples.slice(0, 20), details: [], isClean: crashes === 0 };
 }
 
+async function readRegistries(random: Random, endAtMs: number): Promise<Findings> {
+  const { fuzzRegistries } = await import("./registries.ts");
+  const { cases, crashes, examples, byReader } = await fuzzRegistries(
+    random,
+    () => performance.now() >= endAtMs,
+  );
+  const details = [...byReader].map(([name, count]) => `${String(count).padStart(9)}  ${name}`);
+  return { figures: { cases, crashes }, examples, details, isClean: crashes === 0 };
+}
+
 const SUBJECTS = new Map([
   ["http", readHttp],
   ["http2", relayHttp2],
+  ["registries", readRegistries],
 ]);
 
 async function main(): Promise<number> {

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from "node:http";
+import { limitJson } from "../../core/model/json-limits.ts";
 import { invalidArgument } from "../../core/model/violations.ts";
 import type { AdminChange } from "../../ports/admin-http.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
@@ -47,6 +48,7 @@ export async function fieldsOf(request: IncomingMessage): Promise<AdminChange["f
 }
 
 function parsed(text: string): unknown {
+  limitJson(text);
   try {
     return JSON.parse(text);
   } catch {

@@ -14,10 +14,10 @@ import { type BindOptions, type Listener, listen } from "../listener/listen.ts";
 import { isOwnHost } from "../listener/own-host.ts";
 import { fieldsOf, refusalOfChange } from "./admin-change.ts";
 import { adminServer } from "./admin-server.ts";
-import { type Admitted, answerFor, failed, GONE } from "./http-caller.ts";
+import { type Admitted, answerFor, failed, GONE, portIsFull } from "./http-caller.ts";
 
-/** Metrics and probes need few; more are a mistake or an attack. */
-const MAX_CONNECTIONS = 256;
+/** Twice the queries that may wait, so that these leave room for all else. */
+const MAX_CONNECTIONS = 2_048;
 
 const PORT = {
   name: "the admin port",
@@ -45,11 +45,21 @@ export async function startAdmin(
   const { certificates, tokens } = security;
   const authenticator = new Authenticator(tokens);
   const peers = new WeakMap<Socket, Peer>();
-  const server = adminServer((request, response) => {
+  const spares = new WeakSet<Socket>();
+  const refusalOfConnection = (request: IncomingMessage, response: ServerResponse) => {
     // A web page cannot rebind its name to a port whose certificate is for another one.
     if (certificates === undefined && !isOwnHost(request.headers.host ?? "", address))
       return FOREIGN_HOST;
-    const early = refusalOfMethod(request, changes) ?? fileFor(request, files);
+    if (!spares.has(request.socket)) return undefined;
+    response.shouldKeepAlive = false;
+    // A probe that fails would get a healthy process restarted.
+    return OPEN_PATHS.has(targetOf(request).path) ? undefined : portIsFull(MAX_CONNECTIONS);
+  };
+  const server = adminServer((request, response) => {
+    const early =
+      refusalOfConnection(request, response) ??
+      refusalOfMethod(request, changes) ??
+      fileFor(request, files);
     if (early !== undefined) return early;
     const peer = peers.get(request.socket) ?? peerOf(request.socket);
     peers.set(request.socket, peer);
@@ -59,8 +69,12 @@ export async function startAdmin(
     const admitted = { identity: identity ?? ANONYMOUS, peer: peer.address, authenticator };
     return pageFor(request, response, pages, admitted);
   }, unreadMs);
+  const accept = (socket: Socket, isFull: boolean): void => {
+    if (isFull) spares.add(socket);
+    server.accept(socket);
+  };
   const port = { ...options, ...PORT, certificates };
-  const listener = await listen(address, port, server.accept).catch((error: unknown) => {
+  const listener = await listen(address, port, accept).catch((error: unknown) => {
     server.close();
     throw error;
   });

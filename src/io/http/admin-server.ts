@@ -7,6 +7,19 @@ import { encodeAnswer, PART_BYTES, UNREAD_MS } from "./encoded-answer.ts";
 /** Nothing that is read here takes longer; slower peers hold sockets for nothing. */
 const REQUEST_TIMEOUT_MS = 5_000;
 
+const MAX_HEAD_BYTES = 16 * 1_024;
+
+const CLIENT_ERRORS: Readonly<Record<string, readonly [string, string]>> = {
+  HPE_HEADER_OVERFLOW: [
+    "431 Request Header Fields Too Large",
+    `the head is longer than ${MAX_HEAD_BYTES} bytes`,
+  ],
+  ERR_HTTP_REQUEST_TIMEOUT: [
+    "408 Request Timeout",
+    `the request did not arrive within ${REQUEST_TIMEOUT_MS / 1_000} s`,
+  ],
+};
+
 /** Must not throw; when it rejects, the request has broken off. */
 type AnswerTo = (
   request: IncomingMessage,
@@ -23,6 +36,7 @@ export function adminServer(
 ): { accept(socket: Socket): void; close(): void } {
   const limits = {
     requestTimeout: REQUEST_TIMEOUT_MS,
+    maxHeaderSize: MAX_HEAD_BYTES,
     headersTimeout: REQUEST_TIMEOUT_MS,
     connectionsCheckingInterval: REQUEST_TIMEOUT_MS,
   };
@@ -36,6 +50,15 @@ export function adminServer(
     const answer = answerTo(request, response);
     if (answer instanceof Promise) answer.then(send, () => response.destroy());
     else send(answer);
+  });
+  // Node's own refusal has no text.
+  server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
+    const [status, why] = CLIENT_ERRORS[error.code ?? ""] ?? [
+      "400 Bad Request",
+      "this is not an HTTP/1.1 request",
+    ];
+    if (socket.writable) socket.write(`HTTP/1.1 ${status}\r\nconnection: close\r\n\r\n${why}\n`);
+    socket.destroy();
   });
   // Node begins to enforce the timeouts at this event.
   server.emit("listening");

@@ -77,6 +77,17 @@ const STATUS: Partial<Record<MeshErrorCode, number>> = {
   SUPERSEDED: 409,
 };
 
+/** Closes the connection, so that refused clients do not fill the port. */
+export function overLimit(why: string): HttpAnswer {
+  return { status: 503, body: `${why}\n`, headers: { "retry-after": "5", connection: "close" } };
+}
+
+export function portIsFull(maxConnections: number): HttpAnswer {
+  return overLimit(
+    `this port has its limit of ${maxConnections} connections: retry later, or use another replica`,
+  );
+}
+
 /** Only a MeshError's text is for the caller. */
 export function failed(error: unknown): HttpAnswer {
   if (!(error instanceof MeshError)) {
@@ -84,5 +95,6 @@ export function failed(error: unknown): HttpAnswer {
     process.emitWarning(`an answer by HTTP failed unexpectedly: ${text}`);
     return { status: 500, body: "this request failed; the log of this program has the cause\n" };
   }
+  if (error.code === "LIMIT_REACHED") return overLimit(error.message);
   return { status: STATUS[error.code] ?? 503, body: `${error.message}\n` };
 }

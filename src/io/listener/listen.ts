@@ -13,6 +13,10 @@ export const CAN_SHARE_PORTS = process.platform === "linux";
 /** Connections that the kernel accepts while the event loop is busy; 4,096 is its default maximum. */
 const BACKLOG = 4_096;
 
+/** Connections beyond a port's limit, and their time to send a request and read the response. */
+const SPARE_CONNECTIONS = 1_024;
+const SPARE_MS = 5_000;
+
 /** What to do about a port in use; without an option it is an error. */
 export interface BindOptions {
   /** Share the port with the process that holds it. Left out where the program has no `--take-over`. */
@@ -32,7 +36,7 @@ export interface ListenOptions extends BindOptions {
   readonly certificates?: ServerCertificates | undefined;
   /** Offered by ALPN, the preferred one first. */
   readonly protocols?: readonly string[];
-  /** Default: no limit. */
+  /** Further connections are accepted for a moment, so that their clients get a refusal. Default: no limit. */
   readonly maxConnections?: number;
 }
 
@@ -49,12 +53,13 @@ export interface Listener {
  * Opens a port, so that a successor can take it over while this process still serves it.
  *
  * @param accept gets each connection, after its TLS handshake. It stays writable when the client ends its side.
+ *   With `isFull` it exceeds `maxConnections`: answer one request, and close it.
  * @throws MeshError that names the address and the fix.
  */
 export async function listen(
   address: string,
   options: ListenOptions,
-  accept: (socket: Socket) => void,
+  accept: (socket: Socket, isFull: boolean) => void,
 ): Promise<Listener> {
   const wanted = parseHostPort(address);
   if (wanted === undefined) {
@@ -62,13 +67,21 @@ export async function listen(
     throw new MeshError("INVALID_ARGUMENT", message);
   }
   const sockets = new Set<Socket>();
+  const { maxConnections = Number.POSITIVE_INFINITY } = options;
+  let servedCount = 0;
   const server = newServer(options, (socket) => {
     socket.allowHalfOpen = true;
     // The `close` event is enough, but an unhandled `error` event would end the process.
     socket.on("error", ignore);
-    accept(socket);
+    const isFull = servedCount >= maxConnections;
+    if (isFull) setTimeout(() => socket.destroy(), SPARE_MS).unref();
+    else if (maxConnections !== Number.POSITIVE_INFINITY) {
+      servedCount++;
+      socket.once("close", () => servedCount--);
+    }
+    accept(socket, isFull);
   });
-  server.maxConnections = options.maxConnections ?? Number.POSITIVE_INFINITY;
+  server.maxConnections = maxConnections + SPARE_CONNECTIONS;
   server.on("connection", (socket) => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));

@@ -9,6 +9,7 @@ import type { ServerCheck } from "../../../ports/server-check.ts";
 import { type AlarmViews, alarmMetrics, alarmsPage } from "../alarms/alarm-views.ts";
 import { EVERYTHING } from "../page.ts";
 import type { Traffic } from "../traffic/traffic.ts";
+import { WaitingQueries } from "../waiting-queries.ts";
 import type { AdminViews } from "./admin-views.ts";
 import { endpointsPage } from "./endpoints-page.ts";
 import { findingsPage } from "./findings-page.ts";
@@ -23,6 +24,9 @@ const NOT_YET = {
   status: 503,
   body: "this replica has not heard from all instances yet; ask again in half a minute\n",
 };
+
+/** Half of the connections of the admin port. */
+const MAX_WAITING = 1_024;
 
 /** A screen or two. */
 const EVENTS = 200;
@@ -65,6 +69,7 @@ export function adminPages(
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
   const { book, clock } = plane.traffic;
+  const waiting = new WaitingQueries(MAX_WAITING);
   return {
     "/status": ({ caller }) => ({
       status: 200,
@@ -97,7 +102,7 @@ export function adminPages(
       }));
       return { status: 200, body };
     },
-    "/endpoints": (request) => endpointsPage(registry, serviceIn(request), request),
+    "/endpoints": (request) => endpointsPage(registry, waiting, serviceIn(request), request),
     "/traffic": (request) => {
       const { caller, query } = request;
       if (!query.has("service")) {

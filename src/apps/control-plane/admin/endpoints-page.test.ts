@@ -4,6 +4,7 @@ import { aControlPlane, anInput } from "../../../../test/support/control-plane.t
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { ControlPlane } from "../start.ts";
+import { WaitingQueries } from "../waiting-queries.ts";
 import { endpointsPage } from "./endpoints-page.ts";
 
 interface Page {
@@ -23,12 +24,17 @@ beforeEach(() => {
 });
 
 async function ask(query: Record<string, string> = {}): Promise<Page> {
-  const { body } = await endpointsPage(plane.access.registry, "default/orders" as ServiceKey, {
-    path: "/endpoints",
-    query: new Map(Object.entries(query)),
-    caller: { name: "test", peer: "" },
-    signal: gone.signal,
-  });
+  const { body } = await endpointsPage(
+    plane.access.registry,
+    new WaitingQueries(10),
+    "default/orders" as ServiceKey,
+    {
+      path: "/endpoints",
+      query: new Map(Object.entries(query)),
+      caller: { name: "test", peer: "" },
+      signal: gone.signal,
+    },
+  );
   return body as Page;
 }
 

@@ -5,6 +5,7 @@ import type { AdminRequest } from "../../../ports/admin-http.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { RegistryService, ServiceState } from "../../../ports/registry-service.ts";
 import { newestVersion } from "../discovery/change-waits.ts";
+import type { WaitingQueries } from "../waiting-queries.ts";
 
 /** Seconds that a request waits for a change: by default, and at most. */
 const DEFAULT_WAIT_S = 30;
@@ -16,6 +17,7 @@ const MAX_WAIT_S = 300;
  */
 export async function endpointsPage(
   registry: RegistryService,
+  waiting: WaitingQueries,
   service: ServiceKey,
   { caller, query, signal }: AdminRequest,
 ): Promise<HttpAnswer> {
@@ -23,7 +25,8 @@ export async function endpointsPage(
   if (query.get("after") !== versionOf(present)) return { status: 200, body: asJson(present) };
   const late = AbortSignal.any([signal, AbortSignal.timeout(1_000 * waitIn(query))]);
   const known = newestVersion(present.view);
-  return { status: 200, body: asJson(await registry.changedSince(caller, service, known, late)) };
+  const changed = await waiting.run(() => registry.changedSince(caller, service, known, late));
+  return { status: 200, body: asJson(changed) };
 }
 
 function waitIn(query: AdminRequest["query"]): number {

@@ -8,6 +8,7 @@ import {
 } from "../../../core/consul/consul-metadata.ts";
 import { serviceNameOf } from "../../../core/consul/names.ts";
 import type { Metadata } from "../../../core/model/instance.ts";
+import { jsonText } from "../../../core/model/json-limits.ts";
 import { type EntryFormat, isObject, jsonObject, placeOf } from "./stored-instance.ts";
 
 /** What Weir and Consul know alike of an instance, under Consul's names. */
@@ -50,11 +51,13 @@ export const CONSUL_FORMAT: EntryFormat = {
     if (entry === undefined || place === undefined || entry["Kind"]) return undefined;
     const meta = isObject(entry["Meta"]) ? Object.entries(entry["Meta"]) : [];
     const metadata = new Map([
-      ...meta.filter(([key]) => !isReserved(key)).map(([key, one]) => [key, String(one)] as const),
+      ...meta
+        .filter(([key]) => !isReserved(key))
+        .map(([key, one]) => [key, jsonText(one)] as const),
       ...tagsToMetadata(textsIn(entry["Tags"])),
-      [ID, String(entry["ID"])],
+      [ID, jsonText(entry["ID"])],
     ]);
-    const name = String(entry["Name"] ?? "");
+    const name = jsonText(entry["Name"] ?? "");
     if (serviceNameOf(name) !== name) metadata.set(NAME, name);
     const isDown = entry["IsCritical"] === true;
     return { ...place, metadata, isDown, checks: textsIn(entry["Checks"]) };
@@ -74,5 +77,5 @@ export function consulNameOf(service: string, metadata: Metadata): string {
 }
 
 function textsIn(value: unknown): string[] {
-  return Array.isArray(value) ? value.map(String) : [];
+  return Array.isArray(value) ? value.map(jsonText) : [];
 }

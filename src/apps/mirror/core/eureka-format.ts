@@ -1,5 +1,6 @@
 import { joinMetadata, partsOfMetadata } from "../../../core/eureka/joined-metadata.ts";
 import type { Metadata } from "../../../core/model/instance.ts";
+import { jsonText } from "../../../core/model/json-limits.ts";
 import { checkAddress } from "../../../core/model/validate-address.ts";
 import { addressOf, type EntryFormat, isObject, jsonObject, placeOf } from "./stored-instance.ts";
 
@@ -38,7 +39,7 @@ export const EUREKA_FORMAT: EntryFormat = {
     const place = placeOf(hostOf(fields), (isTls ? secure : plain).$);
     if (place === undefined || (isTls && secure["@enabled"] !== "true")) return undefined;
     const pairs = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
-    const texts = Object.fromEntries(pairs.map(([key, one]) => [key, String(one)]));
+    const texts = Object.fromEntries(pairs.map(([key, one]) => [key, jsonText(one)]));
     const metadata = joinMetadata(texts, textsIn(fields));
     return { ...place, isTls, metadata, isDown: fields["status"] !== "UP" };
   },
@@ -80,5 +81,5 @@ function textsIn(fields: Fields): Record<string, string> {
 
 function portOf(value: unknown): { readonly $: number; readonly "@enabled": string } {
   const port = isObject(value) ? value : {};
-  return { $: Number(port["$"]), "@enabled": String(port["@enabled"]) };
+  return { $: Number(jsonText(port["$"])), "@enabled": jsonText(port["@enabled"]) };
 }

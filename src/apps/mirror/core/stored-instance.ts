@@ -1,5 +1,6 @@
 import { parseHostPort } from "../../../core/model/host-port.ts";
 import { type Address, type Metadata, NO_METADATA } from "../../../core/model/instance.ts";
+import { jsonExcess } from "../../../core/model/json-limits.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 
 /** Where an instance is. */
@@ -45,8 +46,9 @@ export function placeOf(host: unknown, port: unknown): Place | undefined {
   return { host, port };
 }
 
-/** @returns `undefined` for what is no JSON object */
+/** @returns `undefined` for what is no JSON object, or exceeds the limits of one */
 export function jsonObject(text: string): Readonly<Record<string, unknown>> | undefined {
+  if (jsonExcess(text) !== undefined) return undefined;
   try {
     const value: unknown = JSON.parse(text);
     return isObject(value) ? value : undefined;

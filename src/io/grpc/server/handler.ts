@@ -111,6 +111,7 @@ export function unary<Request, Response>(
       callback(failure);
     };
     try {
+      if (call.request instanceof MeshError) throw call.request;
       const response = handle(call.request, new Context(call));
       if (response instanceof Promise) {
         response
@@ -228,6 +229,7 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
 
   received(request: Request): void {
     this.#whileOpen((listener) => {
+      if (request instanceof MeshError) throw request;
       const pending = listener.message(request);
       return pending instanceof Promise ? this.#counted(pending) : undefined;
     });

@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import { Server, type ServiceDefinition } from "@grpc/grpc-js";
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import { authenticators } from "./authenticate.ts";
+import { withFieldLimit } from "./field-limit.ts";
 import { FinishedCalls } from "./finished-calls.ts";
 import { listenGated } from "./gated-listener.ts";
 import { PendingHandshakes, trackingHandshake } from "./pending-handshakes.ts";
@@ -60,7 +61,10 @@ export async function startGrpcServer(
   const server = new Server({ ...SERVER_OPTIONS, interceptors });
   const handshakes = new PendingHandshakes(() => performance.now());
   for (const { definition, handlers } of services) {
-    server.addService(definition, trackingHandshake(definition, handlers, handshakes, finished));
+    server.addService(
+      withFieldLimit(definition),
+      trackingHandshake(definition, handlers, handshakes, finished),
+    );
   }
   // Connections pass a gate first, because grpc-js accepts any number of them at once.
   const injector = server.createConnectionInjector(serverCredentials(security.certificates));

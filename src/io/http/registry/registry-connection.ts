@@ -83,7 +83,10 @@ export class RegistryConnection implements Batched {
     const answer = this.#answer;
     if (answer === undefined) return;
     this.#answer = undefined;
-    const lines = this.#isLast ? "connection: close\r\n" : this.#keepLines;
+    const isClosing = answer.headers?.["connection"] === "close";
+    this.#isLast ||= isClosing;
+    const usual = this.#isLast ? "connection: close\r\n" : this.#keepLines;
+    const lines = isClosing ? "" : usual;
     this.#sendOn(writeAnswer(this.#socket, answer, this.#isHead, lines));
   }
 

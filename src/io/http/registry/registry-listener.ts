@@ -2,12 +2,13 @@ import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { RegistryApi } from "../../../ports/registry-http.ts";
 import { type Listener, type ListenOptions, listen, sweepEvery } from "../../listener/listen.ts";
 import { UNREAD_MS } from "../encoded-answer.ts";
+import { portIsFull } from "../http-caller.ts";
 import { admissionTo } from "./admission.ts";
 import { Batches } from "./batches.ts";
 import { type ConnectionTimeouts, RegistryConnection } from "./registry-connection.ts";
 
-/** Every client that waits for a change holds one. */
-const MAX_CONNECTIONS = 4_096;
+/** Twice the queries that may wait, so that these leave room for heartbeats. */
+const MAX_CONNECTIONS = 8_192;
 
 const TIMEOUTS: ConnectionTimeouts = {
   // Longer than clients keep a connection that they do not use, so that none sends on one that is just being closed.
@@ -35,6 +36,7 @@ export async function startRegistryHttp(
   const { name, flag, security } = options;
   const timeouts = { ...TIMEOUTS, ...options.timeouts };
   const context = { admit: admissionTo(api, address, security), batches: new Batches(), timeouts };
+  const refusing = { ...context, admit: () => portIsFull(MAX_CONNECTIONS) };
   const connections = new Set<RegistryConnection>();
   const { certificates } = security;
   const port = {
@@ -44,8 +46,8 @@ export async function startRegistryHttp(
     protocols: ["http/1.1"],
     maxConnections: MAX_CONNECTIONS,
   };
-  const listener = await listen(address, port, (socket) => {
-    const connection = new RegistryConnection(context, socket);
+  const listener = await listen(address, port, (socket, isFull) => {
+    const connection = new RegistryConnection(isFull ? refusing : context, socket);
     connections.add(connection);
     socket.once("close", () => connections.delete(connection));
   });

@@ -3,6 +3,7 @@ import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import type { WaitingQueries } from "../../waiting-queries.ts";
 import { goDurationMs } from "./go-duration.ts";
 import type { SharedAnswer } from "./shared-answer.ts";
 
@@ -20,12 +21,13 @@ const MAX_WAIT_MS = 600_000;
 export async function answerQuery(
   answer: SharedAnswer,
   { caller, query, signal }: Pick<RegistryRequest, "caller" | "query" | "signal">,
-  clock: Clock,
+  { clock, waiting }: { readonly clock: Clock; readonly waiting: WaitingQueries },
 ): Promise<HttpAnswer> {
   const known = indexIn(query);
   const late = new AbortController();
   const end = (): void => late.abort();
   const cancel = clock.after(waitIn(query), end);
+  if (signal.aborted) end();
   signal.addEventListener("abort", end, { once: true });
   try {
     for (;;) {
@@ -33,7 +35,7 @@ export async function answerQuery(
       const isSure = answer.isComplete || (!answer.isEmpty && answer.hasGiven(known));
       if (late.signal.aborted || (isSure && answer.index !== known)) break;
       if (!query.has("index") && !query.has("wait")) break;
-      await answer.change(caller, late.signal);
+      await waiting.run(() => answer.change(caller, late.signal));
     }
   } finally {
     cancel();

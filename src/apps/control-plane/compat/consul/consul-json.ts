@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { limitJson } from "../../../../core/model/json-limits.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import { goDurationMs } from "./go-duration.ts";
 
@@ -37,6 +38,7 @@ export function readJson<T>(schema: z.ZodType<T>, body: string): T {
 }
 
 function parsed(body: string): unknown {
+  limitJson(body);
   try {
     return body.trim() === "" ? {} : JSON.parse(body);
   } catch (error) {

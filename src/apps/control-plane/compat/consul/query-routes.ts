@@ -1,6 +1,7 @@
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import { joinHostPort } from "../../../../core/model/host-port.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import { WaitingQueries } from "../../waiting-queries.ts";
 import { answerQuery } from "./blocking-query.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
 import { DATACENTER, nodeView } from "./consul-views.ts";
@@ -10,10 +11,14 @@ import { ofNothing, SharedAnswers } from "./shared-answers.ts";
 /** The port of Consul's servers among themselves: clients show it, and do not use it. */
 const SERVER_PORT = 8_300;
 
+/** Half of the connections of the port. */
+const MAX_WAITING = 4_096;
+
 /** What programs ask of the mesh. Every answer can be waited for. */
 export function queryRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
   const { registry, agent, clock, host } = options;
   const answers = new SharedAnswers(registry, clock);
+  const port = { clock, waiting: new WaitingQueries(MAX_WAITING) };
   const lists = listsOf((endpoint) => agent.factsOf(endpoint));
   type Make = (views: readonly ServiceView[]) => unknown;
 
@@ -21,19 +26,19 @@ export function queryRoutes(options: ConsulApiOptions): Record<string, ConsulRou
     (body: unknown): ConsulRoute =>
     (request) => {
       const source = { since: ofNothing, make: () => body };
-      return answerQuery(answers.of(request.path.join("/"), source), request, clock);
+      return answerQuery(answers.of(request.path.join("/"), source), request, port);
     };
   const all = (request: RegistryRequest, make: Make, isOwn = false) => {
     filterIn(request.query);
     const source = { since: answers.ofAll, make, isOwn };
-    return answerQuery(answers.of(request.path.join("/"), source), request, clock);
+    return answerQuery(answers.of(request.path.join("/"), source), request, port);
   };
   const one = (request: RegistryRequest, name: string, kind: "health" | "catalog" | "checks") => {
     const filter = filterIn(request.query);
     const make = kind === "checks" ? lists.checks : lists[kind](filter);
     const source = { since: answers.ofService(name), make };
     const answer = answers.of(JSON.stringify([kind, name, filter]), source);
-    return answerQuery(answer, request, clock);
+    return answerQuery(answer, request, port);
   };
 
   const leader = joinHostPort(host, SERVER_PORT);
@@ -46,7 +51,7 @@ export function queryRoutes(options: ConsulApiOptions): Record<string, ConsulRou
       const { definition } = agent.known(id);
       const make: Make = (views) => lists.keptServices(views)[definition.id] ?? {};
       const source = { since: answers.ofService(definition.name), make, isOwn: true };
-      return answerQuery(answers.of(JSON.stringify([id, definition.name]), source), request, clock);
+      return answerQuery(answers.of(JSON.stringify([id, definition.name]), source), request, port);
     },
     "GET catalog/services": (request) => all(request, lists.services),
     "GET catalog/nodes": (request) => all(request, lists.nodes),

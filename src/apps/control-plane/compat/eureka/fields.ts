@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { jsonText } from "../../../../core/model/json-limits.ts";
 
 /** Clients write numbers and switches as texts, too. */
 const text = z.union([z.string(), z.number().transform(String), z.boolean().transform(String)], {
@@ -31,7 +32,7 @@ const port = z.union(
 /** Java adds the class of its map to an empty one. */
 const pairs = z.custom<Record<string, unknown>>(isObject, "must be an object").transform((sent) => {
   const texts: Record<string, string> = {};
-  for (const key in sent) if (key !== "@class") texts[key] = textOf(sent[key]);
+  for (const key in sent) if (key !== "@class") texts[key] = jsonText(sent[key]);
   return texts;
 });
 
@@ -73,8 +74,4 @@ export type Fields = z.infer<typeof fieldsSchema>;
 
 function isObject(value: unknown): boolean {
   return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-function textOf(value: unknown): string {
-  return typeof value === "object" ? JSON.stringify(value) : String(value);
 }

@@ -9,6 +9,7 @@ import {
   NO_LOCALITY,
   type Port,
 } from "../../../../core/model/instance.ts";
+import { limitJson } from "../../../../core/model/json-limits.ts";
 import { DEFAULT_NAMESPACE, type RegistrationId } from "../../../../core/model/names.ts";
 import { checkAddress } from "../../../../core/model/validate-address.ts";
 import {
@@ -66,6 +67,7 @@ export function registrationOf(application: string, body: string): RegisterInput
 }
 
 function fieldsIn(body: string): Fields {
+  limitJson(body);
   let sent: unknown;
   try {
     // Some clients write null for what they leave out. Looking at each value takes as long as all the rest.

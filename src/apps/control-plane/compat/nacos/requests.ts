@@ -1,4 +1,6 @@
 import { z } from "zod";
+import { limitBatch } from "../../../../core/model/batch-limit.ts";
+import { jsonText } from "../../../../core/model/json-limits.ts";
 import type { MeshError } from "../../../../core/model/mesh-error.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import { DEFAULT_GROUP } from "./names.ts";
@@ -15,7 +17,7 @@ const metadata = or(z.record(z.string(), z.unknown()), {}).transform(
   (pairs) =>
     new Map(
       Object.entries(pairs).flatMap(([key, value]) =>
-        value === null ? [] : [[key, String(value)]],
+        value === null ? [] : [[key, jsonText(value)]],
       ),
     ),
 );
@@ -37,7 +39,16 @@ const name = { namespace: text, groupName: or(z.string(), DEFAULT_GROUP), servic
 /** The fields that are used. Source: nacos-client 3.2.1, com.alibaba.nacos.api.naming.remote.request. */
 export const instanceRequest = z.object({ ...name, type: z.string(), instance });
 
-export const batchRequest = z.object({ ...name, instances: or(z.array(instance), []) });
+/** Counts the entries before it validates them. */
+function counted(value: unknown): unknown {
+  if (Array.isArray(value)) limitBatch(value.length, "instances");
+  return value;
+}
+
+export const batchRequest = z.object({
+  ...name,
+  instances: z.preprocess(counted, or(z.array(instance), [])),
+});
 
 /** @param clusters separated by commas; empty for all */
 export const subscribeRequest = z.object({ ...name, subscribe: z.boolean(), clusters: text });

@@ -115,7 +115,10 @@ class ConsulSession implements StoreSession {
     const path = `/v1/health/service/${encodeURIComponent(folder.path)}?wait=${this.#wait}`;
     let index = 0;
     while (!this.#isOver) {
-      const { headers, json } = await this.#client.get(`${path}&index=${index}`);
+      const { headers, content } = await this.#client.read(
+        `${path}&index=${index}`,
+        (json) => new Map((json as HealthEntry[]).map(entryOf)),
+      );
       if (this.#isOver) return;
       // What is hidden has not left. Consul says so since 1.11.
       if (headers["x-consul-results-filtered-by-acls"] === "true")
@@ -123,7 +126,7 @@ class ConsulSession implements StoreSession {
       const next = Number(headers["x-consul-index"]);
       // Consul begins again after it was restored. Source: developer.hashicorp.com/consul/api-docs/features/blocking.
       index = next >= index ? next : 0;
-      this.#answered.set(folder, new Map((json as HealthEntry[]).map(entryOf)));
+      this.#answered.set(folder, content);
       this.#list(folder);
       await pause(this.#clock, PAUSE_MS);
     }

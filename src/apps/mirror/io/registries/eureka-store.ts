@@ -135,11 +135,14 @@ class EurekaSession implements StoreSession {
 
 /** The texts of all instances, by application and id. */
 async function applications(client: RegistryClient): Promise<Map<string, Map<string, string>>> {
-  const { json } = await client.get("/apps/");
+  return (await client.read("/apps/", applicationsIn)).content;
+}
+
+function applicationsIn(json: unknown): Map<string, Map<string, string>> {
   const answer = json as { applications: { application: Application | readonly Application[] } };
   return new Map(
     listOf(answer.applications.application).map(({ name, instance }) => [
-      name,
+      name.toString(),
       new Map(listOf(instance).map((one) => [idOf(one), eurekaText(one)])),
     ]),
   );

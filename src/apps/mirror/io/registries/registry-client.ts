@@ -56,6 +56,22 @@ export class RegistryClient {
     return this.send("GET", path);
   }
 
+  /** @param read may throw for any answer that lacks the API's form. @throws MeshError */
+  async read<Content>(
+    path: string,
+    read: (json: unknown) => Content,
+  ): Promise<RegistryAnswer & { readonly content: Content }> {
+    const answer = await this.get(path);
+    try {
+      return { ...answer, content: read(answer.json) };
+    } catch {
+      throw this.#error(
+        "UNREACHABLE",
+        `answers ${path} with something else than its API describes: check the URL`,
+      );
+    }
+  }
+
   /** @throws MeshError when there is no answer, or one above 299 */
   async send(method: Method, path: string, content?: unknown): Promise<RegistryAnswer> {
     const { url, headers } = this.#access;

@@ -25,6 +25,8 @@ export class JuteReader {
   }
 
   int(): number {
+    if (this.#at + 4 > this.#bytes.length)
+      throw new RangeError("a message of ZooKeeper ends too early");
     const value = this.#bytes.readInt32BE(this.#at);
     this.#at += 4;
     return value;

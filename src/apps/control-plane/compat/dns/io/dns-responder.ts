@@ -65,6 +65,12 @@ export class DnsResponder {
     }
   }
 
+  /** For a client that the port has no room for: it asks another server at once. */
+  refuse(message: Buffer): Buffer | undefined {
+    const query = readQuery(message);
+    return query && this.#write(query, failure("REFUSED"), TCP_ROOM);
+  }
+
   #write(query: DnsQuery, answer: DnsAnswer, room: ResponseRoom): Buffer {
     const response = writeResponse(query, answer, room);
     this.#answers.add(answer.code);

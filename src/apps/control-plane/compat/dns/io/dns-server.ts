@@ -8,6 +8,7 @@ import type { Tally } from "../../../../../core/model/tally.ts";
 import { peerOf } from "../../../../../io/listener/credentials.ts";
 import { listen, listenError } from "../../../../../io/listener/listen.ts";
 import type { DnsCode } from "../core/dns-answer.ts";
+import { HEADER_BYTES } from "./dns-query.ts";
 import { DnsResponder, type ListedServices } from "./dns-responder.ts";
 
 /** Clients ask by TCP for what does not fit into a datagram, and then hang up. */
@@ -34,7 +35,11 @@ export async function startDns(
   answers: Tally<DnsCode>,
 ): Promise<RunningDns> {
   const responder = new DnsResponder(registry, answers);
-  const tcp = await listen(address, PORT, (socket) => void converse(socket, responder));
+  const tcp = await listen(
+    address,
+    PORT,
+    (socket, isFull) => void converse(socket, responder, isFull),
+  );
   const udp = await openUdp(splitHostPort(tcp.bound), responder).catch(async (error: unknown) => {
     await tcp.stop();
     throw listenError(address, PORT, error);
@@ -62,16 +67,17 @@ async function openUdp({ host, port }: HostPort, responder: DnsResponder): Promi
 }
 
 /** Answers one query after the other, the next one when the client has taken the last answer. */
-async function converse(socket: Socket, responder: DnsResponder): Promise<void> {
+async function converse(socket: Socket, responder: DnsResponder, isFull: boolean): Promise<void> {
   socket.setTimeout(IDLE_MS, () => socket.destroy());
   const peer = peerOf(socket).address;
   const answers = async function* (chunks: AsyncIterable<Buffer>) {
     for await (const message of messagesOf(chunks)) {
-      const response = responder.respond(message, peer, "tcp");
+      const response = isFull ? responder.refuse(message) : responder.respond(message, peer, "tcp");
       if (response === undefined) return;
       const length = Buffer.alloc(2);
       length.writeUInt16BE(response.length);
       yield Buffer.concat([length, response]);
+      if (isFull) return;
       // Others get their turn, however many questions this client has sent at once.
       await setImmediate();
     }
@@ -79,14 +85,15 @@ async function converse(socket: Socket, responder: DnsResponder): Promise<void> 
   await pipeline(socket, answers, socket).catch(() => undefined);
 }
 
-/** Each begins with its length. Ends at one that is too long. */
+/** Each begins with its length. Of one that is too long only the header is passed on, which gets FORMERR. */
 async function* messagesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let rest = Buffer.alloc(0);
   for await (const chunk of chunks) {
     rest = Buffer.concat([rest, chunk]);
     while (rest.length >= 2) {
       const end = 2 + rest.readUInt16BE(0);
-      if (end > MAX_QUERY_BYTES) return;
+      if (end > MAX_QUERY_BYTES && rest.length >= 2 + HEADER_BYTES)
+        return yield rest.subarray(2, 2 + HEADER_BYTES);
       if (rest.length < end) break;
       yield rest.subarray(2, end);
       rest = rest.subarray(end);

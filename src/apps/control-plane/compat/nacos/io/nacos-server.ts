@@ -1,3 +1,5 @@
+import { limitJson } from "../../../../../core/model/json-limits.ts";
+import { echo } from "../../../../../core/model/text.ts";
 import { invalidArgument } from "../../../../../core/model/violations.ts";
 import {
   type BiRequestStreamServer,
@@ -16,6 +18,9 @@ import {
 import type { PeerEnd } from "../../../../../io/grpc/server/peer-end.ts";
 import type { GrpcService } from "../../../../../io/grpc/server/server.ts";
 import type { NacosApi, NacosConnection, NacosMessage, NacosSink } from "../ports/nacos-api.ts";
+
+/** Room for a full batch of instances, each with all the metadata that it may have. */
+const MAX_VALUES = 100_000;
 
 /** What Nacos' clients call: one method for their requests, and one for those of the server. */
 export function nacosServices(api: NacosApi): GrpcService[] {
@@ -70,12 +75,17 @@ class NacosStream implements NacosSink, StreamListener<Payload> {
   }
 }
 
-function fromPayload({ metadata, body }: Payload): NacosMessage {
+/** @throws MeshError INVALID_ARGUMENT */
+export function fromPayload({ metadata, body }: Payload): NacosMessage {
   const type = metadata?.type ?? "";
+  const text = Buffer.from(body?.value ?? []).toString();
+  limitJson(text, MAX_VALUES);
   try {
-    return { type, body: JSON.parse(Buffer.from(body?.value ?? []).toString()) };
+    return { type, body: JSON.parse(text) };
   } catch {
-    throw invalidArgument([{ field: "body", description: `is not JSON, as ${type} should be` }]);
+    throw invalidArgument([
+      { field: "body", description: `is not JSON, as ${echo(type)} should be` },
+    ]);
   }
 }
 

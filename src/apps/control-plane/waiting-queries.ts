@@ -1,0 +1,25 @@
+import { MeshError } from "../../core/model/mesh-error.ts";
+
+/** Limits the queries that wait for a change at one port. Each holds a connection, which heartbeats and probes need, too. */
+export class WaitingQueries {
+  readonly #max: number;
+  #count = 0;
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  /** @throws MeshError LIMIT_REACHED */
+  async run<Result>(wait: () => Promise<Result>): Promise<Result> {
+    if (this.#count >= this.#max) {
+      const message = `this port has its limit of ${this.#max} waiting queries: retry later, or use another replica or an agent`;
+      throw new MeshError("LIMIT_REACHED", message);
+    }
+    this.#count++;
+    try {
+      return await wait();
+    } finally {
+      this.#count--;
+    }
+  }
+}

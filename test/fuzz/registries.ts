@@ -1,0 +1,60 @@
+import type { Random } from "../../src/core/model/random.ts";
+import { registryPorts } from "./registry-ports.ts";
+import { registryStores } from "./registry-stores.ts";
+
+/** Cases of each API for one control plane, so that later requests meet what earlier ones left. */
+const CASES_A_ROUND = 100;
+
+/** Fewer, because each opens a connection. */
+const SESSIONS_A_ROUND = 10;
+
+/** Only ends a hang. */
+const STUCK_MS = 20_000;
+
+function unlessStuck(running: Promise<void>): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error("the case does not end")), STUCK_MS);
+    running.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
+
+/** Fuzzes Weir's own readers for Consul, Eureka, Nacos and ZooKeeper. A crash is any failure that is not a refusal. */
+export async function fuzzRegistries(random: Random, isOver: () => boolean) {
+  const report = {
+    cases: 0,
+    crashes: 0,
+    examples: [] as string[],
+    byReader: new Map<string, number>(),
+  };
+  let input = "";
+  const note = (text: string): void => {
+    input = text;
+  };
+  const crashed = (error: unknown): void => {
+    const trace = (error instanceof Error ? (error.stack ?? "") : String(error))
+      .split("\n", 3)
+      .join("\n");
+    report.crashes++;
+    if (report.examples.some((known) => known.startsWith(trace))) return;
+    report.examples.push(`${trace}\n    after ${input.slice(0, 1_000)}`);
+  };
+  const run = async (cases: Record<string, () => Promise<void>>, count: number): Promise<void> => {
+    for (let i = 0; i < count; i++) {
+      for (const [name, one] of Object.entries(cases)) {
+        await unlessStuck(one()).catch(crashed);
+        report.cases++;
+        report.byReader.set(name, (report.byReader.get(name) ?? 0) + 1);
+      }
+    }
+  };
+  process.on("uncaughtException", crashed);
+  const stores = await registryStores(random, note);
+  const { entry, ...sessions } = stores.cases;
+  do {
+    await run({ ...registryPorts(random, note), entry }, CASES_A_ROUND);
+    await run(sessions, SESSIONS_A_ROUND);
+  } while (!isOver());
+  stores.stop();
+  process.off("uncaughtException", crashed);
+  return report;
+}

@@ -1,0 +1,84 @@
+/** Valid messages of other registries, for the fuzzer to change. */
+
+const CHECK = {
+  HTTP: "http://127.0.0.1:1/health",
+  Header: { a: ["b"] },
+  Interval: "10s",
+  Timeout: 1e9,
+  Status: "passing",
+};
+
+export const CONSUL_SERVICE = {
+  ...{
+    ID: "a",
+    Name: "orders",
+    Address: "127.0.0.1",
+    Port: 80,
+    Tags: ["v1", "a,b"],
+    Meta: { team: "shop" },
+  },
+  ...{ Weights: { Passing: 2 }, Locality: { Region: "eu", Zone: "a" }, Kind: "", Connect: {} },
+  Check: { TTL: "10s", DeregisterCriticalServiceAfter: "1m" },
+  Checks: [
+    CHECK,
+    { TCP: "127.0.0.1:1", Interval: "1s" },
+    { GRPC: "127.0.0.1:1/a", Interval: "1s" },
+  ],
+};
+
+export const CONSUL_CHECK = { ...CHECK, ID: "c", Name: "c", ServiceID: "a" };
+
+export const CONSUL_HEALTH = [
+  {
+    Node: { Node: "n", Address: "127.0.0.1" },
+    Service: { ...CONSUL_SERVICE, Service: "orders" },
+    Checks: [{ Status: "passing", Type: "ttl" }],
+  },
+];
+
+export const EUREKA_INSTANCE = {
+  ...{ instanceId: "a", app: "ORDERS", hostName: "localhost", ipAddr: "127.0.0.1", status: "UP" },
+  ...{
+    vipAddress: "orders",
+    secureVipAddress: "orders",
+    homePageUrl: "http://localhost/",
+    countryId: 1,
+  },
+  port: { $: 80, "@enabled": "true" },
+  securePort: { $: 443, "@enabled": "false" },
+  dataCenterInfo: { name: "Amazon", metadata: { "instance-id": "i-1" } },
+  leaseInfo: { renewalIntervalInSecs: 5, durationInSecs: 15 },
+  metadata: { zone: "a", "management.port": "81" },
+};
+
+export const EUREKA_LIST = {
+  applications: { application: [{ name: "ORDERS", instance: [EUREKA_INSTANCE] }] },
+};
+
+const NAME = { namespace: "public", groupName: "DEFAULT_GROUP", serviceName: "orders" };
+const INSTANCE = {
+  ip: "127.0.0.1",
+  port: 80,
+  weight: 1,
+  healthy: true,
+  enabled: true,
+  clusterName: "a",
+  metadata: { team: "shop" },
+};
+
+export const NACOS_REQUESTS = Object.entries({
+  InstanceRequest: { ...NAME, type: "registerInstance", instance: INSTANCE },
+  BatchInstanceRequest: { ...NAME, instances: [INSTANCE, { ...INSTANCE, port: 81 }] },
+  SubscribeServiceRequest: { ...NAME, subscribe: true, clusters: "a" },
+  ServiceQueryRequest: { ...NAME, cluster: "a", healthyOnly: true },
+  ServiceListRequest: { ...NAME, pageNo: 1, pageSize: 10 },
+});
+
+/** By the names of their formats. */
+export const STORED_ENTRIES = {
+  "grpc-go": { Op: 0, Addr: "127.0.0.1:80", Metadata: { team: "shop" } },
+  curator: { name: "orders", id: "a", address: "127.0.0.1", port: 80, payload: { team: "shop" } },
+  serverset: { serviceEndpoint: { host: "127.0.0.1", port: 80 }, status: "ALIVE" },
+  consul: { ...CONSUL_SERVICE, Checks: ["ttl"] },
+  eureka: EUREKA_INSTANCE,
+};

@@ -1,0 +1,134 @@
+/** Sends changed requests to one control plane's APIs for Consul, Eureka and Nacos, and reads back what they accepted. */
+import { openConsulDoor } from "../../src/apps/control-plane/compat/consul/consul-door.ts";
+import { eurekaApi } from "../../src/apps/control-plane/compat/eureka/eureka-api.ts";
+import { fromPayload } from "../../src/apps/control-plane/compat/nacos/io/nacos-server.ts";
+import { nacosApi } from "../../src/apps/control-plane/compat/nacos/nacos-api.ts";
+import { MeshError } from "../../src/core/model/mesh-error.ts";
+import type { Random } from "../../src/core/model/random.ts";
+import type { RegistryApi } from "../../src/ports/registry-http.ts";
+import { aControlPlane, quietLog } from "../support/control-plane.ts";
+import { FakeClock } from "../support/fake-clock.ts";
+import { mutatedJson, oddText, pick } from "./json-mutations.ts";
+import {
+  CONSUL_CHECK,
+  CONSUL_SERVICE,
+  EUREKA_INSTANCE,
+  NACOS_REQUESTS,
+} from "./registry-messages.ts";
+
+const CONSUL_WRITES: readonly (readonly [string, unknown])[] = [
+  ["PUT v1/agent/service/register?replace-existing-checks=true", CONSUL_SERVICE],
+  ["PUT v1/agent/service/register", CONSUL_SERVICE],
+  ["PUT v1/agent/check/register", CONSUL_CHECK],
+  ["PUT v1/agent/check/update/service:a:4", { Status: "warning", Output: "slow" }],
+  ["PUT v1/agent/check/fail/c?note=down", {}],
+  ["PUT v1/agent/service/maintenance/a?enable=true&reason=repair", {}],
+  ["PUT v1/agent/service/deregister/a", {}],
+];
+
+const CONSUL_READS = [
+  ...["agent/services", "agent/checks", "agent/service/a", "catalog/services", "catalog/nodes"],
+  ...["catalog/service/orders?tag=v1", "health/service/orders?passing=1&index=0&wait=1s"],
+  ...["health/checks/orders", "health/node/127.0.0.1", "health/state/any", "health/state/critical"],
+].map((path) => `GET v1/${path}`);
+
+const EUREKA_WRITES = [
+  ...["POST apps/ORDERS", "POST apps/ORDERS", "POST apps/ORDERS", "PUT apps/ORDERS/a?status=UP"],
+  ...["PUT apps/ORDERS/a/status?value=DOWN", "DELETE apps/ORDERS/a/status", "DELETE apps/ORDERS/a"],
+];
+
+const EUREKA_READS = [
+  "apps",
+  "apps/ORDERS",
+  "apps/ORDERS/a",
+  "instances/a",
+  "vips/orders",
+  "svips/orders",
+].map((path) => `GET ${path}`);
+
+const caller = { name: "fuzzer", peer: "127.0.0.1:40000" };
+
+/** Each case notes its input, and rejects only for an internal error. */
+export function registryPorts(random: Random, note: (input: string) => void) {
+  const clock = new FakeClock();
+  const { registry } = aControlPlane(clock).access;
+  const prober = { probe: async () => ({ ok: true, detail: "" }) };
+  const consul = openConsulDoor({
+    registry,
+    clock,
+    random,
+    prober,
+    log: quietLog,
+    softwareVersion: "fuzz",
+  });
+  const eureka = eurekaApi(registry);
+  const nacos = nacosApi(registry, clock);
+  let pushFailure: unknown;
+  const fail = (error: unknown): void => {
+    if (!(error instanceof MeshError)) pushFailure = error;
+  };
+  nacos.connect(caller, { send: async (message) => void JSON.stringify(message), fail });
+  const odd = (text: string): string => (random() < 0.03 ? oddText(random).toWellFormed() : text);
+
+  const send = async (api: RegistryApi, line: string, body = ""): Promise<void> => {
+    const [method = "", target = "", search = ""] = line.split(/[ ?]/);
+    const path = target.split("/").map(odd);
+    const query = new URLSearchParams(
+      [...new URLSearchParams(search)].map(([key, value]): [string, string] => [key, odd(value)]),
+    );
+    note(`${method} ${JSON.stringify(path)} ${query} ${body}`);
+    const accept = pick(random, ["application/json", ""]);
+    // No query waits.
+    const request = {
+      method,
+      path,
+      query,
+      body,
+      accept,
+      acceptsGzip: false,
+      caller,
+      signal: AbortSignal.abort(),
+    };
+    const answer = await unlessRefused(async () => api(request));
+    if (answer?.status === 500) throw new Error(`status 500: ${answer.body}`);
+    if (answer?.contentType === "application/json") JSON.parse(String(answer.body));
+  };
+  const readBack = async (): Promise<void> => {
+    clock.advance(100);
+    await send(consul.api, pick(random, CONSUL_READS));
+    await send(eureka, pick(random, EUREKA_READS));
+    if (pushFailure !== undefined) throw pushFailure;
+  };
+  return {
+    async consul() {
+      const [line, body] = pick(random, CONSUL_WRITES);
+      await send(consul.api, line, mutatedJson(random, body));
+      await readBack();
+    },
+    async eureka() {
+      await send(
+        eureka,
+        pick(random, EUREKA_WRITES),
+        mutatedJson(random, { instance: EUREKA_INSTANCE }),
+      );
+      await readBack();
+    },
+    async nacos() {
+      const [type, body] = pick(random, NACOS_REQUESTS);
+      const value = Buffer.from(mutatedJson(random, body));
+      note(`${type} ${value}`);
+      const payload = { metadata: { type: odd(type) }, body: { typeUrl: "", value } };
+      JSON.stringify(await unlessRefused(async () => nacos.request(caller, fromPayload(payload))));
+      await readBack();
+    },
+  };
+}
+
+async function unlessRefused<Result>(call: () => Promise<Result>): Promise<Result | undefined> {
+  try {
+    return await call();
+  } catch (error) {
+    if (error instanceof MeshError) return undefined;
+    throw error;
+  }
+}

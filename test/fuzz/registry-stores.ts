@@ -1,0 +1,101 @@
+/** Feeds the mirror's readers changed responses of Consul, Eureka and ZooKeeper, from fake servers on loopback. */
+import { once } from "node:events";
+import { createServer as createHttpServer } from "node:http";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { ENTRY_FORMATS, type EntryFormatName } from "../../src/apps/mirror/core/entry-formats.ts";
+import { consulStore } from "../../src/apps/mirror/io/registries/consul-store.ts";
+import { eurekaStore } from "../../src/apps/mirror/io/registries/eureka-store.ts";
+import { int, text } from "../../src/apps/mirror/io/zookeeper/jute.ts";
+import { zookeeperStore } from "../../src/apps/mirror/io/zookeeper/zookeeper-store.ts";
+import type { EntryStore } from "../../src/apps/mirror/ports/entry-store.ts";
+import type { Random } from "../../src/core/model/random.ts";
+import { FakeClock } from "../support/fake-clock.ts";
+import { mutatedBytes, mutatedJson, pick } from "./json-mutations.ts";
+import { CONSUL_HEALTH, EUREKA_LIST, STORED_ENTRIES } from "./registry-messages.ts";
+
+/** What the engine says of a bug. A session may end, but not with such a reason. */
+const INTERNAL =
+  /Cannot (read|convert|destructure)|is not (a function|iterable)|call stack|out of range|outside buffer/;
+
+/** Each case notes its input, and rejects only for an internal error. */
+export async function registryStores(random: Random, note: (input: string) => void) {
+  let body = "";
+  const http = createHttpServer((_request, response) => response.end(body));
+  const zookeeper = createServer((socket) => answerAsZookeeper(socket, random, note));
+  const access = {
+    name: "the fake",
+    url: `http://${await listening(http)}`,
+    certificates: undefined,
+    headers: () => ({}),
+  };
+  const servers = [await listening(zookeeper)];
+  const listed = (store: EntryStore, format: EntryFormatName, message: unknown): Promise<void> => {
+    body = mutatedJson(random, message);
+    note(`${format} ${body}`);
+    return firstList(store, format);
+  };
+  const cases = {
+    consul_list: () => listed(consulStore(access, new FakeClock()), "consul", CONSUL_HEALTH),
+    eureka_list: () => listed(eurekaStore(access, new FakeClock()), "eureka", EUREKA_LIST),
+    zookeeper: () => firstList(zookeeperStore(servers, new FakeClock()), "curator"),
+    async entry() {
+      const format = pick(random, Object.keys(STORED_ENTRIES) as EntryFormatName[]);
+      const value = mutatedJson(random, STORED_ENTRIES[format]);
+      note(`${format} ${value}`);
+      copy(format, value);
+    },
+  };
+  const stop = (): void => {
+    http.close().closeAllConnections();
+    zookeeper.close();
+  };
+  return { cases, stop };
+}
+
+function copy(format: EntryFormatName, value: string): void {
+  const instance = ENTRY_FORMATS[format].read(value);
+  if (instance === undefined) return;
+  for (const other of Object.values(ENTRY_FORMATS)) other.write(instance, "a", "orders");
+}
+
+async function firstList(store: EntryStore, format: EntryFormatName): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<string | string[]>();
+  const session = store.open([{ path: "/orders", mark: "weir" }], {
+    listed: (_folder, entries) => resolve([...entries.values()]),
+    ended: resolve,
+  });
+  const result = await promise;
+  session.close();
+  if (typeof result !== "string") for (const value of result) copy(format, value);
+  else if (INTERNAL.test(result)) throw new Error(result);
+}
+
+/** The session, the children of a folder, an event and the data of its one child; then it hangs up. */
+function answerAsZookeeper(socket: Socket, random: Random, note: (input: string) => void): void {
+  const header = (xid: number) => [int(xid), Buffer.alloc(8), int(0)];
+  const data = text(mutatedJson(random, STORED_ENTRIES.curator));
+  const framed = (fields: readonly Buffer[]): Buffer => {
+    const valid = Buffer.concat(fields);
+    const message = random() < 0.25 ? mutatedBytes(random, valid) : valid;
+    const whole = Buffer.concat([int(message.length), message]);
+    return random() < 0.05 ? mutatedBytes(random, whole) : whole;
+  };
+  const first = [[Buffer.alloc(36)], [...header(1), int(1), text("a")]];
+  const rest = [
+    [...header(-1), Buffer.alloc(8), text("/other")],
+    [...header(2), data, Buffer.alloc(68)],
+  ];
+  const [early, late] = [Buffer.concat(first.map(framed)), Buffer.concat(rest.map(framed))];
+  note(`zookeeper ${early.toString("hex")} ${late.toString("hex")}`);
+  socket
+    .on("error", () => undefined)
+    .setNoDelay()
+    .resume()
+    .write(early);
+  setTimeout(() => socket.end(late), 1);
+}
+
+async function listening(server: Server): Promise<string> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}

@@ -1,0 +1,87 @@
+import { once } from "node:events";
+import type { Socket } from "node:net";
+import { encode } from "dns-packet";
+import { expect, onTestFinished, test } from "vitest";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { exchange, get, limitedMesh, open } from "./limited-mesh.ts";
+
+async function aMesh() {
+  const mesh = await limitedMesh(scratchFolder());
+  onTestFinished(async () => void (await mesh.stop()));
+  const body = JSON.stringify({ Name: "a", Port: 80, Check: { TTL: "5m" } });
+  await fetch(`http://${mesh.at.consul}/v1/agent/service/register`, { method: "PUT", body });
+  return mesh;
+}
+
+/** Opens connections that each send `bytes`. @returns what they have received so far */
+async function crowd(address: string, count: number, bytes: string): Promise<string[]> {
+  const sockets: Socket[] = [];
+  const received: string[] = [];
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+  });
+  while (sockets.length < count) {
+    const some = Array.from({ length: Math.min(256, count - sockets.length) }, () => open(address));
+    sockets.push(...some);
+    for (const socket of some)
+      socket.on("data", (data) => received.push(String(data))).write(bytes);
+    await Promise.all(some.map((socket) => once(socket, "connect")));
+  }
+  return received;
+}
+
+const PATIENT = { timeout: 60_000 };
+
+test("followers beyond the admin port's limit are refused, and probes get through a full port", async () => {
+  const mesh = await aMesh();
+  const { admin } = mesh.at;
+  const { version } = (await (await fetch(`http://${admin}/endpoints?service=a`)).json()) as {
+    version: string;
+  };
+  const received = await crowd(
+    admin,
+    1_025,
+    get(`/endpoints?service=a&after=${version}&wait=300`, ""),
+  );
+  await expect
+    .poll(() => received.join(""), PATIENT)
+    .toMatch(/^HTTP\/1.1 503.*limit of 1024 waiting queries/s);
+  expect(await exchange(admin, get("/services"))).toContain("200 OK");
+  // Silent connections end after some seconds, so each attempt brings new ones.
+  const whenFull = async () => {
+    await crowd(admin, 1_024, "");
+    return Promise.all(["/services", "/healthz"].map((path) => exchange(admin, get(path))));
+  };
+  await expect
+    .poll(whenFull, PATIENT)
+    .toEqual([
+      expect.stringContaining("limit of 2048 connections"),
+      expect.stringContaining("200 OK"),
+    ]);
+}, 180_000);
+
+test("blocking queries leave room for Consul's heartbeats, and a full port says so", async () => {
+  const mesh = await aMesh();
+  const { consul } = mesh.at;
+  const index = (await fetch(`http://${consul}/v1/health/service/b`)).headers.get("x-consul-index");
+  const received = await crowd(consul, 4_097, get(`/v1/health/service/b?index=${index}`, ""));
+  await expect
+    .poll(() => received.join(""), PATIENT)
+    .toMatch(/^HTTP\/1.1 503.*limit of 4096 waiting queries/s);
+  expect(
+    await exchange(consul, get("/v1/agent/check/pass/service:a").replace("GET", "PUT")),
+  ).toContain("200 OK");
+  await crowd(consul, 4_096, "");
+  await expect
+    .poll(() => exchange(consul, get("/v1/status/leader")), PATIENT)
+    .toContain("limit of 8192 connections");
+  expect(await mesh.isWell()).toBe(true);
+}, 180_000);
+
+test("a full DNS port answers REFUSED", async () => {
+  const { at } = await aMesh();
+  await crowd(at.dns, 256, "");
+  const query = encode({ type: "query", questions: [{ type: "A", name: "a.weir" }] });
+  const response = await exchange(at.dns, Buffer.concat([Buffer.from([0, query.length]), query]));
+  expect(response.charCodeAt(5) & 0xf).toBe(5);
+}, 180_000);
