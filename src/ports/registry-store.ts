@@ -46,6 +46,8 @@ export interface SnapshotHeader {
 
 /** A confirmed decision that a restart must not undo. Idempotent. Stored as JSON: its names are part of the format. */
 export type JournalEntry =
+  /** Of a client that registers only once. Release 0.1 skips it, because it names no instance that it knows. */
+  | { readonly kind: "register"; readonly record: SnapshotRecord }
   | { readonly kind: "deregister" | "evict" | "supersede"; readonly fence: SavedEnd }
   | {
       readonly kind: "drain" | "undrain";

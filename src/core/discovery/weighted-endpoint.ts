@@ -18,7 +18,7 @@ export function withWeight(registered: Endpoint, weight: number): Endpoint {
   const { operatorRevision, firstRegistered = 0 } = registered;
   const endpoint: Reweighted = {
     ...{ id, registrationId, address, ports, priority, locality, state, metadata },
-    ...{ operatorRevision, firstRegistered, weight, registered },
+    ...{ operatorRevision, firstRegistered, weight, registered, native: registered.native },
     hash: hash64(`${registered.hash} ${weight}`),
   };
   return endpoint;

@@ -28,6 +28,8 @@ export interface Endpoint {
   readonly operatorRevision: number;
   /** Orders the processes of one id across replicas: the newer one has the larger number. 0 or absent when unknown. */
   readonly firstRegistered?: number;
+  /** In the control plane only: see `Instance.native`. */
+  readonly native?: string | undefined;
 }
 
 /** A removed endpoint, with the reason. */

@@ -58,7 +58,15 @@ export interface Instance {
   readonly generation: number;
   /** The instance expires after this long without a renewal. */
   readonly leaseMs: number;
+  /**
+   * What a client of another registry registered, where the fields above cannot hold it: the registry's name, a colon,
+   * and JSON. Replicated and saved, but never sent to agents. Replicas of release 0.1 drop it.
+   */
+  readonly native?: string;
 }
+
+/** In UTF-16 units. With it, an instance still fits into one message of NATS. */
+export const MAX_NATIVE_LENGTH = 128 * 1024;
 
 /** Service-wide defaults that an instance registers with. */
 export interface ServiceDefaults {

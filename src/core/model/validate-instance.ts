@@ -1,4 +1,4 @@
-import type { Instance, Locality, Port } from "./instance.ts";
+import { type Instance, type Locality, MAX_NATIVE_LENGTH, type Port } from "./instance.ts";
 import { echo } from "./text.ts";
 import { checkAddress } from "./validate-address.ts";
 import { checkMetadata } from "./validate-metadata.ts";
@@ -45,6 +45,13 @@ export function instanceViolations(
   found = checkFigures(found, instance);
   found = checkLocality(found, "locality", instance.locality);
   found = checkMetadata(found, "metadata", instance.metadata);
+  if ((instance.native?.length ?? 0) > MAX_NATIVE_LENGTH) {
+    found = violation(
+      found,
+      "metadata",
+      `the registration is larger than ${MAX_NATIVE_LENGTH / 1024} KiB`,
+    );
+  }
   found = checkRegistrationId(found, "registration_id", instance.registrationId);
   return addWithin(undefined, path, found);
 }

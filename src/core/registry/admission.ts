@@ -118,7 +118,7 @@ export function completed(
   registrationId: RegistrationId,
   known: ProcessState | undefined,
 ): Instance {
-  return {
+  const whole: Instance = {
     namespace,
     service: name,
     id: known?.attachment?.instance.id ?? instance.id,
@@ -133,6 +133,7 @@ export function completed(
     generation: generationOf(instance, known),
     leaseMs: instance.leaseMs,
   };
+  return instance.native === undefined ? whole : { ...whole, native: instance.native };
 }
 
 /** Why what is known of the instance forbids a registration; `undefined` when nothing does. */

@@ -73,8 +73,12 @@ export class ServedEndpoint implements Endpoint {
     return this.#instance.metadata;
   }
 
+  get native(): string | undefined {
+    return this.#instance.native;
+  }
+
   /**
-   * True when agents would receive the same content of a later state of the process.
+   * True when agents and clients of other registries would receive the same content of a later state of the process.
    * @param instance in place of the process's own, with the same health
    */
   matches(process: ServedProcess, instance = process.attachment.instance): boolean {
@@ -82,6 +86,7 @@ export class ServedEndpoint implements Endpoint {
     return (
       this.#hashHigh === hash.high &&
       this.#hashLow === hash.low &&
+      this.native === instance.native &&
       this.operatorRevision === process.decision.revision
     );
   }

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import type { JournalEntry } from "../../ports/registry-store.ts";
 import { JOURNAL_FILE } from "./formats.ts";
+import { decodeRecord, encodeRecord } from "./registry-records.ts";
 import { storageFailed } from "./storage-error.ts";
 
 /**
@@ -10,14 +11,16 @@ import { storageFailed } from "./storage-error.ts";
  *     weir-journal 1\n
  *     <CRC-32 of the JSON, 8 hex digits> <entry as JSON>\n
  *
- * Lines are independent, so an incomplete or damaged one loses no other entry.
+ * The record of a registration is that of a snapshot, in base64. Lines are independent, so an incomplete or damaged one loses no other entry.
  */
 export const SEGMENT_HEAD = `${JOURNAL_FILE.magic} ${JOURNAL_FILE.version}\n`;
 
 const CHECKSUM_DIGITS = 8;
 
 export function entryLine(entry: JournalEntry): string {
-  const json = JSON.stringify(entry);
+  const record =
+    entry.kind === "register" && Buffer.from(encodeRecord(entry.record)).toString("base64");
+  const json = JSON.stringify(record ? { ...entry, record } : entry);
   return `${checksum(json)} ${json}\n`;
 }
 
@@ -61,5 +64,7 @@ function parseLine(line: string): JournalEntry | undefined {
   const json = line.slice(CHECKSUM_DIGITS + 1);
   if (line.slice(0, CHECKSUM_DIGITS) !== checksum(json)) return undefined;
   // The checksum is right, so the line is exactly what an earlier process wrote.
-  return JSON.parse(json) as JournalEntry;
+  const entry = JSON.parse(json) as JournalEntry;
+  if (entry.kind !== "register") return entry;
+  return { ...entry, record: decodeRecord(Buffer.from(String(entry.record), "base64")) };
 }

@@ -15,7 +15,8 @@ import {
  *     'f' one tombstone as JSON
  *     'r' hlc, operator revision and draining as varints; then, length-prefixed, the protobufs
  *         weir.v1.ServiceDefaults (empty without defaults) and weir.v1.Instance; then how often it was
- *         taken over from another replica, whether it is unowned, and the epoch and revision of its state
+ *         taken over from another replica, whether it is unowned, the epoch and revision of its state (0 for
+ *         none), and its native registration, length-prefixed; those at the end may be missing
  *     'e' number of entries before it, as JSON; always the last entry
  */
 const HEADER = 0x68;
@@ -54,7 +55,7 @@ function writeJson(slice: BinaryWriter, kind: number, value: unknown): void {
     .raw(json);
 }
 
-function encodeRecord(record: SnapshotRecord): Uint8Array {
+export function encodeRecord(record: SnapshotRecord): Uint8Array {
   const { instance, defaults, firstRegisteredHlc, operatorRevision, isDraining } = record;
   const { adoption = 0, isUnowned = false, written } = record;
   const writer = new BinaryWriter()
@@ -65,7 +66,10 @@ function encodeRecord(record: SnapshotRecord): Uint8Array {
     .bytes(encodeDefaults(defaults))
     .bytes(encodeInstance(instance));
   writer.uint64(adoption).bool(isUnowned);
-  if (written !== undefined) writer.uint64(written.epoch).uint64(written.revision);
+  const { native } = instance;
+  if ((written ?? native) !== undefined)
+    writer.uint64(written?.epoch ?? 0).uint64(written?.revision ?? 0);
+  if (native !== undefined) writer.string(native);
   return writer.finish();
 }
 
@@ -96,7 +100,7 @@ function readJson(entry: Uint8Array): unknown {
   return JSON.parse(Buffer.from(entry.subarray(1)).toString("utf8"));
 }
 
-function decodeRecord(entry: Uint8Array): SnapshotRecord {
+export function decodeRecord(entry: Uint8Array): SnapshotRecord {
   const reader = new BinaryReader(entry.subarray(1));
   const firstRegisteredHlc = Number(reader.uint64());
   const operatorRevision = Number(reader.uint64());
@@ -116,6 +120,7 @@ function decodeRecord(entry: Uint8Array): SnapshotRecord {
     ...(defaults !== undefined && { defaults }),
     ...(adoption > 0 && { adoption }),
     ...(isUnowned && { isUnowned }),
-    ...(written && { written }),
+    ...(written && written.epoch > 0 && { written }),
+    ...(reader.pos < reader.len && { instance: { ...instance, native: reader.string() } }),
   };
 }

@@ -104,7 +104,7 @@ function attachmentToWire(attachment: Attachment): AttachmentMessage {
     instance: instanceToWire(instance),
     defaults: defaults && defaultsToWire(defaults),
     ...{ adoption: BigInt(adoption), owner: originToWire(owner) },
-    ...{ revision: BigInt(revision), suspect },
+    ...{ revision: BigInt(revision), suspect, native: instance.native ?? "" },
   };
 }
 
@@ -113,7 +113,7 @@ function attachmentFromWire(message: AttachmentMessage): Attachment {
   const instance = instanceUnchecked(message.instance);
   if (!Number.isSafeInteger(instance.generation)) throw garbage("a generation is out of range");
   return {
-    instance,
+    instance: message.native === "" ? instance : { ...instance, native: message.native },
     defaults: defaultsUnchecked(message.defaults),
     adoption: wholeNumber(message.adoption, "adoption"),
     owner: originFromWire(message.owner),

@@ -17,7 +17,7 @@ import type { Log } from "../../../ports/log.ts";
 import type { EndResult } from "../../../ports/registry-service.ts";
 import type { JournalEntry, RegistryStore } from "../../../ports/registry-store.ts";
 import { drainingError, refusalError } from "./registry-errors.ts";
-import { savedEnd } from "./saved-states.ts";
+import { savedEnd, savedRecord } from "./saved-states.ts";
 
 interface JournaledRegistryOptions extends RegistryOptions {
   /** Its wall clock is the cluster's: it dates first registrations. */
@@ -131,6 +131,11 @@ export class JournaledRegistry {
       firstRegisteredHlc: record.firstRegisteredHlc,
     });
     return operatorRevision;
+  }
+
+  /** For a client that registers only once. Resolves when the record is on disk. */
+  save(record: InstanceRecord): Promise<void> {
+    return this.#journal({ kind: "register", record: savedRecord(this.records, record) });
   }
 
   /** From now on registrations are refused. */

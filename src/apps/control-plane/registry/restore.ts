@@ -47,8 +47,10 @@ export function restore(
   const ends = journal.flatMap((entry) => ("fence" in entry ? [entry.fence] : []));
   for (const end of [...(header?.tombstones ?? []), ...ends])
     registry.merge(end.serviceKey, end.instanceId, [endedProcess(end)], time);
-  const groups = restoreInstances(registry, records, time, settlesAtMs);
-  for (const entry of journal) if (!("fence" in entry)) restoreDecision(registry, entry, time);
+  const registered = journal.flatMap((entry) => ("record" in entry ? [entry.record] : []));
+  const groups = restoreInstances(registry, [...records, ...registered], time, settlesAtMs);
+  for (const entry of journal)
+    if ("operatorRevision" in entry) restoreDecision(registry, entry, time);
   for (const group of groups) registry.leases.add(group);
   for (const record of registry.unowned.group.members()) registry.suspect(record, time.nowMs);
   return registry.instanceCount;

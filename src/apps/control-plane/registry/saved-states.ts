@@ -6,8 +6,24 @@ import {
   type ProcessState,
   UNDECIDED,
 } from "../../../core/registry/instance-state.ts";
+import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import type { JournalEntry, SavedEnd, SnapshotRecord } from "../../../ports/registry-store.ts";
+
+export function savedRecord({ unowned }: Registry, record: InstanceRecord): SnapshotRecord {
+  const { owner, revision } = record.process.attachment;
+  return {
+    instance: record.instance,
+    ...(record.defaults === undefined ? {} : { defaults: record.defaults }),
+    firstRegisteredHlc: record.firstRegisteredHlc,
+    operatorRevision: record.operatorRevision,
+    isDraining: record.isDraining,
+    ...(record.adoption > 0 && { adoption: record.adoption }),
+    // That it was suspect is not saved: this run would say something else with the same number.
+    ...(!record.isSuspect && { written: { epoch: owner.epoch, revision } }),
+    ...(unowned.has(record) && { isUnowned: true }),
+  };
+}
 
 /** @param self this run, which owns what an earlier one saved without a number */
 export function savedProcess(self: Origin, saved: SnapshotRecord): ProcessState {

@@ -2,7 +2,7 @@ import type { Registry } from "../../../core/registry/registry.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { RegistryStore, SnapshotRecord } from "../../../ports/registry-store.ts";
-import { savedEnds } from "./saved-states.ts";
+import { savedEnds, savedRecord } from "./saved-states.ts";
 
 /** A crash loses this much at most; clients whose registrations it loses register again. */
 const SNAPSHOT_INTERVAL_MS = 1_000;
@@ -87,19 +87,7 @@ function* snapshotRecords(registry: Registry): Iterable<SnapshotRecord> {
   for (const service of registry.services.values()) {
     for (const record of service.records.values()) {
       // Slices are read later: a record may be gone by then. Other replicas send their own records again.
-      if (record.isGone || !record.isOwn) continue;
-      const { owner, revision } = record.process.attachment;
-      yield {
-        instance: record.instance,
-        ...(record.defaults === undefined ? {} : { defaults: record.defaults }),
-        firstRegisteredHlc: record.firstRegisteredHlc,
-        operatorRevision: record.operatorRevision,
-        isDraining: record.isDraining,
-        ...(record.adoption > 0 && { adoption: record.adoption }),
-        // That it was suspect is not saved: this run would say something else with the same number.
-        ...(!record.isSuspect && { written: { epoch: owner.epoch, revision } }),
-        ...(registry.unowned.has(record) && { isUnowned: true }),
-      };
+      if (!record.isGone && record.isOwn) yield savedRecord(registry, record);
     }
   }
 }

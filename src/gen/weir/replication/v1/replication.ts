@@ -205,6 +205,8 @@ export interface Attachment {
   revision: bigint;
   /** Whether the lease ran out and self-preservation keeps it. */
   suspect: boolean;
+  /** What a client of another registry registered, for that registry's clients: its name, a colon, and JSON. Mostly empty. */
+  native: string;
 }
 
 /** The end of attachments, which keeps them from coming back. */
@@ -1030,7 +1032,15 @@ export const ProcessState: MessageFns<ProcessState> = {
 };
 
 function createBaseAttachment(): Attachment {
-  return { instance: undefined, defaults: undefined, adoption: 0n, owner: undefined, revision: 0n, suspect: false };
+  return {
+    instance: undefined,
+    defaults: undefined,
+    adoption: 0n,
+    owner: undefined,
+    revision: 0n,
+    suspect: false,
+    native: "",
+  };
 }
 
 export const Attachment: MessageFns<Attachment> = {
@@ -1058,6 +1068,9 @@ export const Attachment: MessageFns<Attachment> = {
     }
     if (message.suspect !== false) {
       writer.uint32(48).bool(message.suspect);
+    }
+    if (message.native !== "") {
+      writer.uint32(58).string(message.native);
     }
     return writer;
   },
@@ -1121,6 +1134,14 @@ export const Attachment: MessageFns<Attachment> = {
             }
 
             message.suspect = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.native = reader.string();
             continue;
           }
         }
