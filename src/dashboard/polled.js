@@ -1,6 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
 import { Refusal, read } from "./server.js";
 
+/** @typedef {import("./model/mesh.js").Pages} Pages */
+
 /**
  * The newest answer of a page, and why there is no newer one.
  * @template T
@@ -9,12 +11,15 @@ import { Refusal, read } from "./server.js";
 
 /**
  * Asks for a page again and again, while the tab is visible.
- * @template T
- * @param {string} path
+ * @template {keyof Pages} Page
+ * @param {Page} page
  * @param {number} everyMs
- * @returns {Polled<T>}
+ * @param {string} [query]
+ * @returns {Polled<Pages[Page]>}
  */
-export function usePolled(path, everyMs) {
+export function usePolled(page, everyMs, query = "") {
+  /** @typedef {Pages[Page]} T */
+  const path = query === "" ? page : `${page.replace("?", "")}?${query}`;
   const [latest, setLatest] = useState(
     /** @type {Polled<T> & { path: string }} */ ({ path, answer: undefined, problem: undefined }),
   );

@@ -1,14 +1,9 @@
 import { accessSync, constants, readdirSync, readFileSync, statfsSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
+import type { ListenerState, ProcessState, StateDirectoryState } from "../api/server.ts";
 import type { ServerCertificates } from "../ports/certificates.ts";
-import type {
-  FinishedCallCount,
-  ListenerState,
-  ProcessState,
-  ServerHost,
-  StateDirectoryState,
-} from "../ports/server-host.ts";
+import type { FinishedCallCount, ServerHost } from "../ports/server-host.ts";
 
 /** Ten samples a second find every lag that a user would notice. */
 const LAG_RESOLUTION_MS = 100;

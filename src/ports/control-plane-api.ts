@@ -1,12 +1,13 @@
+import type { Agent } from "../api/agents.ts";
+import type { ClusterSummary } from "../api/cluster.ts";
+import type { StatusSummary } from "../api/server.ts";
 import type { EndpointState } from "../core/model/endpoint.ts";
-import type { Instance, Locality, Metadata, ServiceDefaults } from "../core/model/instance.ts";
+import type { Instance, Metadata, ServiceDefaults } from "../core/model/instance.ts";
 import type { BackupServiceService } from "../gen/weir/v1/backup.ts";
 import type { ResourceServiceService } from "../gen/weir/v1/resource.ts";
 import type { LeaseName, Registration } from "./attach-source.ts";
-import type { ClusterSummary } from "./cluster-api.ts";
 import type { PolicyApi } from "./policy-api.ts";
 import type { PolicyStoreState } from "./policy-store.ts";
-import type { ProcessState, StateDirectoryState } from "./server-host.ts";
 import type { ServiceExplanation } from "./service-explanation.ts";
 import type { TrafficApi } from "./traffic-rates.ts";
 import type { UnaryApi } from "./unary-api.ts";
@@ -64,7 +65,10 @@ export type RenewOutcome = "renewed" | "not-found" | "superseded";
 export interface ServiceSummary {
   readonly namespace: string;
   readonly name: string;
+  /** From the defaults that its instances registered. */
   readonly protocol: string;
+  /** Of the default ports of its instances, the most frequent first. Empty without instances, and from an older server. */
+  readonly portProtocols?: readonly string[];
   /** Empty when no instance sets one. */
   readonly policy: string;
   readonly instanceCount: number;
@@ -110,60 +114,11 @@ export interface DrainReport {
   readonly agentCount: number;
 }
 
-export interface AgentSummary {
+export interface AgentSummary extends Agent {
   /** The replica that it is connected to; empty when the server is too old to report it. */
   readonly replicaId: string;
-  readonly id: string;
-  readonly peer: string;
-  readonly role: "data-plane" | "observer";
-  readonly state: "synced" | "stale" | "held" | "nacked" | "disconnected" | "unknown";
-  readonly subscriptionCount: number;
-  readonly version: number;
-  readonly lagMs: number;
-  readonly softwareVersion: string;
-  readonly locality: Locality;
-  readonly lastRejection: string;
-  readonly connectedMs: number;
-  /** For the service where it lags most; 0 when synced. */
-  readonly versionsBehind: number;
-  /** Of a client that speaks xDS: some clusters that it asked for. Its id may be that of many processes. */
-  readonly xdsClusters?: readonly string[] | undefined;
-  /** Of such a client: it asked for the filters by which Envoy keeps sessions. */
-  readonly hasSessionFilters?: boolean | undefined;
 }
 
-export interface ServerState {
-  readonly replicaId: string;
-  readonly softwareVersion: string;
-  readonly epoch: number;
-  readonly version: number;
-  readonly isSettled: boolean;
-  readonly uptimeMs: number;
-  readonly frozen: readonly {
-    readonly scope: string;
-    readonly reason: string;
-    readonly frozenForMs: number;
-  }[];
-  readonly serviceCount: number;
-  readonly instanceCount: number;
-  readonly watchCount: number;
-  readonly sessionCount: number;
-  readonly degraded: readonly string[];
-  readonly isDraining: boolean;
-  /** The server's wall clock, milliseconds since 1970; 0 when the server is too old to report it. */
-  readonly wallMs: number;
-  readonly usage: readonly {
-    readonly name: string;
-    readonly used: number;
-    readonly limit: number;
-  }[];
-  readonly listeners: readonly {
-    readonly name: string;
-    readonly address: string;
-    readonly isTls: boolean;
-  }[];
-  /** `undefined` when the server is too old to report it. */
-  readonly stateDirectory: StateDirectoryState | undefined;
-  readonly process: ProcessState | undefined;
+export interface ServerState extends StatusSummary {
   readonly policyStore: PolicyStoreState | undefined;
 }

@@ -1,3 +1,6 @@
+import type { Agent } from "../api/agents.ts";
+import type { BusSummary, ClusterSummary } from "../api/cluster.ts";
+import type { ProcessState, StateDirectoryState, StatusSummary } from "../api/server.ts";
 import type { ServiceView } from "../core/discovery/service-view.ts";
 import type { PendingAgent } from "../core/drains/drain-barrier.ts";
 import type { Endpoint } from "../core/model/endpoint.ts";
@@ -11,10 +14,9 @@ import type { LeaseKey, LeaseResult } from "../core/registry/registry.ts";
 import type { FrozenScope } from "../core/registry/self-preservation.ts";
 import type { Principal } from "./authorizer.ts";
 import type { BusState } from "./bus.ts";
-import type { ClusterMember, ClusterView, OrphanCounts, ReplicaIdentity } from "./cluster-view.ts";
+import type { ReplicatedMember } from "./cluster-view.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { PolicyStoreState } from "./policy-store.ts";
-import type { ListenerState, ProcessState, StateDirectoryState } from "./server-host.ts";
 
 /** How a drain ended. */
 export interface DrainResult {
@@ -171,83 +173,34 @@ export interface RegistryService {
   describeWeights(service: ServiceKey): string;
 }
 
-export type AgentState = "synced" | "stale" | "held" | "nacked" | "disconnected";
+export type AgentState = Exclude<Agent["state"], "unknown">;
 
-/** An agent as operators see it. */
-export interface AgentView {
-  readonly id: string;
-  readonly peer: string;
-  readonly isDataPlane: boolean;
-  readonly state: AgentState;
-  readonly subscriptionCount: number;
-  readonly version: number;
-  readonly lagMs: number;
-  readonly softwareVersion: string;
+/** An agent as its replica sees it. */
+export interface AgentView extends Agent {
   /** What it announced; left out for clients that speak xDS. */
   readonly capabilities?: readonly string[];
-  readonly locality: { readonly region: string; readonly zone: string; readonly subZone: string };
-  readonly lastRejection: string;
-  readonly connectedMs: number;
-  /** Of the service where it is behind most; 0 when synced. */
-  readonly versionsBehind: number;
   /** Where its metrics can be read from here, `host:port`; left out when they cannot. */
   readonly metricsAddress?: string | undefined;
-  /** Of a client that speaks xDS: some clusters whose endpoints it asked for. */
-  readonly xdsClusters?: readonly string[];
-  /** Of such a client: it asked for the filters by which Envoy keeps sessions. */
-  readonly hasSessionFilters?: boolean;
 }
 
-export interface ServerStatus {
-  readonly replicaId: string;
-  readonly softwareVersion: string;
-  readonly epoch: number;
-  readonly version: number;
-  readonly isSettled: boolean;
-  readonly uptimeMs: number;
+/** The part of the status that is cheap to read. `nowMs` and `sinceMs` are monotonic. */
+export interface ServerStatus extends Omit<StatusSummary, keyof ServerResources> {
   readonly nowMs: number;
-  readonly frozen: readonly FrozenScope[];
-  readonly freezeCount: number;
-  readonly serviceCount: number;
-  readonly instanceCount: number;
-  readonly watchCount: number;
-  readonly sessionCount: number;
-  readonly degraded: readonly string[];
-}
-
-/** Something that is kept up to a limit. */
-export interface Usage {
-  readonly name: "instances" | "services" | "watches" | "xds-streams" | "sessions" | "fences";
-  readonly used: number;
-  readonly limit: number;
+  readonly frozen: readonly (StatusSummary["frozen"][number] & FrozenScope)[];
 }
 
 /** What the server runs on, and how much of it is left. */
-export interface ServerResources {
-  /** Milliseconds since 1970, by the server's wall clock. */
-  readonly wallMs: number;
-  readonly isDraining: boolean;
-  readonly usage: readonly Usage[];
-  readonly listeners: readonly ListenerState[];
+export interface ServerResources
+  extends Pick<StatusSummary, "wallMs" | "isDraining" | "usage" | "listeners"> {
   readonly stateDirectory: StateDirectoryState;
   readonly process: ProcessState;
   readonly policyStore: PolicyStoreState;
 }
 
 /** The cluster as this replica sees it now. */
-export interface ClusterStatus extends Pick<ClusterView, "waiting" | "strays"> {
-  readonly name: string;
-  /** This replica first, then the others by id. */
-  readonly members: readonly ClusterMember[];
-  readonly bus: BusState;
-  /** How long the bus is connected, or is not. */
-  readonly busForMs: number;
-  readonly isSynced: boolean;
-  readonly garbageCount: number;
-  readonly identity: ReplicaIdentity;
-  readonly orphans: OrphanCounts;
-  /** The replica that does what only one may do; `""` when none is known. */
-  readonly leader: string;
+export interface ClusterStatus extends ClusterSummary {
+  readonly members: readonly ReplicatedMember[];
+  readonly bus: BusSummary & Pick<BusState, "sinceMs" | "listenerErrorCount">;
 }
 
 /** What operators ask of a replica. Throws PERMISSION_DENIED when the caller has no right to it. */

@@ -1,6 +1,6 @@
+import { ALONE, type ClusterSummary } from "../../src/api/cluster.ts";
 import { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { LeaseName, Registration } from "../../src/ports/attach-source.ts";
-import type { ClusterSummary } from "../../src/ports/cluster-api.ts";
 import type {
   AgentSummary,
   ControlPlaneApi,
@@ -14,21 +14,6 @@ import type {
 import type { ServiceExplanation } from "../../src/ports/service-explanation.ts";
 import type { ServiceMeshDetail, TrafficApi } from "../../src/ports/traffic-rates.ts";
 import { FakePolicyApi } from "./fake-policy-api.ts";
-
-/** The answer of a server without a cluster. */
-export const ALONE: ClusterSummary = {
-  name: "",
-  members: [],
-  bus: undefined,
-  isSynced: true,
-  garbageCount: 0,
-  identity: "sole",
-  orphanCount: 0,
-  unownedCount: 0,
-  leader: "",
-  waiting: [],
-  strays: [],
-};
 
 /** Returns answers that a test sets, and records all calls. */
 export class FakeControlPlaneApi implements ControlPlaneApi {
@@ -73,6 +58,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
     watchCount: 3,
     sessionCount: 4,
     degraded: [],
+    freezeCount: 0,
     isDraining: false,
     wallMs: 1_700_000_000_000,
     usage: [{ name: "instances", used: 2, limit: 250_000 }],

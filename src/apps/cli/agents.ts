@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import type { ClusterMember, ClusterSummary } from "../../api/cluster.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import type { ClusterSummary, MemberSummary } from "../../ports/cluster-api.ts";
 import type { AgentSummary, ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import { clusterOf } from "./cluster-of.ts";
 import { accessOf, type ConnectionOptions, withApi, withConnection } from "./connection.ts";
@@ -23,7 +23,7 @@ interface Listing {
 
 const COLUMNS: readonly Column<AgentSummary>[] = [
   { title: "AGENT", text: ({ id }) => id },
-  { title: "ROLE", text: ({ role }) => role },
+  { title: "ROLE", text: roleOf },
   { title: "STATE", text: ({ state }) => state.toUpperCase() },
   { title: "SERVICES", text: ({ subscriptionCount }) => String(subscriptionCount), isFigure: true },
   { title: "VERSION", text: ({ version }) => String(version), isFigure: true },
@@ -78,7 +78,7 @@ async function ask(
 }
 
 /** The other replicas that may have agents. */
-function othersIn(cluster: ClusterSummary | undefined): MemberSummary[] {
+function othersIn(cluster: ClusterSummary | undefined): ClusterMember[] {
   const members = cluster?.members ?? [];
   return members.filter(({ isSelf, state }) => !isSelf && state !== "dead" && state !== "left");
 }
@@ -86,7 +86,7 @@ function othersIn(cluster: ClusterSummary | undefined): MemberSummary[] {
 async function askOthers(
   context: CliContext,
   options: AgentsOptions,
-  others: readonly MemberSummary[],
+  others: readonly ClusterMember[],
 ): Promise<Listing> {
   const answers = await Promise.all(others.map((member) => askOther(context, options, member)));
   return {
@@ -99,7 +99,7 @@ async function askOthers(
 async function askOther(
   context: CliContext,
   options: AgentsOptions,
-  { id, address }: MemberSummary,
+  { id, address }: ClusterMember,
 ): Promise<Listing> {
   if (address === "") {
     const failure = `agents of ${id} are not listed: it does not advertise an address; start it with --advertise HOST:PORT`;
@@ -127,5 +127,9 @@ function print(context: CliContext, options: AgentsOptions, agents: readonly Age
 }
 
 function asJson({ state, ...agent }: AgentSummary): object {
-  return { ...agent, state: state.toUpperCase() };
+  return { ...agent, role: roleOf(agent), state: state.toUpperCase() };
+}
+
+function roleOf({ isDataPlane }: Pick<AgentSummary, "isDataPlane">): string {
+  return isDataPlane ? "data-plane" : "observer";
 }

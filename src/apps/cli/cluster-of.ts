@@ -1,5 +1,5 @@
+import type { ClusterSummary } from "../../api/cluster.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import type { ClusterSummary } from "../../ports/cluster-api.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 
 /** @returns `undefined` when the server is too old to report its cluster. */

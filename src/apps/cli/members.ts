@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import type { BusSummary, ClusterMember, ClusterSummary } from "../../api/cluster.ts";
 import { strayText } from "../../core/replication/strays.ts";
-import type { BusSummary, ClusterSummary, MemberSummary } from "../../ports/cluster-api.ts";
 import { type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { formatDuration } from "./duration.ts";
@@ -8,7 +8,7 @@ import { counted, printJson } from "./output.ts";
 import { type Column, printable, table } from "./table.ts";
 
 /** A member, and whether it leads. */
-interface Row extends MemberSummary {
+interface Row extends ClusterMember {
   readonly isLeader: boolean;
 }
 

@@ -12,7 +12,10 @@ type Row = ServiceSummary & { readonly operatorPolicy: string | null };
 const COLUMNS: readonly Column<Row>[] = [
   { title: "NAMESPACE", text: ({ namespace }) => namespace },
   { title: "SERVICE", text: ({ name }) => name },
-  { title: "PROTOCOL", text: ({ protocol }) => protocol },
+  {
+    title: "PROTOCOL",
+    text: ({ protocol, portProtocols }) => portProtocols?.join(",") || protocol,
+  },
   {
     title: "POLICY",
     text: ({ policy, operatorPolicy }) =>
@@ -49,6 +52,7 @@ async function ask(api: ControlPlaneApi, namespace: string): Promise<Row[]> {
   const decided = await operatorPolicies(api, namespace);
   return services.map((service) => ({
     ...service,
+    protocol: service.portProtocols?.[0] ?? service.protocol,
     operatorPolicy: decided.of({ ...service, service: service.name }) ?? null,
   }));
 }

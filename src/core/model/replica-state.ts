@@ -2,6 +2,6 @@
 export type ReplicaState = "alive" | "suspect" | "dead" | "left";
 
 /** Whether a replica in that state is presumed to serve; a suspect one still is. `unheard`: only others receive it. */
-export function isLive(state: ReplicaState | "unheard" | undefined): boolean {
+export function isLive(state: ReplicaState | "unheard" | "unknown" | undefined): boolean {
   return state === "alive" || state === "suspect";
 }

@@ -1,30 +1,8 @@
 import { seconds } from "./figures.js";
 
 /**
- * An agent, or another client that is told of endpoints.
- * @typedef {object} Agent
- * @property {string} id
- * @property {string} peer
- * @property {boolean} isDataPlane false for clients that only look
- * @property {"synced" | "stale" | "held" | "nacked" | "disconnected"} state
- * @property {number} subscriptionCount
- * @property {number} lagMs
- * @property {number} versionsBehind
- * @property {string} softwareVersion
- * @property {{ readonly region: string, readonly zone: string }} locality
- * @property {string} lastRejection
- * @property {number} connectedMs
- *
- * @typedef {object} Member a replica of the control plane
- * @property {string} id
- * @property {boolean} isSelf
- * @property {string} state
- * @property {number} lag
- * @property {number} clockOffsetMs
- * @property {string} address
- * @property {string} softwareVersion
- * @property {number} ownedCount
- * @property {number} silentMs
+ * @typedef {import("./mesh.js").Pages["agents"][number]} Agent
+ * @typedef {import("../../api/cluster.ts").ClusterMember} Member
  */
 
 /** An update takes some milliseconds to arrive; what takes longer than this is late. */

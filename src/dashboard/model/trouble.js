@@ -59,7 +59,7 @@ function byUrgency(a, b) {
 
 /**
  * The state of an instance in words, and why it is so.
- * @param {import("./mesh.js").Instance} instance
+ * @param {Pick<import("./mesh.js").Instance, "state" | "weight" | "leaseMs">} instance
  * @param {Partial<import("./mesh.js").Figures>} figures
  * @returns {{ readonly urgency: Urgency, readonly word: string, readonly why: string }}
  */

@@ -28,14 +28,8 @@ const REPLICA_TITLES = /** @type {const} */ ([
 
 /** Whether all agents know what this server knows, and how the replicas of the control plane agree. */
 export function AgentsView() {
-  const { answer: agents, problem } =
-    /** @type {import("../polled.js").Polled<import("../model/agents.js").Agent[]>} */ (
-      usePolled("agents", REFRESH_MS)
-    );
-  const members =
-    /** @type {import("../polled.js").Polled<{ members: import("../model/agents.js").Member[] }>} */ (
-      usePolled("members", REFRESH_MS)
-    ).answer?.members;
+  const { answer: agents, problem } = usePolled("agents", REFRESH_MS);
+  const members = usePolled("members", REFRESH_MS).answer?.members;
   const late = agents?.filter((agent) => agentState(agent).urgency !== "fine").length ?? 0;
   return [
     h("div", { class: "bar" }, [
@@ -98,14 +92,14 @@ function Replicas({ members }) {
 
 /** @param {{ member: import("../model/agents.js").Member }} props */
 function ReplicaRow({ member }) {
-  const { id, isSelf, state, ownedCount, lag, clockOffsetMs, silentMs } = member;
+  const { id, isSelf, state, instanceCount, lag, clockOffsetMs, silentMs } = member;
   const isWell = state === "alive";
   /** @param {string} text */
   const ofOthers = (text) => (isSelf ? NONE : text);
   return h("tr", {}, [
     h("th", { scope: "row" }, [id, isSelf && [" ", h("span", { class: "address" }, "this one")]]),
     h("td", { class: "state" }, [h(Mark, { urgency: isWell ? "fine" : "warning" }), state]),
-    h(Figure, { label: "Instances" }, String(ownedCount)),
+    h(Figure, { label: "Instances" }, String(instanceCount)),
     h(Figure, { label: "Behind" }, ofOthers(String(lag))),
     h(Figure, { label: "Clock" }, ofOthers(`${clockOffsetMs.toFixed(0)} ms`)),
     h(Figure, { label: "Last heard" }, ofOthers(`${seconds(silentMs)} ago`)),

@@ -38,13 +38,8 @@ export function App() {
 /** @param {{ tokenGiven: (token: string) => void }} props */
 function Page({ tokenGiven }) {
   const address = useAddress();
-  const traffic =
-    /** @type {import("../polled.js").Polled<{ services: import("../model/mesh.js").Service[] }>} */ (
-      usePolled("traffic", FIGURES_MS)
-    );
-  const status = /** @type {import("../polled.js").Polled<import("../model/mesh.js").Status>} */ (
-    usePolled("status", STATUS_MS)
-  ).answer;
+  const traffic = usePolled("traffic", FIGURES_MS);
+  const status = usePolled("status", STATUS_MS).answer;
   const [view = "services"] = address.path;
   const services = traffic.answer?.services;
   return h(Fragment, {}, [

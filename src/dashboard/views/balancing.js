@@ -25,10 +25,7 @@ const POLICIES = /** @type {const} */ ([
  * }} props
  */
 export function Balancing({ service, query, ask }) {
-  const policy =
-    /** @type {import("../polled.js").Polled<{ balancing?: string, changedBy?: string, changedAtMs?: number }>} */ (
-      usePolled(`policy?${query}`, REFRESH_MS)
-    ).answer;
+  const policy = usePolled("policy?", REFRESH_MS, query).answer;
   const present = policy?.balancing ?? "";
   const { namespace, name } = service;
   const [wanted, setWanted] = useState(/** @type {string | undefined} */ (undefined));

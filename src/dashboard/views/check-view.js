@@ -14,21 +14,11 @@ const SEVERITIES = {
   info: ["notice", "Note"],
 };
 
-/**
- * @typedef {object} Finding
- * @property {string} id
- * @property {string} severity
- * @property {string} subject
- * @property {string} what
- * @property {string} why
- * @property {string} fix
- */
+/** @typedef {import("../model/mesh.js").Pages["findings"][number]} Finding */
 
 /** What `weir check` finds: what is wrong, why it matters, and how to repair it. */
 export function CheckView() {
-  const { answer, problem } = /** @type {import("../polled.js").Polled<Finding[]>} */ (
-    usePolled("findings", REFRESH_MS)
-  );
+  const { answer, problem } = usePolled("findings", REFRESH_MS);
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, "Check"),

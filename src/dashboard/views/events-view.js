@@ -20,11 +20,8 @@ const TITLES = /** @type {const} */ ([["Time"], ["Event"], ["Service"], ["Instan
  */
 export function EventsView({ query }) {
   const { q: search = "", only = "" } = query;
-  const path = search === "" && only === "" ? "events" : `events?count=${ALL}`;
-  const { answer, problem } =
-    /** @type {import("../polled.js").Polled<import("../model/mesh.js").MeshEvent[]>} */ (
-      usePolled(path, REFRESH_MS)
-    );
+  const count = search === "" && only === "" ? "" : `count=${ALL}`;
+  const { answer, problem } = usePolled("events", REFRESH_MS, count);
   const wanted = search.trim().toLowerCase();
   const shown = answer?.filter((event) => {
     const { namespace, service, instance } = event;

@@ -54,15 +54,9 @@ export function ServiceView({ namespace, name, ...props }) {
  */
 function KnownService({ service, period, services, server }) {
   const { namespace, name } = service;
-  const query = new URLSearchParams({ namespace, service: name });
-  const traffic =
-    /** @type {import("../polled.js").Polled<import("../model/mesh.js").ServiceTraffic>} */ (
-      usePolled(`traffic?${query}`, REFRESH_MS)
-    );
-  const instances =
-    /** @type {import("../polled.js").Polled<import("../model/mesh.js").Instance[]>} */ (
-      usePolled(`instances?${query}`, REFRESH_MS)
-    );
+  const query = new URLSearchParams({ namespace, service: name }).toString();
+  const traffic = usePolled("traffic?", REFRESH_MS, query);
+  const instances = usePolled("instances?", REFRESH_MS, query);
   const [change, setChange] = useState(
     /** @type {import("../model/command-line.js").Change | undefined} */ (undefined),
   );
@@ -100,7 +94,7 @@ function KnownService({ service, period, services, server }) {
         none: "It calls no service of this mesh now.",
         calls: calleesOf(service, services),
       }),
-      h(Balancing, { service, query: `${query}`, ask: setChange }),
+      h(Balancing, { service, query, ask: setChange }),
     ]),
     change && h(ChangeDialog, { change, server, close: () => setChange(undefined) }),
   ];

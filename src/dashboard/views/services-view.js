@@ -27,9 +27,7 @@ const TITLES = /** @type {const} */ ([
  * @param {{ services: readonly import("../model/mesh.js").Service[], search: string }} props
  */
 export function ServicesView({ services, search }) {
-  const trends = /** @type {import("../polled.js").Polled<import("../model/mesh.js").Trends>} */ (
-    usePolled("trends", TRENDS_MS)
-  ).answer;
+  const trends = usePolled("trends", TRENDS_MS).answer;
   const all = useMemo(() => byTrouble(services), [services]);
   const shown = all.filter(({ service }) => keyOf(service).includes(search.trim().toLowerCase()));
   return [

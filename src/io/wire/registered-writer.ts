@@ -6,7 +6,7 @@ import { LEASE_TOKEN_HEAD_BYTES, writeLeaseTokenHead } from "./lease-token.ts";
 
 /**
  * Writes the answers to registrations directly from the registry's records, without a message object in
- * between. `registered-writer.test.ts` reads them back with the generated decoder.
+ * between: with the generated encoder, `bench register` misses its goal for unary calls. `registered-writer.test.ts` reads them back with the generated decoder.
  */
 
 /** Tags of RegisterResponse's fields. */

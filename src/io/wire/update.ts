@@ -102,6 +102,7 @@ export function serviceRecord({
     instanceCount: 0,
     healthyCount: 0,
     hasConflictingDefaults: false,
+    portProtocols: [],
     resources: resources.map((one) => ({ ...one, revision: BigInt(one.revision) })),
   };
 }

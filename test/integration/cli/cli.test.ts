@@ -3,6 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { anInput } from "../../support/control-plane.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
 
 /** The command line as people run it: real processes against a real control plane. */
@@ -114,6 +116,23 @@ test("watch --all comes back when the control plane does", async () => {
   started.push(second);
   await second.line(/gRPC API/);
   await watching.line(/watching(.|\n)*watching/);
+});
+
+test("services shows the protocols of the instances' ports, which need not have defaults", async () => {
+  const api = connectApi(address ?? "");
+  for (const [i, protocol] of (["tcp", "grpc", "grpc"] as const).entries()) {
+    const { instance } = anInput({
+      service: "mixed",
+      id: `m-${i}`,
+      ports: [{ name: "main", port: 80, protocol }],
+    });
+    await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+  }
+  api.close();
+  expect((await run("services")).weir.stdout).toMatch(/mixed +grpc,tcp /);
+  expect(JSON.parse((await run("services", "-o", "json")).weir.stdout).services).toContainEqual(
+    expect.objectContaining({ name: "mixed", protocol: "grpc", portProtocols: ["grpc", "tcp"] }),
+  );
 });
 
 test("health says that the control plane is well", async () => {

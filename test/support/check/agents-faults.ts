@@ -1,7 +1,7 @@
+import { ALONE } from "../../../src/api/cluster.ts";
 import type { Port, Protocol } from "../../../src/core/model/instance.ts";
 import type { AgentSummary } from "../../../src/ports/control-plane-api.ts";
 import type { anInstance } from "../builders.ts";
-import { ALONE } from "../fake-control-plane-api.ts";
 import { agent, agents, type Change, type Fault, localInstance, orders } from "./changes.ts";
 
 const GRPC = { id: "py", softwareVersion: "gRPC Go 1" };
@@ -75,7 +75,7 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   },
   {
     id: "no-agents",
-    change: (well) => ({ ...agents({ role: "observer" })(well), cluster: ALONE }),
+    change: (well) => ({ ...agents({ isDataPlane: false })(well), cluster: ALONE }),
     says: /No agent/,
     mends: /weir agent/,
   },

@@ -1,3 +1,5 @@
+import type { BusSummary, ClusterMember, ClusterSummary } from "../../../src/api/cluster.ts";
+import type { ProcessState, StateDirectoryState } from "../../../src/api/server.ts";
 import type {
   AgentPages,
   CheckFacts,
@@ -6,9 +8,7 @@ import type {
 } from "../../../src/apps/cli/check/facts.ts";
 import type { MeshErrorCode } from "../../../src/core/model/mesh-error.ts";
 import type { PortAnswer } from "../../../src/ports/check-probe.ts";
-import type { BusSummary, ClusterSummary, MemberSummary } from "../../../src/ports/cluster-api.ts";
 import type { PolicyStoreState } from "../../../src/ports/policy-store.ts";
-import type { ProcessState, StateDirectoryState } from "../../../src/ports/server-host.ts";
 import { aBus, aCluster, aMember } from "./cluster.ts";
 import {
   aCertificate,
@@ -72,7 +72,7 @@ export const cluster =
 export const bus = (of: Partial<BusSummary>): Change => cluster({ bus: aBus(of) });
 
 /** Changes the second of two replicas. */
-export const member = (of: Partial<MemberSummary>): Change =>
+export const member = (of: Partial<ClusterMember>): Change =>
   cluster({ members: [...aCluster().members.slice(0, 1), aMember(of)] });
 
 export const agents =

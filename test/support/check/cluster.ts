@@ -1,7 +1,7 @@
-import type { BusSummary, ClusterSummary, MemberSummary } from "../../../src/ports/cluster-api.ts";
+import type { BusSummary, ClusterMember, ClusterSummary } from "../../../src/api/cluster.ts";
 
 /** A replica that is alive and up to date. */
-export function aMember(of: Partial<MemberSummary> = {}): MemberSummary {
+export function aMember(of: Partial<ClusterMember> = {}): ClusterMember {
   return {
     id: "two",
     isSelf: false,

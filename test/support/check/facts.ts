@@ -103,7 +103,7 @@ export function anAgent(of: Partial<AgentSummary> = {}): AgentSummary {
     replicaId: "one",
     id: "web-1",
     peer: "127.0.0.1:40000",
-    role: "data-plane",
+    isDataPlane: true,
     state: "synced",
     subscriptionCount: 1,
     version: 3,

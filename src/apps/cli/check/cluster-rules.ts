@@ -1,6 +1,6 @@
+import type { ClusterMember, ClusterSummary } from "../../../api/cluster.ts";
 import { withoutPort } from "../../../core/model/host-port.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
-import type { ClusterSummary, MemberSummary } from "../../../ports/cluster-api.ts";
 import { formatDuration } from "../duration.ts";
 import type { CheckFacts } from "./facts.ts";
 import { type Found, onlyIf, type Rule, someOf, weir } from "./rule.ts";
@@ -24,7 +24,7 @@ function ofCluster(find: ClusterCheck): Rule["find"] {
 
 /** A rule that looks at each of the other replicas. */
 function ofOthers(
-  find: (member: MemberSummary, facts: CheckFacts) => Omit<Found, "subject"> | undefined,
+  find: (member: ClusterMember, facts: CheckFacts) => Omit<Found, "subject"> | undefined,
 ): Rule["find"] {
   return ofCluster(({ members }, facts) =>
     members.flatMap((member) => {
@@ -34,7 +34,7 @@ function ofOthers(
   );
 }
 
-const isLive = ({ state }: MemberSummary): boolean => state === "alive" || state === "suspect";
+const isLive = ({ state }: ClusterMember): boolean => state === "alive" || state === "suspect";
 
 export const CLUSTER_RULES: readonly Rule[] = [
   {
@@ -222,7 +222,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
   },
 ];
 
-const isLocal = ({ address }: MemberSummary): boolean => isThisMachine(withoutPort(address));
+const isLocal = ({ address }: ClusterMember): boolean => isThisMachine(withoutPort(address));
 
 /** The higher of two versions, compared number by number. */
 function newerOf(a: string, b: string): string {

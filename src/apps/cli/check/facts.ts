@@ -1,6 +1,6 @@
+import type { ClusterSummary } from "../../../api/cluster.ts";
 import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
 import type { CertificateFacts, PortAnswer } from "../../../ports/check-probe.ts";
-import type { ClusterSummary } from "../../../ports/cluster-api.ts";
 import type {
   AgentSummary,
   InstanceListing,

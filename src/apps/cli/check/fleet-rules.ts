@@ -42,8 +42,8 @@ export const FLEET_RULES: readonly Rule[] = [
       agents
         .filter(
           // People watch with `weir watch` and may read slowly: no request and no drain depends on them.
-          ({ role, state, lagMs }) =>
-            role === "data-plane" && state === "stale" && lagMs > STALE_AFTER_MS,
+          ({ isDataPlane, state, lagMs }) =>
+            isDataPlane && state === "stale" && lagMs > STALE_AFTER_MS,
         )
         .map((agent) => ({
           subject: nameOf(agent),
@@ -91,8 +91,8 @@ export const FLEET_RULES: readonly Rule[] = [
     why: "The control plane confuses their acknowledgements: a drain may end SAFE while one of them still sends requests.",
     find: ofAgents((agents) => {
       const peers = new Map<string, string[]>();
-      for (const { id, peer, role, state, xdsClusters } of agents) {
-        if (role !== "data-plane" || state === "disconnected" || xdsClusters) continue;
+      for (const { id, peer, isDataPlane, state, xdsClusters } of agents) {
+        if (!isDataPlane || state === "disconnected" || xdsClusters) continue;
         peers.set(id, [...(peers.get(id) ?? []), peer]);
       }
       return [...peers]
@@ -135,7 +135,7 @@ export const FLEET_RULES: readonly Rule[] = [
     find: ofAgents((agents, facts) =>
       onlyIf(
         // Agents of other replicas are not listed here.
-        agents.every(({ role }) => role !== "data-plane") && !hasOthers(facts),
+        agents.every(({ isDataPlane }) => !isDataPlane) && !hasOthers(facts),
         () => ({
           subject: "agents",
           what: "No agent is connected to this control plane.",

@@ -1,7 +1,7 @@
+import type { ClusterSummary } from "../../../api/cluster.ts";
 import { withoutPort } from "../../../core/model/host-port.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
 import type { CheckProbe } from "../../../ports/check-probe.ts";
-import type { ClusterSummary } from "../../../ports/cluster-api.ts";
 import type { NatsServerFacts } from "./facts.ts";
 
 /** The default port of NATS' monitoring pages. Source: docs.nats.io. */

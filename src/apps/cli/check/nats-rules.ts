@@ -1,4 +1,4 @@
-import type { BusSummary, ClusterSummary } from "../../../ports/cluster-api.ts";
+import type { BusSummary, ClusterSummary } from "../../../api/cluster.ts";
 import { formatDuration } from "../duration.ts";
 import { counted } from "../output.ts";
 import { type Found, onlyIf, type Rule, sentence, someOf } from "./rule.ts";

@@ -31,8 +31,7 @@ export const REGISTRY_RULES: readonly Rule[] = [
     find: (facts) => {
       if (facts.services === undefined || facts.agents === undefined) return undefined;
       const elsewhere = facts.agents.filter(
-        ({ role, peer }) =>
-          role === "data-plane" && peer !== "" && !isThisMachine(withoutPort(peer)),
+        ({ isDataPlane, peer }) => isDataPlane && peer !== "" && !isThisMachine(withoutPort(peer)),
       );
       if (elsewhere.length === 0) return [];
       return facts.services.flatMap((service) => {

@@ -93,7 +93,7 @@ test("without facts, a rule counts as not checked", () => {
 
 test("a person who reads slowly is no stale agent", () => {
   expect(
-    findings(agents({}, { id: "watch-1", role: "observer", state: "stale", lagMs: 9_000 })),
+    findings(agents({}, { id: "watch-1", isDataPlane: false, state: "stale", lagMs: 9_000 })),
   ).toEqual([]);
 });
 

@@ -1,7 +1,7 @@
+import type { ProcessState } from "../../../api/server.ts";
 import { withoutPort } from "../../../core/model/host-port.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
 import type { ServerState } from "../../../ports/control-plane-api.ts";
-import type { ProcessState } from "../../../ports/server-host.ts";
 import { formatDuration } from "../duration.ts";
 import type { CheckFacts } from "./facts.ts";
 import { type Found, onlyIf, type Rule, weir } from "./rule.ts";

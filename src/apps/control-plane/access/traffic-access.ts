@@ -1,13 +1,10 @@
+import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
 import { NO_METADATA } from "../../../core/model/instance.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
+import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Page, PageRequest } from "../../../ports/registry-service.ts";
-import type {
-  MeasuredService,
-  TrafficDetail,
-  TrafficService,
-} from "../../../ports/traffic-service.ts";
+import type { TrafficService } from "../../../ports/traffic-service.ts";
 import { EVERYTHING } from "../page.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Traffic } from "../traffic/traffic.ts";
@@ -39,11 +36,11 @@ export class TrafficAccess implements TrafficService {
     const nowMs = clock.nowMs();
     const figures = new Map(book.endpointsOf(key, nowMs).map((one) => [one.id, one]));
     return {
-      ...this.#measured(key, records),
+      service: this.#measured(key, records),
       instances: records.map(({ id, endpoint }) => {
         return { id, state: endpoint.state, traffic: figures.get(id) };
       }),
-      callers: book.callersOf(key, nowMs),
+      callers: book.callersOf(key, nowMs).map(({ source, ...traffic }) => ({ source, traffic })),
     };
   }
 
@@ -53,7 +50,7 @@ export class TrafficAccess implements TrafficService {
       return state === "healthy" || state === "suspect";
     });
     return {
-      key,
+      ...splitServiceKey(key),
       instanceCount: records.length,
       servingCount: serving.length,
       traffic: book.figuresOf(key, clock.nowMs()),

@@ -3,6 +3,8 @@ import { DEFAULT_NAMESPACE, type ServiceKey, serviceKey } from "../../../core/mo
 import { readinessText } from "../../../core/model/readiness-check.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import type { AdminRequest, AdminRoutes, PlainRoutes } from "../../../ports/admin-http.ts";
+import type { AdminPages } from "../../../ports/admin-pages.ts";
+import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { PolicyService } from "../../../ports/policy-service.ts";
 import type { AdminService, RegistryService } from "../../../ports/registry-service.ts";
 import type { ServerCheck } from "../../../ports/server-check.ts";
@@ -73,7 +75,7 @@ export function adminPages(
   return {
     "/status": ({ caller }) => ({
       status: 200,
-      body: { ...admin.status(caller), ...admin.resources(caller) },
+      body: { ...admin.status(caller), ...admin.resources(caller) } satisfies AdminPages["status"],
     }),
     "/metrics": ({ caller }) => ({
       status: 200,
@@ -90,18 +92,7 @@ export function adminPages(
         hasConflictingDefaults: service.hasConflictingDefaults,
       })),
     }),
-    "/instances": (request) => {
-      const { caller } = request;
-      const page = registry.listInstances(caller, serviceIn(request), NO_METADATA, EVERYTHING);
-      const body = page.items.map((record) => ({
-        ...record.instance,
-        state: record.endpoint.state,
-        draining: record.isDraining,
-        leaseRemainingMs: Math.round(registry.leaseRemainingMs(record)),
-        session: record.group.sessionId,
-      }));
-      return { status: 200, body };
-    },
+    "/instances": (request) => instancesPage(registry, request),
     "/endpoints": (request) => endpointsPage(registry, waiting, serviceIn(request), request),
     "/traffic": (request) => {
       const { caller, query } = request;
@@ -126,7 +117,10 @@ export function adminPages(
     "/policy": (request) => policyPage(policies, request.caller, serviceIn(request)),
     "/events": ({ caller, query }) => ({
       status: 200,
-      body: admin.events(caller, Math.max(0, Number(query.get("count") || EVENTS))),
+      body: admin.events(
+        caller,
+        Math.max(0, Number(query.get("count") || EVENTS)),
+      ) satisfies AdminPages["events"],
     }),
     "/findings": findingsPage(admin, clock, check),
     "/members": ({ caller }) => ({
@@ -138,8 +132,24 @@ export function adminPages(
       admin.status(caller);
       return { status: 200, body: alarmsPage(alarms) };
     },
-    "/agents": ({ caller }) => ({ status: 200, body: admin.agents(caller, EVERYTHING).items }),
+    "/agents": ({ caller }) => ({
+      status: 200,
+      body: admin.agents(caller, EVERYTHING).items satisfies AdminPages["agents"],
+    }),
   };
+}
+
+function instancesPage(registry: RegistryService, request: AdminRequest): HttpAnswer {
+  const { caller } = request;
+  const page = registry.listInstances(caller, serviceIn(request), NO_METADATA, EVERYTHING);
+  const body: AdminPages["instances?"] = page.items.map((record) => ({
+    ...record.instance,
+    state: record.endpoint.state,
+    draining: record.isDraining,
+    leaseRemainingMs: Math.round(registry.leaseRemainingMs(record)),
+    session: record.group.sessionId,
+  }));
+  return { status: 200, body };
 }
 
 /** @throws MeshError INVALID_ARGUMENT */

@@ -15,7 +15,6 @@ import type {
   PageRequest,
   ServerResources,
   ServerStatus,
-  Usage,
 } from "../../../ports/registry-service.ts";
 import type { FinishedCallCount, ServerHost } from "../../../ports/server-host.ts";
 import type { Discovery } from "../discovery/discovery.ts";
@@ -106,7 +105,9 @@ export class AdminViews {
       isSettled: discovery.isSettled,
       uptimeMs: nowMs - startedAtMs,
       nowMs,
-      frozen: preservation.frozenScopes(),
+      frozen: preservation
+        .frozenScopes()
+        .map((one) => ({ ...one, frozenForMs: nowMs - one.sinceMs })),
       freezeCount: preservation.freezeCount,
       serviceCount: replica.registry.services.size,
       instanceCount: replica.registry.instanceCount,
@@ -148,14 +149,31 @@ export class AdminViews {
   cluster(): ClusterStatus | undefined {
     const { clock, cluster } = this.#parts;
     if (cluster === undefined) return undefined;
-    const { name, bus, isSynced, garbageCount, identity, orphans, leader } = cluster;
-    const busForMs = clock.nowMs() - bus.sinceMs;
-    const members = cluster.members();
-    const seen = { name, members, bus, isSynced, garbageCount, identity, orphans, leader };
-    return { ...seen, busForMs, waiting: cluster.waiting, strays: cluster.strays };
+    const { name, isSynced, garbageCount, identity, orphans, leader, waiting, strays } = cluster;
+    const { lastProblem, ...bus } = cluster.bus;
+    return {
+      ...{
+        name,
+        members: cluster.members(),
+        isSynced,
+        garbageCount,
+        identity,
+        leader,
+        waiting,
+        strays,
+      },
+      orphanCount: orphans.orphans,
+      unownedCount: orphans.unowned,
+      bus: {
+        ...bus,
+        forMs: clock.nowMs() - bus.sinceMs,
+        lastProblem: lastProblem?.message ?? "",
+        lastProblemKind: lastProblem?.kind,
+      },
+    };
   }
 
-  #usage(): Usage[] {
+  #usage(): ServerResources["usage"] {
     const { replica, watches, xds } = this.#parts;
     const { services, instanceCount, tombstones } = replica.registry;
     const { maxInstances, maxServices } = DEFAULT_REGISTRY_LIMITS;

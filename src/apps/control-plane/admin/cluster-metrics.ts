@@ -1,6 +1,7 @@
+import type { ClusterMember } from "../../../api/cluster.ts";
 import type { MetricsText, Sample } from "../../../core/model/metrics-text.ts";
 import { isLive } from "../../../core/model/replica-state.ts";
-import type { ClusterMember, ReplicationProgress } from "../../../ports/cluster-view.ts";
+import type { ReplicatedMember } from "../../../ports/cluster-view.ts";
 import type { ClusterStatus } from "../../../ports/registry-service.ts";
 
 /** The cluster's metrics for Prometheus, as this replica sees it. */
@@ -13,13 +14,13 @@ export function clusterMetrics(text: MetricsText, cluster: ClusterStatus): void 
     "1 while no record of a replica that is heard is known to be missing.",
     one(cluster.isSynced ? 1 : 0),
   );
-  const isIsolated = cluster.members.some(({ isSelf, flags }) => isSelf && flags.isIsolated);
+  const isIsolated = cluster.members.some((member) => member.isSelf && member.isIsolated);
   text.gauge(
     "weir_cluster_isolated",
     "1 while this replica hears too few others to declare any of them dead.",
     one(isIsolated ? 1 : 0),
   );
-  const { orphans, unowned } = cluster.orphans;
+  const { orphanCount: orphans, unownedCount: unowned } = cluster;
   text.gauge("weir_orphans", "Served instances of replicas that are gone.", one(orphans));
   text.gauge(
     "weir_unowned_instances",
@@ -62,7 +63,7 @@ function peers(text: MetricsText, live: readonly ClusterMember[]): void {
   gauge(
     "weir_cluster_peer_agrees",
     "1 while no change of the peer is missing here.",
-    ({ agreement }) => (agreement === "agrees" ? 1 : 0),
+    ({ digest }) => (digest === "agrees" ? 1 : 0),
   );
   gauge(
     "weir_cluster_peer_silent_seconds",
@@ -77,18 +78,14 @@ function peers(text: MetricsText, live: readonly ClusterMember[]): void {
 }
 
 /** This replica's copies of its peers' records, and the work of keeping them correct. */
-function copies(text: MetricsText, others: readonly ClusterMember[]): void {
-  const known = others.flatMap(({ id, progress }) => (progress ? [{ id, progress }] : []));
-  const counter = (name: string, help: string, value: (of: ReplicationProgress) => number): void =>
-    text.counter(
-      name,
-      help,
-      known.map(({ id, progress }) => ({ labels: { peer: id }, value: value(progress) })),
-    );
+function copies(text: MetricsText, others: readonly ReplicatedMember[]): void {
+  const known = others.filter(({ pulls }) => pulls !== undefined);
+  const counter = (name: string, help: string, value: (of: ClusterMember) => number): void =>
+    text.counter(name, help, byPeer(known, value));
   text.gauge(
     "weir_cluster_peer_instances",
     "Served instances that the peer owns.",
-    byPeer(others, ({ ownedCount }) => ownedCount),
+    byPeer(others, ({ instanceCount }) => instanceCount),
   );
   text.counter(
     "weir_quarantined_records_total",
@@ -104,10 +101,10 @@ function copies(text: MetricsText, others: readonly ClusterMember[]): void {
   text.counter(
     "weir_bus_resync_total",
     "Pulls from peers, by what was asked for.",
-    known.flatMap(({ id, progress }) =>
-      Object.entries(progress.pullCounts).map(([kind, value]) => ({
-        labels: { peer: id, reason: kind.replace("-", "_") },
-        value,
+    known.flatMap(({ id: peer, pulls }) =>
+      (["changes", "differences"] as const).map((reason) => ({
+        labels: { peer, reason },
+        value: pulls?.[reason] ?? 0,
       })),
     ),
   );

@@ -1,20 +1,39 @@
-import type { ClusterMember } from "../../../ports/cluster-view.ts";
+import type { AdminPages } from "../../../ports/admin-pages.ts";
+import type { ReplicatedMember } from "../../../ports/cluster-view.ts";
 import type { ClusterStatus } from "../../../ports/registry-service.ts";
 
-/** `/members`. @param cluster `undefined` for a server that runs alone */
-export function membersPage(cluster: ClusterStatus | undefined): object {
+/** `/members`: the API's shape, and the names that this page published before. @param cluster `undefined` for a server that runs alone */
+export function membersPage(cluster: ClusterStatus | undefined): AdminPages["members"] {
   if (cluster === undefined) return { members: [] };
-  return { ...cluster, members: cluster.members.map(memberJson) };
+  const { bus, orphanCount: orphans, unownedCount: unowned } = cluster;
+  const lastProblem = bus.lastProblemKind && {
+    kind: bus.lastProblemKind,
+    message: bus.lastProblem,
+  };
+  const former = {
+    bus: { ...bus, lastProblem },
+    busForMs: bus.forMs,
+    orphans: { orphans, unowned },
+  };
+  return { ...cluster, ...former, members: cluster.members.map(withFormerNames) };
 }
 
-/** Adds the fields that were published with version 1 of the replication protocol, which had four kinds of pulls. */
-function memberJson({ progress, ...member }: ClusterMember): object {
-  if (progress === undefined) return member;
-  const { loadCount, repairCount, ...shown } = progress;
-  const { changes, differences } = progress.pullCounts;
+function withFormerNames({ pulls, ...member }: ReplicatedMember) {
+  const { sequence: seq, digest: agreement, instanceCount: ownedCount } = member;
+  const { isSettled, isIsolated, isLeaving, isPulling, mismatchCount, gapCount } = member;
+  const named = {
+    ...member,
+    seq,
+    agreement,
+    ownedCount,
+    flags: { isSettled, isIsolated, isLeaving },
+  };
+  if (pulls === undefined) return named;
+  // Version 1 of the replication protocol had four kinds of pulls.
+  const { changes, differences, loadCount, repairCount } = pulls;
   const pullCounts = {
     ...{ changes, differences, "from-seq": changes },
     ...{ full: loadCount, vector: differences - loadCount, buckets: repairCount },
   };
-  return { ...member, progress: { ...shown, agreement: member.agreement, pullCounts } };
+  return { ...named, progress: { isPulling, mismatchCount, gapCount, agreement, pullCounts } };
 }

@@ -1,5 +1,6 @@
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
+import type { AdminPages } from "../../../ports/admin-pages.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { PolicyService } from "../../../ports/policy-service.ts";
@@ -9,7 +10,7 @@ export function policyPage(
   policies: PolicyService,
   caller: Principal,
   key: ServiceKey,
-): HttpAnswer {
+): HttpAnswer<AdminPages["policy?"]> {
   try {
     const { policy, revision, changedAtMs, changedBy } = policies.get(caller, key);
     const body = { balancing: policy?.balancing, revision, changedAtMs, changedBy };

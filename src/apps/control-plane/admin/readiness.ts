@@ -83,9 +83,9 @@ const UNSETTLED =
 
 function busCheck(cluster: ClusterStatus | undefined): ReadinessCheck {
   if (cluster === undefined) return readinessCheck("bus", "ok", "none: this replica runs alone");
-  const { bus, busForMs } = cluster;
+  const { bus } = cluster;
   if (bus.isConnected) return readinessCheck("bus", "ok", "");
-  const seconds = Math.round(busForMs / 1_000);
-  const problem = bus.lastProblem?.message ?? "NATS has not answered yet";
+  const seconds = Math.round(bus.forMs / 1_000);
+  const problem = bus.lastProblem || "NATS has not answered yet";
   return readinessCheck("bus", "degraded", `not connected for ${seconds} s: ${problem}`);
 }

@@ -4,6 +4,7 @@ import type { RegisteredService } from "../../../core/registry/record.ts";
 import type { TrafficFigures } from "../../../core/telemetry/recent-traffic.ts";
 import type { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
 import type { TrafficPoint } from "../../../core/telemetry/traffic-series.ts";
+import type { AdminPages, Figures, HistoryRow } from "../../../ports/admin-pages.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 
@@ -12,7 +13,7 @@ export function trafficPage(
   book: TrafficBook,
   clock: Clock,
   services: readonly RegisteredService[],
-): HttpAnswer {
+): HttpAnswer<AdminPages["traffic"]> {
   const nowMs = clock.nowMs();
   const figures = new Map(book.services(nowMs).map(({ key, ...of }) => [key, of]));
   const body = services.map(({ key, namespace, name, records, defaults }) => {
@@ -41,7 +42,11 @@ export function trafficPage(
  * `/traffic?service=NAME`: one service by endpoint and by caller, and its history as rows of
  * `[seconds since 1970, requests a second, share that failed, p50 ms, p99 ms]`.
  */
-export function serviceTrafficPage(book: TrafficBook, clock: Clock, key: ServiceKey): HttpAnswer {
+export function serviceTrafficPage(
+  book: TrafficBook,
+  clock: Clock,
+  key: ServiceKey,
+): HttpAnswer<AdminPages["traffic?"]> {
   const nowMs = clock.nowMs();
   const bootMs = clock.wallMs() - nowMs;
   const rows = (steps: "fine" | "coarse") =>
@@ -65,7 +70,7 @@ export function trendsPage(
   book: TrafficBook,
   clock: Clock,
   services: readonly RegisteredService[],
-): HttpAnswer {
+): HttpAnswer<AdminPages["trends"]> {
   const nowMs = clock.nowMs();
   const trends = services.map(({ key }) => {
     const steps = book.history(key, "coarse", nowMs);
@@ -88,13 +93,18 @@ function minuteOf(steps: readonly TrafficPoint[]): [perSecond: number, failedSha
   return [short(sum / steps.length) ?? 0, short(sum === 0 ? 0 : failed / sum) ?? 0];
 }
 
-function asJson(figures: TrafficFigures): Record<string, number | null> {
-  return Object.fromEntries(Object.entries(figures).map(([name, value]) => [name, short(value)]));
+function asJson(figures: TrafficFigures): Figures {
+  return Object.fromEntries(
+    Object.entries(figures).map(([name, value]) => [name, short(value)]),
+  ) as Figures;
 }
 
-function asRow({ atMs, perSecond, failedShare, p50Ms, p99Ms }: TrafficPoint, bootMs: number) {
+function asRow(
+  { atMs, perSecond, failedShare, p50Ms, p99Ms }: TrafficPoint,
+  bootMs: number,
+): HistoryRow {
   const seconds = Math.round((bootMs + atMs) / 1_000);
-  return [seconds, ...[perSecond, failedShare, p50Ms, p99Ms].map(short)];
+  return [seconds, short(perSecond) ?? 0, short(failedShare) ?? 0, short(p50Ms), short(p99Ms)];
 }
 
 /** Three digits are all that a reader sees. JSON has no infinity: what is beyond the last bucket is `null`, as is nothing. */

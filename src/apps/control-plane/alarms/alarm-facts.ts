@@ -1,9 +1,8 @@
+import type { BusSummary, ClusterMember } from "../../../api/cluster.ts";
 import { DEFAULT_NAMESPACE, type ServiceKey } from "../../../core/model/names.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
 import type { TrafficFigures } from "../../../core/telemetry/recent-traffic.ts";
-import type { BusState } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { ClusterMember } from "../../../ports/cluster-view.ts";
 import type { AgentView } from "../../../ports/registry-service.ts";
 import { diskProblems } from "../admin/disk-problems.ts";
 import type { ControlPlane } from "../start.ts";
@@ -152,11 +151,11 @@ function memberFacts({
   return isSelf ? [] : [{ id, isDead: state === "dead", address, silentMs, clockOffsetMs }];
 }
 
-function natsFacts({ isConnected, server, lastProblem, denied }: BusState): NatsFacts {
+function natsFacts({ isConnected, server, lastProblem, denied }: BusSummary): NatsFacts {
   return {
     isConnected,
     server,
-    problem: lastProblem?.message ?? "",
+    problem: lastProblem,
     denied: denied.map(({ operation, subject }) => `${operation} ${subject}`),
   };
 }

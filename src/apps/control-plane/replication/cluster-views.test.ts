@@ -13,15 +13,19 @@ test("replicas see each other's states, lags, and whether they hold the same", a
   const seen = two.admin.cluster();
   expect(seen).toMatchObject({ name: "test", isSynced: true, identity: "sole", garbageCount: 0 });
   const [self, other] = seen?.members ?? [];
-  expect(self).toMatchObject({ id: "two", isSelf: true, lag: 0, ownedCount: 0 });
+  expect(self).toMatchObject({ id: "two", isSelf: true, lag: 0, instanceCount: 0 });
   expect(other).toMatchObject({
     ...{ id: "one", isSelf: false, state: "alive", address: "one:7400", softwareVersion: "test" },
-    ...{ lag: 0, agreement: "agrees", ownedCount: 1, quarantinedCount: 0 },
-    progress: { mismatchCount: 0, isPulling: false },
+    ...{ lag: 0, digest: "agrees", instanceCount: 1, quarantinedCount: 0 },
+    ...{ mismatchCount: 0, isPulling: false },
   });
-  expect(other?.seq).toBe(1);
+  expect(other?.sequence).toBe(1);
   expect(other?.silentMs).toBeLessThan(1_100);
-  expect(one.admin.cluster()?.members[0]).toMatchObject({ id: "one", ownedCount: 1, seq: 1 });
+  expect(one.admin.cluster()?.members[0]).toMatchObject({
+    id: "one",
+    instanceCount: 1,
+    sequence: 1,
+  });
 });
 
 test("a silent replica is suspected, and one that lost the bus is isolated", async () => {
@@ -34,8 +38,8 @@ test("a silent replica is suspected, and one that lost the bus is isolated", asy
   await pair.pass(8_000);
   const states = one.admin.cluster()?.members.map(({ id, state }) => `${id} ${state}`);
   expect(states).toEqual(["one alive", "three suspect", "two alive"]);
-  expect(three.admin.cluster()?.members[0]?.flags.isIsolated).toBe(true);
-  expect(two.admin.cluster()?.members[0]?.flags.isIsolated).toBe(false);
+  expect(three.admin.cluster()?.members[0]?.isIsolated).toBe(true);
+  expect(two.admin.cluster()?.members[0]?.isIsolated).toBe(false);
 });
 
 test("each replica reports the leader that it knows", async () => {

@@ -1,13 +1,13 @@
+import type { ClusterMember } from "../../../api/cluster.ts";
 import { REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
 import type { MemberFlags } from "../../../core/replication/messages.ts";
 import type { Bus, BusState } from "../../../ports/bus.ts";
 import type {
-  Agreement,
-  ClusterMember,
   ClusterView,
   OrphanCounts,
   ReplicaIdentity,
+  ReplicatedMember,
 } from "../../../ports/cluster-view.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
 import type { MixedReleases } from "./mixed-releases.ts";
@@ -78,57 +78,61 @@ export class ClusterViews implements ClusterView {
     return this.#parts.releases.strays;
   }
 
-  members(): readonly ClusterMember[] {
-    const { members, replicator } = this.#parts;
-    const others = members().map((view) => {
-      const { replicaId } = view.origin;
-      const quarantinedCount = replicator.incoming.earlyOf(replicaId);
-      const ownedCount = this.#parts.ownedCount(replicaId);
-      return { ...memberOf(view, replicator.peers.get(replicaId)), ownedCount, quarantinedCount };
-    });
-    return [this.#self(), ...others.sort((a, b) => (a.id < b.id ? -1 : 1))];
-  }
-
-  #self(): ClusterMember {
-    const { address, softwareVersion, flags, replicator } = this.#parts;
+  members(): readonly ReplicatedMember[] {
+    const { members, replicator, address, softwareVersion, flags } = this.#parts;
     const { origin, seq } = replicator.own.log;
-    return {
-      id: origin.replicaId,
-      isSelf: true,
-      state: "alive",
-      epoch: origin.epoch,
+    const own = {
+      origin,
       seq,
-      lag: 0,
-      agreement: "agrees",
-      progress: undefined,
-      clockOffsetMs: 0,
       address,
       softwareVersion,
-      capabilities: REPLICA_CAPABILITIES,
       flags: flags(),
-      ownedCount: this.#parts.ownedCount(origin.replicaId),
-      quarantinedCount: 0,
-      silentMs: 0,
+      capabilities: REPLICA_CAPABILITIES,
+    };
+    const self = this.#member({ ...own, state: "alive", silentMs: 0, clockOffsetMs: 0 });
+    const others = members().map((view) =>
+      this.#member(view, replicator.peers.get(view.origin.replicaId)),
+    );
+    return [
+      { ...self, isSelf: true, lag: 0, digest: "agrees" },
+      ...others.sort((a, b) => (a.id < b.id ? -1 : 1)),
+    ];
+  }
+
+  #member(view: ShownMember, peer?: Peer): ReplicatedMember {
+    const {
+      origin,
+      seq,
+      flags,
+      state,
+      address,
+      softwareVersion,
+      capabilities,
+      silentMs,
+      clockOffsetMs,
+    } = view;
+    const { replicaId: id, epoch } = origin;
+    return {
+      ...{ id, isSelf: false, state, epoch, sequence: seq, address, softwareVersion, capabilities },
+      ...{ silentMs, clockOffsetMs, ...flags },
+      lag: peer?.received.lag ?? seq,
+      digest: agreementWith(peer),
+      isPulling: peer?.catchUp.isUnderWay ?? false,
+      pulls: peer?.pulls,
+      mismatchCount: peer?.mismatchCount ?? 0,
+      gapCount: peer?.catchUp.counts.changes ?? 0,
+      instanceCount: this.#parts.ownedCount(id),
+      quarantinedCount: this.#parts.replicator.incoming.earlyOf(id),
     };
   }
 }
 
-function memberOf(
-  view: MemberView,
-  peer: Peer | undefined,
-): Omit<ClusterMember, "ownedCount" | "quarantinedCount"> {
-  const { origin, state, seq, address, softwareVersion, flags, silentMs, clockOffsetMs } = view;
-  return {
-    ...{ id: origin.replicaId, isSelf: false, state, epoch: origin.epoch, seq },
-    lag: peer?.received.lag ?? seq,
-    agreement: agreementWith(peer),
-    progress: peer?.progress,
-    ...{ clockOffsetMs, address, softwareVersion, flags, silentMs },
-    capabilities: view.capabilities,
-  };
-}
+type ShownMember = Pick<
+  MemberView,
+  "origin" | "seq" | "flags" | (keyof MemberView & keyof ClusterMember)
+>;
 
-function agreementWith(peer: Peer | undefined): Agreement {
+function agreementWith(peer: Peer | undefined): ClusterMember["digest"] {
   if (peer === undefined) return "unknown";
   return peer.isSynced ? "agrees" : "behind";
 }

@@ -3,7 +3,7 @@ import { CatchUp } from "../../../core/replication/catch-up.ts";
 import type { ChangeBatch, PullWant } from "../../../core/replication/messages.ts";
 import type { PullSlots } from "../../../core/replication/pull-slots.ts";
 import { ReceivedChanges } from "../../../core/replication/received-changes.ts";
-import type { ReplicationProgress } from "../../../ports/cluster-view.ts";
+import type { PullCounts } from "../../../ports/cluster-view.ts";
 
 /** Wait for reordered messages before asking; up to doubled at random, so that replicas do not ask at once. */
 const GAP_WAIT_MS = 100;
@@ -48,11 +48,8 @@ export class Peer {
     this.#random = random;
   }
 
-  get progress(): ReplicationProgress {
-    const { counts, isUnderWay } = this.catchUp;
-    const { mismatchCount, loadCount, repairCount } = this;
-    const pulls = { isPulling: isUnderWay, pullCounts: counts, loadCount, repairCount };
-    return { ...pulls, mismatchCount, gapCount: counts.changes };
+  get pulls(): PullCounts {
+    return { ...this.catchUp.counts, loadCount: this.loadCount, repairCount: this.repairCount };
   }
 
   /** Whether it can be asked. */

@@ -224,6 +224,8 @@ export interface Service {
   healthyCount: number;
   /** True while instances disagree about the defaults. */
   hasConflictingDefaults: boolean;
+  /** What the default ports of its instances speak, the most frequent first. */
+  portProtocols: Protocol[];
   /** The resources that its agents use, all of them each time. Set in Watch only. */
   resources: ServiceResource[];
 }
@@ -812,6 +814,7 @@ function createBaseService(): Service {
     instanceCount: 0,
     healthyCount: 0,
     hasConflictingDefaults: false,
+    portProtocols: [],
     resources: [],
   };
 }
@@ -835,6 +838,13 @@ export const Service: MessageFns<Service> = {
     }
     if (message.hasConflictingDefaults !== false) {
       writer.uint32(48).bool(message.hasConflictingDefaults);
+    }
+    if (message.portProtocols.length !== 0) {
+      writer.uint32(66).fork();
+      for (const v of message.portProtocols) {
+        writer.int32(v);
+      }
+      writer.join();
     }
     for (const v of message.resources) {
       ServiceResource.encode(v!, writer.uint32(58).fork()).join();
@@ -902,6 +912,24 @@ export const Service: MessageFns<Service> = {
 
             message.hasConflictingDefaults = reader.bool();
             continue;
+          }
+          case 8: {
+            if (tag === 64) {
+              message.portProtocols.push(reader.int32() as any);
+
+              continue;
+            }
+
+            if (tag === 66) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.portProtocols.push(reader.int32() as any);
+              }
+
+              continue;
+            }
+
+            break;
           }
           case 7: {
             if (tag !== 58) {

@@ -1,4 +1,7 @@
 import type { ChannelCredentials, ClientOptions } from "@grpc/grpc-js";
+import { AGENT } from "../../../api/agents.ts";
+import { CLUSTER } from "../../../api/cluster.ts";
+import { STATUS } from "../../../api/server.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { AdminServiceClient } from "../../../gen/weir/v1/admin.ts";
@@ -12,17 +15,10 @@ import type { ControlPlaneApi, RenewOutcome } from "../../../ports/control-plane
 import { msToDuration } from "../../wire/duration.ts";
 import { defaultsToWire, instanceToWire } from "../../wire/instance.ts";
 import { metadataToWire } from "../../wire/parts.ts";
+import { policyStoreFromWire } from "../policy-store-state.ts";
 import { allPages, type Call, caller, PAGE_SIZE, unaryApi } from "./api-call.ts";
-import { clusterSummary } from "./api-cluster.ts";
 import { explanationFromWire } from "./api-explanation.ts";
-import {
-  agentSummary,
-  drainReport,
-  instanceListing,
-  leaseGrant,
-  serverState,
-  serviceSummary,
-} from "./api-listings.ts";
+import { drainReport, instanceListing, leaseGrant, serviceSummary } from "./api-listings.ts";
 import { trafficApi } from "./api-traffic.ts";
 import { type ChannelAccess, PLAIN_ACCESS } from "./channel-access.ts";
 import { policyApi } from "./policy-client.ts";
@@ -92,6 +88,17 @@ export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS
       const { operatorRevision } = await call(registry.undrain.bind(registry), withLease(lease));
       return Number(operatorRevision);
     },
+    ...adminApi(admin, call),
+    ...generatedApis(address, credentials, sharing, call),
+    close: () => registry.close(),
+  };
+}
+
+function adminApi(
+  admin: AdminServiceClient,
+  call: Call,
+): Pick<ControlPlaneApi, "evict" | "listAgents" | "status" | "listMembers" | "traffic"> {
+  return {
     async evict(lease) {
       return (await call(admin.evict.bind(admin), withLease(lease))).registrationId;
     },
@@ -99,19 +106,24 @@ export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS
       return await allPages(async (pageToken) => {
         const request = { pageSize: PAGE_SIZE, pageToken };
         const page = await call(admin.listAgents.bind(admin), request);
-        const items = page.agents.map((agent) => agentSummary(agent, page.replicaId));
+        const items = page.agents.map((agent) => ({
+          replicaId: page.replicaId,
+          ...AGENT.read(agent),
+        }));
         return { items, next: page.nextPageToken };
       });
     },
     async status() {
-      return serverState(await call(admin.getStatus.bind(admin), {}));
+      const { policyStore, ...status } = await call(admin.getStatus.bind(admin), {});
+      return {
+        ...STATUS.read(status),
+        policyStore: policyStore && policyStoreFromWire(policyStore),
+      };
     },
     async listMembers() {
-      return clusterSummary(await call(admin.listMembers.bind(admin), {}));
+      return CLUSTER.read(await call(admin.listMembers.bind(admin), {}));
     },
-    ...generatedApis(address, credentials, sharing, call),
     traffic: trafficApi(admin, call),
-    close: () => registry.close(),
   };
 }
 

@@ -1,11 +1,12 @@
+import {
+  type MeasuredService,
+  SERVICE_TRAFFIC,
+  TRAFFIC_DETAIL,
+  type TrafficDetail,
+} from "../../../api/traffic.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
-import type {
-  AdminServiceClient,
-  GetTrafficResponse,
-  ServiceFigures,
-  TrafficFigures,
-} from "../../../gen/weir/v1/admin.ts";
+import type { AdminServiceClient } from "../../../gen/weir/v1/admin.ts";
 import type {
   MeshRates,
   ServiceMeshDetail,
@@ -13,8 +14,6 @@ import type {
   TrafficApi,
   TrafficRates,
 } from "../../../ports/traffic-rates.ts";
-import { durationToMs } from "../../wire/duration.ts";
-import { endpointStateFromWire } from "../../wire/endpoint.ts";
 import { allPages, type Call, PAGE_SIZE } from "./api-call.ts";
 
 /** The part of the API that tells the mesh's traffic. */
@@ -26,21 +25,22 @@ export function trafficApi(admin: AdminServiceClient, call: Call): TrafficApi {
         const page = await call(admin.listTraffic.bind(admin), request);
         return { items: page.services, next: page.nextPageToken };
       });
-      return services.map(serviceMeshRates);
+      return services.map(SERVICE_TRAFFIC.read).map(serviceMeshRates);
     },
     async detail(namespace, service) {
-      return serviceMeshDetail(await call(admin.getTraffic.bind(admin), { namespace, service }));
+      const response = await call(admin.getTraffic.bind(admin), { namespace, service });
+      return serviceMeshDetail(TRAFFIC_DETAIL.read(response));
     },
   };
 }
 
-function serviceMeshRates(message: ServiceFigures): ServiceMeshRates {
-  const { namespace, service, instanceCount, servingCount, traffic } = message;
+function serviceMeshRates(measured: MeasuredService): ServiceMeshRates {
+  const { namespace, service, instanceCount, servingCount, traffic } = measured;
   return { service: serviceKey(namespace, service), instanceCount, servingCount, ...mesh(traffic) };
 }
 
 /** @throws MeshError PROTOCOL_VIOLATION for an answer without its service. */
-function serviceMeshDetail({ service, instances, callers }: GetTrafficResponse): ServiceMeshDetail {
+function serviceMeshDetail({ service, instances, callers }: TrafficDetail): ServiceMeshDetail {
   if (service === undefined) {
     throw new MeshError("PROTOCOL_VIOLATION", "the control plane told the traffic of no service");
   }
@@ -48,7 +48,7 @@ function serviceMeshDetail({ service, instances, callers }: GetTrafficResponse):
     ...serviceMeshRates(service),
     instances: instances.map(({ id, state, traffic }) => ({
       id,
-      state: endpointStateFromWire(state),
+      state,
       ejectedBy: traffic?.ejectedBy ?? 0,
       ...rates(traffic),
     })),
@@ -56,18 +56,18 @@ function serviceMeshDetail({ service, instances, callers }: GetTrafficResponse):
   };
 }
 
-function mesh(traffic: TrafficFigures | undefined): MeshRates {
+function mesh(traffic: MeasuredService["traffic"]): MeshRates {
   return { ...rates(traffic), retriesPerSecond: traffic?.retriesPerSecond ?? 0 };
 }
 
-function rates(traffic: TrafficFigures | undefined): TrafficRates {
-  const { requestsPerSecond = 0, failedShare = 0, inFlight = 0, p50, p95, p99 } = traffic ?? {};
+function rates(traffic: MeasuredService["traffic"]): TrafficRates {
+  const { perSecond: requestsPerSecond = 0, failedShare = 0, inFlight = 0 } = traffic ?? {};
   return {
     requestsPerSecond,
     successRate: requestsPerSecond === 0 ? null : 1 - failedShare,
-    p50Ms: durationToMs(p50) ?? null,
-    p95Ms: durationToMs(p95) ?? null,
-    p99Ms: durationToMs(p99) ?? null,
+    p50Ms: traffic?.p50Ms ?? null,
+    p95Ms: traffic?.p95Ms ?? null,
+    p99Ms: traffic?.p99Ms ?? null,
     inFlight,
   };
 }

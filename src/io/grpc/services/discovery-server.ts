@@ -69,6 +69,7 @@ export function discoveryHandlers(
           instanceCount: view.size,
           healthyCount: endpoints.filter(({ state }) => state === "healthy").length,
           hasConflictingDefaults: false,
+          portProtocols: [],
           resources: [],
         },
         endpoints: endpoints.map(endpointToWire),

@@ -1,4 +1,5 @@
 import type { handleUnaryCall } from "@grpc/grpc-js";
+import type { Protocol } from "../../../core/model/instance.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { hlcWallMs } from "../../../core/registry/hlc.ts";
 import type { InstanceRecord, RegisteredService } from "../../../core/registry/record.ts";
@@ -17,6 +18,7 @@ import type { DrainResult, RegistryService } from "../../../ports/registry-servi
 import { durationToMs, msToDuration } from "../../wire/duration.ts";
 import { endpointStateToWire } from "../../wire/endpoint.ts";
 import { defaultsToWire, instanceToWire } from "../../wire/instance.ts";
+import { protocolToWire } from "../../wire/parts.ts";
 import { pendingReasonToWire } from "../../wire/pending-reason.ts";
 import { encodeRegistered } from "../../wire/registered-writer.ts";
 import { registrationFromWire } from "../../wire/registration.ts";
@@ -114,8 +116,11 @@ function drainToWire(result: DrainResult) {
 
 export function serviceToWire(service: RegisteredService): Service {
   let healthyCount = 0;
+  const protocols = new Map<Protocol, number>();
   for (const { endpoint } of service.records.values()) {
     if (endpoint.state === "healthy") healthyCount++;
+    const protocol = endpoint.ports[0]?.protocol;
+    if (protocol !== undefined) protocols.set(protocol, (protocols.get(protocol) ?? 0) + 1);
   }
   return {
     namespace: service.namespace,
@@ -123,6 +128,7 @@ export function serviceToWire(service: RegisteredService): Service {
     defaults: service.defaults === undefined ? undefined : defaultsToWire(service.defaults),
     instanceCount: service.records.size,
     healthyCount,
+    portProtocols: [...protocols].sort((a, b) => b[1] - a[1]).map(([one]) => protocolToWire(one)),
     hasConflictingDefaults: service.hasConflictingDefaults,
     resources: [],
   };

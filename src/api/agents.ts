@@ -1,0 +1,47 @@
+import { NO_LOCALITY } from "../core/model/instance.ts";
+import * as wire from "../gen/weir/v1/admin.ts";
+import { WatcherRole } from "../gen/weir/v1/discovery.ts";
+import type { Locality } from "../gen/weir/v1/types.ts";
+import { localityFromWire, localityToWire } from "../io/wire/parts.ts";
+import { choice, convert, count, message, millis, named, type ValueOf } from "./shape.ts";
+
+const { WATCHER_ROLE_DATA_PLANE: DATA_PLANE, WATCHER_ROLE_OBSERVER: OBSERVER } = WatcherRole;
+
+const COMMON = message<Omit<wire.Agent, "xds">>()({
+  role: named(
+    "isDataPlane",
+    convert(
+      (role: WatcherRole) => role === DATA_PLANE,
+      (is) => (is ? DATA_PLANE : OBSERVER),
+    ),
+  ),
+  state: choice(wire.AgentState, "AGENT_STATE", "unknown"),
+  version: count,
+  lag: millis,
+  locality: convert(
+    (place: Locality | undefined) => (place ? localityFromWire(place) : NO_LOCALITY),
+    localityToWire,
+  ),
+  connected: millis,
+  versionsBehind: count,
+});
+
+/** A watcher, or a client that speaks xDS. The id of the latter may be that of many processes. */
+export interface Agent extends ValueOf<typeof COMMON> {
+  /** Of an xDS client: some clusters that it asked for. */
+  readonly xdsClusters?: readonly string[] | undefined;
+  /** Of such a client: it asked for the filters by which Envoy keeps sessions. */
+  readonly hasSessionFilters?: boolean | undefined;
+}
+
+export const AGENT = convert<wire.Agent, Agent>(
+  ({ xds, ...common }) => ({
+    ...COMMON.read(common),
+    xdsClusters: xds?.clusters,
+    hasSessionFilters: xds?.hasSessionFilters,
+  }),
+  ({ xdsClusters, hasSessionFilters = false, ...common }) => ({
+    ...COMMON.write(common),
+    xds: xdsClusters && { clusters: [...xdsClusters], hasSessionFilters },
+  }),
+);

@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import { ListMembersResponse, Member } from "../gen/weir/v1/admin.ts";
+import { ALONE, CLUSTER, type ClusterSummary } from "./cluster.ts";
+
+const flags = {
+  isSelf: true,
+  isPulling: false,
+  isSettled: true,
+  isIsolated: false,
+  isLeaving: true,
+};
+const counts = { instanceCount: 4, quarantinedCount: 5, mismatchCount: 6, gapCount: 7 };
+const cluster: ClusterSummary = {
+  ...ALONE,
+  name: "prod",
+  identity: "fenced",
+  members: [
+    {
+      ...{ id: "one", address: "cp:7400", softwareVersion: "1", capabilities: ["a"] },
+      ...{ state: "suspect", digest: "behind", epoch: 2 ** 50, sequence: 2, lag: 3 },
+      ...{ clockOffsetMs: -1_500.5, silentMs: 8, ...flags, ...counts },
+    },
+  ],
+};
+
+test("a value crosses the wire unchanged, under the names of its message", () => {
+  const sent = ListMembersResponse.decode(
+    ListMembersResponse.encode(CLUSTER.write(cluster)).finish(),
+  );
+  expect(sent).toMatchObject({
+    cluster: "prod",
+    members: [
+      {
+        self: true,
+        state: 2,
+        epoch: 2n ** 50n,
+        clockOffset: { seconds: -1n, nanos: -500_500_000 },
+      },
+    ],
+  });
+  expect(CLUSTER.read(sent)).toEqual(cluster);
+});
+
+test("what only a newer server knows is unknown, and what an older one omits is 0", () => {
+  const member = { ...Member.decode(new Uint8Array()), state: 99 as never };
+  const [read] = CLUSTER.read({ ...CLUSTER.write(ALONE), members: [member] }).members;
+  expect(read).toMatchObject({ state: "unknown", digest: "unknown", silentMs: 0 });
+});

@@ -1,0 +1,48 @@
+import { LATENCY_BOUNDS_MS } from "../core/telemetry/latency-histogram.ts";
+import type * as wire from "../gen/weir/v1/admin.ts";
+import { endpointStateFromWire, endpointStateToWire } from "../io/wire/endpoint.ts";
+import {
+  convert,
+  list,
+  message,
+  named,
+  optional,
+  optionalMillis,
+  same,
+  type ValueOf,
+} from "./shape.ts";
+
+/** A duration cannot be infinite: what is slower than the last bound is sent as that. */
+const latency = {
+  ...optionalMillis,
+  write: (ms: number | undefined) =>
+    optionalMillis.write(ms && Math.min(ms, LATENCY_BOUNDS_MS.at(-1) ?? ms)),
+};
+
+const traffic = optional(
+  message<wire.TrafficFigures>()({
+    requestsPerSecond: named("perSecond", same<number>()),
+    p50: latency,
+    p95: latency,
+    p99: latency,
+  }),
+);
+
+export const SERVICE_TRAFFIC = message<wire.ServiceFigures>()({ traffic });
+
+export const TRAFFIC_DETAIL = message<wire.GetTrafficResponse>()({
+  service: optional(SERVICE_TRAFFIC),
+  instances: list(
+    message<wire.InstanceFigures>()({
+      state: convert(endpointStateFromWire, endpointStateToWire),
+      traffic,
+    }),
+  ),
+  callers: list(message<wire.CallerFigures>()({ traffic })),
+});
+
+/** A service, and what its clients see of it now. */
+export type MeasuredService = ValueOf<typeof SERVICE_TRAFFIC>;
+
+/** One service by instance, ordered by id, and by caller. */
+export type TrafficDetail = ValueOf<typeof TRAFFIC_DETAIL>;

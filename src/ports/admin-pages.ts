@@ -1,0 +1,74 @@
+import type { ClusterMember } from "../api/cluster.ts";
+import type { EndpointState } from "../core/model/endpoint.ts";
+import type { Instance } from "../core/model/instance.ts";
+import type { TrafficFigures } from "../core/telemetry/recent-traffic.ts";
+import type { MeshEvent } from "./mesh-event.ts";
+import type { AgentView, ServerResources, ServerStatus } from "./registry-service.ts";
+import type { CheckFinding } from "./server-check.ts";
+
+/** The bodies of the admin port's pages that the dashboard reads, by path. A `?` marks the page of one service. */
+export interface AdminPages {
+  readonly status: ServerStatus & ServerResources;
+  readonly members: { readonly members: readonly ClusterMember[] };
+  readonly agents: readonly AgentView[];
+  readonly events: readonly MeshEvent[];
+  readonly findings: readonly CheckFinding[];
+  readonly traffic: { readonly services: readonly ServiceRow[] };
+  /** The minutes of the last hour, the newest last, by `NAMESPACE/NAME`. */
+  readonly trends: Readonly<
+    Record<string, readonly (readonly [perSecond: number, failedShare: number])[]>
+  >;
+  readonly "traffic?": {
+    readonly endpoints: readonly (Figures & { readonly id: string })[];
+    readonly callers: ServiceRow["callers"];
+    readonly lastMinutes: readonly HistoryRow[];
+    readonly lastHour: readonly HistoryRow[];
+  };
+  readonly "instances?": readonly InstanceRow[];
+  /** Empty without a policy. */
+  readonly "policy?": {
+    readonly balancing?: string | undefined;
+    readonly changedBy?: string;
+    readonly changedAtMs?: number;
+  };
+}
+
+/** A body as a browser receives it: maps have become objects. */
+export type Received<T> =
+  T extends ReadonlyMap<string, infer Value>
+    ? Readonly<Record<string, Value>>
+    : T extends string | number
+      ? T
+      : { readonly [K in keyof T]: Received<T[K]> };
+
+/** `null` stands for no latency, and for one beyond the last bucket. */
+export type Figures = {
+  readonly [K in keyof TrafficFigures]: undefined extends TrafficFigures[K]
+    ? number | null
+    : number;
+};
+
+/** With its instances by state; without figures when it had no traffic during the last hour. */
+export interface ServiceRow extends Partial<Figures>, Readonly<Record<EndpointState, number>> {
+  readonly namespace: string;
+  readonly name: string;
+  readonly instances: number;
+  /** What its instances ask for, or `""`. */
+  readonly balancing: string;
+  readonly callers: readonly (Figures & { readonly source: string })[];
+}
+
+export type HistoryRow = readonly [
+  seconds: number,
+  perSecond: number,
+  failedShare: number,
+  p50Ms: number | null,
+  p99Ms: number | null,
+];
+
+export interface InstanceRow extends Instance {
+  readonly state: EndpointState;
+  readonly draining: boolean;
+  readonly leaseRemainingMs: number;
+  readonly session: string;
+}
