@@ -99,6 +99,9 @@ export interface Catalog {
   readonly isWhole: boolean;
   /** Lists them anew at each call. */
   services(): ServiceView[];
+  find(key: ServiceKey): ServiceView | undefined;
+  /** The services whose endpoints changed after a version, also those that ended; `undefined` when it is too long ago. */
+  changedSince(version: number): ServiceView[] | undefined;
 }
 
 /**

@@ -15,8 +15,20 @@ export function pageOf<T>(
   const rest = items
     .filter((item) => keyOf(item) > request.token)
     .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
-  const page = rest.slice(0, request.size);
-  const last = page.at(-1);
-  const hasMore = rest.length > page.length && last !== undefined;
-  return { items: page, nextPageToken: hasMore ? keyOf(last) : "" };
+  return firstPageOf(rest, keyOf, request.size);
+}
+
+/** The same for items that are in order and follow the token. It reads one more than the page holds. */
+export function firstPageOf<T>(
+  ordered: Iterable<T>,
+  keyOf: (item: T) => string,
+  size: number,
+): Page<T> {
+  const items: T[] = [];
+  for (const item of ordered) {
+    const last = items.at(-1);
+    if (items.length >= size && last !== undefined) return { items, nextPageToken: keyOf(last) };
+    items.push(item);
+  }
+  return { items, nextPageToken: "" };
 }

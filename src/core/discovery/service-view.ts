@@ -180,7 +180,7 @@ export class ServiceView {
 
   /** Endpoints ordered by id, so that the same set gives the same bytes. */
   endpoints(): Endpoint[] {
-    return this.#endpoints.values().sort((a, b) => (a.id < b.id ? -1 : 1));
+    return [...this.#endpoints.after("")];
   }
 
   canDeltaFrom(version: number): boolean {

@@ -1,4 +1,5 @@
 import { hash32 } from "./hash.ts";
+import { SortedKeys } from "./sorted-keys.ts";
 
 interface Identified {
   readonly id: string;
@@ -18,6 +19,7 @@ export class IdMap<Value extends Identified> {
   #values: (Value | undefined)[] = new Array<Value | undefined>(SMALLEST).fill(undefined);
   #used = 0;
   #size = 0;
+  #order: SortedKeys | undefined;
 
   get size(): number {
     return this.#size;
@@ -37,6 +39,7 @@ export class IdMap<Value extends Identified> {
     if (former !== undefined) return former;
     this.#hashes[slot] = hash;
     this.#size++;
+    this.#order?.added(id);
     // A quarter of the slots stays free, which keeps probe sequences short.
     if (++this.#used * 4 > this.#hashes.length * 3) this.#rebuild();
     return undefined;
@@ -47,12 +50,19 @@ export class IdMap<Value extends Identified> {
     if (this.#values[slot] === undefined) return false;
     this.#values[slot] = undefined;
     this.#size--;
+    this.#order?.deleted(id);
     return true;
   }
 
   /** A copy, in no particular order. */
   values(): Value[] {
     return this.#values.filter((value) => value !== undefined);
+  }
+
+  /** Those with greater ids, ascending. The map must not change meanwhile. */
+  *after(id: string): Generator<Value> {
+    this.#order ??= new SortedKeys(() => this.values().map((value) => value.id));
+    for (const next of this.#order.after(id)) yield this.get(next) as Value;
   }
 
   /** The slot of the id, or the free one where it would go. */

@@ -1,4 +1,5 @@
 import type { InstanceId, ServiceKey } from "../model/names.ts";
+import type { ReadonlySortedMap } from "../model/sorted-keys.ts";
 import { type InstanceState, type ServedProcess, served, superseding } from "./instance-state.ts";
 import {
   InstanceRecord,
@@ -22,7 +23,7 @@ export type GroupFor = (
 /** The states of all instances: a record for each that is served, a tombstone for each that is over. */
 export class InstanceTable {
   readonly directory = new ServiceDirectory();
-  readonly services: ReadonlyMap<ServiceKey, RegisteredService> = this.directory.byKey;
+  readonly services: ReadonlySortedMap<ServiceKey, RegisteredService> = this.directory.byKey;
   /** Of all states, so that two replicas can compare theirs. */
   readonly digest = new TableDigest();
   readonly tombstones: Tombstones;
@@ -74,7 +75,9 @@ export class InstanceTable {
     record.regroup(group);
     record.setFormer(state);
     this.digest.replace(service.key, record.id, record.process, process);
+    service.count(record.endpoint, -1);
     const isChanged = record.update(process);
+    service.count(record.endpoint, 1);
     if (formerGroup.ownerId === "" || record.isOwn) this.changeCount++;
     if (formerGroup.ownerId === "" && !record.isOwn)
       this.#listener.handedOver(record, generation, formerGroup);
@@ -96,6 +99,7 @@ export class InstanceTable {
     record.setFormer(state);
     if (service.records.size === 0) this.usedServiceCount++;
     service.records.set(record);
+    service.count(record.endpoint, 1);
     this.digest.toggle(key, id, process);
     service.emptySinceMs = 0;
     group.add(record);
@@ -108,6 +112,7 @@ export class InstanceTable {
   #remove(record: InstanceRecord, state: InstanceState): void {
     const { service, process } = record;
     service.records.delete(record.id);
+    service.count(record.endpoint, -1);
     this.digest.toggle(service.key, record.id, process);
     record.isGone = true;
     record.group.left();

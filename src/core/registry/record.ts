@@ -1,6 +1,6 @@
-import type { Endpoint } from "../model/endpoint.ts";
+import type { Endpoint, EndpointState } from "../model/endpoint.ts";
 import { IdMap } from "../model/id-map.ts";
-import type { Instance, ServiceDefaults } from "../model/instance.ts";
+import type { Instance, Protocol, ServiceDefaults } from "../model/instance.ts";
 import type { InstanceId, ServiceKey } from "../model/names.ts";
 import {
   compareProcesses,
@@ -157,6 +157,15 @@ export class ServiceEntry<Member extends Registered> {
   readonly namespace: string;
   readonly name: string;
   readonly records = new IdMap<Member>();
+  /** How many of them are in each state. */
+  readonly states: Record<EndpointState, number> = {
+    healthy: 0,
+    unhealthy: 0,
+    suspect: 0,
+    draining: 0,
+  };
+  /** How many of them have each protocol at their first port. */
+  readonly protocols: Record<Protocol, number> = { http1: 0, http2: 0, grpc: 0, tcp: 0 };
   /** The defaults of the oldest registration that has any. */
   defaults: ServiceDefaults | undefined;
   /** True while instances disagree about the defaults. */
@@ -170,6 +179,11 @@ export class ServiceEntry<Member extends Registered> {
     this.key = key;
     this.namespace = namespace;
     this.name = name;
+  }
+
+  count({ state, ports }: Endpoint, change: 1 | -1): void {
+    this.states[state] += change;
+    if (ports[0] !== undefined) this.protocols[ports[0].protocol] += change;
   }
 
   /** Updates the defaults without a scan, unless the new member is the oldest. @returns true when they changed. */

@@ -32,7 +32,7 @@ import {
 } from "./instance-state.ts";
 import { InstanceTable } from "./instance-table.ts";
 import { DEFAULT_LEASE_MS, LeaseGroup, LeaseWheel } from "./lease.ts";
-import type { InstanceRecord, RecordLeases, RegisteredService } from "./record.ts";
+import type { InstanceRecord, RecordLeases } from "./record.ts";
 import type { RegistryListener } from "./registry-listener.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import type { TableDigest } from "./table-digest.ts";
@@ -79,7 +79,7 @@ export interface RegistryOptions {
  * and effects go to the listener.
  */
 export class Registry {
-  readonly services: ReadonlyMap<ServiceKey, RegisteredService>;
+  readonly services: InstanceTable["services"];
   readonly tombstones: Tombstones;
   readonly leases = new LeaseWheel<InstanceRecord>();
   readonly unowned = new UnownedRecords();

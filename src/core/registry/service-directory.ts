@@ -1,4 +1,5 @@
 import { type ServiceKey, serviceKey } from "../model/names.ts";
+import { SortedMap } from "../model/sorted-keys.ts";
 import { type InstanceRecord, type RegisteredService, ServiceEntry } from "./record.ts";
 
 /** Names that are used once, such as those of previews, must not fill the memory. */
@@ -6,7 +7,7 @@ const MAX_EMPTY_SERVICES = 10_000;
 
 /** The registered services, by key, and by namespace and name for lookups that would otherwise build a key. */
 export class ServiceDirectory {
-  readonly byKey = new Map<ServiceKey, RegisteredService>();
+  readonly byKey = new SortedMap<ServiceKey, RegisteredService>();
   readonly #byName = new Map<string, Map<string, RegisteredService>>();
 
   find(namespace: string, name: string): RegisteredService | undefined {

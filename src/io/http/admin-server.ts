@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
 import { createServer } from "../node-http.ts";
-import { encodeAnswer, PART_BYTES, UNREAD_MS } from "./encoded-answer.ts";
+import { encodeAnswer, PART_BYTES, UNREAD_MS, withLongListEncoded } from "./encoded-answer.ts";
 
 /** Nothing that is read here takes longer; slower peers hold sockets for nothing. */
 const REQUEST_TIMEOUT_MS = 5_000;
@@ -48,8 +48,9 @@ export function adminServer(
       endInParts(response.writeHead(ready.status, fields), content);
     };
     const answer = answerTo(request, response);
-    if (answer instanceof Promise) answer.then(send, () => response.destroy());
-    else send(answer);
+    Promise.resolve(answer)
+      .then(withLongListEncoded)
+      .then(send, () => response.destroy());
   });
   // Node's own refusal has no text.
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {

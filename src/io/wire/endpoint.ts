@@ -1,3 +1,4 @@
+import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { Endpoint, EndpointState, Removal, RemovalReason } from "../../core/model/endpoint.ts";
 import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
 import type { Removal as RemovalMessage } from "../../gen/weir/v1/discovery.ts";
@@ -24,11 +25,14 @@ import {
  */
 const encoded = new WeakMap<Endpoint, Uint8Array>();
 
+/** `finish` returns a copy and begins anew. A writer for each endpoint would allocate its buffer several times. */
+const writer = new BinaryWriter();
+
 /** The bytes of a `weir.v1.Endpoint`. They are shared and must not be changed. */
 export function encodeEndpoint(endpoint: Endpoint): Uint8Array {
   const known = encoded.get(endpoint);
   if (known !== undefined) return known;
-  const bytes = EndpointMessage.encode(endpointToWire(endpoint)).finish();
+  const bytes = EndpointMessage.encode(endpointToWire(endpoint), writer).finish();
   encoded.set(endpoint, bytes);
   return bytes;
 }

@@ -19,6 +19,7 @@ import type {
   RegistryService,
   ServiceState,
 } from "../../../ports/registry-service.ts";
+import { ChangeLog } from "../discovery/change-log.ts";
 import { ChangeWaits } from "../discovery/change-waits.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
@@ -37,6 +38,7 @@ export class RegistryAccess implements RegistryService {
   readonly #replica: RegistryReplica;
   readonly #discovery: Discovery;
   readonly #changes: ChangeWaits;
+  #log: ChangeLog | undefined;
   readonly #weights: Weights;
 
   constructor(guard: Guard, replica: RegistryReplica, discovery: Discovery, weights: Weights) {
@@ -164,10 +166,23 @@ export class RegistryAccess implements RegistryService {
 
   #catalogOf(namespace: string): Catalog {
     const { version, epoch, isSettled, isRestored } = this.#discovery;
-    const isListed = (view: ServiceView) =>
-      view.exists && (namespace === "" || view.namespace === namespace);
-    const services = () => this.#discovery.views().filter(isListed);
-    return { version, epoch, isWhole: isSettled || isRestored, services };
+    const isInside = (view: ServiceView) => namespace === "" || view.namespace === namespace;
+    const isListed = (view: ServiceView) => view.exists && isInside(view);
+    return {
+      ...{ version, epoch, isWhole: isSettled || isRestored },
+      services: () => this.#discovery.views().filter(isListed),
+      find: (key) => [this.#discovery.find(key)].find((view) => view && isListed(view)),
+      changedSince: (known) => this.#changeLog().since(known)?.filter(isInside),
+    };
+  }
+
+  /** Only servers that keep an index pay for it. */
+  #changeLog(): ChangeLog {
+    if (this.#log === undefined) {
+      this.#log = new ChangeLog(this.#discovery.version);
+      this.#discovery.follow(this.#log);
+    }
+    return this.#log;
   }
 
   #stateOf(service: ServiceKey): ServiceState {

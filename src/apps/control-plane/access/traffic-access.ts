@@ -1,7 +1,6 @@
 import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
 import { NO_METADATA } from "../../../core/model/instance.ts";
 import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Page, PageRequest } from "../../../ports/registry-service.ts";
 import type { TrafficService } from "../../../ports/traffic-service.ts";
@@ -25,7 +24,9 @@ export class TrafficAccess implements TrafficService {
   list(caller: Principal, namespace: string, page: PageRequest): Page<MeasuredService> {
     this.#guard.allowAll(caller, "list", namespace);
     const { items, nextPageToken } = this.#replica.listServices(namespace, page);
-    const services = items.map(({ key, records }) => this.#measured(key, [...records.values()]));
+    const services = items.map(({ key, records, states }) =>
+      this.#measured(key, records.size, states.healthy + states.suspect),
+    );
     return { items: services, nextPageToken };
   }
 
@@ -35,8 +36,11 @@ export class TrafficAccess implements TrafficService {
     const { book, clock } = this.#traffic;
     const nowMs = clock.nowMs();
     const figures = new Map(book.endpointsOf(key, nowMs).map((one) => [one.id, one]));
+    const serving = records.filter(
+      ({ endpoint: { state } }) => state === "healthy" || state === "suspect",
+    );
     return {
-      service: this.#measured(key, records),
+      service: this.#measured(key, records.length, serving.length),
       instances: records.map(({ id, endpoint }) => {
         return { id, state: endpoint.state, traffic: figures.get(id) };
       }),
@@ -44,15 +48,12 @@ export class TrafficAccess implements TrafficService {
     };
   }
 
-  #measured(key: ServiceKey, records: readonly InstanceRecord[]): MeasuredService {
+  #measured(key: ServiceKey, instanceCount: number, servingCount: number): MeasuredService {
     const { book, clock } = this.#traffic;
-    const serving = records.filter(({ endpoint: { state } }) => {
-      return state === "healthy" || state === "suspect";
-    });
     return {
       ...splitServiceKey(key),
-      instanceCount: records.length,
-      servingCount: serving.length,
+      instanceCount,
+      servingCount,
       traffic: book.figuresOf(key, clock.nowMs()),
     };
   }

@@ -18,7 +18,7 @@ import { findingsPage } from "./findings-page.ts";
 import { membersPage } from "./members-page.ts";
 import { type MeasuredReplica, serverMetrics } from "./metrics.ts";
 import { policyPage } from "./policy-page.ts";
-import { prometheusTargets } from "./prometheus-targets.ts";
+import { prometheusTargets, SCRAPED, scrapedIndex } from "./prometheus-targets.ts";
 import { Readiness } from "./readiness.ts";
 import { serviceTrafficPage, trafficPage, trendsPage } from "./traffic-pages.ts";
 
@@ -71,6 +71,7 @@ export function adminPages(
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
   const { book, clock } = plane.traffic;
+  const scraped = scrapedIndex();
   const waiting = new WaitingQueries(MAX_WAITING);
   return {
     "/status": ({ caller }) => ({
@@ -103,13 +104,12 @@ export function adminPages(
       registry.resolve(caller, key);
       return serviceTrafficPage(book, clock, key);
     },
-    "/prometheus/targets": ({ caller }) => {
+    "/prometheus/targets": async ({ caller }) => {
       // An empty list would take all targets away, and an error leaves them.
       if (!admin.status(caller).isSettled) return NOT_YET;
-      const services = registry.listServices(caller, "", EVERYTHING).items;
-      const instances = services.flatMap(({ records }) => [...records.values()]);
+      const instances = await scraped.find(registry.catalog(caller, ""), SCRAPED);
       const agents = admin.agents(caller, EVERYTHING).items;
-      return { status: 200, body: prometheusTargets(agents, instances) };
+      return { status: 200, body: await prometheusTargets(agents, instances) };
     },
     "/trends": ({ caller }) => {
       return trendsPage(book, clock, registry.listServices(caller, "", EVERYTHING).items);

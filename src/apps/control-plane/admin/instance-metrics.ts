@@ -12,11 +12,10 @@ export function instanceMetrics(
 ): void {
   const total: Counts = new Map();
   const byService: Sample[] = [];
-  for (const { key, records } of services.values()) {
-    // A service without instances stays visible, for an alert.
-    const counts: Counts = new Map([["healthy", 0]]);
-    for (const { endpoint } of records.values()) add(counts, endpoint.state, 1);
-    for (const [state, value] of counts) {
+  for (const { key, states } of services.values()) {
+    for (const [state, value] of Object.entries(states) as [EndpointState, number][]) {
+      // A service without instances stays visible, for an alert.
+      if (value === 0 && state !== "healthy") continue;
       byService.push({ labels: { service: key, state }, value });
       if (value > 0) add(total, state, value);
     }

@@ -15,7 +15,7 @@ function aSettledPlane(): ControlPlane {
   return plane;
 }
 
-function targetsOf(plane: ControlPlane): HttpAnswer {
+async function targetsOf(plane: ControlPlane): Promise<HttpAnswer> {
   const request = {
     path: "",
     query: new Map(),
@@ -31,7 +31,7 @@ test.each([
   { says: ":9100/stats", target: "192.0.2.7:9100", path: "/stats" },
   { says: "yes", target: undefined, path: "" },
   { says: "", target: undefined, path: "" },
-])("an instance with metrics: $says is scraped at $target", ({ says, target, path }) => {
+])("an instance with metrics: $says is scraped at $target", async ({ says, target, path }) => {
   const plane = aSettledPlane();
   const metadata = new Map([["metrics", says]]);
   const address = { kind: "ip", value: "192.0.2.7" } as const;
@@ -39,7 +39,7 @@ test.each([
   plane.replica.register(anInput({ id: "a", service: "orders", metadata, address, ports }));
   const labels = { job: "orders", namespace: "default", instance_id: "a", __metrics_path__: path };
   const group = { targets: [target], labels: expect.objectContaining(labels) };
-  expect(targetsOf(plane).body).toEqual(target === undefined ? [] : [group]);
+  expect((await targetsOf(plane)).body).toEqual(target === undefined ? [] : [group]);
 });
 
 test.each([
@@ -49,15 +49,20 @@ test.each([
   { bound: "[::]:15000", peer: "[2001:db8::1]:4000", target: "[2001:db8::1]:15000" },
   { bound: "10.0.0.1:15000", peer: "192.0.2.1:4000", target: "10.0.0.1:15000" },
   { bound: "", peer: "192.0.2.1:4000", target: undefined },
-])("an agent at $peer with metrics at $bound is scraped at $target", ({ bound, peer, target }) => {
-  const plane = aSettledPlane();
-  const about = { isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" };
-  const hello = { agentId: "web-1", peer, metricsAddress: bound, ...about };
-  plane.watches.open(hello, { send: () => true, heartbeat() {}, drain() {}, end() {} });
-  const group = { targets: [target], labels: { job: "weir-agent", agent: "web-1" } };
-  expect(targetsOf(plane).body).toEqual(target === undefined ? [] : [group]);
-});
+])(
+  "an agent at $peer with metrics at $bound is scraped at $target",
+  async ({ bound, peer, target }) => {
+    const plane = aSettledPlane();
+    const about = { isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" };
+    const hello = { agentId: "web-1", peer, metricsAddress: bound, ...about };
+    plane.watches.open(hello, { send: () => true, heartbeat() {}, drain() {}, end() {} });
+    const group = { targets: [target], labels: { job: "weir-agent", agent: "web-1" } };
+    expect((await targetsOf(plane)).body).toEqual(target === undefined ? [] : [group]);
+  },
+);
 
-test("a replica that has not heard from all instances takes no target away", () => {
-  expect(targetsOf(aControlPlane(new FakeClock(), { settleAfterMs: 1_000 })).status).toBe(503);
+test("a replica that has not heard from all instances takes no target away", async () => {
+  expect((await targetsOf(aControlPlane(new FakeClock(), { settleAfterMs: 1_000 }))).status).toBe(
+    503,
+  );
 });

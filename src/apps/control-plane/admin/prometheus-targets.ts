@@ -1,6 +1,7 @@
 import { joinHostPort } from "../../../core/model/host-port.ts";
-import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { AgentView } from "../../../ports/registry-service.ts";
+import { EndpointIndex, type Listed } from "../reads/endpoint-index.ts";
+import { Pace } from "../reads/pace.ts";
 
 /** A group of Prometheus' `http_sd_configs`. Source: prometheus.io/docs/prometheus/latest/http_sd. */
 interface TargetGroup {
@@ -11,12 +12,21 @@ interface TargetGroup {
 /** `/metrics`, `:9100` or `:9100/metrics`: what an instance says in its metadata under `metrics`. */
 const METRICS = /^(?::(\d{1,5}))?(\/[!-~]*)?$/;
 
+/** The key in the metadata, and the one term of the index. */
+export const SCRAPED = "metrics";
+
+export function scrapedIndex(): EndpointIndex {
+  return new EndpointIndex((_view, { metadata }) => (metadata.has(SCRAPED) ? [SCRAPED] : []));
+}
+
 /** What Prometheus can scrape: agents that it can reach, and instances whose metadata say where their metrics are. */
-export function prometheusTargets(
+export async function prometheusTargets(
   agents: readonly AgentView[],
-  instances: readonly InstanceRecord[],
-): TargetGroup[] {
-  return [...agents.flatMap(agentTarget), ...instances.flatMap(instanceTarget)];
+  instances: readonly Listed[],
+): Promise<TargetGroup[]> {
+  const groups = agents.flatMap(agentTarget);
+  await new Pace().each(instances, (one) => groups.push(...instanceTarget(one)));
+  return groups;
 }
 
 function agentTarget({ id, metricsAddress }: AgentView): TargetGroup[] {
@@ -24,10 +34,10 @@ function agentTarget({ id, metricsAddress }: AgentView): TargetGroup[] {
   return [{ targets: [metricsAddress], labels: { job: "weir-agent", agent: id } }];
 }
 
-function instanceTarget({ instance }: InstanceRecord): TargetGroup[] {
-  const { address, ports, namespace, service, id, locality } = instance;
+function instanceTarget({ view: { namespace, service }, endpoint }: Listed): TargetGroup[] {
+  const { address, ports, id, locality } = endpoint;
   const [match, port = String(ports[0]?.port), path = "/metrics"] =
-    METRICS.exec(instance.metadata.get("metrics") ?? "") ?? [];
+    METRICS.exec(endpoint.metadata.get(SCRAPED) ?? "") ?? [];
   if (!match || address.kind === "unix") return [];
   const labels = { job: service, namespace, instance_id: id, zone: locality.zone };
   return [

@@ -1,4 +1,3 @@
-import type { EndpointState } from "../../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
 import type { TrafficFigures } from "../../../core/telemetry/recent-traffic.ts";
@@ -16,15 +15,8 @@ export function trafficPage(
 ): HttpAnswer<AdminPages["traffic"]> {
   const nowMs = clock.nowMs();
   const figures = new Map(book.services(nowMs).map(({ key, ...of }) => [key, of]));
-  const body = services.map(({ key, namespace, name, records, defaults }) => {
+  const body = services.map(({ key, namespace, name, records, states, defaults }) => {
     const now = figures.get(key);
-    const states: Record<EndpointState, number> = {
-      healthy: 0,
-      unhealthy: 0,
-      suspect: 0,
-      draining: 0,
-    };
-    for (const { endpoint } of records.values()) states[endpoint.state]++;
     return {
       namespace,
       name,

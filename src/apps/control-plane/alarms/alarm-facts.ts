@@ -95,8 +95,8 @@ export class AlarmSight {
     { perSecond, failedShare, p99Ms }: Pick<TrafficFigures, keyof typeof NO_TRAFFIC>,
     nowMs: number,
   ): Omit<ServiceFacts, keyof ReturnType<typeof instancesOf>> {
-    const { key, namespace, name, records } = service;
-    const isDraining = records.values().some((record) => record.isDraining);
+    const { key, namespace, name, states } = service;
+    const isDraining = states.draining > 0;
     return {
       name: namespace === DEFAULT_NAMESPACE ? name : `${namespace}/${name}`,
       isDraining: this.#isMuted(key, isDraining, nowMs),
@@ -131,12 +131,8 @@ export class AlarmSight {
   }
 }
 
-function instancesOf({ records }: RegisteredService, isFrozen: boolean) {
-  let usableCount = 0;
-  for (const { endpoint } of records.values()) {
-    const isUsable = endpoint.state === "suspect" ? isFrozen : endpoint.state !== "unhealthy";
-    if (isUsable) usableCount++;
-  }
+function instancesOf({ records, states }: RegisteredService, isFrozen: boolean) {
+  const usableCount = states.healthy + states.draining + (isFrozen ? states.suspect : 0);
   return { instanceCount: records.size, usableCount };
 }
 

@@ -1,10 +1,11 @@
 import type { Metadata } from "../../../core/model/instance.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
+import { serviceKey } from "../../../core/model/names.ts";
 import type { InstanceRecord, RegisteredService } from "../../../core/registry/record.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import type { Page, PageRequest } from "../../../ports/registry-service.ts";
-import { pageOf } from "../page.ts";
+import { firstPageOf } from "../page.ts";
 
 /** Services of one namespace, or of all with `""`, ordered by namespace and name. */
 export function servicesOf(
@@ -12,10 +13,14 @@ export function servicesOf(
   namespace: string,
   page: PageRequest,
 ): Page<RegisteredService> {
-  const all = [...registry.services.values()].filter(
-    (service) => namespace === "" || service.namespace === namespace,
-  );
-  return pageOf(all, (service) => service.key, page);
+  const prefix = namespace === "" ? "" : serviceKey(namespace, "");
+  function* ordered(): Generator<RegisteredService> {
+    for (const service of registry.services.after(page.token > prefix ? page.token : prefix)) {
+      if (!service.key.startsWith(prefix)) return;
+      yield service;
+    }
+  }
+  return firstPageOf(ordered(), (service) => service.key, page.size);
 }
 
 /** Instances whose metadata have all of the given pairs, ordered by id. @throws MeshError SERVICE_NOT_FOUND */
@@ -27,12 +32,14 @@ export function instancesOf(
 ): Page<InstanceRecord> {
   const service = registry.services.get(key);
   if (service === undefined) throw unknownService(key);
-  const all = service.records
-    .values()
-    .filter(({ instance }) =>
-      [...metadata].every(([name, value]) => instance.metadata.get(name) === value),
-    );
-  return pageOf(all, ({ instance }) => instance.id, page);
+  const wanted = [...metadata];
+  function* ordered(records: Iterable<InstanceRecord>): Generator<InstanceRecord> {
+    for (const record of records) {
+      if (wanted.every(([name, value]) => record.instance.metadata.get(name) === value))
+        yield record;
+    }
+  }
+  return firstPageOf(ordered(service.records.after(page.token)), ({ id }) => id, page.size);
 }
 
 export function unknownService(key: ServiceKey): MeshError {

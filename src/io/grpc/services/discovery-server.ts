@@ -1,3 +1,4 @@
+import type { handleUnaryCall } from "@grpc/grpc-js";
 import { MAX_SUBSCRIPTIONS } from "../../../core/discovery/subscription.ts";
 import type { InFlightReport } from "../../../core/discovery/update.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
@@ -7,7 +8,10 @@ import { DEFAULT_NAMESPACE, serviceKey } from "../../../core/model/names.ts";
 import {
   type DiscoveryServiceServer,
   DiscoveryServiceService,
+  type ExplainRequest,
   type InFlight,
+  type ResolveRequest,
+  ResolveResponse,
   type Subscribe,
   WatcherRole,
   type WatchHello,
@@ -23,33 +27,41 @@ import type {
   WatchSink,
 } from "../../../ports/watch-service.ts";
 import { msToDuration } from "../../wire/duration.ts";
-import { endpointToWire } from "../../wire/endpoint.ts";
+import { encodeEndpoint } from "../../wire/endpoint.ts";
 import { defaultsToWire } from "../../wire/instance.ts";
 import { localityFromWire } from "../../wire/parts.ts";
 import { positionsFromWire } from "../../wire/positions.ts";
 import { trafficFromWire } from "../../wire/traffic.ts";
 import { ackFromWire, asBuffer, inFlightFromWire, resumeFromWire } from "../../wire/update.ts";
 import { duplex, type OutgoingStream, type StreamListener, unary } from "../server/handler.ts";
+import { longResponse } from "../server/long-response.ts";
 import { explanationOf } from "./explanation.ts";
 import { serviceNameFromWire } from "./lease-keys.ts";
 
 /**
- * The generated definition with one change: Watch writes bytes that were encoded once for
- * all watchers, so its serializer passes them through.
+ * The generated definition, but its serializers pass bytes through: Watch encodes them once for all watchers, and the
+ * others in parts.
  */
+const responseSerialize = (bytes: unknown): Buffer => bytes as Buffer;
 export const discoveryDefinition = {
-  ...DiscoveryServiceService,
-  watch: {
-    ...DiscoveryServiceService.watch,
-    responseSerialize: (bytes: unknown): Buffer => bytes as Buffer,
-  },
+  watch: { ...DiscoveryServiceService.watch, responseSerialize },
+  resolve: { ...DiscoveryServiceService.resolve, responseSerialize },
+  explain: { ...DiscoveryServiceService.explain, responseSerialize },
+};
+
+/** The number of that field in ResolveResponse. */
+const ENDPOINTS = 2;
+
+type DiscoveryHandlers = Pick<DiscoveryServiceServer, "watch"> & {
+  readonly resolve: handleUnaryCall<ResolveRequest, Buffer>;
+  readonly explain: handleUnaryCall<ExplainRequest, Buffer>;
 };
 
 /** `weir.v1.DiscoveryService`. */
 export function discoveryHandlers(
   watches: WatchService,
   registry: RegistryService,
-): DiscoveryServiceServer {
+): DiscoveryHandlers {
   return {
     watch: duplex((stream, { principal }) => new WatchStream(stream, principal, watches)),
     resolve: unary((request, { principal }) => {
@@ -61,7 +73,7 @@ export function discoveryHandlers(
         .filter(({ metadata }) =>
           [...request.metadata].every(([name, value]) => metadata.get(name) === value),
         );
-      return {
+      const head = ResolveResponse.encode({
         service: {
           namespace,
           name: service,
@@ -72,12 +84,13 @@ export function discoveryHandlers(
           portProtocols: [],
           resources: [],
         },
-        endpoints: endpoints.map(endpointToWire),
+        endpoints: [],
         epoch: BigInt(epoch),
         version: BigInt(view.version),
         digest: view.digest,
         settled: isComplete,
-      };
+      });
+      return longResponse(head.finish(), ENDPOINTS, endpoints, encodeEndpoint);
     }),
     explain: unary((request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);

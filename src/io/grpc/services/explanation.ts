@@ -1,19 +1,23 @@
 import type { ExplainedEndpoint } from "../../../core/balancing/explain.ts";
 import { explainNewAgent } from "../../../core/balancing/explain-new-agent.ts";
 import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
-import type {
+import {
   ExplainedEndpoint as ExplainedMessage,
   ExplainResponse,
 } from "../../../gen/weir/v1/discovery.ts";
 import type { RegistryService, ServiceState } from "../../../ports/registry-service.ts";
 import { endpointToWire } from "../../wire/endpoint.ts";
+import { longResponse } from "../server/long-response.ts";
+
+/** The number of that field in ExplainResponse. */
+const ENDPOINTS = 2;
 
 /** Answers `Explain`. @param key empty for any client. @throws MeshError INVALID_ARGUMENT */
 export function explanationOf(
   { view, isComplete }: ServiceState,
   key: string,
   registry: RegistryService,
-): ExplainResponse {
+): Promise<Buffer> {
   const wanted = view.defaults?.policy ?? "";
   const { balancing, endpoints, picks } = explainNewAgent(
     view.endpoints(),
@@ -21,11 +25,14 @@ export function explanationOf(
     key || undefined,
   );
   const { policy, session = "", hashOn = policy === "source_hash" ? "ip" : "" } = balancing;
-  return {
+  const head = ExplainResponse.encode({
     ...{ policy, session, hashOn, picks, replicaId: registry.replicaId, settled: isComplete },
-    endpoints: endpoints.map((one) => toWire(one, registry.weightOf(view.key, one.load.endpoint))),
+    endpoints: [],
     weights: registry.describeWeights(view.key),
-  };
+  });
+  return longResponse(head.finish(), ENDPOINTS, endpoints, (one) =>
+    ExplainedMessage.encode(toWire(one, registry.weightOf(view.key, one.load.endpoint))).finish(),
+  );
 }
 
 function toWire(

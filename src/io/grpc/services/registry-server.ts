@@ -115,20 +115,16 @@ function drainToWire(result: DrainResult) {
 }
 
 export function serviceToWire(service: RegisteredService): Service {
-  let healthyCount = 0;
-  const protocols = new Map<Protocol, number>();
-  for (const { endpoint } of service.records.values()) {
-    if (endpoint.state === "healthy") healthyCount++;
-    const protocol = endpoint.ports[0]?.protocol;
-    if (protocol !== undefined) protocols.set(protocol, (protocols.get(protocol) ?? 0) + 1);
-  }
+  const protocols = (Object.entries(service.protocols) as [Protocol, number][]).filter(
+    ([, count]) => count > 0,
+  );
   return {
     namespace: service.namespace,
     name: service.name,
     defaults: service.defaults === undefined ? undefined : defaultsToWire(service.defaults),
     instanceCount: service.records.size,
-    healthyCount,
-    portProtocols: [...protocols].sort((a, b) => b[1] - a[1]).map(([one]) => protocolToWire(one)),
+    healthyCount: service.states.healthy,
+    portProtocols: protocols.sort((a, b) => b[1] - a[1]).map(([one]) => protocolToWire(one)),
     hasConflictingDefaults: service.hasConflictingDefaults,
     resources: [],
   };

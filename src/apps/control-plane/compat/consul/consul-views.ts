@@ -2,6 +2,7 @@ import { CHECKS, ID, metaIn, NAME, tagsIn } from "../../../../core/consul/consul
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../core/model/instance.ts";
+import type { Listed } from "../../reads/endpoint-index.ts";
 import type { CheckStatus } from "./check-definition.ts";
 
 /** Consul's default. A mesh has no datacenters. */
@@ -29,8 +30,6 @@ export interface InstanceView {
     readonly Weights: object;
   };
   readonly checks: readonly CheckView[];
-  /** This agent keeps it registered. */
-  readonly isKept: boolean;
 }
 
 /** What the agent that keeps an instance knows of it. */
@@ -43,35 +42,43 @@ export interface KeptFacts {
 /** @returns `undefined` for instances that this agent does not keep */
 export type FindKept = (endpoint: Endpoint) => KeptFacts | undefined;
 
-/** All instances of a service, whatever way they registered. */
-export function instancesOf(view: ServiceView, findKept: FindKept): InstanceView[] {
-  const endpoints = view.endpoints();
-  // Consul has whole numbers, of which 1 is the default; finer steps are shown as Weir counts them.
-  const isWhole = endpoints.every(({ weight }) => weight % DEFAULT_WEIGHT === 0);
-  const unit = isWhole ? DEFAULT_WEIGHT : 1;
-  return endpoints.map((endpoint) => {
-    const { id, address, ports, metadata, locality, weight } = endpoint;
-    const isSocket = address.kind === "unix";
-    const name = metadata.get(NAME) ?? view.service;
-    const service = {
-      ID: metadata.get(ID) ?? id,
-      Service: name,
-      Tags: tagsIn(metadata),
-      Address: isSocket ? "" : address.value,
-      ...(isSocket && { SocketPath: address.value }),
-      Port: ports[0]?.port ?? 0,
-      Meta: metaIn(metadata),
-      Weights: { Passing: weight / unit, Warning: weight / unit },
-      EnableTagOverride: false,
-      ...(locality.region !== "" && {
-        Locality: { Region: locality.region, Zone: locality.zone },
-      }),
-    };
-    const kept = findKept(endpoint);
-    const checks = checksOf(endpoint, service.ID, name, kept);
-    const node = isSocket ? "localhost" : address.value;
-    return { node, service, checks, isKept: kept !== undefined };
-  });
+/** Consul has whole numbers, of which 1 is the default; finer steps are shown as Weir counts them. */
+export function weightUnit(view: ServiceView): number {
+  return view.endpoints().every(({ weight }) => weight % DEFAULT_WEIGHT === 0) ? DEFAULT_WEIGHT : 1;
+}
+
+export function nodeOf({ address }: Endpoint): string {
+  return address.kind === "unix" ? "localhost" : address.value;
+}
+
+/** An instance, whatever way it registered. @param unit the `weightUnit` of its service, where weights are shown */
+export function instanceOf(
+  { view, endpoint }: Listed,
+  findKept: FindKept,
+  unit = DEFAULT_WEIGHT,
+): InstanceView {
+  const { id, address, ports, metadata, locality, weight } = endpoint;
+  const isSocket = address.kind === "unix";
+  const name = metadata.get(NAME) ?? view.service;
+  const service = {
+    ID: metadata.get(ID) ?? id,
+    Service: name,
+    Tags: tagsIn(metadata),
+    Address: isSocket ? "" : address.value,
+    ...(isSocket && { SocketPath: address.value }),
+    Port: ports[0]?.port ?? 0,
+    Meta: metaIn(metadata),
+    Weights: { Passing: weight / unit, Warning: weight / unit },
+    EnableTagOverride: false,
+    ...(locality.region !== "" && {
+      Locality: { Region: locality.region, Zone: locality.zone },
+    }),
+  };
+  return {
+    node: nodeOf(endpoint),
+    service,
+    checks: checksOf(endpoint, service.ID, name, findKept(endpoint)),
+  };
 }
 
 export function statusOf(checks: readonly CheckView[]): CheckStatus {
@@ -102,7 +109,7 @@ export function catalogEntry({ node, service }: InstanceView): object {
   };
 }
 
-export function checkEntries({ node, service, checks }: InstanceView): object[] {
+export function checkEntries({ node, service, checks }: InstanceView): CheckView[] {
   const { ID: ServiceID, Service: ServiceName, Tags: ServiceTags } = service;
   return checks.map((check) => ({ Node: node, ...check, ServiceID, ServiceName, ServiceTags }));
 }
@@ -115,14 +122,19 @@ export function nodeView(address: string) {
   };
 }
 
+/** Of its checks, as its state and metadata tell them. */
+export function statusesOf({ state, metadata }: Endpoint): CheckStatus[] {
+  const health = state === "unhealthy" ? "critical" : "passing";
+  return (metadata.get(CHECKS) ?? health).split(",") as CheckStatus[];
+}
+
 function checksOf(
-  { state, metadata }: Endpoint,
+  endpoint: Endpoint,
   id: string,
   name: string,
   kept: KeptFacts | undefined,
 ): readonly CheckView[] {
-  const health = state === "unhealthy" ? "critical" : "passing";
-  const statuses = (metadata.get(CHECKS) ?? health).split(",") as CheckStatus[];
+  const statuses = statusesOf(endpoint);
   const guessed = statuses.map((Status, index) => ({
     CheckID: `service:${id}${statuses.length > 1 ? `:${index + 1}` : ""}`,
     Name: `Service '${name}' check`,
@@ -131,7 +143,7 @@ function checksOf(
     Output: "",
   }));
   const checks = kept === undefined || kept.checks.length === 0 ? guessed : kept.checks;
-  if (state !== "draining") return checks;
+  if (endpoint.state !== "draining") return checks;
   return [...checks, maintenanceCheck(id, kept?.drainReason || "it is being drained")];
 }
 

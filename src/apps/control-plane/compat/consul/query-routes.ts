@@ -1,11 +1,10 @@
-import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import { joinHostPort } from "../../../../core/model/host-port.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import { WaitingQueries } from "../../waiting-queries.ts";
 import { answerQuery } from "./blocking-query.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
-import { DATACENTER, nodeView } from "./consul-views.ts";
-import { filterIn, listsOf } from "./lists.ts";
+import { DATACENTER, type FindKept, nodeView } from "./consul-views.ts";
+import { catalogLists, filterIn, json, type ListOfAll, serviceLists } from "./lists.ts";
 import { ofNothing, SharedAnswers } from "./shared-answers.ts";
 
 /** The port of Consul's servers among themselves: clients show it, and do not use it. */
@@ -19,24 +18,23 @@ export function queryRoutes(options: ConsulApiOptions): Record<string, ConsulRou
   const { registry, agent, clock, host } = options;
   const answers = new SharedAnswers(registry, clock);
   const port = { clock, waiting: new WaitingQueries(MAX_WAITING) };
-  const lists = listsOf((endpoint) => agent.factsOf(endpoint));
-  type Make = (views: readonly ServiceView[]) => unknown;
+  const findKept: FindKept = (endpoint) => agent.factsOf(endpoint);
+  const [lists, ofOne] = [catalogLists(findKept), serviceLists(findKept)];
 
   const constant =
     (body: unknown): ConsulRoute =>
     (request) => {
-      const source = { since: ofNothing, make: () => body };
+      const source = { since: ofNothing(json(body)) };
       return answerQuery(answers.of(request.path.join("/"), source), request, port);
     };
-  const all = (request: RegistryRequest, make: Make, isOwn = false) => {
+  const all = (request: RegistryRequest, make: ListOfAll, isOwn = false) => {
     filterIn(request.query);
-    const source = { since: answers.ofAll, make, isOwn };
+    const source = { since: answers.ofAll(make), isOwn };
     return answerQuery(answers.of(request.path.join("/"), source), request, port);
   };
   const one = (request: RegistryRequest, name: string, kind: "health" | "catalog" | "checks") => {
     const filter = filterIn(request.query);
-    const make = kind === "checks" ? lists.checks : lists[kind](filter);
-    const source = { since: answers.ofService(name), make };
+    const source = { since: answers.ofService(name, ofOne[kind](filter)) };
     const answer = answers.of(JSON.stringify([kind, name, filter]), source);
     return answerQuery(answer, request, port);
   };
@@ -49,8 +47,10 @@ export function queryRoutes(options: ConsulApiOptions): Record<string, ConsulRou
     "GET agent/checks": (request) => all(request, lists.keptChecks, true),
     "GET agent/service/": (request, id) => {
       const { definition } = agent.known(id);
-      const make: Make = (views) => lists.keptServices(views)[definition.id] ?? {};
-      const source = { since: answers.ofService(definition.name), make, isOwn: true };
+      const source = {
+        since: answers.ofService(definition.name, ofOne.kept(definition.id)),
+        isOwn: true,
+      };
       return answerQuery(answers.of(JSON.stringify([id, definition.name]), source), request, port);
     },
     "GET catalog/services": (request) => all(request, lists.services),

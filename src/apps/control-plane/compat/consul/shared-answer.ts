@@ -1,7 +1,7 @@
-import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { pause } from "../../../../timing/pause.ts";
+import { SharedRuns } from "../../reads/pace.ts";
 
 /** Making an answer takes at most a sixth of the time while others wait for the next one. */
 const REST_FACTOR = 5;
@@ -11,7 +11,8 @@ const UNWANTED = "no query waits any more";
 
 /** What an answer is made of. */
 export interface AnswerState {
-  readonly views: readonly ServiceView[];
+  /** Writes its JSON. */
+  make(): Promise<Buffer>;
   readonly version: number;
   /** Whether what is not listed does not exist. */
   readonly isComplete: boolean;
@@ -24,8 +25,6 @@ export interface AnswerSource {
    * @throws MeshError when the caller may not see them
    */
   since(caller: Principal, version: number, signal: AbortSignal): Promise<AnswerState>;
-  /** Turns them into the JSON of the answer. */
-  make(views: readonly ServiceView[]): unknown;
   /** It is about what this agent keeps: always complete, and made anew for each query, as checks report more than a state. */
   readonly isOwn?: boolean;
 }
@@ -35,13 +34,14 @@ export class SharedAnswer {
   readonly #clock: Clock;
   readonly #source: AnswerSource;
   readonly #base: number;
+  readonly #updates = new SharedRuns((state: AnswerState) => this.#update(state));
   readonly #waits = new Set<() => void>();
   /** Ends the wait for the next change when no query needs it any more. */
   #stop = AbortSignal.abort();
   #giveUp = (): void => {};
   #version = -1;
   #readyAtMs = 0;
-  body = Buffer.alloc(0);
+  body: Buffer = Buffer.alloc(0);
   /** Consul's index: grows when the body changes. 0 before the first one. */
   index = 0;
   isComplete = false;
@@ -74,8 +74,9 @@ export class SharedAnswer {
    */
   async refresh(caller: Principal, known: number, signal: AbortSignal): Promise<void> {
     const state = await this.#source.since(caller, -1, signal);
-    this.isComplete = state.isComplete || this.#source.isOwn === true;
-    if (known !== this.index || known === 0) this.#update(state);
+    const isKnown = known === this.index && known !== 0;
+    if (isKnown || this.#isCurrent(state)) this.#noteComplete(state);
+    else await this.#updates.run(state);
   }
 
   /** Resolves when `index` or `isComplete` may be another one, or `late` aborts. */
@@ -104,8 +105,7 @@ export class SharedAnswer {
         await this.#rest();
         if (stop.signal.aborted) return;
         const state = await this.#source.since(caller, -1, stop.signal);
-        this.isComplete = state.isComplete || this.#source.isOwn === true;
-        this.#update(state);
+        await this.#updates.run(state);
       }
     } catch {
       // This caller may not see them any more; each of the others finds out for itself.
@@ -115,10 +115,20 @@ export class SharedAnswer {
     this.#waits.clear();
   }
 
-  #update({ views, version }: AnswerState): void {
-    if (version === this.#version && !this.#source.isOwn) return;
+  #isCurrent({ version }: AnswerState): boolean {
+    return version === this.#version && !this.#source.isOwn;
+  }
+
+  #noteComplete({ isComplete }: AnswerState): void {
+    this.isComplete = isComplete || this.#source.isOwn === true;
+  }
+
+  async #update(state: AnswerState): Promise<void> {
+    if (this.#isCurrent(state)) return this.#noteComplete(state);
+    const { version } = state;
     const startedAtMs = this.#clock.nowMs();
-    const body = Buffer.from(JSON.stringify(this.#source.make(views)));
+    const body = await state.make();
+    this.#noteComplete(state);
     this.#version = version;
     if (this.index === 0 || !body.equals(this.body)) {
       this.body = body;

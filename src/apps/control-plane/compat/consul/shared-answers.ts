@@ -4,6 +4,7 @@ import { DEFAULT_NAMESPACE } from "../../../../core/model/names.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
 import { newestVersion } from "../../discovery/change-waits.ts";
+import type { ListOfAll, ListOfOne } from "./lists.ts";
 import { type AnswerSource, SharedAnswer } from "./shared-answer.ts";
 
 /** Each holds the text of a list. More than this many are asked for only when names are made up. */
@@ -44,22 +45,24 @@ export class SharedAnswers {
   }
 
   /** For answers about all services. */
-  readonly ofAll: Since = async (caller, known, signal) => {
-    const catalog = await this.#registry.catalogSince(caller, DEFAULT_NAMESPACE, known, signal);
-    return { views: catalog.services(), version: catalog.version, isComplete: catalog.isWhole };
-  };
+  ofAll(list: ListOfAll): Since {
+    return async (caller, known, signal) => {
+      const catalog = await this.#registry.catalogSince(caller, DEFAULT_NAMESPACE, known, signal);
+      return { make: () => list(catalog), version: catalog.version, isComplete: catalog.isWhole };
+    };
+  }
 
   /** For answers about one service, which need not exist. */
-  ofService(name: string): Since {
+  ofService(name: string, list: ListOfOne): Since {
     const key = serviceKeyOf(name);
     return async (caller, version, signal) => {
       try {
         const state = await this.#registry.changedSince(caller, key, version, signal);
         const { view, isComplete } = state;
-        return { views: [view], version: newestVersion(view), isComplete };
+        return { make: () => list([view]), version: newestVersion(view), isComplete };
       } catch (error) {
         if (!(error instanceof MeshError) || error.code !== "SERVICE_NOT_FOUND") throw error;
-        return { views: [], version: 0, isComplete: this.#registry.isComplete };
+        return { make: () => list([]), version: 0, isComplete: this.#registry.isComplete };
       }
     };
   }
@@ -74,9 +77,11 @@ export class SharedAnswers {
 }
 
 /** For answers that never change. */
-export const ofNothing: Since = async (_caller, version, signal) => {
-  if (version >= 0 && !signal.aborted) {
-    await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
-  }
-  return { views: [], version: 0, isComplete: true };
-};
+export function ofNothing(body: Buffer): Since {
+  return async (_caller, version, signal) => {
+    if (version >= 0 && !signal.aborted) {
+      await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
+    }
+    return { make: async () => body, version: 0, isComplete: true };
+  };
+}

@@ -3,8 +3,9 @@ import { gzip } from "node:zlib";
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { Catalog } from "../../../../ports/registry-service.ts";
-import { type Application, applicationsOf } from "./applications.ts";
-import type { Status } from "./fields.ts";
+import { listedIn } from "../../reads/endpoint-index.ts";
+import { Pace, SharedRuns } from "../../reads/pace.ts";
+import { type Application, applicationsDocument, applicationsOf } from "./applications.ts";
 import type { Format } from "./formats.ts";
 
 const zip = promisify(gzip);
@@ -12,13 +13,10 @@ const zip = promisify(gzip);
 /** The highest one that takes no longer than 1. Entries are so alike that it leaves less than a twentieth of them. */
 const ZIP_LEVEL = 3;
 
-type StatusCounts = ReadonlyMap<Status, number>;
-
 /** A service's part of the list. */
 interface Part {
   readonly version: number;
-  readonly texts: readonly string[];
-  readonly counts: StatusCounts;
+  readonly applications: readonly Application[];
 }
 
 interface Encoded {
@@ -41,6 +39,7 @@ interface Encoded {
 export class ApplicationList {
   readonly #format: Format;
   readonly #parts = new WeakMap<ServiceView, Part>();
+  readonly #updates = new SharedRuns((catalog: Catalog) => this.#update(catalog));
   #encoded: Encoded | undefined;
 
   constructor(format: Format) {
@@ -48,7 +47,12 @@ export class ApplicationList {
   }
 
   answer(catalog: Catalog, acceptsGzip: boolean): HttpAnswer | Promise<HttpAnswer> {
-    const latest = this.#latest(catalog);
+    if (this.#encoded?.version === catalog.version)
+      return this.#answerWith(this.#encoded, acceptsGzip);
+    return this.#updates.run(catalog).then((latest) => this.#answerWith(latest, acceptsGzip));
+  }
+
+  #answerWith(latest: Encoded, acceptsGzip: boolean): HttpAnswer | Promise<HttpAnswer> {
     const { contentType } = this.#format;
     if (!acceptsGzip) return { status: 200, body: latest.body, contentType };
     latest.zipped ??= zip(latest.body, { level: ZIP_LEVEL }).then((body) => {
@@ -58,55 +62,24 @@ export class ApplicationList {
     return latest.zipped;
   }
 
-  #latest(catalog: Catalog): Encoded {
-    if (this.#encoded?.version !== catalog.version) {
-      const parts = catalog.services().map((view) => this.#partOf(view));
-      const header = headerOf(
-        catalog,
-        parts.map(({ counts }) => counts),
-      );
-      const texts = parts.flatMap((part) => part.texts);
-      const text = this.#format.applications(header, texts);
-      this.#encoded = { version: catalog.version, body: Buffer.from(text) };
+  async #update(catalog: Catalog): Promise<Encoded> {
+    if (this.#encoded?.version === catalog.version) return this.#encoded;
+    const pace = new Pace();
+    const applications: Application[] = [];
+    for (const view of catalog.services()) {
+      const { version } = view;
+      let part = this.#parts.get(view);
+      if (part?.version !== version) {
+        part = {
+          version,
+          applications: await applicationsOf(listedIn([view]), this.#format, pace),
+        };
+        this.#parts.set(view, part);
+      }
+      for (const application of part.applications) applications.push(application);
     }
+    const body = await applicationsDocument(catalog, applications, this.#format, pace);
+    this.#encoded = { version: catalog.version, body };
     return this.#encoded;
   }
-
-  #partOf(view: ServiceView): Part {
-    const known = this.#parts.get(view);
-    if (known?.version === view.version) return known;
-    const applications = applicationsOf(view);
-    const part = {
-      version: view.version,
-      texts: applications.map((application) => this.#format.application(application)),
-      counts: countsOf(applications),
-    };
-    this.#parts.set(view, part);
-    return part;
-  }
-}
-
-/** What clients compare with their own list. */
-export function headerOf(
-  { epoch, version }: Catalog,
-  counts: readonly StatusCounts[],
-): Record<string, string> {
-  const sums = new Map<Status, number>();
-  for (const some of counts) {
-    for (const [status, count] of some) sums.set(status, (sums.get(status) ?? 0) + count);
-  }
-  const hash = [...sums].sort().map(([status, count]) => `${status}_${count}_`);
-  return {
-    // Python's client ignores an answer whose number and hash it knows, perhaps from another replica.
-    versions__delta: String(BigInt(epoch) + BigInt(version)),
-    apps__hashcode: hash.join(""),
-  };
-}
-
-export function countsOf(applications: readonly Application[]): StatusCounts {
-  const counts = new Map<Status, number>();
-  for (const { instance } of applications) {
-    for (const { status } of instance) counts.set(status, (counts.get(status) ?? 0) + 1);
-  }
-  return counts;
 }

@@ -1,22 +1,95 @@
-import type { ServiceView } from "../../../../core/discovery/service-view.ts";
-import { type Entry, entryOf } from "./entry.ts";
+import type { Catalog } from "../../../../ports/registry-service.ts";
+import type { Listed } from "../../reads/endpoint-index.ts";
+import { LongText } from "../../reads/long-text.ts";
+import type { Pace } from "../../reads/pace.ts";
+import { entryOf } from "./entry.ts";
+import type { Status } from "./fields.ts";
+import type { Format, Frame } from "./formats.ts";
 
 /** Instances with one name, as Eureka's clients see them. */
 export interface Application {
   readonly name: string;
-  readonly instance: readonly Entry[];
+  readonly instances: LongText;
+  readonly counts: Map<Status, number>;
 }
 
-/** Mostly one; `ORDER_SERVICE` and `ORDER-SERVICE` are one service here, and two applications there. */
-export function applicationsOf(view: ServiceView): Application[] {
-  const byName = new Map<string, Entry[]>();
-  for (const endpoint of view.endpoints()) {
-    // Eureka's clients connect by TCP.
-    if (endpoint.address.kind === "unix") continue;
-    const entry = entryOf(view.service, endpoint);
-    const known = byName.get(entry.app);
-    if (known === undefined) byName.set(entry.app, [entry]);
-    else known.push(entry);
+/** Eureka's clients connect by TCP. */
+export function isForEureka({ endpoint }: Listed): boolean {
+  return endpoint.address.kind !== "unix";
+}
+
+/** Mostly one for a service; `ORDER_SERVICE` and `ORDER-SERVICE` are one service here, and two applications there. */
+export async function applicationsOf(
+  listed: Iterable<Listed>,
+  format: Format,
+  pace: Pace,
+): Promise<Application[]> {
+  const byName = new Map<string, Application>();
+  await pace.each(listed, (one) => {
+    if (!isForEureka(one)) return;
+    const entry = entryOf(one.view.service, one.endpoint);
+    const { app: name, status } = entry;
+    const application = byName.get(name) ?? { name, instances: new LongText(), counts: new Map() };
+    byName.set(name, application);
+    const { instances, counts } = application;
+    instances.add(`${instances.isEmpty ? "" : format.separator}${format.instance(entry)}`);
+    counts.set(status, (counts.get(status) ?? 0) + 1);
+  });
+  return [...byName.values()];
+}
+
+export function applicationDocument(
+  application: Application,
+  format: Format,
+  pace: Pace,
+): Promise<Buffer> {
+  return written(format.document("application"), [application], format, pace);
+}
+
+export function applicationsDocument(
+  catalog: Catalog,
+  applications: readonly Application[],
+  format: Format,
+  pace: Pace,
+): Promise<Buffer> {
+  const [outer, inner] = [
+    format.document("applications"),
+    format.applications(headerOf(catalog, applications)),
+  ];
+  return written([outer[0] + inner[0], inner[1] + outer[1]], applications, format, pace);
+}
+
+async function written(
+  [open, close]: Frame,
+  applications: readonly Application[],
+  format: Format,
+  pace: Pace,
+): Promise<Buffer> {
+  const text = new LongText();
+  text.add(open);
+  await pace.each(applications.entries(), ([i, { name, instances }]) => {
+    const [before, after] = format.application(name);
+    text.add(i === 0 ? before : format.separator + before);
+    text.append(instances);
+    text.add(after);
+  });
+  text.add(close);
+  return text.bytes(pace);
+}
+
+/** What clients compare with their own list. */
+function headerOf(
+  { epoch, version }: Catalog,
+  applications: readonly Application[],
+): Record<string, string> {
+  const sums = new Map<Status, number>();
+  for (const { counts } of applications) {
+    for (const [status, count] of counts) sums.set(status, (sums.get(status) ?? 0) + count);
   }
-  return Array.from(byName, ([name, instance]) => ({ name, instance }));
+  const hash = [...sums].sort().map(([status, count]) => `${status}_${count}_`);
+  return {
+    // Python's client ignores an answer whose number and hash it knows, perhaps from another replica.
+    versions__delta: String(BigInt(epoch) + BigInt(version)),
+    apps__hashcode: hash.join(""),
+  };
 }

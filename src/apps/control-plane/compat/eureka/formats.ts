@@ -1,34 +1,40 @@
-import type { Application } from "./applications.ts";
+import type { Entry } from "./entry.ts";
 import { xmlOf } from "./xml.ts";
 
-/** How answers are written. */
+/** The texts before and after a value's content. */
+export type Frame = readonly [open: string, close: string];
+
+/** How responses are written, in parts. */
 export interface Format {
   readonly contentType: string;
-  /** A whole answer: one value under its name. */
-  document(name: string, value: object): string;
-  /** A part of `applications`. */
-  application(application: Application): string;
-  /** @param header small fields that come first @param parts each from `application` */
-  applications(header: Readonly<Record<string, string>>, parts: readonly string[]): string;
+  /** Between two instances, and between two applications. */
+  readonly separator: string;
+  /** Around a whole response. */
+  document(name: "instance" | "application" | "applications"): Frame;
+  instance(entry: Entry): string;
+  application(name: string): Frame;
+  /** @param header small fields that come first */
+  applications(header: Readonly<Record<string, string>>): Frame;
 }
 
 export const JSON_FORMAT: Format = {
   contentType: "application/json",
-  document: (name, value) => JSON.stringify({ [name]: value }),
-  application: (application) => JSON.stringify(application),
-  applications(header, parts) {
-    const fields = JSON.stringify(header).slice(1, -1);
-    return `{"applications":{${fields},"application":[${parts.join(",")}]}}`;
-  },
+  separator: ",",
+  document: (name) => [`{"${name}":`, "}"],
+  instance: (entry) => JSON.stringify(entry),
+  application: (name) => [`{"name":${JSON.stringify(name)},"instance":[`, "]}"],
+  applications: (header) => [`${JSON.stringify(header).slice(0, -1)},"application":[`, "]}"],
 };
 
 export const XML_FORMAT: Format = {
   contentType: "application/xml",
-  document: xmlOf,
-  application: (application) => xmlOf("application", application),
-  applications(header, parts) {
+  separator: "",
+  document: () => ["", ""],
+  instance: (entry) => xmlOf("instance", entry),
+  application: (name) => [`<application>${xmlOf("name", name)}`, "</application>"],
+  applications(header) {
     const fields = Object.entries(header).map(([name, value]) => xmlOf(name, value));
-    return `<applications>${fields.join("")}${parts.join("")}</applications>`;
+    return [`<applications>${fields.join("")}`, "</applications>"];
   },
 };
 

@@ -2,10 +2,18 @@ import { DEFAULT_NAMESPACE } from "../../../../core/model/names.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import type { Catalog, RegistryService } from "../../../../ports/registry-service.ts";
-import { ApplicationList, countsOf, headerOf } from "./application-list.ts";
-import { type Application, applicationsOf } from "./applications.ts";
-import type { Entry } from "./entry.ts";
-import { formatFor, JSON_FORMAT, XML_FORMAT } from "./formats.ts";
+import { EndpointIndex, type Listed, listedIn } from "../../reads/endpoint-index.ts";
+import { Pace } from "../../reads/pace.ts";
+import { ApplicationList } from "./application-list.ts";
+import {
+  applicationDocument,
+  applicationsDocument,
+  applicationsOf,
+  isForEureka,
+} from "./applications.ts";
+import { entryOf } from "./entry.ts";
+import { type Format, formatFor, JSON_FORMAT, XML_FORMAT } from "./formats.ts";
+import { splitMetadata } from "./kept-fields.ts";
 import { serviceOf } from "./names.ts";
 
 /** Clients keep the list that they have; a short one would replace it. */
@@ -26,52 +34,81 @@ export function readsOf(
   const lists = new Map(
     [JSON_FORMAT, XML_FORMAT].map((format) => [format, new ApplicationList(format)]),
   );
+  const lookUps = newLookUps();
   return ({ caller, accept, acceptsGzip }, [resource = "", name = "", id]) => {
     const isList = resource === "apps" && (name === "" || name === "delta");
-    const isKnown = name !== "" && Object.hasOwn(LOOK_UPS, resource);
-    const lookUp = isKnown ? LOOK_UPS[resource] : undefined;
+    const isKnown = name !== "" && Object.hasOwn(lookUps, resource);
+    const lookUp = isKnown ? lookUps[resource] : undefined;
     if (!isList && lookUp === undefined) return undefined;
     const catalog = registry.catalog(caller, DEFAULT_NAMESPACE);
     if (!catalog.isWhole) return NOT_YET;
     const format = formatFor(accept);
     if (isList) return lists.get(format)?.answer(catalog, acceptsGzip);
-    const found = lookUp?.(catalog, name, id);
-    if (found === undefined) return NOT_FOUND;
-    const [[title, value] = ["", {}]] = Object.entries(found);
-    return { status: 200, body: format.document(title, value), contentType: format.contentType };
+    const { contentType } = format;
+    return lookUp?.({ catalog, format, name, id }).then((body) =>
+      body === undefined ? NOT_FOUND : { status: 200, body, contentType },
+    );
   };
 }
 
-/** One value under its name. */
-type Found = Readonly<Record<string, object>> | undefined;
+interface Question {
+  readonly catalog: Catalog;
+  readonly format: Format;
+  readonly name: string;
+  readonly id: string | undefined;
+}
+
+/** @returns the body; `undefined` for what does not exist */
+type LookUp = (question: Question) => Promise<Buffer | string | undefined>;
 
 /** Scripts and single clients ask for these. */
-const LOOK_UPS: Readonly<Record<string, (catalog: Catalog, name: string, id?: string) => Found>> = {
-  apps(catalog, name, id) {
-    const views = catalog.services().filter(({ key }) => key === serviceOf(name));
-    const isAsked = (application: Application) => application.name === name.toUpperCase();
-    const application = views.flatMap(applicationsOf).find(isAsked);
-    return id === undefined ? application && { application } : instanceIn([application], id);
-  },
-  instances: (catalog, id) => instanceIn(catalog.services().flatMap(applicationsOf), id),
-  vips: (catalog, name) => withAddress(catalog, name, ({ vipAddress }) => vipAddress),
-  svips: (catalog, name) => withAddress(catalog, name, ({ secureVipAddress }) => secureVipAddress),
-};
+function newLookUps(): Readonly<Record<string, LookUp>> {
+  const byId = new EndpointIndex((_view, { id, metadata }) => [
+    splitMetadata(metadata).kept.instanceId ?? id,
+  ]);
+  return {
+    async apps({ catalog, format, name, id }) {
+      const view = catalog.find(serviceOf(name));
+      if (view === undefined) return undefined;
+      if (id !== undefined) {
+        const inService = (await byId.find(catalog, id)).filter((one) => one.view === view);
+        return instanceDocument(inService, format, name.toUpperCase());
+      }
+      const pace = new Pace();
+      const applications = await applicationsOf(listedIn([view]), format, pace);
+      const application = applications.find((one) => one.name === name.toUpperCase());
+      return application && applicationDocument(application, format, pace);
+    },
+    instances: async ({ catalog, format, name }) =>
+      instanceDocument(await byId.find(catalog, name), format),
+    vips: byAddress("vipAddress"),
+    svips: byAddress("secureVipAddress"),
+  };
+}
 
-function instanceIn(applications: readonly (Application | undefined)[], id: string): Found {
-  const all = applications.flatMap((application) => application?.instance ?? []);
-  const instance = all.find(({ instanceId }) => instanceId === id);
-  return instance && { instance };
+/** The first of them. @param application only one with this name */
+function instanceDocument(
+  listed: readonly Listed[],
+  format: Format,
+  application?: string,
+): string | undefined {
+  const entries = listed
+    .filter(isForEureka)
+    .map(({ view, endpoint }) => entryOf(view.service, endpoint));
+  const entry = entries.find(({ app }) => application === undefined || app === application);
+  return entry && format.document("instance").join(format.instance(entry));
 }
 
 /** An instance may have several virtual addresses, separated by commas. */
-function withAddress(catalog: Catalog, name: string, addressOf: (entry: Entry) => string): Found {
-  const isAsked = (entry: Entry) => addressOf(entry).split(",").includes(name);
-  const application = catalog
-    .services()
-    .flatMap(applicationsOf)
-    .map((all) => ({ ...all, instance: all.instance.filter(isAsked) }))
-    .filter(({ instance }) => instance.length > 0);
-  if (application.length === 0) return undefined;
-  return { applications: { ...headerOf(catalog, [countsOf(application)]), application } };
+function byAddress(field: "vipAddress" | "secureVipAddress"): LookUp {
+  const index = new EndpointIndex(({ service }, { metadata }) =>
+    (splitMetadata(metadata).kept[field] ?? service).split(","),
+  );
+  return async ({ catalog, format, name }) => {
+    const pace = new Pace();
+    const applications = await applicationsOf(await index.find(catalog, name), format, pace);
+    return applications.length === 0
+      ? undefined
+      : applicationsDocument(catalog, applications, format, pace);
+  };
 }

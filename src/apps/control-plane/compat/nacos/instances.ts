@@ -23,6 +23,7 @@ import {
 } from "../../../../core/model/validate-instance.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { RegisterInput } from "../../../../core/registry/admission.ts";
+import { Pace } from "../../reads/pace.ts";
 import type { NacosName } from "./names.ts";
 import type { NacosInstance } from "./requests.ts";
 
@@ -73,16 +74,17 @@ export interface Wanted extends NacosName {
  * @param view `undefined` for a service that does not exist
  * @param nowMs since 1970; clients ignore an answer that is not newer than the last one
  */
-export function serviceInfoOf(wanted: Wanted, view: ServiceView | undefined, nowMs: number) {
+export async function serviceInfoOf(wanted: Wanted, view: ServiceView | undefined, nowMs: number) {
   const { serviceName: name, groupName, clusters, isHealthyOnly = false } = wanted;
   const names = clusters.split(",").filter(Boolean);
-  const hosts = (view?.endpoints() ?? [])
-    .filter(({ address, state, weight }) => {
-      return address.kind !== "unix" && state !== "draining" && weight > 0;
-    })
-    .map((endpoint) => hostOf(endpoint, `${groupName}@@${name}`))
-    .filter(({ clusterName }) => names.length === 0 || names.includes(clusterName))
-    .filter(({ healthy }) => healthy || !isHealthyOnly);
+  const hosts: ReturnType<typeof hostOf>[] = [];
+  await new Pace().each(view?.endpoints() ?? [], (endpoint) => {
+    const { address, state, weight } = endpoint;
+    if (address.kind === "unix" || state === "draining" || weight === 0) return;
+    const host = hostOf(endpoint, `${groupName}@@${name}`);
+    const isInCluster = names.length === 0 || names.includes(host.clusterName);
+    if (isInCluster && (host.healthy || !isHealthyOnly)) hosts.push(host);
+  });
   const usual = {
     cacheMillis: 10_000,
     checksum: "",

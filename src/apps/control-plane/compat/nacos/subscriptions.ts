@@ -77,7 +77,7 @@ export class Subscriptions {
       version = known.version;
       // Until this replica has heard from all instances, clients keep the list that they have.
       if (!known.isComplete) continue;
-      const serviceInfo = this.#infoOf(wanted, known.view);
+      const serviceInfo = await this.#infoOf(wanted, known.view);
       const requestId = String(++this.#pushes);
       const body = { requestId, module: "naming", namespace, serviceName, groupName, serviceInfo };
       await this.#sink.send({ type: "NotifySubscriberRequest", body });

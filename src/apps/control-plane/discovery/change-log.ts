@@ -1,0 +1,36 @@
+import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import type { Follower } from "../../../ports/follower.ts";
+
+/** A reader that is further behind looks at all services. */
+const MAX_CHANGES = 1_024;
+
+/** Which services changed lately, so that an index need not look at the others. */
+export class ChangeLog implements Follower {
+  readonly #changes: { readonly view: ServiceView; readonly version: number }[] = [];
+  /** All changes after this version are in the log. */
+  #floor: number;
+
+  /** @param version the present one */
+  constructor(version: number) {
+    this.#floor = version;
+  }
+
+  /** @returns `undefined` when the log does not reach back that far */
+  since(version: number): ServiceView[] | undefined {
+    if (version < this.#floor) return undefined;
+    const start = this.#changes.findLastIndex((change) => change.version <= version) + 1;
+    return [...new Set(this.#changes.slice(start).map(({ view }) => view))];
+  }
+
+  changed(view: ServiceView, before: number): boolean {
+    if (view.version !== before) this.#changes.push({ view, version: view.version });
+    if (this.#changes.length > MAX_CHANGES) {
+      this.#floor = this.#changes.splice(0, MAX_CHANGES / 2).at(-1)?.version ?? this.#floor;
+    }
+    return false;
+  }
+
+  agentsOf(): [] {
+    return [];
+  }
+}

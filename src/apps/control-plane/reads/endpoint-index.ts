@@ -1,0 +1,112 @@
+import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import { IdMap } from "../../../core/model/id-map.ts";
+import type { Catalog } from "../../../ports/registry-service.ts";
+import { Pace, SharedRuns } from "./pace.ts";
+
+/** An endpoint, and its service. */
+export interface Listed {
+  readonly view: ServiceView;
+  readonly endpoint: Endpoint;
+}
+
+interface Indexed extends Listed {
+  readonly id: string;
+  /** Nearly all have one, and an array for each would double the memory. */
+  readonly terms: string | readonly string[];
+}
+
+/** The terms under which an endpoint is found. Endpoints without any take no memory. */
+type TermsOf = (view: ServiceView, endpoint: Endpoint) => readonly string[];
+
+/** Finds endpoints in all services of one catalog. It is built at its first use; later ones apply only what has changed. */
+export class EndpointIndex {
+  readonly #termsOf: TermsOf;
+  readonly #byTerm = new Map<string, Indexed | Set<Indexed>>();
+  readonly #services = new Map<
+    ServiceView,
+    { version: number; readonly entries: IdMap<Indexed> }
+  >();
+  readonly #updates = new SharedRuns((catalog: Catalog) => this.#update(catalog));
+  #version = -1;
+
+  constructor(termsOf: TermsOf) {
+    this.#termsOf = termsOf;
+  }
+
+  /** All that any endpoint has. */
+  async terms(catalog: Catalog): Promise<string[]> {
+    if (this.#version < catalog.version) await this.#updates.run(catalog);
+    return [...this.#byTerm.keys()];
+  }
+
+  /** Ordered by service and id. */
+  async find(catalog: Catalog, term: string): Promise<Listed[]> {
+    if (this.#version < catalog.version) await this.#updates.run(catalog);
+    const found = this.#byTerm.get(term) ?? new Set();
+    return found instanceof Set ? new Pace().sorted([...found], isBefore) : [found];
+  }
+
+  async #update(catalog: Catalog): Promise<void> {
+    const pace = new Pace();
+    const views =
+      catalog.changedSince(this.#version) ??
+      new Set([...this.#services.keys(), ...catalog.services()]);
+    for (const view of views) await this.#updateService(view, pace);
+    this.#version = catalog.version;
+  }
+
+  /** Replaces entries one by one, so that a reader in between misses none. */
+  async #updateService(view: ServiceView, pace: Pace): Promise<void> {
+    const known = this.#services.get(view) ?? { version: -1, entries: new IdMap<Indexed>() };
+    const { version, size } = view;
+    if (known.version === version) return;
+    const { entries } = known;
+    const ids = new Set<string>();
+    const delta = view.canDeltaFrom(known.version) ? view.delta(known.version, true) : undefined;
+    const upserts = delta?.upserts ?? view.endpoints();
+    await pace.each(upserts, (endpoint) => {
+      ids.add(endpoint.id);
+      this.#remove(entries, endpoint.id);
+      this.#add(entries, view, endpoint);
+    });
+    await pace.each<{ readonly id: string }>(delta?.removals ?? entries.values(), ({ id }) => {
+      if (!ids.has(id)) this.#remove(entries, id);
+    });
+    if (size === 0) this.#services.delete(view);
+    else this.#services.set(view, { version, entries });
+  }
+
+  #add(entries: IdMap<Indexed>, view: ServiceView, endpoint: Endpoint): void {
+    const terms = this.#termsOf(view, endpoint);
+    const [first] = terms;
+    if (first === undefined) return;
+    const entry = { id: endpoint.id, view, endpoint, terms: terms.length === 1 ? first : terms };
+    entries.set(entry);
+    for (const term of terms) {
+      const others = this.#byTerm.get(term);
+      if (others instanceof Set) others.add(entry);
+      else this.#byTerm.set(term, others === undefined ? entry : new Set([others, entry]));
+    }
+  }
+
+  #remove(entries: IdMap<Indexed>, id: string): void {
+    const entry = entries.get(id);
+    if (entry === undefined) return;
+    entries.delete(id);
+    for (const term of [entry.terms].flat()) {
+      const all = this.#byTerm.get(term);
+      if (all instanceof Set) all.delete(entry);
+      if (!(all instanceof Set) || all.size === 0) this.#byTerm.delete(term);
+    }
+  }
+}
+
+/** All endpoints of these services. Each service is read when its turn comes. */
+export function* listedIn(views: Iterable<ServiceView>): Generator<Listed> {
+  for (const view of views) for (const endpoint of view.endpoints()) yield { view, endpoint };
+}
+
+function isBefore(a: Indexed, b: Indexed): boolean {
+  return a.view === b.view ? a.id < b.id : a.view.key < b.view.key;
+}

@@ -1,0 +1,83 @@
+import type { Pace } from "./pace.ts";
+
+const PIECE_CHARACTERS = 64 * 1_024;
+
+/** A response of up to 100 MB, collected outside the heap. */
+export class LongText {
+  readonly #pieces: Buffer[] = [];
+  #tail = "";
+
+  get isEmpty(): boolean {
+    return this.#tail === "" && this.#pieces.length === 0;
+  }
+
+  add(text: string): void {
+    this.#tail += text;
+    if (this.#tail.length >= PIECE_CHARACTERS) this.#flush();
+  }
+
+  /** Shares the bytes of the other one. */
+  append(other: LongText): void {
+    this.#flush();
+    other.#flush();
+    for (const piece of other.#pieces) this.#pieces.push(piece);
+  }
+
+  async bytes(pace: Pace): Promise<Buffer> {
+    this.#flush();
+    const all = Buffer.allocUnsafe(this.#pieces.reduce((size, { length }) => size + length, 0));
+    let at = 0;
+    const copy = (piece: Buffer): void => {
+      at += piece.copy(all, at);
+    };
+    await pace.each(this.#pieces, copy, 4);
+    return all;
+  }
+
+  #flush(): void {
+    if (this.#tail !== "") this.#pieces.push(Buffer.from(this.#tail));
+    this.#tail = "";
+  }
+}
+
+/** A JSON array. @param membersOf none, one or several for each item */
+export function jsonList<Item>(
+  items: Iterable<Item>,
+  membersOf: (item: Item) => readonly unknown[],
+  pace: Pace,
+): Promise<Buffer> {
+  return joined(
+    "[]",
+    items,
+    (item) => membersOf(item).map((member) => JSON.stringify(member)),
+    pace,
+  );
+}
+
+/** A JSON object. @param pairsOf their keys must be unique */
+export function jsonObject<Item>(
+  items: Iterable<Item>,
+  pairsOf: (item: Item) => readonly (readonly [string, unknown])[],
+  pace: Pace,
+): Promise<Buffer> {
+  return joined(
+    "{}",
+    items,
+    (item) => pairsOf(item).map((pair) => pair.map((part) => JSON.stringify(part)).join(":")),
+    pace,
+  );
+}
+
+async function joined<Item>(
+  brackets: string,
+  items: Iterable<Item>,
+  textsOf: (item: Item) => readonly string[],
+  pace: Pace,
+): Promise<Buffer> {
+  const text = new LongText();
+  await pace.each(items, (item) => {
+    for (const one of textsOf(item)) text.add(`${text.isEmpty ? brackets.charAt(0) : ","}${one}`);
+  });
+  text.add(text.isEmpty ? brackets : brackets.charAt(1));
+  return text.bytes(pace);
+}

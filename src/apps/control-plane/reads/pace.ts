@@ -1,0 +1,67 @@
+import { setImmediate } from "node:timers/promises";
+
+/** The dearest item, an instance as XML for Eureka, takes 30 µs. */
+const ITEMS_A_TURN = 500;
+
+const SORTED_AT_ONCE = 4_000;
+
+/** Spreads one long task over turns of the event loop, so that heartbeats and changes pass meanwhile. A short one takes no turn. */
+export class Pace {
+  #left = ITEMS_A_TURN;
+
+  /** @param cost of one item, in usual items */
+  async each<Item>(items: Iterable<Item>, task: (item: Item) => void, cost = 1): Promise<void> {
+    for (const item of items) {
+      task(item);
+      this.#left -= cost;
+      if (this.#left > 0) continue;
+      this.#left = ITEMS_A_TURN;
+      await setImmediate();
+    }
+  }
+
+  /** A sorted copy, by merge sort. */
+  async sorted<Item>(
+    items: readonly Item[],
+    isBefore: (a: Item, b: Item) => boolean,
+  ): Promise<Item[]> {
+    if (items.length <= SORTED_AT_ONCE) return items.toSorted((a, b) => (isBefore(a, b) ? -1 : 1));
+    const left = await this.sorted(items.slice(0, items.length >> 1), isBefore);
+    const right = await this.sorted(items.slice(items.length >> 1), isBefore);
+    const all: Item[] = [];
+    let [i, j] = [0, 0];
+    const takeNext = (): void => {
+      const isLeft =
+        j === right.length || (i < left.length && isBefore(left[i] as Item, right[j] as Item));
+      all.push((isLeft ? left[i++] : right[j++]) as Item);
+    };
+    await this.each(items, takeNext, ITEMS_A_TURN / SORTED_AT_ONCE);
+    return all;
+  }
+}
+
+/** Runs a task for many callers, one run at a time. Callers that come during a run share the next one. */
+export class SharedRuns<Input, Result> {
+  readonly #task: (input: Input) => Promise<Result>;
+  #running: Promise<unknown> = Promise.resolve();
+  #next: { input: Input; readonly result: Promise<Result> } | undefined;
+
+  constructor(task: (input: Input) => Promise<Result>) {
+    this.#task = task;
+  }
+
+  /** @returns the result of a run with this input, or with that of a later call */
+  run(input: Input): Promise<Result> {
+    if (this.#next === undefined) {
+      const result = this.#running.then(() => {
+        this.#next = undefined;
+        return this.#task(next.input);
+      });
+      const next: { input: Input; readonly result: Promise<Result> } = { input, result };
+      this.#running = result.catch(() => undefined);
+      this.#next = next;
+    }
+    this.#next.input = input;
+    return this.#next.result;
+  }
+}

@@ -1,0 +1,26 @@
+import { setImmediate } from "node:timers/promises";
+import { BinaryWriter } from "@bufbuild/protobuf/wire";
+
+/** About 10 ms of work. */
+const ITEMS_A_TURN = 1_000;
+
+/**
+ * Encodes a response with a long repeated field over several turns of the event loop.
+ * @param head the response without that field
+ * @param field its number
+ */
+export async function longResponse<Item>(
+  head: Uint8Array,
+  field: number,
+  items: readonly Item[],
+  encode: (item: Item) => Uint8Array,
+): Promise<Buffer> {
+  const writer = new BinaryWriter().raw(head);
+  for (const [i, item] of items.entries()) {
+    // Also before the first one: making the list has taken its time.
+    if (items.length > ITEMS_A_TURN && i % ITEMS_A_TURN === 0) await setImmediate();
+    writer.tag(field, 2).bytes(encode(item));
+  }
+  const bytes = writer.finish();
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}

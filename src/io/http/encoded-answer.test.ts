@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { encodeAnswer, withLongListEncoded } from "./encoded-answer.ts";
+
+const list = Array.from({ length: 1_234 }, (_, i) => ({
+  i: BigInt(i),
+  text: "a\nb",
+  pairs: new Map([["a", [i]]]),
+}));
+
+test.each([[list], [{ before: 1, list, after: [2] }]])(
+  "a long list gives the same bytes in parts as at once",
+  async (body) => {
+    const inParts = await withLongListEncoded({ status: 200, body });
+    expect(inParts.body).toBeInstanceOf(Buffer);
+    const [actual, expected] = [
+      encodeAnswer(inParts, false),
+      encodeAnswer({ status: 200, body }, false),
+    ];
+    expect(actual.fields).toEqual(expected.fields);
+    expect(String(actual.content)).toBe(String(expected.content));
+  },
+);
