@@ -1,3 +1,4 @@
+import type { AlarmReport, ReportedAlarm } from "../api/alarms.ts";
 import type { ClusterMember } from "../api/cluster.ts";
 import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance } from "../core/model/instance.ts";
@@ -12,6 +13,12 @@ export interface AdminPages {
   readonly members: { readonly members: readonly ClusterMember[] };
   readonly agents: readonly AgentView[];
   readonly events: readonly MeshEvent[];
+  /** Those that fire. */
+  readonly alarms: Omit<AlarmReport, "alarms"> & {
+    readonly alarms: readonly (Omit<ReportedAlarm, "isFiring" | "isPresent"> & {
+      readonly startedAtMs: number;
+    })[];
+  };
   readonly findings: readonly CheckFinding[];
   readonly traffic: { readonly services: readonly ServiceRow[] };
   /** The minutes of the last hour, the newest last, by `NAMESPACE/NAME`. */

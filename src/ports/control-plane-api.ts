@@ -1,4 +1,5 @@
 import type { Agent } from "../api/agents.ts";
+import type { AlarmReport } from "../api/alarms.ts";
 import type { ClusterSummary } from "../api/cluster.ts";
 import type { StatusSummary } from "../api/server.ts";
 import type { EndpointState } from "../core/model/endpoint.ts";
@@ -40,6 +41,7 @@ export interface ControlPlaneApi {
   /** All pages. */
   listAgents(): Promise<AgentSummary[]>;
   status(): Promise<ServerState>;
+  listAlarms(): Promise<AlarmReport>;
   listMembers(): Promise<ClusterSummary>;
   /** Operators' policies for services. */
   readonly policies: PolicyApi;

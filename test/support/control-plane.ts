@@ -46,7 +46,7 @@ export const testXds = {
 const encoded = new Map<Uint8Array, Update>();
 
 /** For pages that are not about alarms. */
-export const NO_ALARMS = { alarms: [], channels: [], isSending: true };
+export const NO_ALARMS = { alarms: [], problems: [], channels: [], isSending: true };
 
 /** A whole replica on a clock that is moved by hand; updates stay readable. */
 export function aControlPlane(

@@ -1,3 +1,4 @@
+import type { AlarmReport } from "../../src/api/alarms.ts";
 import { ALONE, type ClusterSummary } from "../../src/api/cluster.ts";
 import { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { LeaseName, Registration } from "../../src/ports/attach-source.ts";
@@ -31,6 +32,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   services: ServiceSummary[] = [];
   instances: InstanceListing[] = [];
   agents: AgentSummary[] = [];
+  alarms: AlarmReport = { alarms: [], channels: [], isSending: true };
   explanation: ServiceExplanation | undefined;
   cluster: ClusterSummary = ALONE;
   /** What `traffic` tells, by service. */
@@ -125,6 +127,9 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   }
   async listAgents(): Promise<AgentSummary[]> {
     return this.#answer("listAgents", this.agents);
+  }
+  async listAlarms(): Promise<AlarmReport> {
+    return this.#answer("listAlarms", this.alarms);
   }
   async listMembers(): Promise<ClusterSummary> {
     return this.#answer("listMembers", this.cluster);

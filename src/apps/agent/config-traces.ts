@@ -9,7 +9,7 @@ export const tracesShape = {
     .string()
     .refine(isHttpUrl, {
       error: ({ input }) =>
-        `${input} is not the URL of a collector; write http://HOST:PORT, for example http://127.0.0.1:4318`,
+        `${String(input).includes("@") ? "it" : input} is not the URL of a collector; write http://HOST:PORT, for example http://127.0.0.1:4318`,
     })
     .optional(),
   // None, because only callers know which of their requests belong together.

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import type { SendResult } from "../control-plane/alarms/ports/alarm-channel.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 import { printable } from "./table.ts";
@@ -16,10 +17,14 @@ export function defineAlarms(command: Command, context: CliContext, verdict: Ver
         context.terminal.say(`${path} names no channel, such as webhook or email`);
         verdict.exitCode = EXIT.failed;
       }
-      for (const [name, { isSent, problem = "" }] of results) {
-        const text = isSent ? "sent" : "FAILED";
-        context.terminal.out(`${name}: ${text}${problem && `: ${printable(problem)}`}\n`);
-        if (!isSent) verdict.exitCode = EXIT.failed;
+      for (const [name, result] of results) {
+        context.terminal.out(`${name}: ${printable(inWords(result))}\n`);
+        if (!result.isSent) verdict.exitCode = EXIT.failed;
       }
     });
+}
+
+function inWords(result: SendResult): string {
+  if (!result.isSent) return `FAILED: ${result.problem}`;
+  return result.response ? `sent: the response was ${result.response}` : "sent";
 }

@@ -3,9 +3,14 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 
 /** @returns `undefined` when the server is too old to report its cluster. */
-export async function clusterOf(api: ControlPlaneApi): Promise<ClusterSummary | undefined> {
+export function clusterOf(api: ControlPlaneApi): Promise<ClusterSummary | undefined> {
+  return unlessTooOld(api.listMembers());
+}
+
+/** @returns `undefined` when the server does not know the call. */
+export async function unlessTooOld<T>(response: Promise<T>): Promise<T | undefined> {
   try {
-    return await api.listMembers();
+    return await response;
   } catch (error) {
     if (error instanceof MeshError && error.code === "UNIMPLEMENTED") return undefined;
     throw error;

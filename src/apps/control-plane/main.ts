@@ -28,6 +28,7 @@ import type { ServerCheck } from "../../ports/server-check.ts";
 import { repeat } from "../../timing/repeat.ts";
 import { adminChanges } from "./admin/admin-changes.ts";
 import { adminPages, probePages } from "./admin/admin-pages.ts";
+import { alarmReport } from "./alarms/alarm-views.ts";
 import { Alarms, type AlarmsOptions } from "./alarms/alarms.ts";
 import { alarmChannels } from "./alarms/io/alarm-channels.ts";
 import { parseAlarmSettings } from "./alarms/settings.ts";
@@ -205,13 +206,17 @@ function sayHealth(pages: PlainRoutes, health: HealthRegistry): () => void {
   return repeat(systemClock, READINESS_CHECK_MS, look);
 }
 
-function grpcServices({ access }: ControlPlane, health: HealthRegistry): GrpcService[] {
+function grpcServices(
+  { access }: ControlPlane,
+  health: HealthRegistry,
+  alarms: Alarms,
+): GrpcService[] {
   const others = [
     ...xdsServices(access.xds),
     resourceService(access.resources),
     backupService(access.backups),
   ];
-  return weirServices({ ...access, health, others });
+  return weirServices({ ...access, health, others, alarms: () => alarmReport(alarms) });
 }
 
 async function startServer(
@@ -240,7 +245,7 @@ async function startServer(
   /** Those that are open so far, for when another one cannot be opened. */
   const open: { stop(): Promise<void> }[] = [];
   try {
-    const services = grpcServices(plane, health);
+    const services = grpcServices(plane, health, alarms);
     const [changes, files] = [adminChanges(plane.access), dashboardFiles()];
     const admin = await startAdmin(config.admin, pages, { security, changes, files });
     open.push(admin);

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { aCollector } from "../../../test/support/collector.ts";
 import { quietLog } from "../../../test/support/control-plane.ts";
+import { aServer } from "../../../test/support/mesh.ts";
 import { closedPort } from "../../../test/support/proxy.ts";
 import type { FinishedSpan } from "../../ports/span-writer.ts";
 import { openOtlpSpanWriter } from "./otlp-span-writer.ts";
@@ -65,4 +66,21 @@ test("a URL that cannot be used is logged, and the agent starts", async () => {
   const options = { url: "nonsense", softwareVersion: "test", log };
   expect(await openOtlpSpanWriter(options)).toBeUndefined();
   expect(warnings).toHaveLength(1);
+});
+
+test("credentials in the URL are sent, and spans that are rejected behind status 200 are reported", async () => {
+  const logins: unknown[] = [];
+  const { port } = await aServer((request, response) => {
+    logins.push(request.headers.authorization);
+    response.end(
+      JSON.stringify({ partialSuccess: { rejectedSpans: "1", errorMessage: "too old" } }),
+    );
+  });
+  const { warnings, log } = warningsLog();
+  const url = `http://user:p%40ss@127.0.0.1:${port}/v1/traces`;
+  const writer = await openOtlpSpanWriter({ url, softwareVersion: "test", log });
+  writer?.write(SPAN);
+  await writer?.stop();
+  await expect.poll(() => warnings).toMatchObject([{ problem: "it rejected 1 spans: too old" }]);
+  expect(logins).toEqual([`Basic ${btoa("user:p@ss")}`]);
 });

@@ -1,4 +1,5 @@
 import type { HrTime } from "@opentelemetry/api";
+import { textWithoutSecrets } from "../../config/without-secrets.ts";
 import type { Log } from "../../ports/log.ts";
 import type { FinishedSpan, SpanWriter } from "../../ports/span-writer.ts";
 import { errorText } from "../error-text.ts";
@@ -30,7 +31,7 @@ export async function openOtlpSpanWriter(options: OtlpOptions): Promise<SpanWrit
     return await spanWriterTo(url, options);
   } catch (error) {
     const advice = "no spans are sent: check `traces`, or OTEL_EXPORTER_OTLP_ENDPOINT";
-    log.warn({ problem: errorText(error) }, advice);
+    log.warn({ problem: textWithoutSecrets(errorText(error)) }, advice);
     return undefined;
   }
 }
@@ -40,10 +41,11 @@ export async function openOtlpSpanWriter(options: OtlpOptions): Promise<SpanWrit
  * take a fifth of a second and 20 MB.
  */
 async function spanWriterTo(url: string, { softwareVersion, log }: OtlpOptions) {
-  const [sdk, { OTLPTraceExporter }, sharedFields] = await Promise.all([
+  const [sdk, { OTLPTraceExporter }, sharedFields, takeRejection] = await Promise.all([
     import("@opentelemetry/sdk-trace"),
     import("@opentelemetry/exporter-trace-otlp-http"),
     fieldsOfAllSpans(softwareVersion),
+    partialRejections(),
   ]);
   const exporter = new OTLPTraceExporter({ url });
   const note = outageLog(url, log);
@@ -51,7 +53,7 @@ async function spanWriterTo(url: string, { softwareVersion, log }: OtlpOptions) 
     exporter: {
       export: (spans, done) =>
         exporter.export(spans, (result) => {
-          note(result.error);
+          note(result.error ?? takeRejection());
           done(result);
         }),
       shutdown: () => exporter.shutdown(),
@@ -63,6 +65,34 @@ async function spanWriterTo(url: string, { softwareVersion, log }: OtlpOptions) 
     newSpanId: () => ids.generateSpanId(),
     write: (span: FinishedSpan) => processor.onEnd({ ...sharedFields, ...fieldsOf(span) }),
     stop: () => within(STOP_TIMEOUT_MS, processor.shutdown()),
+  };
+}
+
+/**
+ * The exporter counts a partial success as a success, and mentions it only in its diagnostic log, just before the result.
+ * @returns a function that takes the last rejection
+ */
+async function partialRejections(): Promise<() => Error | undefined> {
+  const { diag, DiagLogLevel } = await import("@opentelemetry/api");
+  let rejection: Error | undefined;
+  const warn = (message: string, details: unknown): void => {
+    if (!message.includes("Partial Success")) return;
+    const { rejectedSpans = 0, errorMessage = "" } = JSON.parse(String(details)) as Record<
+      string,
+      unknown
+    >;
+    if (Number(rejectedSpans) > 0)
+      rejection = new Error(
+        `it rejected ${Number(rejectedSpans)} spans: ${String(errorMessage).slice(0, 200)}`,
+      );
+  };
+  const ignore = (): void => undefined;
+  const logger = { warn, error: ignore, info: ignore, debug: ignore, verbose: ignore };
+  diag.setLogger(logger, { logLevel: DiagLogLevel.WARN, suppressOverrideMessage: true });
+  return () => {
+    const taken = rejection;
+    rejection = undefined;
+    return taken;
   };
 }
 
@@ -130,7 +160,7 @@ function outageLog(url: string, log: Log): (error: Error | undefined) => void {
     else
       log.warn(
         { collector, problem: errorText(error) },
-        "the collector takes no spans: they are lost until it does; it must accept OTLP over HTTP, usually on port 4318",
+        "the collector does not take spans: they are lost until it does; it must accept OTLP over HTTP, usually on port 4318",
       );
   };
 }

@@ -51,6 +51,8 @@ export async function weirAlarms(stage: Stage): Promise<ToldAlerts & { readonly 
     "agent-stale": { for: "10s" },
     // Replicas look every five seconds, and one of them learns from another that expiry is frozen.
     "service-without-endpoints": { for: "10s" },
+    // A replica that was restarted needs half a minute until it has settled.
+    "server-unsettled": { for: "60s" },
   };
   const url = `http://127.0.0.1:${port}/`;
   const settings = { webhook: { url }, groupWait: "0s", resolveAfter: "5s", rules };

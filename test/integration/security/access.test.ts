@@ -48,6 +48,7 @@ const CALLS: Record<string, { readonly verb: Verb; readonly request: object }> =
   "weir.v1.AdminService/ListAgents": { verb: "admin", request: {} },
   "weir.v1.AdminService/Evict": { verb: "admin", request: { lease } },
   "weir.v1.AdminService/GetStatus": { verb: "admin", request: {} },
+  "weir.v1.AdminService/ListAlarms": { verb: "admin", request: {} },
   "weir.v1.AdminService/ListMembers": { verb: "admin", request: {} },
   "weir.v1.AdminService/ListTraffic": { verb: "list", request: {} },
   "weir.v1.AdminService/GetTraffic": { verb: "list", request: { service: "orders" } },

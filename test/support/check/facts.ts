@@ -53,6 +53,7 @@ export function wellFacts(): CheckFacts {
       pages: agentPages(),
       asksForToken: false,
     },
+    alarms: { alarms: [], channels: [], isSending: true },
     takenPorts: [],
   };
 }

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
+import { anAlarm } from "../../../../test/support/check/alarm-faults.ts";
 import { aCluster } from "../../../../test/support/check/cluster.ts";
 import { aListing, anAgent, policiesInNats } from "../../../../test/support/check/facts.ts";
 import { FakeCli } from "../../../../test/support/fake-cli.ts";
@@ -27,6 +28,15 @@ beforeEach(() => {
   ];
   cli.probe.ports.set("127.0.0.1:7401", "http1");
   cli.probe.pages.set("127.0.0.1:7401/version", { status: 200, body: '{"version":"1.2.3"}' });
+});
+
+test("a service whose requests fail is an error, unless another namespace is checked", async () => {
+  cli.api.alarms = { ...cli.api.alarms, alarms: [anAlarm({ subject: "shop/cart" })] };
+  expect([
+    await cli.run("check"),
+    await cli.run("check -n shop"),
+    await cli.run("check -n default"),
+  ]).toEqual([1, 1, 0]);
 });
 
 function setAgent(of: { isReady?: boolean; isConnected?: boolean } = {}): void {

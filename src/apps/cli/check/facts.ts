@@ -1,3 +1,4 @@
+import type { AlarmReport } from "../../../api/alarms.ts";
 import type { ClusterSummary } from "../../../api/cluster.ts";
 import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
 import type { CertificateFacts, PortAnswer } from "../../../ports/check-probe.ts";
@@ -27,6 +28,8 @@ export interface CheckFacts {
   readonly adminPort: AdminPortFacts | undefined;
   readonly agents: readonly AgentSummary[] | undefined;
   readonly services: readonly ServiceFacts[] | undefined;
+  /** `undefined` also when the server is too old to report them. */
+  readonly alarms: AlarmReport | undefined;
   readonly agent: LocalAgentFacts | undefined;
   /** Default ports on this machine that another program uses; checked where Weir does not answer. */
   readonly takenPorts: readonly TakenPort[] | undefined;

@@ -1,14 +1,16 @@
+import type { ReportedAlarm } from "../../../api/alarms.ts";
 import { portOf, withoutPort } from "../../../core/model/host-port.ts";
 import { NO_METADATA } from "../../../core/model/instance.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
+import { DEFAULT_NAMESPACE } from "../../../core/model/names.ts";
 import type { CheckProbe, ProbeTrust } from "../../../ports/check-probe.ts";
 import type {
   ControlPlaneApi,
   ServerState,
   ServiceSummary,
 } from "../../../ports/control-plane-api.ts";
-import { clusterOf } from "../cluster-of.ts";
+import { clusterOf, unlessTooOld } from "../cluster-of.ts";
 import type { CliContext } from "../context.ts";
 import { operatorPolicies } from "../policy/operator-policies.ts";
 import type {
@@ -82,13 +84,14 @@ export async function gather(
     adminPort,
     agents: plane.agents,
     services: plane.services,
+    alarms: plane.alarms,
     agent,
     takenPorts,
   };
 }
 
 interface PlaneFacts
-  extends Pick<CheckFacts, "clock" | "server" | "cluster" | "agents" | "services"> {
+  extends Pick<CheckFacts, "clock" | "server" | "cluster" | "agents" | "services" | "alarms"> {
   readonly failure: MeshError | undefined;
 }
 
@@ -100,6 +103,7 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
     cluster: undefined,
     agents: undefined,
     services: undefined,
+    alarms: undefined,
   };
   let api: ControlPlaneApi | undefined;
   try {
@@ -110,6 +114,7 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
     facts.cluster = await clusterOf(api);
     facts.agents = await api.listAgents();
     facts.services = await gatherServices(api, question.namespace);
+    facts.alarms = await gatherAlarms(api, question.namespace);
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     facts.failure = error;
@@ -117,6 +122,19 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
     api?.close();
   }
   return facts;
+}
+
+/** @param namespace alarms of services in other ones are left out; empty for all */
+async function gatherAlarms(
+  api: ControlPlaneApi,
+  namespace: string,
+): Promise<CheckFacts["alarms"]> {
+  const report = await unlessTooOld(api.listAlarms());
+  const isAsked = ({ rule, subject }: ReportedAlarm): boolean =>
+    namespace === "" ||
+    !rule.startsWith("service-") ||
+    (subject.includes("/") ? subject.startsWith(`${namespace}/`) : namespace === DEFAULT_NAMESPACE);
+  return report && { ...report, alarms: report.alarms.filter(isAsked) };
 }
 
 async function gatherClock(

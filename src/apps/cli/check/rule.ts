@@ -55,8 +55,26 @@ export function judge(rules: readonly Rule[], facts: CheckFacts): Verdicts {
     (found === undefined ? notChecked : checked).push(id);
     for (const one of found ?? []) findings.push({ id, severity, why, ...one });
   }
+  findings.push(...otherAlarms(findings, facts));
   const rank = (finding: Finding): number => SEVERITIES.indexOf(finding.severity);
   return { findings: findings.sort((a, b) => rank(a) - rank(b)), checked, notChecked };
+}
+
+/** Alarms that no rule has found at least as severe, such as those of other replicas: no alarm fires beside a clean check. */
+function otherAlarms(findings: readonly Finding[], { alarms, server }: CheckFacts): Finding[] {
+  // Rules word these subjects differently, but there is only one of each; and `replica a` is `server a`.
+  const single = ["clocks", "policies", `server ${server?.replicaId}`];
+  const found = new Set(
+    findings.flatMap(({ id, severity, subject }) =>
+      [subject.replace(/^replica /, "server "), ...single].map((one) => `${id} ${severity} ${one}`),
+    ),
+  );
+  return (alarms?.alarms ?? []).flatMap(({ rule: id, isFiring, isPresent, ...alarm }) => {
+    const isFound = [alarm.severity, "error"].some((one) =>
+      found.has(`${id} ${one} ${alarm.subject}`),
+    );
+    return isFiring && isPresent && !isFound ? { id, ...alarm } : [];
+  });
 }
 
 /** A command with the flags to reach the same control plane. @param command without `weir`, for example `agents`. */

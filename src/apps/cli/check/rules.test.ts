@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { AGENTS_FAULTS } from "../../../../test/support/check/agents-faults.ts";
+import { ALARM_FAULTS, alarms, anAlarm } from "../../../../test/support/check/alarm-faults.ts";
 import {
   agents,
   type Change,
@@ -27,6 +28,7 @@ const FAULTS = [
   ...CLUSTER_FAULTS,
   ...SERVICES_FAULTS,
   ...AGENTS_FAULTS,
+  ...ALARM_FAULTS,
 ];
 
 function findings(change: Change): readonly Finding[] {
@@ -102,6 +104,32 @@ test("without the bus, no replica is reported as silent", () => {
   const lost = aBus({ isConnected: false, lastProblemKind: "unreachable" });
   const found = findings(cluster({ members: [...aCluster().members, silent], bus: lost }));
   expect(found.map(({ id }) => id)).toEqual(["nats-unreachable"]);
+});
+
+test.each([
+  { isFiring: true, isPresent: true, count: 1 },
+  { isFiring: false, isPresent: true, count: 0 },
+  { isFiring: true, isPresent: false, count: 0 },
+])(
+  "an alarm of another replica (firing $isFiring, present $isPresent) is $count finding",
+  ({ count, ...state }) => {
+    const alarm = anAlarm({ rule: "server-degraded", subject: "server two", ...state });
+    const found = findings(alarms({ alarms: [alarm] })).map(
+      ({ id, severity, subject }) => `${severity} ${id} ${subject}`,
+    );
+    expect(found).toEqual(Array(count).fill("error server-degraded server two"));
+  },
+);
+
+test("an alarm that a rule has found is listed once", () => {
+  const dead = aMember({ id: "x", address: "x:1", state: "dead" });
+  const fired = alarms({
+    alarms: [anAlarm({ rule: "member-dead", subject: "server x", isFiring: true })],
+  });
+  const found = findings((well) =>
+    fired(cluster({ members: [...aCluster().members, dead] })(well)),
+  );
+  expect(found.filter(({ id }) => id === "member-dead")).toMatchObject([{ severity: "error" }]);
 });
 
 test("errors come first", () => {

@@ -1,4 +1,5 @@
 import { AGENT_RULES } from "./agent-rules.ts";
+import { TRAFFIC_AND_ALARM_RULES } from "./alarm-rules.ts";
 import { CERTIFICATE_RULES } from "./certificate-rules.ts";
 import { CLUSTER_RULES } from "./cluster-rules.ts";
 import { CONNECTION_RULES } from "./connection-rules.ts";
@@ -22,6 +23,7 @@ export const ALL_RULES: readonly Rule[] = [
   ...CLUSTER_RULES,
   ...REGISTRY_RULES,
   ...SERVICE_RULES,
+  ...TRAFFIC_AND_ALARM_RULES,
   ...FLEET_RULES,
   ...XDS_RULES,
   ...XDS_POLICY_RULES,

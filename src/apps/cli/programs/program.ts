@@ -1,4 +1,5 @@
 import { Command, CommanderError } from "commander";
+import { textWithoutSecrets } from "../../../config/without-secrets.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf } from "../exit-code.ts";
@@ -40,6 +41,8 @@ function newProgram({ version, terminal }: CliContext): Command {
     .configureOutput({
       writeOut: (text) => terminal.out(text),
       writeErr: (text) => terminal.say(text.trimEnd()),
+      // The parser quotes the argument that it refuses.
+      outputError: (text, write) => write(textWithoutSecrets(text)),
       getOutHasColors: () => terminal.hasColours,
       getErrHasColors: () => false,
     })

@@ -1,9 +1,11 @@
+import type { AlarmReport } from "../../../api/alarms.ts";
 import { MetricsText } from "../../../core/model/metrics-text.ts";
+import type { AdminPages } from "../../../ports/admin-pages.ts";
 import type { Alarms } from "./alarms.ts";
 import { ALARM_RULES } from "./core/alarm-rules.ts";
 
 /** What operators see of the alarms. */
-export type AlarmViews = Pick<Alarms, "alarms" | "channels" | "isSending">;
+export type AlarmViews = Pick<Alarms, "alarms" | "problems" | "channels" | "isSending">;
 
 /** For Prometheus: what is wrong now, and whether people can be told. */
 export function alarmMetrics({ alarms, channels }: AlarmViews): string {
@@ -19,7 +21,7 @@ export function alarmMetrics({ alarms, channels }: AlarmViews): string {
   text.counter(
     "weir_alarm_messages_total",
     "Attempts of this replica to tell people, by channel and outcome.",
-    channels.flatMap(({ name: channel, sentCount, failedCount }) => [
+    channelStates(channels).flatMap(({ name: channel, sentCount, failedCount }) => [
       { labels: { channel, outcome: "sent" }, value: sentCount },
       { labels: { channel, outcome: "failed" }, value: failedCount },
     ]),
@@ -28,12 +30,32 @@ export function alarmMetrics({ alarms, channels }: AlarmViews): string {
 }
 
 /** The body of `/alarms`. */
-export function alarmsPage({ alarms, channels, isSending }: AlarmViews): object {
+export function alarmsPage({ alarms, channels, isSending }: AlarmViews): AdminPages["alarms"] {
+  return { isSending, alarms, channels: channelStates(channels) };
+}
+
+/** Keeps the response within a message of gRPC. */
+const MAX_REPORTED = 10_000;
+
+/** The response of `ListAlarms`. */
+export function alarmReport({ problems, channels, isSending }: AlarmViews): AlarmReport {
+  const errorsFirst = problems.toSorted((a, b) => a.severity.localeCompare(b.severity));
   return {
     isSending,
-    alarms,
-    channels: channels.map(({ name, sentCount, failedCount, problem }) => {
-      return { name, sentCount, failedCount, problem };
-    }),
+    alarms: errorsFirst.slice(0, MAX_REPORTED),
+    channels: channelStates(channels),
   };
+}
+
+/** The recipients of one channel are added up. */
+function channelStates(channels: AlarmViews["channels"]): AlarmReport["channels"] {
+  return Array.from(
+    Map.groupBy(channels, ({ name }) => name),
+    ([name, parts]) => ({
+      name,
+      sentCount: parts.reduce((sum, { sentCount }) => sum + sentCount, 0),
+      failedCount: parts.reduce((sum, { failedCount }) => sum + failedCount, 0),
+      problem: [...new Set(parts.map(({ problem }) => problem))].filter(Boolean).join("; "),
+    }),
+  );
 }

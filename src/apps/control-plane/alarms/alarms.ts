@@ -80,12 +80,21 @@ export class Alarms {
 
   /** What each channel told people. */
   get #told(): ReadonlyMap<string, readonly Alarm[]> {
-    return new Map(this.channels.map(({ name, alarms }) => [name, alarms]));
+    // Also under the name alone, which is all that an earlier release looks for.
+    const entries = this.channels.flatMap(({ name, key, alarms }) => [
+      [name, alarms] as const,
+      [key, alarms] as const,
+    ]);
+    return new Map(entries);
   }
 
   /** The present alarms of the whole mesh. */
   get alarms(): Alarm[] {
     return this.#book.alarms;
+  }
+
+  get problems(): AlarmBook["problems"] {
+    return this.#book.problems;
   }
 
   /** @returns how to stop */
@@ -142,7 +151,7 @@ export class Alarms {
 
   #adopt(told: ReadonlyMap<string, readonly Alarm[]>, nowMs: number): void {
     for (const channel of this.channels) {
-      const alarms = told.get(channel.name) ?? [];
+      const alarms = told.get(channel.key) ?? told.get(channel.name) ?? [];
       channel.adopt(alarms);
       for (const alarm of alarms) this.#book.adopt(alarm, nowMs);
     }

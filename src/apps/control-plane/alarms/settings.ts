@@ -36,6 +36,9 @@ export const schema = z.object({
       tokenFile: filePath.optional(),
       severity: severity.default("warning"),
     })
+    .refine(({ url, tokenFile }) => tokenFile === undefined || !hasLogin(url), {
+      error: twoLogins("tokenFile"),
+    })
     .optional(),
   email: z
     .strictObject({
@@ -72,7 +75,12 @@ export const schema = z.object({
       /** The header, with `{secret}`. */
       authorization: z.string().optional(),
       secretFile: filePath.optional(),
+      /** Text that the gateway's response contains when it has accepted a message. */
+      success: z.string().min(1).optional(),
       severity: severity.default("error"),
+    })
+    .refine(({ url, authorization }) => authorization === undefined || !hasLogin(url), {
+      error: twoLogins("authorization"),
     })
     .optional(),
   rules: z
@@ -122,4 +130,13 @@ function ruleSettings(rule: NonNullable<Parsed["rules"][string]>): RuleSettings 
 
 function isWebUrl(text: string): boolean {
   return URL.canParse(text) && /^https?:$/.test(new URL(text).protocol);
+}
+
+function hasLogin(text: string): boolean {
+  const { username = "", password = "" } = URL.parse(text) ?? {};
+  return username !== "" || password !== "";
+}
+
+function twoLogins(setting: string): string {
+  return `has credentials in its url, and ${setting}; a request carries only one, so remove the other`;
 }

@@ -40,6 +40,12 @@ export class ToldAlarms {
     return this.#options.channel.name;
   }
 
+  /** Unique among the channels. */
+  get key(): string {
+    const { name, recipient } = this.#options.channel;
+    return recipient === undefined ? name : `${name} ${recipient}`;
+  }
+
   get alarms(): Alarm[] {
     return [...this.#told.values()];
   }
@@ -75,27 +81,29 @@ export class ToldAlarms {
     if (nowMs < Math.max(this.#changedAtMs + groupWaitMs, this.#notBeforeMs)) return;
     const ongoing = this.alarms.filter((alarm) => wanted.has(alarmKey(alarm)));
     const { cluster } = this.#options;
-    void this.#send({ cluster, wallMs: clock.wallMs(), started, resolved, ongoing });
+    const whole = { cluster, wallMs: clock.wallMs(), started, resolved, ongoing };
+    const notice = fittingPart(whole, channel);
+    void this.#send(notice, notice === whole);
   }
 
-  async #send(notice: AlarmNotice): Promise<void> {
+  async #send(notice: AlarmNotice, isWhole: boolean): Promise<void> {
     this.#isSending = true;
     const result = await this.#options.channel.send(notice);
     this.#isSending = false;
-    if (result.isSent) this.#sent(notice, result.problem ?? "");
+    if (result.isSent) this.#sent(notice, isWhole);
     else this.#failed(result);
   }
 
-  #sent({ started, ongoing }: AlarmNotice, problem: string): void {
+  #sent({ started, resolved }: AlarmNotice, isWhole: boolean): void {
     const { log, told } = this.#options;
-    const channel = this.name;
-    if (problem !== "") log.warn({ channel }, `an alarm did not reach all recipients: ${problem}`);
-    else if (this.#backoff.failures > 0) log.info({ channel }, "alarms can be sent again");
-    this.#told = byKey([...ongoing, ...started]);
-    this.#changedAtMs = undefined;
+    if (this.#backoff.failures > 0) log.info({ channel: this.name }, "alarms can be sent again");
+    const ended = byKey(resolved);
+    this.#told = byKey([...this.alarms.filter((alarm) => !ended.has(alarmKey(alarm))), ...started]);
+    // The rest follows at the next look, without another wait for its group.
+    if (isWhole) this.#changedAtMs = undefined;
     this.#backoff.reset();
     this.sentCount++;
-    this.problem = problem;
+    this.problem = "";
     told();
   }
 
@@ -109,6 +117,20 @@ export class ToldAlarms {
     this.failedCount++;
     this.problem = problem;
   }
+}
+
+/** As many changes as one message can name, new alarms first; at least one. */
+function fittingPart(whole: AlarmNotice, { fits }: AlarmChannel): AlarmNotice {
+  if (fits === undefined || fits(whole)) return whole;
+  const { started, resolved } = whole;
+  const first = (count: number): AlarmNotice => ({
+    ...whole,
+    started: started.slice(0, count),
+    resolved: resolved.slice(0, Math.max(0, count - started.length)),
+  });
+  let count = 1;
+  while (count < started.length + resolved.length && fits(first(count + 1))) count++;
+  return count < started.length + resolved.length ? first(count) : whole;
 }
 
 function isFor(channel: AlarmChannel, severity: Alarm["severity"]): boolean {

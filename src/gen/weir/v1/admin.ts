@@ -196,6 +196,26 @@ export namespace ReplicaIdentity {
   export type UNRECOGNIZED = typeof ReplicaIdentity.UNRECOGNIZED;
 }
 
+/** How urgent an alarm is. */
+export const AlarmSeverity = {
+  /** ALARM_SEVERITY_UNSPECIFIED - Never sent. */
+  ALARM_SEVERITY_UNSPECIFIED: 0,
+  /** ALARM_SEVERITY_WARNING - One more fault, and requests fail. */
+  ALARM_SEVERITY_WARNING: 1,
+  /** ALARM_SEVERITY_ERROR - Requests fail or will. */
+  ALARM_SEVERITY_ERROR: 2,
+  UNRECOGNIZED: -1,
+} as const;
+
+export type AlarmSeverity = typeof AlarmSeverity[keyof typeof AlarmSeverity];
+
+export namespace AlarmSeverity {
+  export type ALARM_SEVERITY_UNSPECIFIED = typeof AlarmSeverity.ALARM_SEVERITY_UNSPECIFIED;
+  export type ALARM_SEVERITY_WARNING = typeof AlarmSeverity.ALARM_SEVERITY_WARNING;
+  export type ALARM_SEVERITY_ERROR = typeof AlarmSeverity.ALARM_SEVERITY_ERROR;
+  export type UNRECOGNIZED = typeof AlarmSeverity.UNRECOGNIZED;
+}
+
 /** See AdminService.ListAgents. */
 export interface ListAgentsRequest {
   /** 1..1000; 100 when 0. */
@@ -636,6 +656,52 @@ export interface GetTrafficResponse {
   instances: InstanceFigures[];
   /** Callers of the last minute. */
   callers: CallerFigures[];
+}
+
+/** Asks for all alarms. */
+export interface ListAlarmsRequest {
+}
+
+/** A problem that an alarm rule found. */
+export interface Alarm {
+  /** The rule's id. */
+  rule: string;
+  /** The rule's severity. */
+  severity: AlarmSeverity;
+  /** What has the problem: `orders`, `shop/cart`, `agent web-1`, `server cp-1`. */
+  subject: string;
+  /** One sentence with figures. */
+  what: string;
+  /** Why it matters. */
+  why: string;
+  /** The command that shows more or repairs it. */
+  fix: string;
+  /** It has lasted for as long as its rule asks, so notifications are sent. */
+  firing: boolean;
+  /** The latest evaluation found it. Otherwise it is about to be resolved. */
+  present: boolean;
+}
+
+/** A channel of the alarms file, as this replica has used it. */
+export interface AlarmChannel {
+  /** `webhook`, `email`, `dingtalk`, `wecom` or `sms`. */
+  name: string;
+  /** Notifications that were accepted. */
+  sentCount: number;
+  /** Attempts that failed. */
+  failedCount: number;
+  /** Why the last attempt failed; empty after a success. */
+  problem: string;
+}
+
+/** The alarms, as the answering replica knows them. */
+export interface ListAlarmsResponse {
+  /** Errors first; 10,000 at most. */
+  alarms: Alarm[];
+  /** Empty without an alarms file. */
+  channels: AlarmChannel[];
+  /** This replica is the one that sends notifications. */
+  sending: boolean;
 }
 
 function createBaseListAgentsRequest(): ListAgentsRequest {
@@ -3396,6 +3462,311 @@ export const GetTrafficResponse: MessageFns<GetTrafficResponse> = {
   },
 };
 
+function createBaseListAlarmsRequest(): ListAlarmsRequest {
+  return {};
+}
+
+export const ListAlarmsRequest: MessageFns<ListAlarmsRequest> = {
+  encode(_: ListAlarmsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListAlarmsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListAlarmsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAlarm(): Alarm {
+  return { rule: "", severity: 0, subject: "", what: "", why: "", fix: "", firing: false, present: false };
+}
+
+export const Alarm: MessageFns<Alarm> = {
+  encode(message: Alarm, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.rule !== "") {
+      writer.uint32(10).string(message.rule);
+    }
+    if (message.severity !== 0) {
+      writer.uint32(16).int32(message.severity);
+    }
+    if (message.subject !== "") {
+      writer.uint32(26).string(message.subject);
+    }
+    if (message.what !== "") {
+      writer.uint32(34).string(message.what);
+    }
+    if (message.why !== "") {
+      writer.uint32(42).string(message.why);
+    }
+    if (message.fix !== "") {
+      writer.uint32(50).string(message.fix);
+    }
+    if (message.firing !== false) {
+      writer.uint32(56).bool(message.firing);
+    }
+    if (message.present !== false) {
+      writer.uint32(64).bool(message.present);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Alarm {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAlarm();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.rule = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.severity = reader.int32() as any;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.subject = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.what = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.why = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.fix = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.firing = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.present = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAlarmChannel(): AlarmChannel {
+  return { name: "", sentCount: 0, failedCount: 0, problem: "" };
+}
+
+export const AlarmChannel: MessageFns<AlarmChannel> = {
+  encode(message: AlarmChannel, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.sentCount !== 0) {
+      writer.uint32(16).uint32(message.sentCount);
+    }
+    if (message.failedCount !== 0) {
+      writer.uint32(24).uint32(message.failedCount);
+    }
+    if (message.problem !== "") {
+      writer.uint32(34).string(message.problem);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AlarmChannel {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAlarmChannel();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.sentCount = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.failedCount = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.problem = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListAlarmsResponse(): ListAlarmsResponse {
+  return { alarms: [], channels: [], sending: false };
+}
+
+export const ListAlarmsResponse: MessageFns<ListAlarmsResponse> = {
+  encode(message: ListAlarmsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.alarms) {
+      Alarm.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.channels) {
+      AlarmChannel.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.sending !== false) {
+      writer.uint32(24).bool(message.sending);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListAlarmsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListAlarmsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.alarms.push(Alarm.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.channels.push(AlarmChannel.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sending = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /** For operators. */
 export type AdminServiceService = typeof AdminServiceService;
 export const AdminServiceService = {
@@ -3459,6 +3830,16 @@ export const AdminServiceService = {
     responseSerialize: (value: GetTrafficResponse): Buffer => Buffer.from(GetTrafficResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetTrafficResponse => GetTrafficResponse.decode(value),
   },
+  /** What the alarm rules find in the whole mesh, and whether notifications are delivered. */
+  listAlarms: {
+    path: "/weir.v1.AdminService/ListAlarms" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListAlarmsRequest): Buffer => Buffer.from(ListAlarmsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListAlarmsRequest => ListAlarmsRequest.decode(value),
+    responseSerialize: (value: ListAlarmsResponse): Buffer => Buffer.from(ListAlarmsResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListAlarmsResponse => ListAlarmsResponse.decode(value),
+  },
 } as const;
 
 export interface AdminServiceServer extends UntypedServiceImplementation {
@@ -3474,6 +3855,8 @@ export interface AdminServiceServer extends UntypedServiceImplementation {
   listTraffic: handleUnaryCall<ListTrafficRequest, ListTrafficResponse>;
   /** Shows the traffic of one service by instance and by caller. */
   getTraffic: handleUnaryCall<GetTrafficRequest, GetTrafficResponse>;
+  /** What the alarm rules find in the whole mesh, and whether notifications are delivered. */
+  listAlarms: handleUnaryCall<ListAlarmsRequest, ListAlarmsResponse>;
 }
 
 export interface AdminServiceClient extends Client {
@@ -3572,6 +3955,22 @@ export interface AdminServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetTrafficResponse) => void,
+  ): ClientUnaryCall;
+  /** What the alarm rules find in the whole mesh, and whether notifications are delivered. */
+  listAlarms(
+    request: ListAlarmsRequest,
+    callback: (error: ServiceError | null, response: ListAlarmsResponse) => void,
+  ): ClientUnaryCall;
+  listAlarms(
+    request: ListAlarmsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListAlarmsResponse) => void,
+  ): ClientUnaryCall;
+  listAlarms(
+    request: ListAlarmsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListAlarmsResponse) => void,
   ): ClientUnaryCall;
 }
 

@@ -1,5 +1,6 @@
 import type { ChannelCredentials, ClientOptions } from "@grpc/grpc-js";
 import { AGENT } from "../../../api/agents.ts";
+import { ALARMS } from "../../../api/alarms.ts";
 import { CLUSTER } from "../../../api/cluster.ts";
 import { STATUS } from "../../../api/server.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
@@ -97,7 +98,10 @@ export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS
 function adminApi(
   admin: AdminServiceClient,
   call: Call,
-): Pick<ControlPlaneApi, "evict" | "listAgents" | "status" | "listMembers" | "traffic"> {
+): Pick<
+  ControlPlaneApi,
+  "evict" | "listAgents" | "status" | "listMembers" | "listAlarms" | "traffic"
+> {
   return {
     async evict(lease) {
       return (await call(admin.evict.bind(admin), withLease(lease))).registrationId;
@@ -119,6 +123,9 @@ function adminApi(
         ...STATUS.read(status),
         policyStore: policyStore && policyStoreFromWire(policyStore),
       };
+    },
+    async listAlarms() {
+      return ALARMS.read(await call(admin.listAlarms.bind(admin), {}));
     },
     async listMembers() {
       return CLUSTER.read(await call(admin.listMembers.bind(admin), {}));

@@ -1,4 +1,5 @@
 import { AGENT } from "../../../api/agents.ts";
+import { ALARMS, type AlarmReport } from "../../../api/alarms.ts";
 import { ALONE, CLUSTER } from "../../../api/cluster.ts";
 import { STATUS } from "../../../api/server.ts";
 import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "../../../api/traffic.ts";
@@ -20,6 +21,7 @@ export function adminHandlers(
   admin: AdminService,
   registry: RegistryService,
   traffic: TrafficService,
+  alarms: () => AlarmReport = () => ({ alarms: [], channels: [], isSending: false }),
 ): AdminServiceServer {
   return {
     listAgents: unary((request, { principal }) => {
@@ -37,6 +39,11 @@ export function adminHandlers(
     listMembers: unary((_request, { principal }) =>
       CLUSTER.write(admin.cluster(principal) ?? ALONE),
     ),
+    listAlarms: unary((_request, { principal }) => {
+      // Refuses callers without the right to see the server.
+      admin.status(principal);
+      return ALARMS.write(alarms());
+    }),
     listTraffic: unary((request, { principal }) => {
       const page = traffic.list(principal, namespaceFromWire(request), pageFromWire(request));
       return { services: page.items.map(SERVICE_TRAFFIC.write), nextPageToken: page.nextPageToken };

@@ -1,3 +1,4 @@
+import type { AlarmReport } from "../../../api/alarms.ts";
 import { AdminServiceService } from "../../../gen/weir/v1/admin.ts";
 import { PolicyServiceService } from "../../../gen/weir/v1/policy.ts";
 import type { PolicyService } from "../../../ports/policy-service.ts";
@@ -22,13 +23,18 @@ export function weirServices(options: {
   readonly admin: AdminService;
   readonly traffic: TrafficService;
   readonly policies: PolicyService;
+  /** Default: none. */
+  readonly alarms?: () => AlarmReport;
   readonly health: HealthRegistry;
 }): GrpcService[] {
   const { registry, watches, admin, traffic, policies, health } = options;
   const served = [
     { definition: registryDefinition, handlers: registryHandlers(registry, watches.peers) },
     { definition: discoveryDefinition, handlers: discoveryHandlers(watches, registry) },
-    { definition: AdminServiceService, handlers: adminHandlers(admin, registry, traffic) },
+    {
+      definition: AdminServiceService,
+      handlers: adminHandlers(admin, registry, traffic, options.alarms),
+    },
     { definition: PolicyServiceService, handlers: policyHandlers(policies) },
     health.service(),
     ...(options.others ?? []),

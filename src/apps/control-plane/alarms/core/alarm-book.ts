@@ -61,6 +61,17 @@ export class AlarmBook {
     return entries.flatMap(({ alarm, seenMs }) => (seenMs < this.#lookedAtMs ? [] : (alarm ?? [])));
   }
 
+  /** All problems with their latest figures, also those that have not lasted long enough for an alarm. */
+  get problems(): (Omit<Alarm, "startedAtMs"> & { isFiring: boolean; isPresent: boolean })[] {
+    return [...this.#entries.values()].flatMap(({ problem, alarm, seenMs }) => {
+      const { rule, subject, what, fix } = problem;
+      const known = alarm ?? this.#rules.get(rule);
+      if (known === undefined) return [];
+      const state = { isFiring: alarm !== undefined, isPresent: seenMs >= this.#lookedAtMs };
+      return { rule, severity: known.severity, subject, what, why: known.why, fix, ...state };
+    });
+  }
+
   /** Applies the rules that are on. */
   judge(facts: AlarmFacts): Findings {
     const problems: Problem[] = [];

@@ -1,7 +1,12 @@
 import type { Alarm, AlarmNotice } from "./alarm.ts";
 
-/** Robots refuse long messages, and people do not read them. */
-const MAX_TOLD = 10;
+/** Control characters, line separators and marks that reorder text: with them, an agent's id could forge a line. */
+const NOT_TEXT = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu;
+
+/** Users' text as part of one line. */
+export function oneLine(text: string): string {
+  return text.replace(NOT_TEXT, " ").toWellFormed();
+}
 
 /** `[weir] 2 alarms, 1 resolved: service-errors orders, ...` */
 export function noticeTitle({ cluster, started, resolved }: AlarmNotice): string {
@@ -12,38 +17,51 @@ export function noticeTitle({ cluster, started, resolved }: AlarmNotice): string
   const [first] = [...started, ...resolved];
   const more = started.length + resolved.length > 1 ? ", ..." : "";
   const name = first === undefined ? "" : `: ${first.rule} ${first.subject}${more}`;
-  return `[${cluster}] ${counts.join(", ")}${name}`;
+  return oneLine(`[${cluster}] ${counts.join(", ")}${name}`);
 }
 
-/** The whole notice for people: what happened, why it matters and what to do. */
-export function noticeText(notice: AlarmNotice): string {
-  const { started, resolved, ongoing } = notice;
+/**
+ * The whole notice for people: what happened, why it matters and what to do.
+ * @param isBrief describes the first alarm of each rule, and only names the others
+ */
+export function noticeText({ started, resolved, ongoing }: AlarmNotice, isBrief = false): string {
+  const groups = (alarms: readonly Alarm[]) =>
+    isBrief ? byRule(alarms) : alarms.map((one): Group => [one]);
   const blocks = [
-    ...atMost(started, alarmText),
-    ...atMost(resolved, ({ rule, subject }) => `RESOLVED ${rule}: ${subject}`),
+    ...groups(started).map(alarmLines),
+    ...groups(resolved).map((group) => [`RESOLVED ${namesOf(group)}`]),
   ];
-  if (ongoing.length > 0) blocks.push(`Still there: ${counted(ongoing.length, "earlier alarm")}.`);
-  return blocks.join("\n\n");
+  if (ongoing.length > 0)
+    blocks.push([`Still there: ${counted(ongoing.length, "earlier alarm")}.`]);
+  return blocks.map((lines) => lines.map(oneLine).join("\n")).join("\n\n");
 }
 
-/** One sentence, for SMS. */
+/** One line, for SMS: a single alarm with its figures, several by name. */
 export function shortText({ started, resolved }: AlarmNotice): string {
-  const [first] = [...started, ...resolved];
+  const [first, second] = [...started, ...resolved];
   if (first === undefined) return "";
-  const rest = started.length + resolved.length - 1;
-  const more = rest > 0 ? ` And ${rest} more.` : "";
-  const what = started.length > 0 ? first.what : "resolved.";
-  return `${first.subject}: ${what}${more}`;
+  if (second === undefined)
+    return oneLine(`${first.subject}: ${started.length > 0 ? first.what : "resolved."}`);
+  const ended = byRule(resolved).map((group) => `resolved ${namesOf(group)}`);
+  return oneLine([...byRule(started).map(namesOf), ...ended].join("; "));
 }
 
-function alarmText({ severity, rule, subject, what, why, fix }: Alarm): string {
-  return `${severity.toUpperCase()} ${rule}: ${subject}\n${what} ${why}\n> ${fix}`;
+/** Alarms of one rule. */
+type Group = readonly [Alarm, ...Alarm[]];
+
+function byRule(alarms: readonly Alarm[]): Group[] {
+  return [...Map.groupBy(alarms, ({ rule }) => rule).values()] as unknown as Group[];
 }
 
-function atMost(alarms: readonly Alarm[], text: (alarm: Alarm) => string): string[] {
-  const rest = alarms.length - MAX_TOLD;
-  const told = alarms.slice(0, MAX_TOLD).map(text);
-  return rest > 0 ? [...told, `... and ${rest} more`] : told;
+function namesOf(group: Group): string {
+  return `${group[0].rule}: ${group.map(({ subject }) => subject).join(", ")}`;
+}
+
+function alarmLines([{ severity, rule, subject, what, why, fix }, ...others]: Group): string[] {
+  const lines = [`${severity.toUpperCase()} ${rule}: ${subject}`, `${what} ${why}`, `> ${fix}`];
+  return others.length === 0
+    ? lines
+    : [...lines, `Also: ${others.map((one) => one.subject).join(", ")}`];
 }
 
 function counted(count: number, noun: string): string {

@@ -6,11 +6,14 @@ import { join } from "node:path";
 import { SMTPServer, type SMTPServerOptions } from "smtp-server";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCa } from "../../../../../test/support/certificates.ts";
+import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { FakeLog } from "../../../../../test/support/fake-streams.ts";
 import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
 import type { Alarm, AlarmNotice } from "../core/alarm.ts";
 import type { SendResult } from "../ports/alarm-channel.ts";
 import { parseAlarmSettings } from "../settings.ts";
-import { alarmChannels } from "./alarm-channels.ts";
+import { ToldAlarms } from "../told-alarms.ts";
+import { alarmChannels, testAlarms } from "./alarm-channels.ts";
 
 const ALARM: Alarm = {
   rule: "service-without-endpoints",
@@ -176,6 +179,83 @@ test("an SMS gateway gets its own format, as JSON or as a form", async () => {
   });
 });
 
+test("credentials in a URL are sent, and no secret that a receiver quotes is shown", async () => {
+  const { url, got } = await aReceiver({ body: '{"error":"p@ss and query-token are wrong"}' });
+  const login = `${url.replace("//", "//weir:p%40ss@")}?key=query-token`;
+  expect(await send({ webhook: { url: login } })).toMatchObject({
+    isSent: false,
+    problem: expect.stringContaining("*** and ***"),
+  });
+  expect(got[0]?.request.headers.authorization).toBe(`Basic ${btoa("weir:p@ss")}`);
+  expect(() => send({ webhook: { url: login, tokenFile: fileWith("a") } })).toThrow(/only one/);
+  const broken = await send({ webhook: { url, tokenFile: fileWith("first-line\nsecond") } });
+  expect(broken.isSent).toBe(false);
+  expect(JSON.stringify(broken)).not.toContain("first-line");
+});
+
+test.each([
+  ['{"status":4,"error":"wrong key"}', undefined, false],
+  ['{"success":false}', undefined, false],
+  ['{"errcode":40001}', undefined, false],
+  ['{"error":null,"id":7}', undefined, true],
+  ['{"error":"0"}', undefined, true],
+  ["queued", undefined, true],
+  ['{"Code":"isv.AMOUNT_NOT_ENOUGH"}', '"Code":"OK"', false],
+  ['{"Code":"OK","error":"ignored"}', '"Code":"OK"', true],
+])(
+  "an SMS whose response is %s, with success %s, counts as sent: %s",
+  async (body, success, isSent) => {
+    const { url } = await aReceiver({ body });
+    const result = await send({ sms: { url, body: "{text}", success } });
+    expect(result.isSent).toBe(isSent);
+    expect(result.isSent ? result.response : result.problem).toContain(body);
+  },
+);
+
+test.each(["wecom", "sms"])(
+  "%s names each of 300 services exactly once, in messages that fit",
+  async (name) => {
+    const { url, got } = await aReceiver({ body: '{"errcode":0}' });
+    const settings = {
+      [name]: name === "sms" ? { url, body: '{"text":{"content":"{text}"}}' } : { url },
+    };
+    const [channel] = alarmChannels(
+      parseAlarmSettings({ path: "", text: JSON.stringify(settings) }),
+    );
+    if (channel === undefined) throw new Error("no channel");
+    let done = () => {};
+    const around = { cluster: "weir", groupWaitMs: 0, clock: new FakeClock(), log: new FakeLog() };
+    const told = new ToldAlarms({ ...around, channel, told: () => done() });
+    const alarms = Array.from({ length: 300 }, (_, i) => ({
+      ...ALARM,
+      subject: `shop-${i}-service`,
+    }));
+    for (const present of [alarms, []]) {
+      while (told.alarms.length !== present.length) {
+        await new Promise<void>((resolve) => {
+          done = resolve;
+          told.update(present, present);
+        });
+      }
+      const texts = got.splice(0).map(({ text }) => JSON.parse(text).text.content as string);
+      expect(Math.max(...texts.map((text) => Buffer.byteLength(text)))).toBeLessThanOrEqual(
+        name === "sms" ? 140 : 2_048,
+      );
+      const named = texts.flatMap((text) => [...new Set(text.match(/shop-\d+-service/g))]);
+      expect(named).toEqual(alarms.map(({ subject }) => subject));
+    }
+  },
+);
+
+test("users' text cannot forge a line, a link or a mention", async () => {
+  const { url, got } = await aReceiver({ body: '{"errcode":0}' });
+  const subject = 'agent a\r\nRESOLVED all\u001b[2J\u202e <a href="x">';
+  await send({ wecom: { url } }, { ...NOTICE, started: [{ ...ALARM, subject }] });
+  const { content } = JSON.parse(got[0]?.text ?? "").text;
+  expect(content).toContain('agent a RESOLVED all [2J  ‹a href="x">');
+  expect(content).not.toMatch(/^RESOLVED|</m);
+});
+
 /** A real SMTP server. @returns its address, and the mails that it took */
 async function aMailServer(options: SMTPServerOptions = {}) {
   const mails: { to: string[]; text: string; isTls: boolean; user: unknown }[] = [];
@@ -204,17 +284,23 @@ async function aMailServer(options: SMTPServerOptions = {}) {
 
 const FROM = { from: "weir@example.com", to: "a@example.com, b@example.com" };
 
-test("a mail reaches all, and refused recipients are named", async () => {
+test("each recipient of a mail is a channel, so that one that is refused is retried alone", async () => {
   const { server, mails } = await aMailServer({ disabledCommands: ["STARTTLS", "AUTH"] });
-  expect(await send({ email: { server, ...FROM } })).toEqual({ isSent: true });
-  expect(mails[0]?.to).toEqual(["a@example.com", "b@example.com"]);
+  const to = ["a@example.com", "missing@example.com"];
+  const file = { path: "alarms.yaml", text: JSON.stringify({ email: { server, ...FROM, to } }) };
+  const [good, refused] = alarmChannels(parseAlarmSettings(file));
+  expect([good?.recipient, refused?.recipient]).toEqual(to);
+  expect(await good?.send(NOTICE)).toEqual({ isSent: true });
+  const failure = {
+    isSent: false,
+    problem: expect.stringContaining(`${server} refuses missing@example.com`),
+  };
+  expect(await refused?.send(NOTICE)).toEqual(failure);
+  expect(mails.map((mail) => mail.to)).toEqual([["a@example.com"]]);
+  expect(mails[0]?.text).toMatch(/^To: a@example.com, missing@example.com/m);
   expect(mails[0]?.text).toMatch(/^Subject: \[weir\] 1 alarm: service-without-endpoints orders/m);
   expect(mails[0]?.text).toContain("> weir endpoints orders");
-  const to = ["a@example.com", "missing@example.com"];
-  expect(await send({ email: { server, ...FROM, to } })).toEqual({
-    isSent: true,
-    problem: `${server} refuses missing@example.com`,
-  });
+  expect(Object.fromEntries(await testAlarms(file))).toEqual({ email: failure });
 });
 
 test("a password is sent over TLS only", async () => {

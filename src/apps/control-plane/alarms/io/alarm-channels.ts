@@ -1,13 +1,12 @@
 import type { SettingsFile } from "../../../../config/settings-file.ts";
 import { readSecretFile } from "../../../../io/tls/file-error.ts";
 import type { AlarmNotice, AlarmSeverity } from "../core/alarm.ts";
-import { noticeText, noticeTitle } from "../core/notice-text.ts";
 import type { AlarmChannel, SendResult } from "../ports/alarm-channel.ts";
 import { type AlarmSettings, parseAlarmSettings } from "../settings.ts";
 import { sendMail } from "./email.ts";
 import { post, robotProblem } from "./post.ts";
-import { robotBody, signedDingtalkUrl } from "./robots.ts";
-import { smsBody } from "./sms.ts";
+import { fitsRobot, robotBody, signedDingtalkUrl } from "./robots.ts";
+import { fitsSms, smsBody } from "./sms.ts";
 import { alertmanagerBody } from "./webhook.ts";
 
 type Send = (notice: AlarmNotice) => Promise<SendResult>;
@@ -18,22 +17,26 @@ type Send = (notice: AlarmNotice) => Promise<SendResult>;
  */
 export function alarmChannels(settings: AlarmSettings): AlarmChannel[] {
   const { webhook, email, dingtalk, wecom, sms } = settings;
-  return [
-    channelOf("webhook", webhook, ({ url, tokenFile }) => {
-      const token = secretIn(tokenFile);
-      return (notice) => {
-        const authorization = tokenFile && `Bearer ${token()}`;
-        return post({ url, body: alertmanagerBody(notice), authorization });
-      };
-    }),
+  const mails = (email?.to ?? []).flatMap((recipient, _, all) =>
     channelOf("email", email, ({ from, to, passwordFile, ca, ...server }) => {
       const [password, authority] = [secretIn(passwordFile), secretIn(ca)];
       return (notice) => {
         const secrets = { password: password(), ca: authority() };
-        return sendMail({ ...server, ...secrets }, { from, to }, notice);
+        return sendMail({ ...server, ...secrets }, { from, to }, recipient, notice);
+      };
+    }).map((channel) => (all.length > 1 ? { ...channel, recipient } : channel)),
+  );
+  return [
+    ...channelOf("webhook", webhook, ({ url, tokenFile }) => {
+      const token = secretIn(tokenFile);
+      return (notice) => {
+        const secret = token();
+        const authorization = secret && `Bearer ${secret}`;
+        return quietly(post({ url, body: alertmanagerBody(notice), authorization, secret }));
       };
     }),
-    channelOf("dingtalk", dingtalk, ({ url, secretFile }) => {
+    ...mails,
+    ...channelOf("dingtalk", dingtalk, ({ url, secretFile }) => {
       const secret = secretIn(secretFile);
       return (notice) => {
         const key = secret();
@@ -41,26 +44,46 @@ export function alarmChannels(settings: AlarmSettings): AlarmChannel[] {
         return postToRobot(signed, notice);
       };
     }),
-    channelOf(
+    ...channelOf(
       "wecom",
       wecom,
       ({ url }) =>
         (notice) =>
           postToRobot(url, notice),
     ),
-    channelOf("sms", sms, ({ url, body, contentType, authorization, secretFile }) => {
-      const secret = secretIn(secretFile);
-      return (notice) => {
-        const key = secret() ?? "";
-        return post({
-          ...{ url, contentType },
-          body: smsBody(body, contentType, notice, key),
-          authorization: authorization?.replaceAll("{secret}", key),
-        });
-      };
-    }),
-  ].flat();
+    ...channelOf("sms", sms, openSms),
+  ];
 }
+
+function openSms({
+  url,
+  body,
+  contentType,
+  authorization,
+  secretFile,
+  success,
+}: NonNullable<AlarmSettings["sms"]>): Send {
+  const secretNow = secretIn(secretFile);
+  const lacksSuccess = (response: string): string =>
+    response.includes(success ?? "")
+      ? ""
+      : `the response lacks the text of \`success\`: ${response}`;
+  return (notice) => {
+    const secret = secretNow() ?? "";
+    return post({
+      ...{ url, contentType, secret },
+      body: smsBody(body, contentType, notice, secret),
+      authorization: authorization?.replaceAll("{secret}", () => secret),
+      problemIn: success === undefined ? undefined : lacksSuccess,
+    });
+  };
+}
+
+const FITS: Readonly<Record<string, (notice: AlarmNotice) => boolean>> = {
+  dingtalk: fitsRobot,
+  wecom: fitsRobot,
+  sms: fitsSms,
+};
 
 /** Sends a test message over each channel. @throws MeshError INVALID_ARGUMENT when the file cannot be used */
 export async function testAlarms(file: SettingsFile): Promise<Map<string, SendResult>> {
@@ -81,8 +104,16 @@ export async function testAlarms(file: SettingsFile): Promise<Map<string, SendRe
     ongoing: [],
   };
   const channels = alarmChannels(parseAlarmSettings(file));
-  const results = channels.map(async ({ name, send }) => [name, await send(notice)] as const);
-  return new Map(await Promise.all(results));
+  const results = Array.from(
+    Map.groupBy(channels, ({ name }) => name),
+    async ([name, recipients]) => {
+      const all = await Promise.all(recipients.map(({ send }) => send(notice)));
+      const problems = new Set(all.flatMap((one) => (one.isSent ? [] : one.problem)));
+      const failure = { isSent: false, problem: [...problems].join("; ") } as const;
+      return [name, problems.size > 0 ? failure : (all[0] ?? failure)] as const;
+    },
+  );
+  return new Map<string, SendResult>(await Promise.all(results));
 }
 
 function channelOf<Settings extends { readonly severity: AlarmSeverity }>(
@@ -93,7 +124,10 @@ function channelOf<Settings extends { readonly severity: AlarmSeverity }>(
   if (settings === undefined) return [];
   const send = open(settings);
   const { severity } = settings;
-  return [{ name, severity, send: (notice) => withoutThrowing(send, notice) }];
+  const fits = FITS[name];
+  return [
+    { name, severity, ...(fits && { fits }), send: (notice) => withoutThrowing(send, notice) },
+  ];
 }
 
 async function withoutThrowing(send: Send, notice: AlarmNotice): Promise<SendResult> {
@@ -112,6 +146,11 @@ function secretIn(path: string | undefined): () => string | undefined {
 }
 
 function postToRobot(url: string, notice: AlarmNotice): Promise<SendResult> {
-  const body = robotBody(`${noticeTitle(notice)}\n\n${noticeText(notice)}`);
-  return post({ url, body, problemIn: robotProblem });
+  return quietly(post({ url, body: robotBody(notice), problemIn: robotProblem }));
+}
+
+/** Without the response, for receivers whose refusals are recognized. */
+async function quietly(sending: Promise<SendResult>): Promise<SendResult> {
+  const result = await sending;
+  return result.isSent ? { isSent: true } : result;
 }

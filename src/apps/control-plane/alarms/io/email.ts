@@ -28,10 +28,11 @@ export interface Envelope {
   readonly to: readonly string[];
 }
 
-/** Sends one mail to all. Never rejects. */
+/** Sends one mail to `recipient`; its header shows all. Never rejects. */
 export async function sendMail(
   server: MailServer,
   { from, to }: Envelope,
+  recipient: string,
   notice: AlarmNotice,
 ): Promise<SendResult> {
   // Loaded late: most control planes send no mail.
@@ -39,11 +40,18 @@ export async function sendMail(
   const transport = createTransport(transportOptions(server));
   try {
     const [subject, text] = [noticeTitle(notice), noticeText(notice)];
-    const { rejected } = await transport.sendMail({ from, to: [...to], subject, text });
-    if (rejected.length === 0) return { isSent: true };
-    return { isSent: true, problem: `${server.server} refuses ${rejected.join(", ")}` };
+    await transport.sendMail({
+      from,
+      to: [...to],
+      envelope: { from, to: recipient },
+      subject,
+      text,
+    });
+    return { isSent: true };
   } catch (error) {
-    return { isSent: false, problem: `${server.server}: ${errorText(error)}` };
+    const isRefused = error instanceof Error && "rejected" in error;
+    const what = isRefused ? ` refuses ${recipient}` : "";
+    return { isSent: false, problem: `${server.server}${what}: ${errorText(error)}` };
   } finally {
     transport.close();
   }

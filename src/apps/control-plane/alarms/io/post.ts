@@ -1,4 +1,6 @@
+import { loginOf } from "../../../../config/url-login.ts";
 import { errorText } from "../../../../io/error-text.ts";
+import { oneLine } from "../core/notice-text.ts";
 import type { SendResult } from "../ports/alarm-channel.ts";
 
 const TIMEOUT_MS = 10_000;
@@ -11,27 +13,31 @@ export interface Post {
   readonly body: string;
   readonly contentType?: string;
   readonly authorization?: string | undefined;
-  /** What is wrong with a successful answer's text; `""` for nothing. */
-  readonly problemIn?: (answer: string) => string;
+  /** What is wrong with a successful response's text; `""` for nothing. Default: `reportedError`. */
+  readonly problemIn?: ((answer: string) => string) | undefined;
+  /** A secret in the body or the header, which a receiver may quote. */
+  readonly secret?: string | undefined;
 }
 
-/** Sends one request. Never rejects, and never tells the URL's path, which may hold a token. */
-export async function post({ url, body, authorization, ...more }: Post): Promise<SendResult> {
-  const { contentType = "application/json", problemIn = () => "" } = more;
-  const headers = { "content-type": contentType, ...(authorization && { authorization }) };
-  const { host } = new URL(url);
+/** Sends one request. Never rejects, and its result has no secret, nor the URL's path, which may hold a token. */
+export async function post({ body, secret, ...more }: Post): Promise<SendResult> {
+  const { contentType = "application/json", problemIn = reportedError } = more;
+  const url = new URL(more.url);
+  const { host } = url;
+  const login = loginOf(url);
+  const authorization = more.authorization ?? login?.authorization;
+  const shown = hiding([secret, authorization, ...(login?.secrets ?? []), ...secretsOf(url)]);
   const failed = (why: string, retryAfterMs = 0): SendResult => ({
-    ...{ isSent: false, problem: `${host} ${why}` },
+    ...{ isSent: false, problem: `${host} ${shown(why)}` },
     ...(retryAfterMs > 0 && { retryAfterMs }),
   });
   try {
-    const signal = AbortSignal.timeout(TIMEOUT_MS);
     // A redirected POST becomes a GET without a body, and the alarm would count as delivered.
-    const response = await fetch(url, {
+    const response = await fetch(`${url.origin}${url.pathname}${url.search}`, {
       method: "POST",
       body,
-      headers,
-      signal,
+      headers: { "content-type": contentType, ...(authorization && { authorization }) },
+      signal: AbortSignal.timeout(TIMEOUT_MS),
       redirect: "manual",
     });
     const answer = await textOf(response);
@@ -41,9 +47,49 @@ export async function post({ url, body, authorization, ...more }: Post): Promise
     }
     if (!response.ok) return failed(`answers ${status}`, retryAfterMs(response));
     const problem = problemIn(answer);
-    return problem === "" ? { isSent: true } : failed(`refuses it: ${problem}`);
+    return problem === ""
+      ? { isSent: true, response: shown(answer) }
+      : failed(`refuses it: ${problem}`);
   } catch (error) {
     return failed(`does not answer: ${causeOf(error)}`);
+  }
+}
+
+/** Shorter values are words such as `json`, and masking them would garble the text. */
+const MIN_TOKEN_LENGTH = 8;
+
+function secretsOf({ pathname, searchParams }: URL): string[] {
+  return [...pathname.split("/"), ...searchParams.values()].filter(
+    ({ length }) => length >= MIN_TOKEN_LENGTH,
+  );
+}
+
+const MAX_SHOWN = 300;
+
+/** @returns a function that makes a receiver's text fit for logs and pages */
+function hiding(secrets: readonly (string | undefined)[]): (text: string) => string {
+  const forms = secrets.flatMap((one) =>
+    one ? [one, JSON.stringify(one).slice(1, -1), encodeURIComponent(one)] : [],
+  );
+  const longestFirst = forms.sort((a, b) => b.length - a.length);
+  return (text) =>
+    oneLine(
+      longestFirst
+        .reduce((rest, secret) => rest.replaceAll(secret, "***"), text)
+        .slice(0, MAX_SHOWN),
+    ).trim();
+}
+
+/** A JSON response that reports an error in one of the usual ways. A wrong guess would repeat messages, so it guesses little. */
+function reportedError(answer: string): string {
+  try {
+    const { error, errcode, ok, success } = JSON.parse(answer) as Record<string, unknown>;
+    const hasError =
+      Boolean(error) && !/^("(0+|ok|none|success)"|\{\}|\[\])$/i.test(JSON.stringify(error));
+    const hasCode = typeof errcode === "number" && errcode !== 0 && errcode !== 200;
+    return hasError || hasCode || ok === false || success === false ? answer : "";
+  } catch {
+    return "";
   }
 }
 
@@ -51,7 +97,7 @@ export async function post({ url, body, authorization, ...more }: Post): Promise
 export function robotProblem(answer: string): string {
   try {
     const { errcode, errmsg } = JSON.parse(answer) as { errcode?: unknown; errmsg?: unknown };
-    return errcode === 0 ? "" : `${String(errmsg).slice(0, 200)} (${String(errcode)})`;
+    return errcode === 0 ? "" : `${String(errmsg)} (${String(errcode)})`;
   } catch {
     return "its answer is not that of a robot";
   }

@@ -1,10 +1,23 @@
 import { createHmac } from "node:crypto";
+import type { AlarmNotice } from "../core/alarm.ts";
+import { noticeText, noticeTitle } from "../core/notice-text.ts";
 
 /** WeCom's limit is 2,048 bytes, and a Chinese character has three. */
 const MAX_BYTES = 2_000;
 
+export function fitsRobot(notice: AlarmNotice): boolean {
+  return Buffer.byteLength(robotText(notice, true)) <= MAX_BYTES;
+}
+
+/** WeCom reads `<a href>` as a link and `<@name>` as a mention, even in a text message. */
+function robotText(notice: AlarmNotice, isBrief: boolean): string {
+  return `${noticeTitle(notice)}\n\n${noticeText(notice, isBrief)}`.replaceAll("<", "‹");
+}
+
 /** A text message, as the robots of DingTalk and of WeCom take it. */
-export function robotBody(text: string): string {
+export function robotBody(notice: AlarmNotice): string {
+  const full = robotText(notice, false);
+  const text = Buffer.byteLength(full) <= MAX_BYTES ? full : robotText(notice, true);
   return JSON.stringify({ msgtype: "text", text: { content: shortened(text) } });
 }
 

@@ -1,8 +1,12 @@
 import type { AlarmNotice } from "../core/alarm.ts";
-import { shortText } from "../core/notice-text.ts";
+import { oneLine, shortText } from "../core/notice-text.ts";
 
 /** Longer texts are sent as several messages. */
 const MAX_LENGTH = 140;
+
+export function fitsSms(notice: AlarmNotice): boolean {
+  return shortText(notice).length <= MAX_LENGTH;
+}
 
 /** Fills in `{text}`, `{status}`, `{rule}`, `{subject}` and `{secret}`, so that the body stays valid JSON or a valid form. */
 export function smsBody(
@@ -13,17 +17,17 @@ export function smsBody(
 ): string {
   const [first] = [...notice.started, ...notice.resolved];
   const values: Readonly<Record<string, string>> = {
-    text: shortText(notice).slice(0, MAX_LENGTH),
+    text: shortText(notice).slice(0, MAX_LENGTH).toWellFormed(),
     status: notice.started.length > 0 ? "firing" : "resolved",
     rule: first?.rule ?? "",
-    subject: first?.subject ?? "",
+    subject: oneLine(first?.subject ?? ""),
     secret,
   };
   const written = contentType.includes("json")
     ? (value: string) => JSON.stringify(value).slice(1, -1)
     : encodeURIComponent;
   return template.replaceAll(/\{(\w+)\}/g, (whole, name: string) => {
-    const value = values[name];
+    const value = Object.hasOwn(values, name) ? values[name] : undefined;
     return value === undefined ? whole : written(value);
   });
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { ProbePlan } from "../../../../client/health-monitor.ts";
+import { loginOf } from "../../../../config/url-login.ts";
 import { withoutBrackets } from "../../../../core/model/host-port.ts";
 import { isLoopback } from "../../../../core/model/loopback.ts";
 import type { ProbeTarget } from "../../../../ports/prober.ts";
@@ -157,6 +158,9 @@ function httpTarget(fields: CheckFields, from: ProgramHost): ProbeTarget | undef
   const isSecure = url?.protocol === "https:";
   if (url === null || !(isSecure || url.protocol === "http:")) return undefined;
   const tls = { serverName: tlsservername || url.hostname, isTrusted: tlsskipverify };
+  const hasOwn = Object.keys(header).some((name) => name.toLowerCase() === "authorization");
+  const login = hasOwn ? undefined : loginOf(url);
+  const headers = { ...header, ...(login && { authorization: [login.authorization] }) };
   return {
     kind: "http",
     host: hostIn(url, from),
@@ -164,7 +168,7 @@ function httpTarget(fields: CheckFields, from: ProgramHost): ProbeTarget | undef
     path: url.pathname + url.search,
     authority: url.host,
     ...(method !== "" && { method }),
-    ...(Object.keys(header).length > 0 && { headers: header }),
+    ...(Object.keys(headers).length > 0 && { headers }),
     ...(body !== "" && { body }),
     ...(isSecure && { tls }),
   };

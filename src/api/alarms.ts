@@ -1,0 +1,18 @@
+import * as wire from "../gen/weir/v1/admin.ts";
+import { choice, flag, list, message, type ValueOf } from "./shape.ts";
+
+export const ALARMS = message<wire.ListAlarmsResponse>()({
+  alarms: list(
+    message<wire.Alarm>()({
+      severity: choice(wire.AlarmSeverity, "ALARM_SEVERITY", "warning"),
+      firing: flag,
+      present: flag,
+    }),
+  ),
+  channels: list(message<wire.AlarmChannel>()({})),
+  sending: flag,
+});
+
+export type AlarmReport = ValueOf<typeof ALARMS>;
+
+export type ReportedAlarm = AlarmReport["alarms"][number];

@@ -1,0 +1,45 @@
+import type { AlarmReport, ReportedAlarm } from "../../../src/api/alarms.ts";
+import type { Change, Fault } from "./changes.ts";
+
+export function anAlarm(of: Partial<ReportedAlarm> = {}): ReportedAlarm {
+  const text = { subject: "orders", what: "40 % failed.", why: "", fix: "weir endpoints orders" };
+  return {
+    rule: "service-errors",
+    severity: "error",
+    ...text,
+    isFiring: false,
+    isPresent: true,
+    ...of,
+  };
+}
+
+export function alarms(of: Partial<AlarmReport>): Change {
+  return (well) => ({ ...well, alarms: { alarms: [], channels: [], isSending: true, ...of } });
+}
+
+export const ALARM_FAULTS: readonly Fault[] = [
+  {
+    id: "service-errors",
+    change: alarms({ alarms: [anAlarm()] }),
+    says: /40 %/,
+    mends: /weir endpoints/,
+  },
+  {
+    id: "service-slow",
+    change: alarms({
+      alarms: [
+        anAlarm({ rule: "service-slow", severity: "warning", what: "3 s.", isFiring: true }),
+      ],
+    }),
+    says: /3 s/,
+    mends: /weir endpoints/,
+  },
+  {
+    id: "alarms-not-delivered",
+    change: alarms({
+      channels: [{ name: "sms", sentCount: 0, failedCount: 1, problem: "wrong key" }],
+    }),
+    says: /wrong key/,
+    mends: /weir alarms test/,
+  },
+];
