@@ -8,7 +8,7 @@ import { AuthClient, KVClient, LeaseClient, WatchClient } from "../../../../gen/
 import type { ChannelAccess } from "../../../../io/grpc/client/channel-access.ts";
 
 /** etcd answers in milliseconds, and gives up by itself after 7 s without a leader. */
-const CALL_TIMEOUT_MS = 8_000;
+export const CALL_TIMEOUT_MS = 8_000;
 
 const CHANNEL: ClientOptions = {
   "grpc.enable_retries": 0,
@@ -44,6 +44,9 @@ export class EtcdCalls {
 
   /** @throws MeshError when the certificates cannot be used */
   constructor(address: string, access: ChannelAccess) {
+    // Without it, a member that is cut off from the others keeps its watches open, and they stay silent.
+    // Source: go.etcd.io/etcd/client/v3, WithRequireLeader.
+    this.metadata.set("hasleader", "true");
     const credentials = access.credentials();
     this.kv = new KVClient(address, credentials, CHANNEL);
     const sharing = { ...CHANNEL, channelOverride: this.kv.getChannel() };

@@ -15,7 +15,7 @@ import type {
   StoreListener,
   StoreSession,
 } from "../../ports/entry-store.ts";
-import { EtcdCalls, type EtcdUser } from "./etcd-calls.ts";
+import { CALL_TIMEOUT_MS, EtcdCalls, type EtcdUser } from "./etcd-calls.ts";
 
 /**
  * How long entries stay when no mirror runs: time for a person to start one again. Readers of etcd connect elsewhere when an
@@ -171,7 +171,9 @@ class EtcdSession implements StoreSession {
 
   /** @returns whether the lease exists */
   #renew(id: bigint): Promise<boolean> {
-    const stream = this.#calls.lease.leaseKeepAlive(this.#calls.metadata);
+    const stream = this.#calls.lease.leaseKeepAlive(this.#calls.metadata, {
+      deadline: Date.now() + CALL_TIMEOUT_MS,
+    });
     return new Promise((resolve, reject) => {
       stream.on("error", reject);
       stream.on("end", () => reject(new Error("the server did not renew the lease")));

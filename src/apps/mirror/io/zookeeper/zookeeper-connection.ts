@@ -7,6 +7,9 @@ import { int, JuteReader } from "./jute.ts";
 const SESSION_MS = 10_000;
 const PING_MS = 3_000;
 
+/** Silence is counted in such steps, so that a pause of this process is not taken for one of the server. */
+const TICK_MS = 1_000;
+
 /** The server answers each ping: after this silence it is gone. */
 const SILENCE_MS = 8_000;
 
@@ -58,20 +61,20 @@ export class ZookeeperConnection {
   #isOpen = false;
   #isOver = false;
   #xid = 0;
-  #cancelPing: () => void = () => undefined;
+  #silentMs = 0;
+  #cancelTick: () => void = () => undefined;
 
   /** @param server `host:port` */
   constructor(server: string, clock: Clock, listener: ConnectionListener) {
     this.#clock = clock;
     this.#listener = listener;
     this.#socket = dial(server);
-    this.#socket.setTimeout(OPENING_MS, () => this.#end(new Error("the server is silent")));
     this.#socket.on("error", (error) => this.#end(error));
     this.#socket.on("close", () => this.#end(new Error("the server closed the connection")));
     this.#socket.on("data", (bytes) => this.#read(bytes));
     // Protocol 0, no change seen, a new session without a password.
     this.#send([int(0), Buffer.alloc(8), int(SESSION_MS), Buffer.alloc(8), int(0)]);
-    this.#ping();
+    this.#tick(TICK_MS);
   }
 
   /** @throws ZookeeperError, or another Error when the connection is lost */
@@ -91,13 +94,18 @@ export class ZookeeperConnection {
     if (this.#isOver) return;
     this.#send([int(++this.#xid), int(CLOSE)]);
     this.#release(new Error("the connection to ZooKeeper was closed"));
-    this.#socket.end();
+    // A frozen server would never close its side, and an unreachable one never take the message.
+    this.#socket.setTimeout(OPENING_MS, () => this.#socket.destroy()).end();
   }
 
-  #ping(): void {
-    this.#cancelPing = this.#clock.after(PING_MS, () => {
-      this.#send([int(PING.xid), int(PING.type)]);
-      this.#ping();
+  /** The socket's own timeout cannot do this: each ping would restart it. */
+  #tick(ageMs: number): void {
+    this.#cancelTick = this.#clock.after(TICK_MS, () => {
+      this.#silentMs += TICK_MS;
+      if (this.#silentMs >= (this.#isOpen ? SILENCE_MS : OPENING_MS))
+        return this.#end(new Error("the server is silent"));
+      if (ageMs % PING_MS === 0) this.#send([int(PING.xid), int(PING.type)]);
+      this.#tick(ageMs + TICK_MS);
     });
   }
 
@@ -107,6 +115,7 @@ export class ZookeeperConnection {
   }
 
   #read(bytes: Buffer): void {
+    this.#silentMs = 0;
     this.#received = Buffer.concat([this.#received, bytes]);
     try {
       while (!this.#isOver && this.#received.length >= 4) {
@@ -115,9 +124,8 @@ export class ZookeeperConnection {
         if (this.#received.length < 4 + length) return;
         const message = new JuteReader(this.#received.subarray(4, 4 + length));
         this.#received = this.#received.subarray(4 + length);
-        if (this.#isOpen) this.#take(message);
         // The first message only tells the session's id and time limit.
-        else this.#socket.setTimeout(SILENCE_MS);
+        if (this.#isOpen) this.#take(message);
         this.#isOpen = true;
       }
     } catch (error) {
@@ -153,7 +161,7 @@ export class ZookeeperConnection {
 
   #release(error: Error): void {
     this.#isOver = true;
-    this.#cancelPing();
+    this.#cancelTick();
     for (const { reject } of this.#calls.values()) reject(error);
     this.#calls.clear();
   }

@@ -19,10 +19,10 @@ const MAX_UDP_BYTES = 8_192;
 const TCP_ROOM: ResponseRoom = { maxBytes: 65_535, asksAgain: false };
 
 /**
- * The sizes in HAProxy's manual, the default first. By UDP it takes an answer that says that there is more for a failure, and
- * does not ask again by TCP. Resolvers, which do, ask for other sizes.
+ * HAProxy does not ask again by TCP. It uses a truncated SRV response, but takes one with addresses for a failure (seen with 2.6).
+ * These sizes are from its manual, the default first; resolvers ask for others. Not 4,096: Prometheus asks with that.
  */
-const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 4_096, 8_192, 65_535]);
+const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 65_535]);
 
 /** What DNS needs of the registry. */
 export type ListedServices = Pick<RegistryService, "resolve" | "isComplete">;
@@ -102,11 +102,11 @@ export class DnsResponder {
   }
 }
 
-function udpRoom({ udpBytes }: DnsQuery): ResponseRoom {
+function udpRoom({ udpBytes, type }: DnsQuery): ResponseRoom {
   const wanted = Math.max(PLAIN_UDP_BYTES, udpBytes ?? 0);
   return {
     maxBytes: Math.min(MAX_UDP_BYTES, wanted),
-    asksAgain: !HAPROXY_UDP_BYTES.has(udpBytes),
+    asksAgain: type === "SRV" || !HAPROXY_UDP_BYTES.has(udpBytes),
   };
 }
 

@@ -92,15 +92,16 @@ describe("of an answer that is too long, a client gets", () => {
   test.each([
     ["512 bytes without EDNS, and hears of more", undefined, 512, true],
     ["what it takes, and hears of more", 1_232, 1_232, true],
+    ["what Prometheus takes, and hears of more", 4_096, 4_096, true],
     ["at most 8 kB", 65_000, 8_192, true],
-    ["what HAProxy takes by default, which ignores an answer that tells of more", 512, 512, false],
+    ["what HAProxy takes by default, which ignores addresses that tell of more", 512, 512, false],
     ["what HAProxy takes at most", 65_535, 8_192, false],
   ])("%s", async (_what, udpBytes, maxBytes, isCut) => {
     for (const type of ["A", "SRV"] as const) {
       const answer = await askUdp(query("orders.weir", type, udpBytes));
       expect(answer.length).toBeLessThanOrEqual(maxBytes);
       expect(answer.length).toBeGreaterThan(maxBytes - 50);
-      expect(decode(answer).flag_tc).toBe(isCut);
+      expect(decode(answer).flag_tc).toBe(isCut || type === "SRV");
     }
   });
 });

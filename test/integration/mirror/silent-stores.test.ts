@@ -1,0 +1,85 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { etcdStore } from "../../../src/apps/mirror/io/etcd/etcd-store.ts";
+import { int } from "../../../src/apps/mirror/io/zookeeper/jute.ts";
+import { zookeeperStore } from "../../../src/apps/mirror/io/zookeeper/zookeeper-store.ts";
+import type { EntryStore } from "../../../src/apps/mirror/ports/entry-store.ts";
+import { controlPlaneAccess } from "../../../src/io/control-plane-access.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import { quietLog } from "../../support/control-plane.ts";
+import { FakeClock } from "../../support/fake-clock.ts";
+import { freePort } from "../../support/free-port.ts";
+import { hasEtcd } from "../../support/other-registries.ts";
+import { RunningProcess } from "../../support/running-process.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+const PATIENT = { timeout: 40_000 };
+
+/** Opens a session. @returns what it has reported so far */
+function follow(store: EntryStore): string[] {
+  const news: string[] = [];
+  const session = store.open([{ path: "/orders", mark: "weir" }], {
+    listed: () => news.push("listed"),
+    ended: (problem) => news.push(problem),
+  });
+  onTestFinished(() => session.close());
+  return news;
+}
+
+test("a ZooKeeper that stops answering is noticed, although pings still leave", async () => {
+  const framed = (...fields: Buffer[]) =>
+    Buffer.concat([int(Buffer.concat(fields).length), ...fields]);
+  // A session, an empty folder, and then nothing.
+  const server = createServer((socket) => {
+    socket.on("error", () => undefined).resume();
+    socket.write(
+      Buffer.concat([framed(Buffer.alloc(36)), framed(int(1), Buffer.alloc(12), int(0))]),
+    );
+  });
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const clock = new FakeClock();
+  const news = follow(
+    zookeeperStore([`127.0.0.1:${(server.address() as AddressInfo).port}`], clock),
+  );
+  await expect.poll(() => news, PATIENT).toEqual(["listed"]);
+  clock.advance(7_000);
+  expect(news).toEqual(["listed"]);
+  clock.advance(2_000);
+  expect(news).toEqual(["listed", expect.stringContaining("the server is silent")]);
+}, 60_000);
+
+test.skipIf(!hasEtcd)(
+  "a watch ends when its etcd member has lost the others",
+  async () => {
+    const urls = async () => `http://127.0.0.1:${await freePort()}`;
+    const members = [];
+    for (const name of ["a", "b"]) members.push({ name, client: await urls(), peer: await urls() });
+    const cluster = members.map(({ name, peer }) => `${name}=${peer}`).join(",");
+    const running = members.map(({ name, client, peer }) => {
+      const flags = {
+        ...{ name, "data-dir": scratchFolder(), "initial-cluster": cluster },
+        ...{ "listen-client-urls": client, "advertise-client-urls": client },
+        ...{ "listen-peer-urls": peer, "initial-advertise-peer-urls": peer },
+      };
+      const etcd = new RunningProcess(
+        "etcd",
+        Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`),
+        {},
+      );
+      onTestFinished(async () => void (await etcd.end("SIGKILL")));
+      return etcd;
+    });
+    await Promise.all(running.map((etcd) => etcd.line(/ready to serve client requests/)));
+    const servers = members.map(({ client }) => new URL(client).host);
+    const access = controlPlaneAccess({}, systemClock, quietLog);
+    const news = follow(etcdStore({ servers, access, user: undefined, clock: systemClock }));
+    await expect.poll(() => news, PATIENT).toEqual(["listed"]);
+    await running[1]?.end("SIGKILL");
+    await expect
+      .poll(() => news, PATIENT)
+      .toEqual(["listed", expect.stringContaining("no leader")]);
+  },
+  180_000,
+);
