@@ -20,3 +20,16 @@ export interface LocalInstance {
   /** Without a probe: whether one connection checks where the program listens. */
   readonly isLookedFor?: boolean;
 }
+
+/** What can change while an instance stays the same process at the same address. */
+export interface InstanceLabels extends Pick<LocalInstance, "defaults"> {
+  readonly instance: Pick<LocalInstance["instance"], "weight" | "priority" | "metadata">;
+}
+
+export function withLabelsOf(
+  local: LocalInstance,
+  { defaults, instance }: InstanceLabels,
+): LocalInstance {
+  const { weight, priority, metadata } = instance;
+  return { ...local, defaults, instance: { ...local.instance, weight, priority, metadata } };
+}

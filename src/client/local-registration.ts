@@ -26,7 +26,7 @@ export type RegistrationStatus =
 
 /** A local instance and the state of its registration. */
 export interface LocalRegistration {
-  readonly local: LocalInstance;
+  local: LocalInstance;
   registrationId: RegistrationId;
   generation: number;
   leaseToken: Uint8Array;

@@ -17,6 +17,7 @@ import {
   type LoopDependencies,
 } from "./connection-loop.ts";
 import type { LocalInstance } from "./local-instance.ts";
+import { type InstanceLabels, withLabelsOf } from "./local-instance.ts";
 import {
   END_ADVICE,
   isInSession,
@@ -104,6 +105,15 @@ export class RegistrationClient {
   add(local: LocalInstance): void {
     this.#entries.set(local.key, newLocalRegistration(local, this.#options.newId()));
     this.#connect();
+    this.#registerAway();
+  }
+
+  /** Keeps the registration, so that an operator's drain or eviction stays in force. */
+  relabel(key: string, labels: InstanceLabels): void {
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return;
+    entry.local = withLabelsOf(entry.local, labels);
+    if (isInSession(entry)) this.#become(entry, "away");
     this.#registerAway();
   }
 

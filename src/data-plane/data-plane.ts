@@ -4,11 +4,12 @@ import type { EndpointWatch } from "../client/endpoint-watch.ts";
 import { HealthMonitor } from "../client/health-monitor.ts";
 import { InstanceLocator } from "../client/instance-locator.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
+import { type InstanceLabels, withLabelsOf } from "../client/local-instance.ts";
 import type { RegistrationView } from "../client/local-registration.ts";
 import type { RegistrationClient } from "../client/registration-client.ts";
 import { StateSaver } from "../client/state-saver.ts";
 import type { Health } from "../core/model/instance.ts";
-import { serviceKey } from "../core/model/names.ts";
+import { type ServiceKey, serviceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
 import { type PathRoute, routeTable } from "../core/routing/match.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
@@ -82,7 +83,11 @@ const NOT_STARTED = { isConnected: false, address: "", replicaId: "", problem: "
 export class DataPlane {
   readonly table: ServiceTable;
   readonly path: RequestPath;
-  readonly #options: DataPlaneOptions;
+  #options: DataPlaneOptions;
+  /** Of the services in `subscribe`. */
+  #configured: ReadonlySet<ServiceKey> = new Set();
+  /** Newer than those that the instances were added with. */
+  readonly #labels = new Map<string, InstanceLabels>();
   readonly #world: DataPlaneWorld;
   readonly #saver: StateSaver;
   readonly #monitor: HealthMonitor;
@@ -113,7 +118,7 @@ export class DataPlane {
     this.table = this.#newTable();
     const content = () => ({ services: this.table.saved(), positions: this.#seen.list() });
     this.#saver = new StateSaver({ store: lastKnownGood, clock, log, content });
-    for (const { namespace, service } of config.subscribe) this.table.subscribe(namespace, service);
+    this.#subscribe();
     this.#restore();
     this.#ejections = new Ejections({ clock, random, prober, retirePool });
     this.path = new RequestPath({
@@ -178,11 +183,34 @@ export class DataPlane {
     const register = (local: LocalInstance): void => {
       onLocated?.(local);
       if (this.#sockets.add(local.instance.address)) this.table.socketsChanged();
-      this.#registrations?.add(local);
-      if (local.probe !== undefined) this.#monitor.add(local.key, local.probe);
+      this.#registrations?.add(withLabelsOf(local, this.#labels.get(local.key) ?? local));
+      if (local.probe === undefined) this.#monitor.remove(local.key);
+      else this.#monitor.add(local.key, local.probe);
     };
+    this.#labels.delete(given.key);
     if (this.#locator === undefined) register(given);
     else this.#locator.add(given, register);
+  }
+
+  relabel(key: string, labels: InstanceLabels): void {
+    this.#labels.set(key, labels);
+    this.#registrations?.relabel(key, labels);
+  }
+
+  /** Applies new routes, subscriptions and settings of services to the requests that begin from now on. */
+  reconfigure(
+    changes: Required<
+      Pick<DataPlaneOptions, "config" | "routes" | "routeHosts" | "trustForwardedFor">
+    >,
+  ): void {
+    const { config, routes, routeHosts, trustForwardedFor } = changes;
+    this.#options = { ...this.#options, ...changes };
+    this.path.reconfigure(
+      routeTable(config.namespace, routes, routeHosts),
+      new TrustedProxies(trustForwardedFor),
+    );
+    this.table.settingsChanged();
+    this.#subscribe();
   }
 
   /** Sets the health of an instance that reports it itself instead of being probed. */
@@ -192,6 +220,7 @@ export class DataPlane {
 
   /** Deregisters one instance. Resolves when a server has confirmed it, or after 2 s. */
   async remove(key: string): Promise<void> {
+    this.#labels.delete(key);
     this.#locator?.remove(key);
     this.#monitor.remove(key);
     await this.#registrations?.remove(key);
@@ -235,21 +264,26 @@ export class DataPlane {
     return services.size === 1 ? first : "";
   }
 
+  #subscribe(): void {
+    const { subscribe } = this.#options.config;
+    this.#configured = new Set(subscribe.map((of) => serviceKey(of.namespace, of.service)));
+    for (const { namespace, service } of subscribe) this.table.subscribe(namespace, service);
+  }
+
   #newTable(): ServiceTable {
     const { config } = this.#options;
     const { clock, log, random, retirePool } = this.#world;
     const seed = config.pool.maxEndpoints === undefined ? 0 : random() * 2 ** 32;
-    const configured = new Set(config.subscribe.map((of) => serviceKey(of.namespace, of.service)));
     return new ServiceTable({
       clock,
       log,
       wantsAll: config.subscribeAll,
-      settingsOf: (key) => settingsFor(config, key, seed),
+      settingsOf: (key) => settingsFor(this.#options.config, key, seed),
       sockets: this.#sockets,
       sessionDrains: this.#sessionDrains,
       longConnections: this.#longConnections,
-      isPolicyFixed: (key) => config.services.get(key)?.policy !== undefined,
-      isConfigured: (key) => configured.has(key),
+      isPolicyFixed: (key) => this.#options.config.services.get(key)?.policy !== undefined,
+      isConfigured: (key) => this.#configured.has(key),
       onSubscribe: (namespace, service) => this.#watch?.subscribe(namespace, service),
       onForget: (namespace, service) => this.#watch?.unsubscribe(namespace, service),
       onIdle: (key, endpoint) => {

@@ -1,5 +1,6 @@
 import { hostname } from "node:os";
 import { proberByKind } from "../../client/prober-by-kind.ts";
+import type { Reloaded } from "../../config/reload.ts";
 import { portOf } from "../../core/model/host-port.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
@@ -21,7 +22,7 @@ import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { Log } from "../../ports/log.ts";
 import type { AgentConfig } from "./config.ts";
 import { withInboundAddresses } from "./inbound-auto.ts";
-import { assembleAgent } from "./start.ts";
+import { type Agent, assembleAgent } from "./start.ts";
 
 /** A stopping agent aborts requests that take longer: supervisors usually allow 30 s for a stop. */
 const STOP_GRACE_MS = 20_000;
@@ -50,8 +51,8 @@ export interface RunningAgent {
   readonly log: Log;
   /** Whether it is ready for requests; `text` says what it waits for. */
   readiness(): { readonly isReady: boolean; readonly text: string };
-  /** Reads certificates and tokens again. @throws MeshError when they are invalid; the last valid ones stay in use. */
-  reload(): void;
+  /** Reads certificates and tokens again, and takes new settings. @throws MeshError when a file is invalid; the last valid ones stay in use. */
+  reload(wanted: AgentConfig): Promise<Reloaded>;
   /**
    * Drains and deregisters the local instances. Resolves when no agent sends them requests any more, or after `drainMs`.
    * Only the first call has an effect. @param drainMs `drainDeadline` when left out; 0 for instances that have already ended.
@@ -119,7 +120,7 @@ async function startAgent(
   releaseStartMemory();
   log.info({ id, listen: bound.listenAddress, ...ports }, "the agent is up");
   let left: Promise<void> | undefined;
-  const leave = (drainMs = config.drainDeadline): Promise<void> => {
+  const leave = (drainMs?: number): Promise<void> => {
     left ??= agent.leave(drainMs);
     return left;
   };
@@ -130,7 +131,7 @@ async function startAgent(
     needsToken: config.tokenFile !== undefined,
     log,
     readiness: () => readinessOf(agent.pages),
-    reload: () => security.reload(),
+    reload: (wanted) => reload(agent, security, wanted),
     leave,
     async stop() {
       await leave();
@@ -141,6 +142,16 @@ async function startAgent(
       security.stop();
     },
   };
+}
+
+async function reload(
+  agent: Agent,
+  security: OpenListenerSecurity,
+  wanted: AgentConfig,
+): Promise<Reloaded> {
+  const resolved = await withInboundAddresses(wanted, systemNetwork);
+  security.reload();
+  return agent.reload(resolved);
 }
 
 function poolControl(pools: EndpointPools) {

@@ -1,6 +1,8 @@
 import { type DrainWorld, drainInstance } from "../../client/drain-instance.ts";
 import type { LocalInstance } from "../../client/local-instance.ts";
+import type { Reloaded } from "../../config/reload.ts";
 import { withoutPort } from "../../core/model/host-port.ts";
+import { MeshError } from "../../core/model/mesh-error.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
 import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
 import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
@@ -13,6 +15,7 @@ import { adminPages } from "./admin.ts";
 import type { AgentConfig } from "./config.ts";
 import { type InboundPorts, inboundPorts } from "./inbound.ts";
 import { agentMetrics, type ProcessFigures } from "./metrics.ts";
+import { instanceChanges, planAgentReload } from "./reload.ts";
 
 /** What an agent needs from outside. */
 export interface AgentWorld extends DataPlaneWorld, DrainWorld {
@@ -35,60 +38,43 @@ export interface Agent {
   /**
    * Drains and deregisters the local instances. Resolves when no agent sends them requests any more, or after `drainMs`.
    * The agent keeps serving requests meanwhile.
-   * @param drainMs 0 for instances that have already ended.
+   * @param drainMs `drainDeadline` when left out; 0 for instances that have already ended.
    */
-  leave(drainMs: number): Promise<void>;
+  leave(drainMs?: number): Promise<void>;
+  /** Takes the settings that can change without a restart. Resolves when removed instances have drained; one call at a time. */
+  reload(wanted: AgentConfig): Promise<Reloaded>;
   /** Disconnects from the control plane, and saves the known endpoints and the last spans. Close the ports first. */
   stop(): Promise<void>;
 }
 
 /** Assembles an agent, without the ports for requests. @param passesOutside see `DataPlaneOptions`. */
 export function assembleAgent(
-  config: AgentConfig,
+  first: AgentConfig,
   passesOutside: boolean,
   world: AgentWorld,
 ): Agent {
-  const { clock, log, softwareVersion, processFigures } = world;
-  let agentId = "";
-  let metricsAddress = "";
-  const { routes, trustForwardedFor } = config;
+  const { clock, log } = world;
+  let config = first;
+  let [agentId, metricsAddress, isLeaving] = ["", "", false];
   const tap = new RequestTap(clock);
   const accessLog = new AccessLog(log, config.accessLog, tap);
   const tracing = tracingOf(config, world);
   const options = {
     id: () => agentId,
     metricsAddress: () => metricsAddress,
-    config,
-    routes,
-    routeHosts: routeHostsOf(config),
+    ...routingOf(config),
     accessLog,
-    trustForwardedFor,
     passesOutside,
     tracing,
   };
   const inbound = inboundPorts(config, { clock, accessLog, tracing });
   const plane = new DataPlane({ ...options, takeServed: inbound.takeServed }, world);
   const pages = adminPages({
+    ...figuresOf(plane, world),
     agentId: () => agentId,
-    version: softwareVersion,
     config: () => config.sources,
-    whyNotReady: () => plane.whyNotReady(),
-    services: () => plane.table.entries(),
-    instances: () => plane.instances(),
-    watch: () => plane.connection,
-    nowMs: () => clock.nowMs(),
     tap,
     inboundServices: inbound.services,
-    metrics: () =>
-      agentMetrics({
-        version: softwareVersion,
-        nowMs: clock.nowMs(),
-        watch: plane.connection,
-        lastHeardAtMs: plane.lastHeardAtMs,
-        services: plane.table.entries(),
-        inFlight: plane.path.inFlight,
-        process: processFigures(),
-      }),
   });
   return {
     handler: plane.path,
@@ -101,12 +87,70 @@ export function assembleAgent(
       for (const instance of inbound.registered(bound.inbound))
         plane.add(instance, inbound.located);
     },
-    async leave(drainMs) {
+    async reload(wanted) {
+      if (isLeaving) throw new MeshError("DRAINING", "the agent is stopping");
+      const { settings, ...reloaded } = planAgentReload(config, wanted);
+      const former = config.instances;
+      config = settings;
+      accessLog.mode = config.accessLog;
+      plane.reconfigure(routingOf(config));
+      await changeInstances(plane, former, config, world);
+      return reloaded;
+    },
+    async leave(drainMs = config.drainDeadline) {
+      isLeaving = true;
       await Promise.all(config.instances.map((local) => drain(plane, local, world, drainMs)));
       await plane.deregister();
     },
     stop: () => Promise.all([plane.stop(), world.spans?.stop()]).then(() => undefined),
   };
+}
+
+/** What the admin pages show of the data plane. */
+function figuresOf(
+  plane: DataPlane,
+  { clock, softwareVersion: version, processFigures }: AgentWorld,
+) {
+  return {
+    version,
+    whyNotReady: () => plane.whyNotReady(),
+    services: () => plane.table.entries(),
+    instances: () => plane.instances(),
+    watch: () => plane.connection,
+    nowMs: () => clock.nowMs(),
+    metrics: () =>
+      agentMetrics({
+        version,
+        nowMs: clock.nowMs(),
+        watch: plane.connection,
+        lastHeardAtMs: plane.lastHeardAtMs,
+        services: plane.table.entries(),
+        inFlight: plane.path.inFlight,
+        process: processFigures(),
+      }),
+  };
+}
+
+function routingOf(config: AgentConfig) {
+  const { routes, trustForwardedFor } = config;
+  return { config, routes, routeHosts: routeHostsOf(config), trustForwardedFor };
+}
+
+/** New instances come first, so that those that leave can drain to them. */
+async function changeInstances(
+  plane: DataPlane,
+  former: AgentConfig["instances"],
+  { instances, drainDeadline }: AgentConfig,
+  world: AgentWorld,
+): Promise<void> {
+  const { started, relabelled, removed } = instanceChanges(former, instances);
+  for (const local of started) plane.add(local);
+  for (const local of relabelled) plane.relabel(local.key, local);
+  await Promise.all(
+    removed.map((local) =>
+      drain(plane, local, world, drainDeadline).then(() => plane.remove(local.key)),
+    ),
+  );
 }
 
 /** Takes a local instance out of the mesh, and logs how that went. */

@@ -1,3 +1,4 @@
+import { planReload, type Reloaded } from "../../config/reload.ts";
 import type { DoorAddresses } from "../../core/model/door.ts";
 import { Tally } from "../../core/model/tally.ts";
 import { type ClusterBus, openClusterBus } from "../../io/cluster-bus.ts";
@@ -29,7 +30,7 @@ import { repeat } from "../../timing/repeat.ts";
 import { adminChanges } from "./admin/admin-changes.ts";
 import { adminPages, probePages } from "./admin/admin-pages.ts";
 import { alarmReport } from "./alarms/alarm-views.ts";
-import { Alarms, type AlarmsOptions } from "./alarms/alarms.ts";
+import { Alarms, type AlarmsOptions, type AlarmWatch } from "./alarms/alarms.ts";
 import { alarmChannels } from "./alarms/io/alarm-channels.ts";
 import { parseAlarmSettings } from "./alarms/settings.ts";
 import type { ControlPlaneOptions } from "./assemble.ts";
@@ -56,8 +57,8 @@ export interface RunningServer {
   readonly isTls: boolean;
   /** Resolves with the exit code when another process took this replica's id and this one had to end. */
   readonly ended: Promise<number>;
-  /** Reloads certificates and tokens. @throws MeshError when they cannot be used; the last good ones stay. */
-  reload(): void;
+  /** Reads certificates, tokens and the alarms file again. @throws MeshError when one cannot be used; the last good ones stay. */
+  reload(wanted?: ServerConfig): Reloaded;
   /** Sends clients away, ends streams, writes the last snapshot. */
   stop(): Promise<void>;
 }
@@ -181,19 +182,33 @@ function startPlane(
  * Watches the mesh as the alarms file says; without one, only pages and metrics tell of alarms.
  * @throws MeshError when the file cannot be used
  */
-function alarmsOf(
-  { alarms: path, cluster }: ServerConfig,
-  stateFiles: StateFiles | undefined,
-  log: Log,
-) {
+function alarmsOf(config: ServerConfig, stateFiles: StateFiles | undefined, log: Log) {
+  let file = readAlarms(config);
+  const memory = stateFiles?.document("alarms", ALARMS_FILE);
+  const around = { memory, log, clock: systemClock, name: config.cluster };
+  return (plane: ControlPlane, peers: AlarmsOptions["peers"], security: OpenListenerSecurity) => {
+    const alarms = new Alarms({ ...file.watch, ...around, plane, peers });
+    const reload = (wanted = config): Reloaded => {
+      const next = readAlarms(wanted);
+      security.reload();
+      const applied = next.text === file.text ? [] : ["alarms"];
+      file = next;
+      alarms.reconfigure(next.watch);
+      return { applied, needRestart: planReload(config, wanted, ["alarms"]).needRestart };
+    };
+    return { alarms, reload };
+  };
+}
+
+/** @throws MeshError when the file cannot be used */
+function readAlarms({ alarms: path }: ServerConfig): {
+  readonly text: string;
+  readonly watch: AlarmWatch;
+} {
   const text = path === undefined ? "" : readSecretFile(path);
   const settings = parseAlarmSettings({ path: path ?? "", text });
   const { rules, groupWait: groupWaitMs, resolveAfter: resolveAfterMs } = settings;
-  const watch = { rules, groupWaitMs, resolveAfterMs, channels: alarmChannels(settings) };
-  const memory = stateFiles?.document("alarms", ALARMS_FILE);
-  const around = { memory, log, clock: systemClock, name: cluster };
-  return (plane: ControlPlane, peers: AlarmsOptions["peers"]) =>
-    new Alarms({ ...watch, ...around, plane, peers });
+  return { text, watch: { rules, groupWaitMs, resolveAfterMs, channels: alarmChannels(settings) } };
 }
 
 /** gRPC's health follows `/readyz`. @returns stops that */
@@ -238,7 +253,7 @@ async function startServer(
   const health = new HealthRegistry();
   let isDraining = false;
   const probes = probePages(plane, () => isDraining);
-  const alarms = openAlarms(plane, peers);
+  const { alarms, reload } = openAlarms(plane, peers, security);
   const pages = { ...probes, ...adminPages(plane, alarms, check) };
   const endAlarms = alarms.start();
   const stopHealth = sayHealth(probes, health);
@@ -272,7 +287,7 @@ async function startServer(
       doors: doors.addresses,
       isTls,
       ended: fence.promise.then(() => 1),
-      reload: () => security.reload(),
+      reload,
       async stop() {
         isDraining = true;
         endAlarms();

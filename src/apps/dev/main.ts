@@ -1,3 +1,4 @@
+import type { Reloaded } from "../../config/reload.ts";
 import type { DoorAddresses } from "../../core/model/door.ts";
 import type { ServerCheck } from "../../ports/server-check.ts";
 import { runAgent } from "../agent/main.ts";
@@ -17,8 +18,8 @@ export interface RunningDev {
     readonly adminAddress: string;
     readonly isTls: boolean;
   };
-  /** Reads tokens and certificates again. @throws MeshError when they are invalid. */
-  reload(): void;
+  /** Reads tokens and certificates again, and takes the agent's new settings. @throws MeshError when a file is invalid. */
+  reload(wanted: DevConfig): Promise<Reloaded>;
   /** Stops the agent first, so that it can deregister. */
   stop(): Promise<void>;
 }
@@ -42,9 +43,9 @@ export async function runDev(
     return {
       server,
       agent,
-      reload() {
-        server.reload();
-        agent.reload();
+      reload(wanted) {
+        server.reload(wanted.server);
+        return agent.reload({ ...wanted.agent, controlPlane: [server.grpcAddress] });
       },
       async stop() {
         await agent.stop();

@@ -24,7 +24,7 @@ const SLICES = 10;
 
 /** Requests deposit, retries withdraw; deposits older than `ttlMs` expire. */
 export class RetryBudget {
-  readonly #options: RetryBudgetOptions;
+  #options: RetryBudgetOptions;
   readonly #sliceMs: number;
   /** Deposits minus withdrawals by slice of time, in hundredths of a retry. */
   readonly #slices = new Float64Array(SLICES);
@@ -35,6 +35,11 @@ export class RetryBudget {
   constructor(options: RetryBudgetOptions = DEFAULT_RETRY_BUDGET) {
     this.#options = options;
     this.#sliceMs = options.ttlMs / SLICES;
+  }
+
+  /** Keeps what was deposited, and the time for which that counts. */
+  setOptions({ percent, minPerSecond }: RetryBudgetOptions): void {
+    this.#options = { ...this.#options, percent, minPerSecond };
   }
 
   /** Counts a request: its first attempt, not its retries. */

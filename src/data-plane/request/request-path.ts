@@ -69,11 +69,11 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
   readonly random: Random;
   readonly accessLog: AccessLog;
   readonly ejections: Ejections;
-  readonly trustedProxies: TrustedProxies;
+  trustedProxies: TrustedProxies;
   readonly sessions: Sessions | undefined;
   readonly tracing: Tracing | undefined;
   readonly #table: ServiceLookup;
-  readonly #routes: RouteTable;
+  #routes: RouteTable;
   readonly #maxInFlight: number;
   readonly #outside: OutsideHosts | undefined;
   #inFlight = 0;
@@ -97,6 +97,11 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
   /** Requests that were accepted and have not ended. */
   get inFlight(): number {
     return this.#inFlight;
+  }
+
+  reconfigure(routes: RouteTable, trustedProxies: TrustedProxies): void {
+    this.#routes = routes;
+    this.trustedProxies = trustedProxies;
   }
 
   handle(exchange: Exchange): void {

@@ -13,7 +13,7 @@ export type AccessLogMode = (typeof ACCESS_LOG_MODES)[number];
 /** Writes one line per request, and shows requests to programs that tap them. */
 export class AccessLog {
   readonly #log: Log;
-  readonly #mode: AccessLogMode;
+  mode: AccessLogMode;
   readonly #tap: RequestTap | undefined;
 
   /**
@@ -22,7 +22,7 @@ export class AccessLog {
    */
   constructor(log: Log, mode: AccessLogMode = "off", tap?: RequestTap) {
     this.#log = log;
-    this.#mode = mode;
+    this.mode = mode;
     this.#tap = tap;
   }
 
@@ -37,8 +37,8 @@ export class AccessLog {
   }
 
   #logs(status: number, reason: ReasonFlag | undefined): boolean {
-    if (this.#mode === "off") return false;
-    return this.#mode === "all" || hasFailed(status, reason);
+    if (this.mode === "off") return false;
+    return this.mode === "all" || hasFailed(status, reason);
   }
 
   #write(entry: AccessRecord): void {

@@ -167,6 +167,18 @@ export class ServiceTable implements WatchedServices, Requests {
     };
   }
 
+  /** Call it when `settingsOf` gives other results. */
+  settingsChanged(): void {
+    const { settingsOf, isPolicyFixed } = this.#options;
+    for (const entry of this.#entries.values()) {
+      if (!isPolicyFixed(entry.key)) this.#setDefaults(entry, entry.defaults);
+      else {
+        entry.unknownPolicy = "";
+        entry.upstream.setSettings(settingsOf(entry.key));
+      }
+    }
+  }
+
   /** Call it after a change of the allowed sockets. */
   socketsChanged(): void {
     for (const { key, upstream } of this.#entries.values()) {

@@ -69,7 +69,7 @@ export class UpstreamService {
   onSelected: (() => void) | undefined;
   #settings: ServiceSettings;
   /** The settings with a shorter time to connect. */
-  readonly #quickLimits: AttemptLimits & { readonly handshakeTimeoutMs: number };
+  #quickLimits: ReturnType<typeof quickLimitsOf>;
   #policies: PolicyByLevel;
   /** Of `#policies`. */
   #picker: Picker;
@@ -88,8 +88,7 @@ export class UpstreamService {
     this.key = key;
     this.#settings = settings;
     this.#sockets = sockets;
-    const quickMs = Math.ceil(settings.connectTimeoutMs * QUICK_CONNECT_SHARE);
-    this.#quickLimits = { ...settings, handshakeTimeoutMs: quickMs };
+    this.#quickLimits = quickLimitsOf(settings);
     this.#policies = this.#newPolicies();
     this.#picker = this.#policies;
     this.retryBudget = new RetryBudget(settings.retryBudget);
@@ -217,6 +216,8 @@ export class UpstreamService {
   setSettings(settings: ServiceSettings): void {
     const { policy, maxLoad } = this.#settings;
     this.#settings = settings;
+    this.#quickLimits = quickLimitsOf(settings);
+    if (settings.retryBudget !== undefined) this.retryBudget.setOptions(settings.retryBudget);
     if (policy === settings.policy && maxLoad === settings.maxLoad) return;
     this.#policies = this.#newPolicies();
     this.selectAgain();
@@ -389,6 +390,13 @@ export class UpstreamService {
 }
 
 /** Unambiguous, because ids contain no slash. */
+function quickLimitsOf(settings: ServiceSettings) {
+  return {
+    ...settings,
+    handshakeTimeoutMs: Math.ceil(settings.connectTimeoutMs * QUICK_CONNECT_SHARE),
+  };
+}
+
 function loadKey(id: string, registrationId: string): string {
   return `${id}/${registrationId}`;
 }

@@ -182,6 +182,7 @@ const LIMITS: readonly (readonly [string, string, () => Promise<string>, string]
   ["an agent", "head", longHead("agent"), "32768"],
   ["an agent", "head by HTTP/2", longHttp2Head, "65536"],
   ["a file", "the agent's", file("agent --config", 400 * MIB), "larger than 1 MiB"],
+  ["a file", "the server's", file("server --config", 400 * MIB), "larger than 1 MiB"],
   ["a file", "alarms", file(`server ${ANY_PORTS} --alarms`, 400 * MIB), "larger than 1 MiB"],
   ["a file", "tokens", file(`server ${ANY_PORTS} --token-file`, 400 * MIB), "larger than 1 MiB"],
   ["a file", "gateways", file("xds listeners", 400 * MIB), "larger than 1 MiB"],

@@ -37,16 +37,27 @@ type Input = {
  */
 export function loadablePrograms(options: ProgramOptions): Programs {
   const { context, readText } = options;
-  const inputOf = ({ config, ...flags }: Flags): Input => {
+  let hadSettings = false;
+  const inputOf = ({ config, ...flags }: Flags, variable = "WEIR_CONFIG"): Input => {
     const { env } = context;
-    const path = config ?? env["WEIR_CONFIG"];
+    const path = config ?? env[variable];
     if (typeof path !== "string" || path === "") return { flags, env };
-    return { flags, env, file: { path, text: readSettings(readText, path) } };
+    const text = readSettings(readText, path);
+    // A pipe can be read only once, and defaults would take all instances away.
+    if (hadSettings && text.trim() === "")
+      throw new MeshError(
+        "INVALID_ARGUMENT",
+        `${path} is empty now; for defaults, leave a comment in it`,
+      );
+    hadSettings = text.trim() !== "";
+    return { flags, env, file: { path, text } };
   };
   return {
     async server(flags) {
       const { serverConfigFrom } = await import("../../control-plane/config.ts");
-      const { settings, sources } = serverConfigFrom({ flags, env: context.env });
+      // Not WEIR_CONFIG, which often names the agent's file for a whole machine.
+      const read = () => serverConfigFrom(inputOf(flags, "WEIR_SERVER_CONFIG"));
+      const { settings, sources } = read();
       return configured(sources, context.env, async () => {
         const { runServer } = await import("../../control-plane/main.ts");
         const { ownCheck } = await import("../check/own-check.ts");
@@ -55,20 +66,17 @@ export function loadablePrograms(options: ProgramOptions): Programs {
           lines: serverLines(server),
           stop: () => server.stop(),
           ended: server.ended,
-          reload: async () => server.reload(),
+          reload: async () => server.reload(read().settings),
         };
       });
     },
     async agent(flags, command) {
       const { agentConfigFrom } = await import("../../agent/config.ts");
-      const { flags: typed, env, file } = inputOf(flags);
-      const config = agentConfigFrom({
-        flags: typed,
-        env,
-        fileText: file?.text,
-        filePath: file?.path,
-      });
-      return loadableAgent(config, command, options);
+      const read = () => {
+        const { file, ...input } = inputOf(flags);
+        return agentConfigFrom({ ...input, fileText: file?.text, filePath: file?.path });
+      };
+      return loadableAgent(read, command, options);
     },
     async dev(flags) {
       const { devConfigFrom } = await import("../../dev/config.ts");
@@ -80,7 +88,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
         return {
           lines: devLines(dev),
           stop: () => dev.stop(),
-          reload: async () => dev.reload(),
+          reload: async () => dev.reload(devConfigFrom(inputOf(flags))),
         };
       });
     },
@@ -103,10 +111,11 @@ export function loadablePrograms(options: ProgramOptions): Programs {
 }
 
 function loadableAgent(
-  config: AgentConfig,
+  read: () => AgentConfig,
   command: readonly string[],
   { context, own }: ProgramOptions,
 ): Configured {
+  const config = read();
   const hasCommand = command.length > 0;
   const startAgent = async () => {
     const { runAgent } = await import("../../agent/main.ts");
@@ -118,7 +127,7 @@ function loadableAgent(
     const running = {
       lines: agentLines(agent, config, hasCommand),
       stop: () => agent.stop(),
-      reload: async () => agent.reload(),
+      reload: async () => agent.reload(read()),
     };
     return { agent, running };
   };

@@ -5,6 +5,7 @@ export function withServerFlags(command: Command): Command {
   return withSecurityFlags(
     withNatsFlags(
       command
+        .option("--config <file>", "settings file (YAML)")
         .option("--listen <host:port>", "gRPC API (default 127.0.0.1:7400)")
         .option(
           "--admin <host:port>",

@@ -75,9 +75,10 @@ describe("programs", () => {
 
   test("SIGHUP reloads where there is something to reload", async () => {
     let reloads = 0;
-    const reload = async (): Promise<void> => {
+    const reload = async () => {
       reloads++;
       if (reloads > 1) throw new Error("the file is gone");
+      return { applied: ["routes"], needRestart: ["listen"] };
     };
     const stop = async (): Promise<void> => undefined;
     cli.configured = { settings, start: async () => ({ lines: [], stop, reload }) };
@@ -89,7 +90,9 @@ describe("programs", () => {
     await settled();
     cli.press("SIGTERM");
     await ended;
-    expect(cli.said).toContain("SIGHUP: reloaded");
+    expect(cli.said).toContain(
+      "SIGHUP: reloaded; applied: routes; not applied until a restart: listen",
+    );
     expect(cli.said).toContain("not reloaded, the previous files stay in use: the file is gone");
   });
 

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import type { Reloaded } from "../../../config/reload.ts";
 import type { StopSignal } from "../../../core/model/signals.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
@@ -34,8 +35,8 @@ export interface RunningProgram {
   readonly lines: readonly string[];
   /** Drains the program and stops it. @param signal that asked for it. @returns the exit code, if the stop decides it. */
   stop(signal?: StopSignal): Promise<void> | Promise<number>;
-  /** Reads certificates and tokens again, on SIGHUP; left out when the program has nothing to reload. */
-  readonly reload?: () => Promise<void>;
+  /** Reads its files again, on SIGHUP; left out when the program has nothing to reload. */
+  readonly reload?: () => Promise<Reloaded>;
   /** The exit code of a program that can end by itself, such as an agent with a command. */
   readonly ended?: Promise<number>;
 }
@@ -114,7 +115,11 @@ export async function runProgram(
   // Installed before the start: a user or script may send a signal as soon as it sees the addresses.
   const stopped = context.signals.stop(configured.stopSignals);
   let running: RunningProgram | undefined;
-  context.signals.onHangup(() => running && reload(context, running));
+  let reloading = Promise.resolve();
+  context.signals.onHangup(() => {
+    const program = running;
+    if (program !== undefined) reloading = reloading.then(() => reload(context, program));
+  });
   running = await configured.start(stopped);
   context.terminal.out(`${running.lines.join("\n")}\n`);
   const end = await Promise.race([stopped, running.ended ?? stopped]);
@@ -131,22 +136,30 @@ export async function readSettings(
   try {
     return await configure();
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    // One line for each problem, so that the user can correct all of them at once.
-    terminal.say(`weir: ${text.split("\n").map(printable).join("\n")}`);
+    terminal.say(`weir: ${problemsOf(error)}`);
     verdict.exitCode = EXIT.config;
     return undefined;
   }
 }
 
-function reload({ terminal }: CliContext, running: RunningProgram): void {
+async function reload({ terminal }: CliContext, running: RunningProgram): Promise<void> {
   if (running.reload === undefined) {
     terminal.say("SIGHUP: nothing to reload; settings are read only at the start");
     return;
   }
-  running.reload().then(
-    () => terminal.say("SIGHUP: reloaded"),
-    (error: Error) =>
-      terminal.say(`SIGHUP: not reloaded, the previous files stay in use: ${error.message}`),
-  );
+  try {
+    const { applied, needRestart } = await running.reload();
+    const changes = applied.length === 0 ? "" : `; applied: ${applied.join(", ")}`;
+    const rest =
+      needRestart.length === 0 ? "" : `; not applied until a restart: ${needRestart.join(", ")}`;
+    terminal.say(`SIGHUP: reloaded${changes}${rest}`);
+  } catch (error) {
+    terminal.say(`SIGHUP: not reloaded, the previous files stay in use: ${problemsOf(error)}`);
+  }
+}
+
+/** One line for each problem, so that the user can correct all of them at once. */
+function problemsOf(error: unknown): string {
+  const text = error instanceof Error ? error.message : String(error);
+  return text.split("\n").map(printable).join("\n");
 }

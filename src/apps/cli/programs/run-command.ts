@@ -28,7 +28,10 @@ export interface RunCommandOptions {
   readonly own: OwnProcess;
   readonly config: AgentConfig;
   readonly command: readonly string[];
-  startAgent(): Promise<{ readonly agent: RunningAgent; readonly running: RunningProgram }>;
+  startAgent(): Promise<{
+    readonly agent: RunningAgent;
+    readonly running: RunningProgram & Required<Pick<RunningProgram, "reload">>;
+  }>;
 }
 
 /**
@@ -56,7 +59,7 @@ export function withCommand(options: RunCommandOptions): Omit<Configured, "setti
       ended: started.ended,
       async reload() {
         if (config.forwardSighup) started.signal("SIGHUP");
-        await running.reload?.();
+        return running.reload();
       },
       async stop(signal = "SIGTERM") {
         await agent.leave(started.hasEnded ? 0 : undefined);

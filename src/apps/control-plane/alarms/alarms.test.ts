@@ -47,7 +47,7 @@ function watchOver(
   const log: Log = { debug() {}, info() {}, warn() {}, error() {} };
   const around = { plane, channels: [channel], rules: {}, name: "weir", log };
   const alarms = new Alarms({ ...around, ...times, ...more });
-  return { channels: alarms.channels, end: alarms.start() };
+  return { alarms, channels: alarms.channels, end: alarms.start() };
 }
 
 function report(plane: ControlPlane, health: Health, generation: number): void {
@@ -185,4 +185,22 @@ test("the leader tells of an agent that another replica lost, unless it moved", 
   new TestAgent(two, "web").watch().ack();
   await pair.pass(100_000);
   expect(channel.told).toEqual([`+${WEB}`, `-${WEB}`]);
+});
+
+test("new settings keep the present alarms: only a new channel sends them, and a rule that is off ends them", async () => {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock);
+  const [first, same] = [new TestChannel(), new TestChannel()];
+  const added = Object.assign(new TestChannel(), { name: "wecom" });
+  const { alarms } = watchOver(plane, first, { clock });
+  report(plane, "unhealthy", 1);
+  await pass(clock, 100_000);
+  expect(first.told).toEqual([`+${ORDERS}`]);
+  const watch = { resolveAfterMs: 10_000, groupWaitMs: 0, channels: [same, added], rules: {} };
+  alarms.reconfigure(watch);
+  await pass(clock, 20_000);
+  expect([same.told, added.told]).toEqual([[], [`+${ORDERS}`]]);
+  alarms.reconfigure({ ...watch, rules: { "service-without-endpoints": { isOff: true } } });
+  await pass(clock, 30_000);
+  expect([first.told, same.told]).toEqual([[`+${ORDERS}`], [`-${ORDERS}`]]);
 });

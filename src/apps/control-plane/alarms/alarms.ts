@@ -46,6 +46,12 @@ export interface AlarmsOptions {
     | undefined;
 }
 
+/** What the alarms file says. */
+export type AlarmWatch = Pick<
+  AlarmsOptions,
+  "channels" | "rules" | "resolveAfterMs" | "groupWaitMs"
+>;
+
 /**
  * Watches the mesh and tells people. Every replica judges the whole mesh, tells the others what only it can see, and
  * remembers what people were told, so that any of them can go on where the sending one stopped.
@@ -60,7 +66,7 @@ export class Alarms {
     string,
     { readonly atMs: number; readonly problems: readonly Problem[] }
   >();
-  readonly channels: readonly ToldAlarms[];
+  channels: readonly ToldAlarms[] = [];
   /** By the replica that sent before, or by this one before its start. */
   #toldBefore: SharedAlarms["told"];
   /** The keys in the memory. */
@@ -70,12 +76,23 @@ export class Alarms {
 
   constructor(options: AlarmsOptions) {
     this.#options = options;
-    const { plane, clock, log, rules: settings, resolveAfterMs, groupWaitMs, name } = options;
+    const { plane, clock, rules: settings, resolveAfterMs } = options;
     this.#book = new AlarmBook({ rules: ALARM_RULES, settings, resolveAfterMs });
     this.#sight = new AlarmSight(plane, clock);
     this.#sender = new SendingReplica(clock, options.peers?.leadership);
+    this.reconfigure(options);
+  }
+
+  /** Takes new settings. Alarms go on, and a channel that stays does not send them again. */
+  reconfigure({ rules: settings, resolveAfterMs, groupWaitMs, channels }: AlarmWatch): void {
+    const { clock, log, name } = this.#options;
+    this.#book.reconfigure({ rules: ALARM_RULES, settings, resolveAfterMs });
     const around = { cluster: name, groupWaitMs, clock, log, told: () => this.#toldMore() };
-    this.channels = options.channels.map((channel) => new ToldAlarms({ ...around, channel }));
+    this.channels = channels.map((channel) => {
+      const options = { ...around, channel };
+      const added = new ToldAlarms(options);
+      return this.channels.find(({ key }) => key === added.key)?.reconfigure(options) ?? added;
+    });
   }
 
   /** What each channel told people. */

@@ -22,7 +22,7 @@ export interface ToldAlarmsOptions {
  * delivered is part of the next attempt, and one that ends before that is never told.
  */
 export class ToldAlarms {
-  readonly #options: ToldAlarmsOptions;
+  #options: ToldAlarmsOptions;
   #told: ReadonlyMap<string, Alarm> = new Map();
   #changedAtMs: number | undefined;
   #notBeforeMs = 0;
@@ -34,6 +34,13 @@ export class ToldAlarms {
 
   constructor(options: ToldAlarmsOptions) {
     this.#options = options;
+  }
+
+  /** Keeps what was sent. A failed attempt is repeated at once, because the new settings may have mended it. */
+  reconfigure(options: ToldAlarmsOptions): this {
+    this.#options = options;
+    this.#notBeforeMs = 0;
+    return this;
   }
 
   get name(): string {

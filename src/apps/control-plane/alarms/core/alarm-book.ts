@@ -39,12 +39,18 @@ export interface AlarmBookOptions {
 
 /** Turns problems that last into alarms, and ends an alarm once its problem has been gone for a while. */
 export class AlarmBook {
-  readonly #options: AlarmBookOptions;
-  readonly #rules: ReadonlyMap<string, AlarmRule>;
+  #options: AlarmBookOptions;
+  #rules: ReadonlyMap<string, AlarmRule> = new Map();
   readonly #entries = new Map<string, Entry>();
   #lookedAtMs = 0;
 
   constructor(options: AlarmBookOptions) {
+    this.#options = options;
+    this.reconfigure(options);
+  }
+
+  /** Keeps the problems. The alarms of a rule that is now off end like any other. */
+  reconfigure(options: AlarmBookOptions): void {
     this.#options = options;
     const isOn = ({ id }: AlarmRule) => options.settings[id]?.isOff !== true;
     this.#rules = new Map(options.rules.filter(isOn).map((rule) => [rule.id, rule]));

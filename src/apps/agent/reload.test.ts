@@ -1,0 +1,47 @@
+import { expect, test } from "vitest";
+import { agentConfigFrom } from "./config.ts";
+import { instanceChanges, planAgentReload } from "./reload.ts";
+
+const config = (fileText: string) => agentConfigFrom({ flags: {}, env: {}, fileText });
+const instance = (more = "") => `instances: [{ service: a, id: a-1, port: 80${more} }]`;
+
+test.each([
+  ["", "# nothing", [], []],
+  ["", "timeouts: { request: 1s }\nlisten: 127.0.0.1:1", ["timeouts"], ["listen"]],
+  ["", "subscribe: [a]", ["subscribe"], []],
+  ["", 'subscribe: ["*"]', [], ["subscribe"]],
+  ["", "tokenFile: tokens", [], ["tokenFile"]],
+  [instance(), `namespace: shop\n${instance()}`, [], ["instances", "namespace"]],
+  [instance(), instance(", inbound: 127.0.0.1:1"), [], ["instances"]],
+  [
+    instance(", inbound: 127.0.0.1:1"),
+    instance(", inbound: 127.0.0.1:1, weight: 5"),
+    ["instances"],
+    [],
+  ],
+])(
+  "from %j to %j: %j is applied, and %j needs a restart",
+  (before, after, applied, needRestart) => {
+    const plan = planAgentReload(config(before), config(after));
+    expect([plan.applied, plan.needRestart.toSorted()]).toEqual([applied, needRestart]);
+    const again = planAgentReload(plan.settings, config(after));
+    expect([again.applied, again.needRestart]).toEqual([[], plan.needRestart]);
+  },
+);
+
+test("the effective settings show what is in use", () => {
+  const { sources } = planAgentReload(
+    config(""),
+    config("accessLog: all\nlisten: 127.0.0.1:1"),
+  ).settings;
+  const shown = Object.fromEntries(sources.map(({ name, value }) => [name, value]));
+  expect(shown).toMatchObject({ accessLog: "all", listen: "127.0.0.1:15001" });
+});
+
+test.each([
+  [", weight: 5, metadata: { a: b }", "relabelled"],
+  [", probe: { http: /up }", "started"],
+])("an instance that gains %s is %s", (more, kind) => {
+  const changes = instanceChanges(config(instance()).instances, config(instance(more)).instances);
+  expect(Object.entries(changes).flatMap(([name, list]) => list.map(() => name))).toEqual([kind]);
+});

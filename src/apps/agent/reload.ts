@@ -1,0 +1,82 @@
+import { isDeepStrictEqual } from "node:util";
+import { withLabelsOf } from "../../client/local-instance.ts";
+import { planReload, type Reloaded } from "../../config/reload.ts";
+import type { AgentConfig } from "./config.ts";
+import type { AgentInstance } from "./config-inbound.ts";
+
+const LIVE = [
+  ...(["routes", "routeHosts", "trustForwardedFor", "subscribe", "services", "instances"] as const),
+  ...([
+    "policy",
+    "hashOn",
+    "retries",
+    "timeouts",
+    "closeConnectionsOn",
+    "accessLog",
+    "drainDeadline",
+  ] as const),
+];
+
+/** Which of the wanted settings a running agent takes. */
+export function planAgentReload(
+  running: AgentConfig,
+  wanted: AgentConfig,
+): Reloaded & { readonly settings: AgentConfig } {
+  const held = heldBack(running, wanted);
+  const live = LIVE.filter((name) => !held.includes(name));
+  const { settings, applied, needRestart } = planReload(
+    running,
+    { ...wanted, sources: running.sources },
+    live,
+  );
+  const sources = running.sources.map((old) => {
+    const isApplied = applied.some((name) => old.name.split(".")[0] === name);
+    return (isApplied ? wanted.sources.find(({ name }) => name === old.name) : undefined) ?? old;
+  });
+  const names = needRestart.map((name) => (name === "subscribeAll" ? "subscribe" : name));
+  return { settings: { ...settings, sources }, applied, needRestart: [...new Set(names)] };
+}
+
+/** Live settings that depend on something that stays as it is. */
+function heldBack(running: AgentConfig, wanted: AgentConfig): (keyof AgentConfig)[] {
+  const differ = (part: (config: AgentConfig) => unknown) =>
+    !isDeepStrictEqual(part(running), part(wanted));
+  const behindPorts = ({ instances }: AgentConfig) =>
+    instances.filter(({ inbound }) => inbound !== undefined).map(withoutLabels);
+  const held: (keyof AgentConfig)[] = [];
+  // Their names were completed with the new namespace.
+  if (differ(({ namespace }) => namespace))
+    held.push("routes", "subscribe", "services", "instances");
+  if (differ(({ locality }) => locality) || differ(behindPorts)) held.push("instances");
+  if (differ(({ subscribeAll }) => subscribeAll)) held.push("subscribe");
+  // Inbound ports keep the connect timeout that they were opened with.
+  if (behindPorts(running).length > 0 && differ(({ timeouts }) => timeouts.connect))
+    held.push("timeouts");
+  return held;
+}
+
+/** `started` are new, or now at another address or probed differently. `relabelled` stay the same process. */
+export function instanceChanges(
+  running: readonly AgentInstance[],
+  wanted: readonly AgentInstance[],
+) {
+  const before = new Map(running.map((local) => [local.key, local]));
+  const keys = new Set(wanted.map(({ key }) => key));
+  const changed = wanted.filter((local) => !isDeepStrictEqual(before.get(local.key), local));
+  const isSameProcess = (local: AgentInstance): boolean => {
+    const old = before.get(local.key);
+    return old !== undefined && isDeepStrictEqual(withoutLabels(old), withoutLabels(local));
+  };
+  return {
+    started: changed.filter((local) => !isSameProcess(local)),
+    relabelled: changed.filter(isSameProcess),
+    removed: running.filter(({ key }) => !keys.has(key)),
+  };
+}
+
+function withoutLabels(local: AgentInstance): unknown {
+  return withLabelsOf(local, {
+    defaults: undefined,
+    instance: { weight: 0, priority: 0, metadata: new Map() },
+  });
+}

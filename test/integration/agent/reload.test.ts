@@ -1,0 +1,106 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { aServer } from "../../support/mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+const PATIENT = { timeout: 40_000 };
+
+const anAddress = async () => `127.0.0.1:${await freePort()}`;
+
+/** A program with a settings file. */
+async function aProgram(verb: string, text: string) {
+  const cwd = scratchFolder();
+  const file = join(cwd, "weir.yaml");
+  writeFileSync(file, text);
+  const env = verb === "server" ? { WEIR_CONFIG: "the-file-of-an-agent.yaml" } : {};
+  const weir = new WeirProcess([verb, "--config", file], { cwd, env });
+  onTestFinished(async () => void (await weir.end("SIGKILL")));
+  await weir.line(/ is up/);
+  await expect.poll(() => weir.stdout, PATIENT).not.toBe("");
+  /** @returns what the program says of it */
+  return async (next: string): Promise<string> => {
+    writeFileSync(file, next);
+    weir.stderr = "";
+    weir.child.kill("SIGHUP");
+    await weir.line(/SIGHUP: .*\n/);
+    return weir.stderr;
+  };
+}
+
+async function aControlPlane() {
+  const [listen, admin] = [await anAddress(), await anAddress()];
+  const settings = `listen: ${listen}\nadmin: ${admin}\nsettleAfter: 0s\n`;
+  const page = async (path: string) => (await fetch(`http://${admin}${path}`)).json();
+  return { listen, settings, page, reload: await aProgram("server", settings) };
+}
+
+test("an agent takes new routes, instances and timeouts while it serves, and keeps them after an invalid file", async () => {
+  const { listen: controlPlane, page } = await aControlPlane();
+  const serving = async (name: string) =>
+    (await aServer((request, response) => request.url === "/app/hang" || response.end(name))).port;
+  const [a, b, c] = [await serving("a"), await serving("b"), await serving("c")];
+  const listen = await anAddress();
+  const settings = (instances: string, more = "") =>
+    `controlPlane: ${controlPlane}\nlisten: ${listen}\nadmin: 127.0.0.1:0\ntimeouts: { request: 1h }\ninstances: [${instances}]\n` +
+    `routes: [{ pathPrefix: /app, service: app }${more}]\n`;
+  const one = (id: string, port: number, more = "") =>
+    `{ service: app, id: ${id}, port: ${port}${more} }`;
+  const reload = await aProgram("agent", settings(one("one", a)));
+  const get = async (path: string) => {
+    const response = await fetch(`http://${listen}${path}`);
+    return `${response.status} ${await response.text()}`;
+  };
+  await expect.poll(() => get("/app"), PATIENT).toBe("200 a");
+  const [{ registrationId }] = (await page("/instances?service=app")) as [
+    { registrationId: string },
+  ];
+  const seen = new Set<string>();
+  let isOver = false;
+  const load = (async () => {
+    while (!isOver) {
+      seen.add(await get("/app"));
+      await new Promise((resolve) => setTimeout(resolve, 2));
+    }
+  })();
+
+  const routed = settings(
+    one("one", a, ", weight: 7, metadata: { version: 1.10 }"),
+    ", { pathPrefix: /new, service: app }",
+  );
+  expect(await reload(`${routed}id: other`)).toContain(
+    "SIGHUP: reloaded; applied: routes, instances; not applied until a restart: id\n",
+  );
+  expect(await get("/new")).toBe("200 a");
+  await expect
+    .poll(() => page("/instances?service=app"), PATIENT)
+    .toMatchObject([{ registrationId, weight: 7, metadata: { version: "1.10" } }]);
+
+  expect(await reload("routs: []")).toMatch(/not reloaded.*weir.yaml:1: routs: is not a setting/s);
+  expect(await reload("")).toMatch(/not reloaded.*is empty now/);
+  expect(await get("/new")).toBe("200 a");
+
+  await reload(settings(one("two", b)));
+  expect(await page("/instances?service=app")).toMatchObject([{ id: "two" }]);
+  await reload(settings(one("two", c)));
+  await expect.poll(() => [...seen], PATIENT).toContain("200 c");
+  isOver = true;
+  await load;
+  expect([...seen].filter((answer) => !answer.startsWith("200 "))).toEqual([]);
+
+  await reload(settings(one("two", c)).replace("request: 1h", "request: 100ms"));
+  expect(await get("/app/hang")).toMatch(/^504 /);
+}, 180_000);
+
+test("a server reads its file and its alarms again, and names what needs a restart", async () => {
+  const { settings, page, reload } = await aControlPlane();
+  const alarms = join(scratchFolder(), "alarms.yaml");
+  writeFileSync(alarms, `webhook: { url: "http://${await anAddress()}/" }`);
+  const next = `${settings}alarms: ${alarms}\ndns: 127.0.0.1:0`;
+  expect(await reload(next)).toContain("applied: alarms; not applied until a restart: dns\n");
+  writeFileSync(alarms, "webhook: { url: none }");
+  expect(await reload(next)).toMatch(/not reloaded.*alarms.yaml:1: webhook.url/s);
+  expect(await page("/alarms")).toMatchObject({ channels: [{ name: "webhook" }] });
+}, 120_000);
