@@ -15,6 +15,8 @@ export interface AttemptCounters {
   readonly failed: number;
   /** Attempts that ended by bucket, without cancelled ones. Buckets at the end that are empty may be left out. */
   readonly latencyCounts: readonly number[];
+  /** Of those, the ones in the lower half of their bucket; left out by an earlier release. */
+  readonly latencyLowerCounts?: readonly number[] | undefined;
 }
 
 /** The sum of all its endpoints, also of those that have left. */

@@ -1,6 +1,6 @@
 import type { EndpointState } from "../core/model/endpoint.ts";
 
-/** How requests went during some seconds. Latencies are upper bounds, at most 41 % too high. */
+/** How requests went during some seconds. Latencies are within 10 %. */
 export interface TrafficRates {
   /** Attempts: a request that is retried counts again. */
   readonly requestsPerSecond: number;

@@ -33,5 +33,6 @@ function countersOf(stats: AttemptStats): AttemptCounters {
   const { inFlight, begun, succeeded, failed, latency } = stats;
   const last = latency.counts.findLastIndex((count) => count > 0);
   const latencyCounts = Array.from(latency.counts.subarray(0, last + 1));
-  return { inFlight, begun, succeeded, failed, latencyCounts };
+  const latencyLowerCounts = Array.from(latency.lowerCounts.subarray(0, last + 1));
+  return { inFlight, begun, succeeded, failed, latencyCounts, latencyLowerCounts };
 }

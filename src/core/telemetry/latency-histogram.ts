@@ -1,7 +1,7 @@
 /** Lower end of the histogram: a hop over loopback takes about that. */
 const SMALLEST_BOUND_MS = 0.25;
 
-/** Two per doubling: a quantile read from the histogram is wrong by at most 41 %. */
+/** Published in metrics and on the wire. Quantiles also use the halves of each bucket. */
 const BOUNDS_PER_DOUBLING = 2;
 
 /** Reaches 46 s, beyond every sensible request timeout. */
@@ -16,15 +16,22 @@ export const LATENCY_BOUNDS_MS: readonly number[] = Array.from(
 /** How many buckets there are. */
 export const LATENCY_BUCKETS = BOUND_COUNT + 1;
 
-/** Latencies in fixed, log-spaced buckets: 37 counters, nothing allocated when counting. */
+/** From the middle of a half bucket to its ends: 9.1 %, the largest error of a quantile. */
+const QUARTER_BUCKET = 2 ** (1 / (4 * BOUNDS_PER_DOUBLING));
+
+/** Latencies in fixed, log-spaced buckets; nothing is allocated when counting. */
 export class LatencyHistogram {
   /** Count per bucket, not cumulative; the last one is above every bound. */
   readonly counts = new Uint32Array(LATENCY_BUCKETS);
+  /** Of `counts`, those in the lower half of their bucket, on the logarithmic scale. */
+  readonly lowerCounts = new Uint32Array(LATENCY_BUCKETS);
   count = 0;
   sumMs = 0;
 
   record(latencyMs: number): void {
-    const index = bucketOf(latencyMs);
+    const half = halfBucketOf(latencyMs);
+    const index = (half + 1) >> 1;
+    if (half & 1) this.lowerCounts[index] = (this.lowerCounts[index] ?? 0) + 1;
     this.counts[index] = (this.counts[index] ?? 0) + 1;
     this.count += 1;
     this.sumMs += latencyMs;
@@ -32,18 +39,20 @@ export class LatencyHistogram {
 
   /** See `quantileOf`. */
   quantileMs(q: number): number | undefined {
-    return quantileOf(this.counts, q);
+    return quantileOf(this.counts, this.lowerCounts, q);
   }
 }
 
 /**
- * Upper bound of the bucket that holds quantile `q` (0..1) in milliseconds: infinite beyond the last bound, `undefined`
- * without samples.
+ * Quantile `q` (0..1) in milliseconds: the middle of the half bucket that holds it. The first bound below that one,
+ * infinite beyond the last, `undefined` without samples.
  * @param counts by bucket; empty ones at the end may be missing
+ * @param lowerCounts `undefined` from a program that does not count them: the result is the bucket's upper bound
  * @param bounds of the buckets, where another program chose them
  */
 export function quantileOf(
   counts: ArrayLike<number>,
+  lowerCounts: ArrayLike<number> | undefined,
   q: number,
   bounds: readonly number[] = LATENCY_BOUNDS_MS,
 ): number | undefined {
@@ -52,15 +61,18 @@ export function quantileOf(
   if (total === 0) return undefined;
   const rank = Math.max(1, Math.ceil(q * total));
   let seen = 0;
-  for (let i = 0; i < bounds.length; i++) {
+  for (const [i, boundMs] of bounds.entries()) {
+    const isLower = seen + (lowerCounts?.[i] ?? 0) >= rank;
     seen += counts[i] ?? 0;
-    if (seen >= rank) return bounds[i];
+    if (seen < rank) continue;
+    if (i === 0 || lowerCounts === undefined) return boundMs;
+    return boundMs / QUARTER_BUCKET ** (isLower ? 3 : 1);
   }
   return Number.POSITIVE_INFINITY;
 }
 
-function bucketOf(latencyMs: number): number {
+function halfBucketOf(latencyMs: number): number {
   if (latencyMs <= SMALLEST_BOUND_MS) return 0;
-  const steps = Math.log2(latencyMs / SMALLEST_BOUND_MS) * BOUNDS_PER_DOUBLING;
-  return Math.min(BOUND_COUNT, Math.ceil(steps));
+  const steps = Math.log2(latencyMs / SMALLEST_BOUND_MS) * 2 * BOUNDS_PER_DOUBLING;
+  return Math.min(2 * BOUND_COUNT, Math.ceil(steps));
 }

@@ -9,7 +9,9 @@ export interface TrafficFigures {
   readonly perSecond: number;
   /** 0 to 1; 0 without requests. */
   readonly failedShare: number;
-  /** Upper bounds in milliseconds, wrong by at most 41 %; `undefined` without requests. */
+  /** The same for responses with a 4xx status, which are no failures of the service. */
+  readonly refusedShare: number;
+  /** In milliseconds, within 10 %; `undefined` without requests. */
   readonly p50Ms: number | undefined;
   readonly p95Ms: number | undefined;
   readonly p99Ms: number | undefined;
@@ -67,6 +69,7 @@ export class RecentTraffic {
     return {
       perSecond: sum.ended / seconds,
       failedShare: sum.ended === 0 ? 0 : sum.failed / sum.ended,
+      refusedShare: sum.ended === 0 ? 0 : sum.refused / sum.ended,
       p50Ms: sum.quantileMs(0.5),
       p95Ms: sum.quantileMs(0.95),
       p99Ms: sum.quantileMs(0.99),

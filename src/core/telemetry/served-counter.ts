@@ -31,7 +31,11 @@ export class ServedCounter {
     const inFlight = this.#inFlight;
     if (latency.count + counts.cancelled + inFlight === 0) return undefined;
     this.#counts = newCounts();
-    const times = { latency: latency.counts, latencySumMs: latency.sumMs };
+    const times = {
+      latency: latency.counts,
+      latencyLower: latency.lowerCounts,
+      latencySumMs: latency.sumMs,
+    };
     return { id, ...counts, ...times, inFlight, ejectedBy: 0 };
   }
 }

@@ -9,6 +9,8 @@ export interface TrafficCounts {
   readonly cancelled: number;
   /** Of those that succeeded or failed, by bucket of `LATENCY_BOUNDS_MS`; empty buckets at the end are left out. */
   readonly latency: ArrayLike<number>;
+  /** Of `latency`, those in the lower half of their bucket. Default: none, as from an earlier release. */
+  readonly latencyLower?: ArrayLike<number>;
   /** The sum of their times in milliseconds. */
   readonly latencySumMs: number;
 }

@@ -25,8 +25,8 @@ test("a step is complete when the next one begins", () => {
     atMs: 5_000,
     perSecond: 8,
     failedShare: 0.125,
-    p50Ms: 8,
-    p99Ms: 8,
+    p50Ms: expect.closeTo(8 / 2 ** (1 / 8)),
+    p99Ms: expect.closeTo(8 / 2 ** (1 / 8)),
   });
 });
 

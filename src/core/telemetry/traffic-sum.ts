@@ -9,20 +9,30 @@ export class TrafficSum implements TrafficCounts {
   cancelled = 0;
   /** Not 32 bits: a busy mesh sends more requests than that between two starts. */
   readonly latency = new Float64Array(LATENCY_BUCKETS);
+  readonly latencyLower = new Float64Array(LATENCY_BUCKETS);
   latencySumMs = 0;
 
   get ended(): number {
     return this.succeeded + this.failed + this.cancelled;
   }
 
-  add({ succeeded, refused = 0, failed, cancelled, latency, latencySumMs }: TrafficCounts): void {
+  add(counts: TrafficCounts): void {
+    const {
+      succeeded,
+      refused = 0,
+      failed,
+      cancelled,
+      latency,
+      latencyLower,
+      latencySumMs,
+    } = counts;
     this.refused += refused;
     this.succeeded += succeeded;
     this.failed += failed;
     this.cancelled += cancelled;
     this.latencySumMs += latencySumMs;
-    const count = Math.min(latency.length, LATENCY_BUCKETS);
-    for (let i = 0; i < count; i++) this.latency[i] = (this.latency[i] ?? 0) + (latency[i] ?? 0);
+    addTo(this.latency, latency);
+    if (latencyLower !== undefined) addTo(this.latencyLower, latencyLower);
   }
 
   clear(): void {
@@ -32,10 +42,16 @@ export class TrafficSum implements TrafficCounts {
     this.cancelled = 0;
     this.latencySumMs = 0;
     this.latency.fill(0);
+    this.latencyLower.fill(0);
   }
 
   /** See `quantileOf`. */
   quantileMs(q: number): number | undefined {
-    return quantileOf(this.latency, q);
+    return quantileOf(this.latency, this.latencyLower, q);
   }
+}
+
+function addTo(sums: Float64Array, counts: ArrayLike<number>): void {
+  const length = Math.min(counts.length, sums.length);
+  for (let i = 0; i < length; i++) sums[i] = (sums[i] ?? 0) + (counts[i] ?? 0);
 }

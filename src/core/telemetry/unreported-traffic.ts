@@ -78,6 +78,8 @@ export class UnreportedTraffic {
     return {
       ...{ id: served.id, succeeded, failed, cancelled: others - failed, inFlight, ejectedBy: 0 },
       latency: scaled(served.latency, share),
+      latencyLower: scaled(served.latencyLower ?? [], share),
+      refused: Math.round(((served.refused ?? 0) * succeeded) / Math.max(1, served.succeeded)),
       latencySumMs: served.latencySumMs * share,
     };
   }

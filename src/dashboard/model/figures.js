@@ -49,3 +49,21 @@ export function seconds(ms) {
 export function counted(count, one, many = `${one}s`) {
   return `${whole.format(count)} ${count === 1 ? one : many}`;
 }
+
+/** How many responses have a 4xx status, in percent. @param {Partial<import("./mesh.js").Figures>} figures */
+export function refused({ perSecond = 0, refusedShare = 0 }) {
+  if (perSecond === 0) return NONE;
+  return refusedShare === 0 ? "0" : short(refusedShare * 100);
+}
+
+/** The shares of all status classes, in words. @param {Partial<import("./mesh.js").Figures>} figures */
+export function statusClasses({ perSecond = 0, failedShare = 0, refusedShare = 0 }) {
+  if (perSecond === 0) return [];
+  /** @param {number} share */
+  const percent = (share) => `${share <= 0 ? "0" : short(share * 100)} %`;
+  return [
+    `2xx and 3xx: ${percent(1 - failedShare - refusedShare)}`,
+    `4xx: ${percent(refusedShare)}`,
+    `5xx or no response: ${percent(failedShare)}`,
+  ];
+}

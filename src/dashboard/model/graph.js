@@ -11,7 +11,7 @@ export const OTHERS = "";
 
 /**
  * Calls of one service to another.
- * @typedef {import("./mesh.js").Figures & { readonly from: string, readonly to: string }} Edge
+ * @typedef {Pick<import("./mesh.js").Figures, "perSecond" | "failedShare" | "p99Ms"> & { readonly from: string, readonly to: string }} Edge
  *
  * @typedef {{ readonly keys: readonly string[], readonly edges: readonly Edge[] }} CallGraph
  *
@@ -29,7 +29,61 @@ export function edgeKey({ from, to }) {
 
 /** A service as people read it. @param {string} key */
 export function nameOf(key) {
-  return key === OTHERS ? "Other clients" : shortName(key);
+  if (key === OTHERS) return "Other clients";
+  return isGroup(key) ? key : shortName(key);
+}
+
+/** `shop/*` stands for all services of a namespace. @param {string} key */
+export function isGroup(key) {
+  return key.endsWith("/*");
+}
+
+/** @param {string} key */
+export function namespaceOf(key) {
+  return key.slice(0, Math.max(0, key.indexOf("/")));
+}
+
+/** More services than these do not fit on a screen. */
+const MAX_UNGROUPED = 40;
+
+/** Whether a map is easier to read by namespace. @param {CallGraph} graph */
+export function needsGroups({ keys }) {
+  return keys.length > MAX_UNGROUPED && namespacesOf(keys).length > 1;
+}
+
+/** @param {readonly string[]} keys */
+export function namespacesOf(keys) {
+  return [...new Set(keys.map(namespaceOf))].filter((name) => name !== "");
+}
+
+/**
+ * One box for each namespace. Calls between two boxes are added up; their p99 is the worst one.
+ * @param {CallGraph} graph
+ * @param {string} open a namespace whose services stay, and only its calls; or `""`
+ * @returns {CallGraph}
+ */
+export function byNamespace({ edges }, open) {
+  /** @param {string} key */
+  const boxOf = (key) =>
+    key === OTHERS || namespaceOf(key) === open ? key : `${namespaceOf(key)}/*`;
+  /** @type {Map<string, Edge>} */
+  const merged = new Map();
+  for (const call of edges) {
+    if (open !== "" && ![call.from, call.to].map(namespaceOf).includes(open)) continue;
+    const edge = { ...call, from: boxOf(call.from), to: boxOf(call.to) };
+    const former = merged.get(edgeKey(edge));
+    merged.set(edgeKey(edge), former === undefined ? edge : sumOf(former, edge));
+  }
+  const keys = new Set([...merged.values()].flatMap(({ from, to }) => [from, to]));
+  return { keys: [...keys].sort(), edges: [...merged.values()] };
+}
+
+/** @param {Edge} a @param {Edge} b @returns {Edge} */
+function sumOf(a, b) {
+  const perSecond = a.perSecond + b.perSecond;
+  const failed = a.perSecond * a.failedShare + b.perSecond * b.failedShare;
+  const p99Ms = Math.max(a.p99Ms ?? 0, b.p99Ms ?? 0) || null;
+  return { ...a, perSecond, failedShare: perSecond === 0 ? 0 : failed / perSecond, p99Ms };
 }
 
 /**
@@ -58,21 +112,26 @@ export function placed({ keys, edges }) {
   // Of its ways to rank, this one takes a third of the time for 200 services, and looks the same.
   const ranker = "tight-tree";
   graph.setGraph({ rankdir: "LR", ranker, ...SPACE });
-  for (const key of keys) graph.setNode(key, { ...NODE });
-  for (const { from, to } of edges) if (from !== to) graph.setEdge(from, to, {});
+  for (const key of keys) graph.setNode(idOf(key), { ...NODE });
+  for (const { from, to } of edges) if (from !== to) graph.setEdge(idOf(from), idOf(to), {});
   layout(graph);
   const { width = 0, height = 0 } = graph.graph();
   return {
     width,
     height,
-    nodes: new Map(keys.map((key) => [key, graph.node(key)])),
+    nodes: new Map(keys.map((key) => [key, graph.node(idOf(key))])),
     lines: new Map(
       graph.edges().map((/** @type {{ v: string, w: string }} */ { v, w }) => {
         const points = lineBetween(graph.node(v), graph.edge(v, w).points, graph.node(w));
-        return [edgeKey({ from: v, to: w }), points];
+        return [edgeKey({ from: v.slice(1), to: w.slice(1) }), points];
       }),
     ),
   };
+}
+
+/** The layout puts all neighbours of an empty id, such as `OTHERS`, in one place. @param {string} key */
+function idOf(key) {
+  return `#${key}`;
 }
 
 /** @typedef {{ readonly x: number, readonly y: number }} Point */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { callGraph, edgeKey, NODE, OTHERS, placed } from "./graph.js";
+import { byNamespace, callGraph, edgeKey, NODE, needsGroups, OTHERS, placed } from "./graph.js";
 
-const figures = { perSecond: 1, failedShare: 0, p50Ms: 1, p95Ms: 1, p99Ms: 1 };
+const figures = { perSecond: 1, failedShare: 0, refusedShare: 0, p50Ms: 1, p95Ms: 1, p99Ms: 1 };
 const gauges = { inFlight: 0, ejectedBy: 0, retriesPerSecond: 0 };
 
 function aService(name: string, ...sources: readonly string[]) {
@@ -27,8 +27,35 @@ test("services that call or are called are on the map, and a focus leaves its ne
   expect(edges.map(edgeKey)).toEqual(["default/web default/orders", "default/orders default/cart"]);
 });
 
-test("callers are to the left of what they call, and no two services overlap", () => {
-  const graph = callGraph(services, "");
+/** 300 services in 10 namespaces; each is called by an earlier one, or by other clients. */
+const many = Array.from({ length: 300 }, (_, i) => ({
+  ...aService(`s${i}`, i < 20 ? OTHERS : `n${Math.floor(i / 90)}/s${Math.floor(i / 3)}`),
+  namespace: `n${Math.floor(i / 30)}`,
+}));
+
+test("a large map is grouped by namespace, and its calls are added up", () => {
+  const whole = callGraph(many, "");
+  expect([needsGroups(whole), needsGroups(callGraph(services, ""))]).toEqual([true, false]);
+  const { keys, edges } = byNamespace(whole, "");
+  expect(keys).toHaveLength(11);
+  expect(edges.reduce((sum, { perSecond }) => sum + perSecond, 0)).toBe(300);
+  const open = byNamespace(whole, "n3");
+  expect(open.keys.filter((key) => !key.startsWith("n3/"))).toEqual(["n1/*", "n9/*"]);
+  expect(open.keys).toHaveLength(32);
+});
+
+test.each([
+  ["a chain", callGraph(services, "")],
+  [
+    "other clients",
+    callGraph(
+      ["a", "b", "c"].map((name) => aService(name, OTHERS)),
+      "",
+    ),
+  ],
+  ["300 services", callGraph(many, "")],
+  ["their namespaces", byNamespace(callGraph(many, ""), "")],
+])("callers are to the left of what they call, and no two boxes overlap: %s", (_, graph) => {
   const { nodes, lines, width, height } = placed(graph);
   for (const { from, to } of graph.edges) {
     if (from === to) continue;
@@ -39,10 +66,9 @@ test("callers are to the left of what they call, and no two services overlap", (
   for (const [i, a] of places.entries()) {
     expect(a.x + NODE.width / 2).toBeLessThanOrEqual(width);
     expect(a.y + NODE.height / 2).toBeLessThanOrEqual(height);
-    for (const b of places.slice(i + 1)) {
-      const isApart = Math.abs(a.x - b.x) >= NODE.width || Math.abs(a.y - b.y) >= NODE.height;
-      expect(isApart).toBe(true);
-    }
+    const overlaps = (b: typeof a) =>
+      Math.abs(a.x - b.x) < NODE.width && Math.abs(a.y - b.y) < NODE.height;
+    expect(places.slice(i + 1).filter(overlaps)).toEqual([]);
   }
 });
 

@@ -3,7 +3,8 @@
  * @import { AdminPages, Received } from "../../ports/admin-pages.ts"
  * @typedef {Received<AdminPages>} Pages
  * @typedef {import("../../ports/admin-pages.ts").Figures} Figures
- * @typedef {Pages["traffic"]["services"][number]} Service
+ * @typedef {Pages["alarms"]["alarms"][number]} Alarm
+ * @typedef {Pages["traffic"]["services"][number] & { readonly alarms?: readonly Alarm[] }} Service
  * @typedef {Pages["traffic?"]} ServiceTraffic
  * @typedef {Pages["instances?"][number]} Instance
  * @typedef {Pages["events"][number]} MeshEvent
@@ -19,4 +20,17 @@ export function keyOf({ namespace, name }) {
 /** A service's name as people write it: the namespace only when it is not `default`. @param {string} key */
 export function shortName(key) {
   return key.replace(/^default\//, "");
+}
+
+/** @param {readonly Service[]} services @param {readonly Alarm[]} alarms @returns {Service[]} */
+export function withAlarms(services, alarms) {
+  /** @type {Map<string, Alarm[]>} */
+  const bySubject = new Map();
+  for (const alarm of alarms.filter(({ rule }) => rule.startsWith("service-"))) {
+    bySubject.set(alarm.subject, [...(bySubject.get(alarm.subject) ?? []), alarm]);
+  }
+  return services.map((service) => ({
+    ...service,
+    alarms: bySubject.get(shortName(keyOf(service))) ?? [],
+  }));
 }

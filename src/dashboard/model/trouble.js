@@ -16,10 +16,28 @@ const SOME_FAIL = 0.01;
 
 /** What is wrong with a service, the worst first. @param {import("./mesh.js").Service} service @returns {Trouble} */
 export function troubleOf(service) {
-  const found = [...instanceTroubles(service), ...failureTroubles(service)].sort(byUrgency);
+  const seen = [...instanceTroubles(service), ...failureTroubles(service)];
+  const found = [...seen, ...alarmTroubles(service)].sort(byUrgency);
   if (found.length === 0) return { urgency: "fine", text: "" };
   const urgency = found[0]?.urgency ?? "fine";
   return { urgency, text: found.map(({ text }) => text).join(", ") };
+}
+
+/** Of the services of a namespace. @param {readonly import("./mesh.js").Service[]} services @returns {Trouble} */
+export function groupTrouble(services) {
+  const troubles = services
+    .map(troubleOf)
+    .filter(({ urgency }) => urgency === "error" || urgency === "warning");
+  const [worst] = troubles.sort(byUrgency);
+  const all = counted(services.length, "service");
+  return worst === undefined
+    ? { urgency: "fine", text: all }
+    : { urgency: worst.urgency, text: `${troubles.length} of ${all} in trouble` };
+}
+
+/** @param {import("./mesh.js").Service} service @returns {Trouble[]} */
+function alarmTroubles({ alarms = [] }) {
+  return alarms.map(({ severity, rule }) => ({ urgency: severity, text: `alarm ${rule}` }));
 }
 
 /** Troubled ones first, then by name, so that rows stay where they are while figures change. @param {readonly import("./mesh.js").Service[]} services */

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { withAlarms } from "./mesh.js";
 import { byTrouble, instanceState, troubleOf } from "./trouble.js";
 
 function aService(of: object = {}) {
@@ -50,4 +51,11 @@ test("the state of an instance says why", () => {
   expect(said({ weight: 0 })).toBe("Healthy: weight 0: takes no new requests");
   expect(said({}, 1)).toBe("Failing: 1 agent left it out after failures");
   expect(said({ state: "suspect" })).toMatch(/^Silent: no renewal for 15 s/);
+});
+
+test("a service with an alarm is in trouble, whatever its figures are", () => {
+  const text = { what: "", why: "", fix: "", startedAtMs: 0 };
+  const alarm = { rule: "service-slow", severity: "warning", subject: "orders", ...text } as const;
+  const marked = withAlarms([aService({}), aService({ namespace: "shop" })], [alarm]);
+  expect(marked.map((one) => troubleOf(one).text)).toEqual(["alarm service-slow", ""]);
 });

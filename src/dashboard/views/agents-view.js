@@ -3,17 +3,19 @@ import { agentState, sortedAgents } from "../model/agents.js";
 import { counted, NONE, seconds } from "../model/figures.js";
 import { usePolled } from "../polled.js";
 import { Figure, Mark, Table } from "./parts.js";
+import { sortableTable } from "./sortable-table.js";
 
 const REFRESH_MS = 3_000;
 
-const AGENT_TITLES = /** @type {const} */ ([
-  ["Agent"],
-  ["State"],
-  ["Services", true],
-  ["Zone"],
-  ["Connected from"],
-  ["Version"],
-]);
+/** @type {readonly import("./sortable-table.js").Column<import("../model/agents.js").Agent>[]} */
+const AGENT_COLUMNS = [
+  ["Agent", false, ({ id }) => id],
+  ["State", false, (agent) => agentState(agent).word],
+  ["Services", true, ({ subscriptionCount }) => subscriptionCount],
+  ["Zone", false, ({ locality }) => `${locality.region}/${locality.zone}`],
+  ["Connected from", false, ({ peer }) => peer],
+  ["Version", false, ({ softwareVersion }) => softwareVersion],
+];
 
 const REPLICA_TITLES = /** @type {const} */ ([
   ["Replica"],
@@ -46,13 +48,13 @@ export function AgentsView() {
     agents?.length === 0 && h(NoAgents, {}),
     agents !== undefined &&
       agents.length > 0 &&
-      h(
-        Table,
-        { label: "Agents", titles: AGENT_TITLES, kind: "agents" },
-        sortedAgents(agents).map((agent) =>
-          h(AgentRow, { key: `${agent.id} ${agent.peer}`, agent }),
-        ),
-      ),
+      sortableTable({
+        label: "Agents",
+        columns: AGENT_COLUMNS,
+        kind: "agents",
+        rows: sortedAgents(agents),
+        row: (agent) => h(AgentRow, { key: `${agent.id} ${agent.peer}`, agent }),
+      }),
   ];
 }
 

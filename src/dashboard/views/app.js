@@ -1,9 +1,11 @@
 import { Fragment, h } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { addressOf, readAddress } from "../model/address.js";
+import { withAlarms } from "../model/mesh.js";
 import { usePolled } from "../polled.js";
 import { keepToken } from "../server.js";
 import { AgentsView } from "./agents-view.js";
+import { AlarmsBanner, AlarmsView } from "./alarms-view.js";
 import { CheckView } from "./check-view.js";
 import { EventsView } from "./events-view.js";
 import { Notices } from "./notices.js";
@@ -21,6 +23,7 @@ const VIEWS = /** @type {const} */ ([
   ["topology", "Topology"],
   ["events", "Events"],
   ["agents", "Agents"],
+  ["alarms", "Alarms"],
   ["check", "Check"],
 ]);
 
@@ -41,24 +44,34 @@ function Page({ tokenGiven }) {
   const traffic = usePolled("traffic", FIGURES_MS);
   const status = usePolled("status", STATUS_MS).answer;
   const [view = "services"] = address.path;
-  const services = traffic.answer?.services;
+  const report = usePolled("alarms", STATUS_MS).answer;
+  const listed = traffic.answer?.services;
+  const services = useMemo(
+    () => listed && withAlarms(listed, report?.alarms ?? []),
+    [listed, report],
+  );
   return h(Fragment, {}, [
     h("a", { class: "skip", href: "#content", onClick: skipToContent }, "Skip to the content"),
     h(Header, { view, status }),
     h("main", { id: "content", tabIndex: -1 }, [
       h(Problem, { problem: traffic.problem, hasAnswer: services !== undefined, tokenGiven }),
       status && h(Notices, { status }),
-      services && h(View, { address, services, server: grpcAddress(status) }),
+      report && view !== "alarms" && h(AlarmsBanner, { alarms: report.alarms }),
+      services && h(View, { address, services, report, server: grpcAddress(status) }),
       !services && !traffic.problem && h("p", { class: "quiet" }, "Asking the server…"),
     ]),
   ]);
 }
 
-/** @param {{ address: import("../model/address.js").Address, services: readonly import("../model/mesh.js").Service[], server: string }} props */
-function View({ address, services, server }) {
+/** @param {{ address: import("../model/address.js").Address, services: readonly import("../model/mesh.js").Service[], report: import("./alarms-view.js").Report | undefined, server: string }} props */
+function View({ address, services, report, server }) {
   const { path, query } = address;
   const [view, namespace = "", name = ""] = path;
-  if (view === "topology") return h(TopologyView, { services, focus: query["service"] ?? "" });
+  if (view === "topology") {
+    const { service: focus = "", namespace = "", group = "" } = query;
+    return h(TopologyView, { services, focus, namespace, group });
+  }
+  if (view === "alarms") return h(AlarmsView, { report });
   if (view === "check") return h(CheckView, {});
   if (view === "agents") return h(AgentsView, {});
   if (view === "events") return h(EventsView, { query });

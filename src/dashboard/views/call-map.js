@@ -2,9 +2,9 @@ import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { addressOf } from "../model/address.js";
 import { failures, rate, success } from "../model/figures.js";
-import { edgeKey, NODE, nameOf, OTHERS } from "../model/graph.js";
+import { edgeKey, isGroup, NODE, nameOf, namespaceOf, OTHERS } from "../model/graph.js";
 import { keyOf } from "../model/mesh.js";
-import { troubleOf } from "../model/trouble.js";
+import { groupTrouble, troubleOf } from "../model/trouble.js";
 
 /** More labels than these would cover each other; then only calls that fail have one. */
 const MAX_LABELS = 30;
@@ -52,6 +52,9 @@ export function CallMap({ services, graph, places, focus }) {
             key,
             name: key,
             service: known.get(key),
+            members: isGroup(key)
+              ? services.filter((one) => one.namespace === namespaceOf(key))
+              : [],
             place: places.nodes.get(key) ?? { x: 0, y: 0 },
             isFocus: key === focus,
           }),
@@ -117,14 +120,14 @@ function curve(first, rest) {
   return `M${first.x.toFixed(1)} ${first.y.toFixed(1)}${pieces.join("")}`;
 }
 
-/** @param {{ name: string, service: import("../model/mesh.js").Service | undefined, place: Point, isFocus: boolean }} props */
-function Node({ name, service, place, isFocus }) {
+/** @param {{ name: string, service: import("../model/mesh.js").Service | undefined, members: readonly import("../model/mesh.js").Service[], place: Point, isFocus: boolean }} props */
+function Node({ name, service, members, place, isFocus }) {
   const { width, height } = NODE;
   const transform = `translate(${place.x - width / 2} ${place.y - height / 2})`;
-  const trouble = service && troubleOf(service);
+  const trouble = isGroup(name) ? groupTrouble(members) : service && troubleOf(service);
   const title = nameOf(name);
   const shown = title.length > NAME_LENGTH ? `${title.slice(0, NAME_LENGTH - 1)}…` : title;
-  const detail = detailOf(name, service, trouble);
+  const detail = isGroup(name) ? trouble?.text : detailOf(name, service, trouble);
   const box = [
     h("rect", { width, height, rx: 6 }),
     h("text", { x: 12, y: 17, class: "name" }, shown),
@@ -133,6 +136,12 @@ function Node({ name, service, place, isFocus }) {
     h("text", { x: 12, y: 32, class: "detail" }, detail),
   ];
   const kind = `node ${trouble?.urgency ?? "fine"}${isFocus ? " focus" : ""}`;
+  if (isGroup(name))
+    return h(
+      "a",
+      { class: kind, transform, href: addressOf(["topology"], { namespace: namespaceOf(name) }) },
+      box,
+    );
   if (service === undefined) return h("g", { class: `${kind} outside`, transform }, box);
   const href = isFocus
     ? addressOf(["services", ...name.split("/")])

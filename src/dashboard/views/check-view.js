@@ -44,7 +44,7 @@ export function CheckView() {
 }
 
 /** @param {{ finding: Finding }} props */
-function FindingItem({ finding }) {
+export function FindingItem({ finding }) {
   const { id, severity, subject, what, why, fix } = finding;
   const [urgency, word] = SEVERITIES[severity] ?? ["notice", severity];
   return h("li", { class: "finding" }, [

@@ -1,19 +1,24 @@
 import { h } from "preact";
-import { latency, NONE, rate, seconds, success } from "../model/figures.js";
+import { latency, NONE, rate, refused, seconds, success } from "../model/figures.js";
+import { successOf } from "../model/sorting.js";
 import { instanceState } from "../model/trouble.js";
-import { Figure, Mark, Table } from "./parts.js";
+import { Figure, Mark } from "./parts.js";
+import { sortableTable } from "./sortable-table.js";
 
-const TITLES = /** @type {const} */ ([
-  ["Instance"],
-  ["State"],
-  ["Requests/s", true],
-  ["Success %", true],
-  ["p99 ms", true],
-  ["In flight", true],
-  ["Weight", true],
-  ["Lease", true],
+/** @type {readonly import("./sortable-table.js").Column<{ instance: Instance, figures: Partial<import("../model/mesh.js").Figures> }>[]} */
+const COLUMNS = [
+  ["Instance", false, ({ instance }) => instance.id],
+  ["State", false, ({ instance, figures }) => instanceState(instance, figures).word],
+  ["Requests/s", true, ({ figures }) => figures.perSecond],
+  ["Success %", true, ({ figures }) => successOf(figures)],
+  ["4xx %", true, ({ figures }) => figures.refusedShare],
+  ["p99 ms", true, ({ figures }) => figures.p99Ms],
+  ["In flight", true, ({ figures }) => figures.inFlight],
+  ["Weight", true, ({ instance }) => instance.weight],
+  ["Lease", true, ({ instance }) => instance.leaseRemainingMs],
+  ["Metadata", false, ({ instance }) => labelsOf(instance).join() || undefined],
   ["Actions"],
-]);
+];
 
 /**
  * @typedef {import("../model/mesh.js").Instance} Instance
@@ -39,13 +44,11 @@ export function InstancesTable({ instances, endpoints, isLoading, ask }) {
     );
   }
   const figures = new Map(endpoints.map((one) => [one.id, one]));
-  return h(
-    Table,
-    { label: "Instances", titles: TITLES, kind: "instances" },
-    instances.map((instance) =>
-      h(InstanceRow, { key: instance.id, instance, figures: figures.get(instance.id), ask }),
-    ),
-  );
+  return sortableTable({
+    ...{ label: "Instances", columns: COLUMNS, kind: "instances" },
+    rows: instances.map((instance) => ({ instance, figures: figures.get(instance.id) ?? {} })),
+    row: (row) => h(InstanceRow, { key: row.instance.id, ...row, ask }),
+  });
 }
 
 /** @param {{ instance: Instance, figures: Partial<import("../model/mesh.js").Figures> | undefined, ask: Ask }} props */
@@ -62,6 +65,7 @@ function InstanceRow({ instance, figures = {}, ask }) {
     ]),
     h(Figure, { label: "Requests", unit: "/s" }, rate(figures.perSecond)),
     h(Figure, { label: "Success", unit: " %" }, success(figures)),
+    h(Figure, { label: "4xx", unit: " %" }, refused(figures)),
     h(Figure, { label: "p99", unit: " ms" }, latency(figures.p99Ms)),
     h(
       Figure,
@@ -70,11 +74,30 @@ function InstanceRow({ instance, figures = {}, ask }) {
     ),
     h(Figure, { label: "Weight" }, priority === 0 ? `${weight}` : `${weight}, backup ${priority}`),
     h(Figure, { label: "Lease" }, seconds(leaseRemainingMs)),
+    h("td", { class: "labels" }, h(Labels, { labels: labelsOf(instance) })),
     h("td", { class: "actions" }, [
       h(Action, { verb: toggle, instance, ask }),
       h(Action, { verb: "evict", instance, ask }),
     ]),
   ]);
+}
+
+/** More would make the row too high. */
+const MAX_OPEN_LABELS = 3;
+
+/** @param {{ labels: readonly string[] }} props */
+function Labels({ labels }) {
+  const items = labels.map((label) => h("code", { key: label }, label));
+  if (labels.length <= MAX_OPEN_LABELS) return items;
+  return h("details", {}, [h("summary", {}, `${labels.length} labels`), items]);
+}
+
+/** @param {Instance} instance */
+function labelsOf({ metadata, locality }) {
+  const place = Object.entries(locality).filter(([, value]) => value !== "");
+  return [
+    ...new Set([...Object.entries(metadata), ...place].map(([key, value]) => `${key}=${value}`)),
+  ];
 }
 
 const VERBS = { drain: "Drain", undrain: "Undrain", evict: "Evict" };

@@ -32,16 +32,19 @@ export function Figure({ children, label, unit = "" }) {
 
 /**
  * A table that scrolls by itself when the screen is too narrow.
- * @param {{ label: string, titles: readonly (readonly [title: string, isFigure?: boolean])[], children?: import("preact").ComponentChildren, kind: string }} props
+ * @param {{ label: string, titles?: readonly (readonly [title: string, isFigure?: boolean])[], heads?: import("preact").ComponentChildren, children?: import("preact").ComponentChildren, kind: string }} props
  */
-export function Table({ label, titles, children, kind }) {
-  const heads = titles.map(([title, isFigure = false]) =>
+export function Table({ label, titles = [], heads, children, kind }) {
+  const plain = titles.map(([title, isFigure = false]) =>
     h("th", { key: title, scope: "col", class: isFigure ? "figure" : "" }, title),
   );
   return h(
     "div",
     { class: "scroll", tabIndex: 0, role: "region", "aria-label": label },
-    h("table", { class: kind }, [h("thead", {}, h("tr", {}, heads)), h("tbody", {}, children)]),
+    h("table", { class: kind }, [
+      h("thead", {}, h("tr", {}, heads ?? plain)),
+      h("tbody", {}, children),
+    ]),
   );
 }
 

@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { addressOf, serviceAddress } from "../model/address.js";
-import { counted, latency, rate, success } from "../model/figures.js";
+import { counted, latency, rate, statusClasses, success } from "../model/figures.js";
 import { keyOf, shortName } from "../model/mesh.js";
 import { troubleOf } from "../model/trouble.js";
 import { usePolled } from "../polled.js";
@@ -72,6 +72,11 @@ function KnownService({ service, period, services, server }) {
       trouble.text !== "" && h("p", { class: "trouble" }, [h(Mark, trouble), trouble.text]),
       h(Periods, { service, period }),
     ]),
+    h(
+      "p",
+      { class: "summary classes" },
+      statusClasses(service).map((text) => h("span", {}, text)),
+    ),
     h(Charts, { traffic: traffic.answer, period }),
     h("section", {}, [
       h("h2", {}, counted(service.instances, "instance")),

@@ -1,26 +1,30 @@
 import { h } from "preact";
 import { useMemo } from "preact/hooks";
 import { addressOf, serviceAddress } from "../model/address.js";
-import { counted, latency, rate, success } from "../model/figures.js";
+import { counted, latency, rate, refused, success } from "../model/figures.js";
 import { keyOf } from "../model/mesh.js";
+import { successOf } from "../model/sorting.js";
 import { byTrouble } from "../model/trouble.js";
 import { usePolled } from "../polled.js";
-import { Figure, Mark, replaceAddress, Search, Table } from "./parts.js";
+import { Figure, Mark, replaceAddress, Search } from "./parts.js";
+import { sortableTable } from "./sortable-table.js";
 import { SparkLine } from "./spark-line.js";
 
 /** A minute is the smallest step of a trend. */
 const TRENDS_MS = 20_000;
 
-const TITLES = /** @type {const} */ ([
-  ["Service"],
+/** @type {readonly import("./sortable-table.js").Column<ReturnType<typeof byTrouble>[number]>[]} */
+const COLUMNS = [
+  ["Service", false, ({ service }) => `${service.name} ${service.namespace}`],
   ["Last hour"],
-  ["Requests/s", true],
-  ["Success %", true],
-  ["p50 ms", true],
-  ["p99 ms", true],
-  ["Healthy", true],
+  ["Requests/s", true, ({ service }) => service.perSecond],
+  ["Success %", true, ({ service }) => successOf(service)],
+  ["4xx %", true, ({ service }) => service.refusedShare],
+  ["p50 ms", true, ({ service }) => service.p50Ms],
+  ["p99 ms", true, ({ service }) => service.p99Ms],
+  ["Healthy", true, ({ service }) => service.healthy],
   ["Trouble"],
-]);
+];
 
 /**
  * All services, troubled ones first.
@@ -46,18 +50,19 @@ export function ServicesView({ services, search }) {
       shown.length === 0 &&
       h("p", { class: "quiet" }, `No service has “${search}” in its name.`),
     shown.length > 0 &&
-      h(
-        Table,
-        { label: "Services", titles: TITLES, kind: "services" },
-        shown.map(({ service, trouble }) =>
+      sortableTable({
+        label: "Services",
+        columns: COLUMNS,
+        kind: "services",
+        rows: shown,
+        row: ({ service, trouble }) =>
           h(ServiceRow, {
             key: keyOf(service),
             service,
             trouble,
             minutes: trends?.[keyOf(service)],
           }),
-        ),
-      ),
+      }),
   ];
 }
 
@@ -91,6 +96,7 @@ function ServiceRow({ service, trouble, minutes }) {
     h("td", { class: "trend", "data-label": "Last hour" }, h(SparkLine, { minutes })),
     h(Figure, { label: "Requests", unit: "/s" }, rate(perSecond)),
     h(Figure, { label: "Success", unit: " %" }, success(service)),
+    h(Figure, { label: "4xx", unit: " %" }, refused(service)),
     h(Figure, { label: "p50", unit: " ms" }, latency(p50Ms)),
     h(Figure, { label: "p99", unit: " ms" }, latency(p99Ms)),
     h(Figure, { label: "Healthy" }, `${healthy} of ${instances}`),

@@ -2,28 +2,45 @@ import { h } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { addressOf } from "../model/address.js";
 import { counted, latency, rate, success } from "../model/figures.js";
-import { callGraph, edgeKey, nameOf, placed } from "../model/graph.js";
+import {
+  byNamespace,
+  callGraph,
+  edgeKey,
+  nameOf,
+  namespacesOf,
+  needsGroups,
+  OTHERS,
+  placed,
+} from "../model/graph.js";
 import { keyOf, shortName } from "../model/mesh.js";
+import { successOf } from "../model/sorting.js";
 import { CallMap } from "./call-map.js";
-import { Figure, replaceAddress, Search, Table } from "./parts.js";
+import { Figure, replaceAddress, Search } from "./parts.js";
+import { sortableTable } from "./sortable-table.js";
 
-const TITLES = /** @type {const} */ ([
-  ["From"],
-  ["To"],
-  ["Requests/s", true],
-  ["Success %", true],
-  ["p99 ms", true],
-]);
+/** @type {readonly import("./sortable-table.js").Column<import("../model/graph.js").Edge>[]} */
+const COLUMNS = [
+  ["From", false, ({ from }) => nameOf(from)],
+  ["To", false, ({ to }) => nameOf(to)],
+  ["Requests/s", true, ({ perSecond }) => perSecond],
+  ["Success %", true, successOf],
+  ["p99 ms", true, ({ p99Ms }) => p99Ms],
+];
 
 /**
  * Which services call which.
- * @param {{ services: readonly import("../model/mesh.js").Service[], focus: string }} props
+ * @param {{ services: readonly import("../model/mesh.js").Service[], focus: string, namespace: string, group: string }} props
+ *   `group`: `namespace` or `service`; by default it depends on the size of the map
  */
-export function TopologyView({ services, focus }) {
+export function TopologyView({ services, focus, namespace, group }) {
   /** What is typed, until it names a service. */
   const [typed, setTyped] = useState(/** @type {string | undefined} */ (undefined));
   const keys = services.map(keyOf);
-  const graph = callGraph(services, focus);
+  const calls = callGraph(services, focus);
+  const wantsGroups =
+    namespace !== "" || (group === "" ? needsGroups(calls) : group === "namespace");
+  const isGrouped = focus === "" && wantsGroups;
+  const graph = isGrouped ? byNamespace(calls, namespace) : calls;
   // Places depend on what calls what, not on how often: nothing moves while figures change.
   const shape = [graph.keys.join("|"), ...graph.edges.map(edgeKey).sort()].join("\n");
   const places = useMemo(() => placed(graph), [shape]);
@@ -38,19 +55,14 @@ export function TopologyView({ services, focus }) {
     setTyped(text);
     show(text === "" ? "" : keys.find((key) => shortName(key) === text));
   };
-  const silent = keys.filter((key) => !graph.keys.includes(key));
+  const silent = keys.filter((key) => !calls.keys.includes(key));
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, "Topology"),
       h(
         "p",
         { class: "summary" },
-        focus === ""
-          ? [
-              h("span", {}, counted(graph.keys.length, "service")),
-              h("span", {}, counted(graph.edges.length, "connection")),
-            ]
-          : h(Focus, { focus }),
+        focus === "" ? h(Scope, { calls, namespace, isGrouped }) : h(Focus, { focus }),
       ),
       h(Search, {
         id: "focus",
@@ -71,6 +83,24 @@ export function TopologyView({ services, focus }) {
 /** @param {string} key */
 function focusOn(key) {
   replaceAddress(addressOf(["topology"], { service: key }));
+}
+
+/** @param {{ calls: import("../model/graph.js").CallGraph, namespace: string, isGrouped: boolean }} props */
+function Scope({ calls, namespace, isGrouped }) {
+  /** @param {string} group @param {string} text */
+  const link = (group, text) => h("a", { href: addressOf(["topology"], { group }) }, text);
+  if (namespace !== "")
+    return [
+      h("span", {}, ["the calls of namespace ", h("strong", {}, namespace)]),
+      link("namespace", "all namespaces"),
+    ];
+  return [
+    h("span", {}, counted(calls.keys.filter((key) => key !== OTHERS).length, "service")),
+    h("span", {}, counted(calls.edges.length, "connection")),
+    isGrouped
+      ? link("service", "every service")
+      : namespacesOf(calls.keys).length > 1 && link("namespace", "by namespace"),
+  ];
 }
 
 /** @param {{ focus: string }} props */
@@ -99,10 +129,12 @@ function Calls({ graph, isOpen }) {
   const rows = [...graph.edges].sort((a, b) => (edgeKey(a) < edgeKey(b) ? -1 : 1));
   return h("details", { open: isOpen }, [
     h("summary", {}, "The same as a table"),
-    h(
-      Table,
-      { label: "Calls", titles: TITLES, kind: "calls" },
-      rows.map((edge) =>
+    sortableTable({
+      label: "Calls",
+      columns: COLUMNS,
+      kind: "calls",
+      rows,
+      row: (edge) =>
         h("tr", { key: edgeKey(edge) }, [
           h("th", { scope: "row" }, nameOf(edge.from)),
           h("td", {}, nameOf(edge.to)),
@@ -110,8 +142,7 @@ function Calls({ graph, isOpen }) {
           h(Figure, { label: "Success", unit: " %" }, success(edge)),
           h(Figure, { label: "p99", unit: " ms" }, latency(edge.p99Ms)),
         ]),
-      ),
-    ),
+    }),
   ]);
 }
 

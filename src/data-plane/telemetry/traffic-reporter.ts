@@ -13,6 +13,7 @@ interface Told {
   failed: number;
   cancelled: number;
   readonly latency: Uint32Array;
+  readonly latencyLower: Uint32Array;
   readonly latencySumMs: number;
 }
 
@@ -67,7 +68,7 @@ export class TrafficReporter {
 
   #endpoint(load: EndpointLoad, stats: AttemptStats): EndpointTraffic | undefined {
     const { succeeded, refused, failed, cancelled } = stats;
-    const { counts, sumMs: latencySumMs } = stats.latency;
+    const { counts, lowerCounts, sumMs: latencySumMs } = stats.latency;
     const former = this.#endpoints.get(stats);
     const isSilent = endedOf(stats) === (former === undefined ? 0 : endedOf(former));
     if (isSilent && load.inFlight === 0 && load.ejection === undefined) return undefined;
@@ -77,6 +78,7 @@ export class TrafficReporter {
       failed,
       cancelled,
       latency: counts.slice(),
+      latencyLower: lowerCounts.slice(),
       latencySumMs,
     });
     return {
@@ -86,6 +88,7 @@ export class TrafficReporter {
       failed: failed - (former?.failed ?? 0),
       cancelled: cancelled - (former?.cancelled ?? 0),
       latency: counts.map((count, i) => count - (former?.latency[i] ?? 0)),
+      latencyLower: lowerCounts.map((count, i) => count - (former?.latencyLower[i] ?? 0)),
       latencySumMs: latencySumMs - (former?.latencySumMs ?? 0),
       inFlight: load.inFlight,
       ejectedBy: load.ejection === undefined ? 0 : 1,

@@ -2,7 +2,7 @@ import type { ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
 import { type ServiceTraffic as ServiceMessage, TrafficReport } from "../../gen/weir/v1/traffic.ts";
 import type { TrafficCodec } from "../../ports/traffic-codec.ts";
 
-/** One message on the bus holds at most a megabyte, and an endpoint takes up to 150 bytes. */
+/** One message on the bus holds at most a megabyte, and an endpoint takes up to 200 bytes. */
 const MAX_ENDPOINTS_A_MESSAGE = 5_000;
 
 /** What instances served has a field of its own: older replicas would count it a second time. */
@@ -20,6 +20,7 @@ function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
       ...endpoint,
       refused: endpoint.refused ?? 0,
       latency: withoutEmptyEnd(endpoint.latency),
+      latencyLower: withoutEmptyEnd(endpoint.latencyLower ?? []),
     })),
   };
 }

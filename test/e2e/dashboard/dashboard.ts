@@ -77,6 +77,7 @@ async function checkViews(page: ShownDashboard): Promise<void> {
     "#/topology",
     "#/events",
     "#/agents",
+    "#/alarms",
     "#/check",
   ];
   for (const look of ["light", "dark", "narrow"] as const) {

@@ -30,6 +30,7 @@ const ATTEMPTS = {
   succeeded: z.number(),
   failed: z.number(),
   latencyCounts: z.array(z.number()),
+  latencyLowerCounts: z.array(z.number()).optional(),
 };
 
 const PAGE: z.ZodType<TrafficCounters> = z.object({

@@ -72,8 +72,11 @@ function change(
   const succeeded = after.succeeded - before.succeeded;
   const ended = succeeded + after.failed - before.failed;
   const counts = after.latencyCounts.map((count, i) => count - (before.latencyCounts[i] ?? 0));
+  const lower = after.latencyLowerCounts?.map(
+    (count, i) => count - (before.latencyLowerCounts?.[i] ?? 0),
+  );
   const latencyMs = (q: number): number | null => {
-    const ms = quantileOf(counts, q, bounds);
+    const ms = quantileOf(counts, lower, q, bounds);
     // What is slower than the last bound is shown as that.
     return ms === undefined ? null : Math.min(ms, bounds.at(-1) ?? ms);
   };

@@ -578,7 +578,9 @@ export interface TrafficFigures {
   requestsPerSecond: number;
   /** How many of them failed: 0 to 1; 0 without any. */
   failedShare: number;
-  /** Half of them took no longer. Read from a histogram, like the others: up to 41 % too high. Absent without any. */
+  /** How many of them got a 4xx status or its gRPC equivalent: 0 to 1. */
+  refusedShare: number;
+  /** Half of them took no longer. Read from a histogram, like the others: within 10 % above 0.25 ms. Absent without any. */
   p50:
     | Duration
     | undefined;
@@ -2937,6 +2939,7 @@ function createBaseTrafficFigures(): TrafficFigures {
   return {
     requestsPerSecond: 0,
     failedShare: 0,
+    refusedShare: 0,
     p50: undefined,
     p95: undefined,
     p99: undefined,
@@ -2953,6 +2956,9 @@ export const TrafficFigures: MessageFns<TrafficFigures> = {
     }
     if (message.failedShare !== 0) {
       writer.uint32(17).double(message.failedShare);
+    }
+    if (message.refusedShare !== 0) {
+      writer.uint32(73).double(message.refusedShare);
     }
     if (message.p50 !== undefined) {
       Duration.encode(message.p50, writer.uint32(26).fork()).join();
@@ -3002,6 +3008,14 @@ export const TrafficFigures: MessageFns<TrafficFigures> = {
             }
 
             message.failedShare = reader.double();
+            continue;
+          }
+          case 9: {
+            if (tag !== 73) {
+              break;
+            }
+
+            message.refusedShare = reader.double();
             continue;
           }
           case 3: {

@@ -58,6 +58,8 @@ export interface EndpointTraffic {
   ejectedBy: number;
   /** Of those that succeeded, the ones with a 4xx status or its gRPC equivalent. */
   refused: number;
+  /** Of each bucket in `latency`, those that took at most 0.84 times its upper bound: its lower half, on the logarithmic scale. */
+  latencyLower: number[];
 }
 
 function createBaseTrafficReport(): TrafficReport {
@@ -229,6 +231,7 @@ function createBaseEndpointTraffic(): EndpointTraffic {
     inFlight: 0,
     ejectedBy: 0,
     refused: 0,
+    latencyLower: [],
   };
 }
 
@@ -264,6 +267,13 @@ export const EndpointTraffic: MessageFns<EndpointTraffic> = {
     }
     if (message.refused !== 0) {
       writer.uint32(72).uint32(message.refused);
+    }
+    if (message.latencyLower.length !== 0) {
+      writer.uint32(82).fork();
+      for (const v of message.latencyLower) {
+        writer.uint32(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -362,6 +372,24 @@ export const EndpointTraffic: MessageFns<EndpointTraffic> = {
 
             message.refused = reader.uint32();
             continue;
+          }
+          case 10: {
+            if (tag === 80) {
+              message.latencyLower.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 82) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.latencyLower.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

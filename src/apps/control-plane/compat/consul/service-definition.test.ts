@@ -110,3 +110,11 @@ test.each([
   const text = typeof body === "string" ? body : JSON.stringify(body);
   expect(() => readService(text, HERE)).toThrow(message);
 });
+
+test("credentials in a check's URL are sent as basic authentication", () => {
+  const check = { http: "http://weir:p%40ss@127.0.0.1:5000/api/data", interval: "10s" };
+  const headers = { authorization: [`Basic ${btoa("weir:p@ss")}`] };
+  expect(readService(JSON.stringify({ name: "web", port: 5000, check }), HERE)).toMatchObject({
+    checks: [{ plan: { target: { ...HTTP, headers } } }],
+  });
+});

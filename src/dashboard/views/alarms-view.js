@@ -1,0 +1,58 @@
+import { h } from "preact";
+import { addressOf } from "../model/address.js";
+import { counted } from "../model/figures.js";
+import { FindingItem } from "./check-view.js";
+
+/** @typedef {import("../model/mesh.js").Pages["alarms"]} Report */
+
+/** The firing alarms, errors first, and the channels that deliver them. @param {{ report: Report | undefined }} props */
+export function AlarmsView({ report }) {
+  const title = h("div", { class: "bar" }, h("h1", {}, "Alarms"));
+  if (report === undefined)
+    return [title, h("p", { class: "quiet" }, "The server has not listed its alarms.")];
+  const alarms = report.alarms.toSorted((a, b) => a.severity.localeCompare(b.severity));
+  const items = alarms.map(({ rule: id, startedAtMs, what, ...alarm }) => {
+    const finding = {
+      ...alarm,
+      id,
+      what: `${what} Since ${new Date(startedAtMs).toLocaleString()}.`,
+    };
+    return h(FindingItem, { key: `${id} ${alarm.subject}`, finding });
+  });
+  return [
+    title,
+    alarms.length === 0 ? h("p", {}, "No alarm is firing.") : h("ul", { class: "findings" }, items),
+    h("section", {}, [
+      h("h2", {}, "Notifications"),
+      h(
+        "ul",
+        {},
+        channelLines(report).map((line) => h("li", {}, line)),
+      ),
+    ]),
+  ];
+}
+
+/** @param {Report} report */
+function channelLines({ channels, isSending }) {
+  if (channels.length === 0) return ["None are sent: start the server with --alarms FILE."];
+  if (!isSending) return ["Another replica sends them."];
+  return channels.map(({ name, sentCount, failedCount, problem }) => {
+    const last = problem === "" ? "" : `; the last attempt failed: ${problem}`;
+    return `${name}: ${sentCount} sent, ${failedCount} failed${last}`;
+  });
+}
+
+/** Above every other view, so that none looks well while an alarm fires. @param {{ alarms: Report["alarms"] }} props */
+export function AlarmsBanner({ alarms }) {
+  const [first] = alarms.toSorted((a, b) => a.severity.localeCompare(b.severity));
+  if (first === undefined) return null;
+  return h("section", { class: `banner ${first.severity}` }, [
+    h(
+      "h2",
+      {},
+      h("a", { href: addressOf(["alarms"]) }, `${counted(alarms.length, "alarm")} firing`),
+    ),
+    h("p", {}, `${first.subject}: ${first.what}`),
+  ]);
+}
