@@ -101,6 +101,6 @@ export function permissionFix(operation: "publish" | "subscribe", subject: strin
 }
 
 /** True for an IP address, which a certificate does not list among its DNS names. */
-export function isAddress(host: string): boolean {
+function isAddress(host: string): boolean {
   return isIP(host) !== 0;
 }
