@@ -40,7 +40,9 @@ async function ask(query: Record<string, string> = {}): Promise<Page> {
 
 test("a caller that knows the present version is answered with the next one", async () => {
   const first = await ask();
-  expect(first.endpoints).toMatchObject([{ id: "a", address: "127.0.0.1:8080" }]);
+  expect(first.endpoints).toMatchObject([
+    { id: "a", address: "127.0.0.1:8080", state: "healthy", weight: 100, priority: 0 },
+  ]);
   let next: Page | undefined;
   const waiting = ask({ after: first.version }).then((page) => {
     next = page;

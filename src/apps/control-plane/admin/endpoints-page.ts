@@ -42,10 +42,11 @@ function versionOf({ epoch, view }: ServiceState): string {
 
 function asJson(state: ServiceState): object {
   const { view, isComplete } = state;
-  const endpoints = view.endpoints().map(({ id, address, ports, ...endpoint }) => ({
-    id,
-    address: formatAddress(address, ports[0]?.port ?? 0),
-    ports,
+  // No rest pattern: it would leave out the fields that are getters.
+  const endpoints = view.endpoints().map((endpoint) => ({
+    id: endpoint.id,
+    address: formatAddress(endpoint.address, endpoint.ports[0]?.port ?? 0),
+    ports: endpoint.ports,
     state: endpoint.state,
     weight: endpoint.weight,
     priority: endpoint.priority,
