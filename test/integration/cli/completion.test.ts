@@ -72,7 +72,7 @@ async function offered(line: string, controlPlane = server): Promise<string[]> {
 }
 
 test.each([
-  { line: "weir d", offers: ["demo", "dev", "drain"] },
+  { line: "weir d", offers: ["delete", "demo", "dev", "diff", "drain"] },
   { line: "weir config ", offers: ["server", "agent", "help"] },
   { line: "weir drain --d", offers: ["--deadline"] },
   { line: "weir check --fail-on ", offers: ["error", "warning"] },
