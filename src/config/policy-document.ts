@@ -23,9 +23,16 @@ export const schema = z.strictObject({
   deleted: z.literal(false).optional(),
 });
 
+const elsewhere = z
+  .never({
+    error:
+      "is set by `weir apply`, in the spec of a `kind: Policy`; `weir policy` changes only the balancing",
+  })
+  .optional();
+
 const POLICY: DocumentKind<z.infer<typeof schema>> = {
   name: "a policy",
-  schema,
+  schema: schema.extend({ weights: elsewhere, slowStart: elsewhere }),
   fields: ["namespace", "service", "balancing", "etag"],
   example: '"service: orders" and "balancing: peak_ewma"',
 };

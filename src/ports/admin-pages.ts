@@ -2,6 +2,7 @@ import type { AlarmReport, ReportedAlarm } from "../api/alarms.ts";
 import type { ClusterMember } from "../api/cluster.ts";
 import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance } from "../core/model/instance.ts";
+import type { ExplainedWeight } from "../core/model/weight-source.ts";
 import type { TrafficFigures } from "../core/telemetry/recent-traffic.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { AgentView, ServerResources, ServerStatus } from "./registry-service.ts";
@@ -76,6 +77,8 @@ export type HistoryRow = readonly [
 export interface InstanceRow extends Instance {
   readonly state: EndpointState;
   readonly draining: boolean;
+  /** The weight that clients get; `weight` is the registered one. */
+  readonly effective: ExplainedWeight;
   readonly leaseRemainingMs: number;
   readonly session: string;
 }

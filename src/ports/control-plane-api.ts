@@ -12,6 +12,7 @@ import type { PolicyStoreState } from "./policy-store.ts";
 import type { ServiceExplanation } from "./service-explanation.ts";
 import type { TrafficApi } from "./traffic-rates.ts";
 import type { UnaryApi } from "./unary-api.ts";
+import type { ChangedWeight, WeightChange } from "./weight-service.ts";
 
 /**
  * The control plane as seen by the command line. Every method rejects with a MeshError whose message
@@ -38,6 +39,7 @@ export interface ControlPlaneApi {
   undrain(lease: LeaseName): Promise<number>;
   /** @returns the id of the removed registration. */
   evict(lease: LeaseName): Promise<string>;
+  setWeight(change: WeightChange): Promise<ChangedWeight>;
   /** All pages. */
   listAgents(): Promise<AgentSummary[]>;
   status(): Promise<ServerState>;

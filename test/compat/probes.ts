@@ -47,6 +47,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ["migrate consul --from http://CONSUL"],
   ["drain orders orders-2"],
   ["undrain orders orders-2"],
+  ["weight orders orders-2 100"],
   [SPARE],
   [SPARE, "evict spare spare-1"],
   [CARTS],
@@ -72,6 +73,7 @@ const STREAMS = ["watch orders", "tap orders --agent AGENT"];
 const CHANGES: readonly (readonly [string, object])[] = [
   ["/drain", { service: "orders", instance: "orders-2" }],
   ["/undrain", { service: "orders", instance: "orders-2" }],
+  ["/weight", { service: "orders", instance: "orders-2", weight: null }],
   ["/policy", { service: "tills", balancing: "random" }],
 ];
 

@@ -9,6 +9,7 @@ import type { Step } from "./plan.ts";
 import { UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
+import { setWeight } from "./weights.ts";
 import type { World } from "./world.ts";
 
 /** An operator's calls. Refusals are ordinary: what was seen a moment ago may be gone. */
@@ -25,6 +26,8 @@ export function drain(world: World, { who, what, durationMs }: Step): void {
   if (chosen === undefined) return;
   const { replica, lease } = chosen;
   world.say(`operator drains ${lease.registrationId}`);
+  const other = world.replicas[what % world.replicas.length] ?? replica;
+  if (world.plan.hasWeights) call(other, () => setWeight(world, other, lease));
   call(replica, async () => {
     const plane = replica.plane;
     if (plane === undefined) return;

@@ -55,6 +55,8 @@ export interface Plan {
   readonly agentCount: number;
   readonly clientCount: number;
   readonly settleAfterMs: number;
+  /** Operators set a weight beside each drain, and all replicas crash at the end. */
+  readonly hasWeights: boolean;
   readonly steps: readonly Step[];
 }
 
@@ -116,6 +118,7 @@ export function planOf(seed: number, replicaCount = 0, hasLongSilences = isSlow(
     agentCount: 1 + whole(3),
     clientCount: 2 + whole(4),
     settleAfterMs: random() < 0.5 ? 30_000 : 5_000,
+    hasWeights: seed % 3 === 0,
     steps: Array.from({ length: hasLongSilences ? SLOW_STEPS : STEPS }, (): Step => {
       const isOperation = faults.length === 0 || random() < OPERATION_SHARE;
       const kinds: readonly StepKind[] = isOperation ? operations : faults;

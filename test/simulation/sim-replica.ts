@@ -1,4 +1,3 @@
-import { memoryStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
 import { LOST_AGENT_MS } from "../../src/core/drains/drain-barrier.ts";
 import type { ServiceKey } from "../../src/core/model/names.ts";
@@ -14,6 +13,7 @@ import { simProber } from "./sim-prober.ts";
 import { SimProcess } from "./sim-process.ts";
 import type { SimWorld } from "./sim-world.ts";
 import { WatchServerEnd } from "./watch-link.ts";
+import { followerOf } from "./weights.ts";
 
 /** Makes chunks of two endpoints, so that small services travel in several. */
 const ENDPOINT_BYTES = 100_000;
@@ -63,7 +63,7 @@ export class SimReplica {
       clock: process.clock,
       log: quietLog,
       store: storeOn(this.disk, process, world),
-      resourceStore: memoryStore(process.clock),
+      resourceStore: followerOf(world.resources, process),
       encoder: { encode: (update) => updateEncoder.encode(update), sizeOf: () => ENDPOINT_BYTES },
       xds: testXds,
       host: quietHost,

@@ -1,3 +1,4 @@
+import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
 import type { Random } from "../../src/core/model/random.ts";
 import type { FakeBusNetwork } from "../support/fake-bus-network.ts";
 import type { Break } from "./breaks.ts";
@@ -18,6 +19,8 @@ export interface SimWorld {
   /** Among replicas. */
   readonly bus: FakeBusNetwork;
   readonly ledger: Ledger;
+  /** Outlives every process. */
+  readonly resources: ResourceStore;
   readonly doors: Doors;
   /** Of the replicas. */
   readonly addresses: string[];

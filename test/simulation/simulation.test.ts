@@ -31,7 +31,8 @@ test("no seed breaks an invariant, and every kind of fault happens", async () =>
 });
 
 test.each(KEPT_SEEDS)("seed $seed, which found that $found, is well", async ({ seed }) => {
-  expect((await run(planOf(seed, 0, false))).violation).toBeUndefined();
+  const plan = { ...planOf(seed, 0, false), hasWeights: false };
+  expect((await run(plan)).violation).toBeUndefined();
 });
 
 describe("a planted fault is found", () => {

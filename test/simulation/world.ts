@@ -1,3 +1,4 @@
+import { memoryStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import type { Random } from "../../src/core/model/random.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { FakeBusNetwork } from "../support/fake-bus-network.ts";
@@ -25,6 +26,10 @@ export class World implements SimWorld {
   readonly network: Network;
   readonly bus: FakeBusNetwork;
   readonly ledger = new Ledger();
+  readonly resources = memoryStore(clockOf(this.timeline));
+  /** The last confirmed weights, by `NAMESPACE/SERVICE/ID`. */
+  readonly weights = new Map<string, number>();
+  lastWeight = 100;
   readonly replicas: SimReplica[];
   readonly agents: SimAgent[];
   readonly clients: SimClient[];

@@ -14,6 +14,7 @@ import type {
 } from "../../src/ports/control-plane-api.ts";
 import type { ServiceExplanation } from "../../src/ports/service-explanation.ts";
 import type { ServiceMeshDetail, TrafficApi } from "../../src/ports/traffic-rates.ts";
+import type { ChangedWeight, WeightChange } from "../../src/ports/weight-service.ts";
 import { FakePolicyApi } from "./fake-policy-api.ts";
 
 /** Returns answers that a test sets, and records all calls. */
@@ -124,6 +125,10 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   }
   async evict(lease: LeaseName): Promise<string> {
     return this.#answer(`evict ${lease.instanceId}`, "r1");
+  }
+  async setWeight({ instanceId, labels, weight }: WeightChange): Promise<ChangedWeight> {
+    const result = { revision: 1, changed: true, instanceCount: 1, warnings: [] };
+    return this.#answer(`setWeight ${instanceId} ${[...labels]} ${weight}`, result);
   }
   async listAgents(): Promise<AgentSummary[]> {
     return this.#answer("listAgents", this.agents);

@@ -108,6 +108,11 @@ export const VERBS: readonly Verb[] = [
     load: async () => (await import("./evict.ts")).defineEvict,
   },
   {
+    name: "weight",
+    description: "set the weight of an instance, or of all with a label, whatever they registered",
+    load: async () => (await import("./weight.ts")).defineWeight,
+  },
+  {
     name: "apply",
     description: "create or replace the resources of files or folders",
     load: async () => (await import("./resources/apply.ts")).defineApply,

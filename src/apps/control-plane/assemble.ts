@@ -34,6 +34,7 @@ import { StreamTurnover } from "./stream-turnover.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
 import type { WhenCaughtUp } from "./watch/deferred-subscriptions.ts";
 import { WatchSessions } from "./watch/watch-sessions.ts";
+import { followResources } from "./weights/follow-resources.ts";
 import { Weights } from "./weights/weights.ts";
 import type { XdsEncoder } from "./xds/ports/xds-service.ts";
 import { XdsSessions } from "./xds/xds-sessions.ts";
@@ -111,6 +112,7 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   const watches = new WatchSessions({ ...streams, ...others });
   const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover });
   const { resources, delivery } = resourcesOf(options, discovery, cluster);
+  followResources(delivery, weights);
   const peers = cluster?.calls ?? NO_PEERS;
   const renewals = new Renewals(registry, clock, peers);
   const operatorDrains = new OperatorDrains(registry, peers);

@@ -42,6 +42,7 @@ import { LeaderLease } from "./leader/leader-lease.ts";
 import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
 import { type ControlPlane, startControlPlane } from "./start.ts";
+import { weightService } from "./weights/io/weight-server.ts";
 import { xdsEncoder } from "./xds/io/encoder.ts";
 import { xdsServices } from "./xds/io/xds-server.ts";
 
@@ -230,6 +231,7 @@ function grpcServices(
     ...xdsServices(access.xds),
     resourceService(access.resources),
     backupService(access.backups),
+    weightService(access.weights),
   ];
   return weirServices({ ...access, health, others, alarms: () => alarmReport(alarms) });
 }

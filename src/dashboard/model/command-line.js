@@ -13,7 +13,15 @@
  * @property {string} service
  * @property {string} balancing `""`: the instances decide
  *
- * @typedef {InstanceChange | PolicyChange} Change
+ * @typedef {object} WeightChange
+ * @property {"weight"} verb
+ * @property {string} namespace
+ * @property {string} service
+ * @property {string} instance
+ * @property {number | null} weight `null` resets it
+ * @property {string} why what its present weight is made of
+ *
+ * @typedef {InstanceChange | PolicyChange | WeightChange} Change
  */
 
 /** Commands ask this address unless told otherwise. */
@@ -24,6 +32,9 @@ export function commandFor(change, server) {
   const { namespace, service } = change;
   const name = namespace === "default" ? service : `${namespace}/${service}`;
   const at = server === "" || server === USUAL_SERVER ? "" : ` --server ${quoted(server)}`;
+  if (change.verb === "weight") {
+    return `weir weight ${quoted(name)} ${quoted(change.instance)} ${change.weight ?? "--reset"}${at}`;
+  }
   if (change.verb !== "policy") {
     return `weir ${change.verb} ${quoted(name)} ${quoted(change.instance)}${at}`;
   }

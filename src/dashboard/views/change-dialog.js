@@ -7,7 +7,13 @@ import { CopiedText } from "./copied-text.js";
 
 /** @typedef {import("../model/command-line.js").Change} Change */
 
-const TITLES = { drain: "Drain", undrain: "Undrain", evict: "Evict", policy: "Balance" };
+const TITLES = {
+  drain: "Drain",
+  undrain: "Undrain",
+  evict: "Evict",
+  policy: "Balance",
+  weight: "Weigh",
+};
 
 const MEANINGS = {
   drain:
@@ -16,13 +22,17 @@ const MEANINGS = {
   evict:
     "It is removed at once, and requests under way may fail. Its process cannot return under this registration. To stop an instance that works, drain it.",
   policy: "All agents change to this within a moment. No request fails.",
+  weight:
+    "Its share of requests, in place of the registered weight; 0 takes it out. This stays when it restarts.",
 };
 
 /**
  * Says what a change means, shows the command that does the same, and makes it.
  * @param {{ change: Change, server: string, close: () => void }} props
  */
-export function ChangeDialog({ change, server, close }) {
+export function ChangeDialog({ change: asked, server, close }) {
+  const [weight, setWeight] = useState(/** @type {number | null} */ (null));
+  const change = asked.verb === "weight" ? { ...asked, weight } : asked;
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null));
   const [state, setState] = useState(
     /** @type {{ kind: "asking" | "running" | "done" | "failed", text: string }} */ ({
@@ -45,6 +55,7 @@ export function ChangeDialog({ change, server, close }) {
   return h("dialog", { ref: dialog, onClose: close, "aria-labelledby": "change" }, [
     h("h2", { id: "change" }, `${TITLES[verb]} ${subject}${isOver ? "" : "?"}`),
     h("p", {}, MEANINGS[verb]),
+    change.verb === "weight" && h(WeightField, { why: change.why, isOver, setWeight }),
     h("div", { class: "command" }, [
       h("p", { class: "quiet" }, "The same on a command line:"),
       h(CopiedText, { text: commandFor(change, server) }),
@@ -65,14 +76,35 @@ export function ChangeDialog({ change, server, close }) {
             disabled: state.kind === "running",
             onClick: () => void run(),
           },
-          state.kind === "failed" ? "Try again" : TITLES[verb],
+          state.kind === "failed" ? "Try again" : actionOf(change),
         ),
     ]),
   ]);
 }
 
+/** @param {{ why: string, isOver: boolean, setWeight: (weight: number | null) => void }} props */
+function WeightField({ why, isOver, setWeight }) {
+  const onInput = (/** @type {{ currentTarget: HTMLInputElement }} */ { currentTarget }) =>
+    setWeight(currentTarget.value === "" ? null : currentTarget.valueAsNumber);
+  return h("p", { class: "weight-field" }, [
+    h("label", { for: "weight" }, `Now: ${why}. New weight, or empty to reset it:`),
+    h("input", { id: "weight", type: "number", min: 0, max: 10_000, disabled: isOver, onInput }),
+  ]);
+}
+
+/** @param {Change} change */
+function actionOf(change) {
+  if (change.verb !== "weight") return TITLES[change.verb];
+  return change.weight === null ? "Reset" : "Set weight";
+}
+
 /** @param {Change} change @param {unknown} answer */
 function outcomeOf(change, answer) {
+  if (change.verb === "weight") {
+    const { warnings } = /** @type {{ warnings: string[] }} */ (answer);
+    const done = change.weight === null ? "The weight is reset." : "The weight is set.";
+    return [done, ...warnings.map((warning) => `Note: ${warning}.`)].join(" ");
+  }
   if (change.verb === "undrain") return "It takes requests again.";
   if (change.verb === "evict") return "It is gone.";
   if (change.verb === "policy") return "Agents balance like this now.";

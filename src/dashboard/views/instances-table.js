@@ -14,7 +14,7 @@ const COLUMNS = [
   ["4xx %", true, ({ figures }) => figures.refusedShare],
   ["p99 ms", true, ({ figures }) => figures.p99Ms],
   ["In flight", true, ({ figures }) => figures.inFlight],
-  ["Weight", true, ({ instance }) => instance.weight],
+  ["Weight", true, ({ instance }) => instance.effective.weight],
   ["Lease", true, ({ instance }) => instance.leaseRemainingMs],
   ["Metadata", false, ({ instance }) => labelsOf(instance).join() || undefined],
   ["Actions"],
@@ -22,7 +22,7 @@ const COLUMNS = [
 
 /**
  * @typedef {import("../model/mesh.js").Instance} Instance
- * @typedef {(verb: "drain" | "undrain" | "evict", instance: Instance) => void} Ask
+ * @typedef {(verb: keyof typeof VERBS | "weight", instance: Instance) => void} Ask
  */
 
 /**
@@ -53,8 +53,8 @@ export function InstancesTable({ instances, endpoints, isLoading, ask }) {
 
 /** @param {{ instance: Instance, figures: Partial<import("../model/mesh.js").Figures> | undefined, ask: Ask }} props */
 function InstanceRow({ instance, figures = {}, ask }) {
-  const { id, state, weight, priority, leaseRemainingMs } = instance;
-  const { urgency, word, why } = instanceState(instance, figures);
+  const { id, state, effective, priority, leaseRemainingMs } = instance;
+  const { urgency, word, why } = instanceState({ ...instance, weight: effective.weight }, figures);
   const toggle = state === "draining" ? "undrain" : "drain";
   return h("tr", {}, [
     h("th", { scope: "row" }, [id, " ", h("span", { class: "address" }, addressText(instance))]),
@@ -72,7 +72,20 @@ function InstanceRow({ instance, figures = {}, ask }) {
       { label: "In flight" },
       figures.inFlight === undefined ? NONE : figures.inFlight.toFixed(1),
     ),
-    h(Figure, { label: "Weight" }, priority === 0 ? `${weight}` : `${weight}, backup ${priority}`),
+    h(Figure, { label: "Weight" }, [
+      h(
+        "button",
+        {
+          type: "button",
+          class: "weight",
+          title: effective.why,
+          "aria-label": `Weight ${effective.weight} of ${id}: change`,
+          onClick: () => ask("weight", instance),
+        },
+        `${effective.weight}`,
+      ),
+      priority !== 0 && `, backup ${priority}`,
+    ]),
     h(Figure, { label: "Lease" }, seconds(leaseRemainingMs)),
     h("td", { class: "labels" }, h(Labels, { labels: labelsOf(instance) })),
     h("td", { class: "actions" }, [

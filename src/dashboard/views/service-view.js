@@ -84,8 +84,7 @@ function KnownService({ service, period, services, server }) {
         instances: instances.answer ?? [],
         endpoints: traffic.answer?.endpoints ?? [],
         isLoading: instances.answer === undefined,
-        ask: (verb, { id, registrationId }) =>
-          setChange({ verb, namespace, service: name, instance: id, registration: registrationId }),
+        ask: (verb, instance) => setChange(changeOf(verb, instance)),
       }),
     ]),
     h("div", { class: "columns" }, [
@@ -103,6 +102,17 @@ function KnownService({ service, period, services, server }) {
     ]),
     change && h(ChangeDialog, { change, server, close: () => setChange(undefined) }),
   ];
+}
+
+/**
+ * @param {Parameters<import("./instances-table.js").Ask>[0]} verb
+ * @param {import("../model/mesh.js").Instance} instance
+ * @returns {import("../model/command-line.js").Change}
+ */
+function changeOf(verb, { namespace, service, id, registrationId, effective }) {
+  const name = { namespace, service, instance: id };
+  if (verb === "weight") return { verb, ...name, weight: null, why: effective.why };
+  return { verb, ...name, registration: registrationId };
 }
 
 /** @param {{ service: import("../model/mesh.js").Service, period: keyof typeof PERIODS }} props */

@@ -111,6 +111,20 @@ export class ShownDashboard {
     return text;
   }
 
+  /** Sets a weight, and waits until the table shows it. */
+  async weigh(instance: string, weight: number): Promise<void> {
+    const page = this.#page;
+    await page.getByRole("button", { name: `Weight 100 of ${instance}: change` }).click();
+    const dialog = page.getByRole("dialog");
+    await dialog.getByLabel("New weight").fill(String(weight));
+    await dialog.getByText(`${instance} ${weight}`).waitFor();
+    await this.check("Weight dialog");
+    await dialog.getByRole("button", { name: "Set weight" }).click();
+    await dialog.getByText("The weight is set").waitFor();
+    await page.keyboard.press("Escape");
+    await page.getByRole("button", { name: `Weight ${weight} of ${instance}: change` }).waitFor();
+  }
+
   async instances(): Promise<{ readonly id: string; readonly state: string }[]> {
     const rows = await this.#page.locator(".instances tbody tr").allInnerTexts();
     return rows.map((row) => {

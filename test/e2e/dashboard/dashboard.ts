@@ -99,6 +99,7 @@ async function changeInstances(
   const killed = stage.script("killed", SHOP, [plane.address, SERVICE, "killed"]);
   await said(killed, "registered");
   await page.open(`#/services/default/${SERVICE}`);
+  await page.weigh(`${SERVICE}-1`, 250);
   const drained = await page.change("Drain", `${SERVICE}-1`, "Safe to stop");
   await page.change("Evict", `${SERVICE}-2`, "It is gone");
   await kill(killed);

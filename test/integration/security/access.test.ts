@@ -16,6 +16,7 @@ import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-
 import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
 import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
+import { weightService } from "../../../src/apps/control-plane/weights/io/weight-server.ts";
 import { xdsServices } from "../../../src/apps/control-plane/xds/io/xds-server.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import type { GrpcService } from "../../../src/io/grpc/server/server.ts";
@@ -66,6 +67,7 @@ const CALLS: Record<string, { readonly verb: Verb; readonly request: object }> =
   "weir.v1.BackupService/CreateBackup": { verb: "admin", request: {} },
   "weir.v1.BackupService/ReadBackup": { verb: "admin", request: {} },
   "weir.v1.BackupService/RepairStore": { verb: "admin", request: {} },
+  "weir.v1.WeightService/SetWeight": { verb: "policy", request: { service: "orders" } },
   "weir.v1.PolicyService/ApplyPolicy": { verb: "policy", request: { policy } },
   "weir.v1.PolicyService/GetPolicy": { verb: "list", request: { service: "orders" } },
   "weir.v1.PolicyService/ListPolicies": { verb: "list", request: {} },
@@ -139,6 +141,7 @@ const CHANGES: Record<string, Verb> = {
   "/undrain": "drain",
   "/evict": "admin",
   "/policy": "policy",
+  "/weight": "policy",
 };
 
 const EUREKA_INSTANCE = JSON.stringify({ instance: { hostName: "127.0.0.1", port: 80 } });
@@ -184,6 +187,7 @@ beforeEach(async () => {
     others: [
       ...xdsServices(plane.access.xds),
       resourceService(plane.access.resources),
+      weightService(plane.access.weights),
       backupService(plane.access.backups),
     ],
   });
@@ -193,7 +197,7 @@ beforeEach(async () => {
 /** A client that was made without our code. */
 function clientOf(path: string): { readonly client: Client; readonly method: string } {
   const [service = "", method = ""] = path.split("/");
-  const files = ["registry", "discovery", "admin", "policy", "resource", "backup"].map(
+  const files = ["registry", "discovery", "admin", "policy", "resource", "backup", "weight"].map(
     (name) => `weir/v1/${name}.proto`,
   );
   files.push("envoy/service/discovery/v3/ads.proto", "envoy/service/load_stats/v3/lrs.proto");
@@ -264,7 +268,7 @@ test.each(Object.entries(CHANGES))("a change by %s needs: %s", async (path, verb
   const changes = adminChanges(plane.access);
   const admin = await startAdmin("127.0.0.1:0", {}, { changes });
   onTestFinished(() => admin.stop());
-  const fields = { service: "orders", instance: "a", balancing: "random" };
+  const fields = { service: "orders", instance: "a", balancing: "random", weight: 1 };
   const answer = await fetch(`http://${admin.address}${path}`, {
     method: "POST",
     headers: { "content-type": "application/json" },

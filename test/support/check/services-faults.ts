@@ -72,6 +72,6 @@ export const SERVICES_FAULTS: readonly Fault[] = [
     id: "no-weight",
     change: orders({ id: "a", weight: 0 }, { id: "b", weight: 0 }),
     says: /weight 0/,
-    mends: /--weight 100/,
+    mends: /weir weight orders \S+ 100/,
   },
 ];

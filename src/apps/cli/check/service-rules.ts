@@ -190,7 +190,7 @@ export const SERVICE_RULES: readonly Rule[] = [
         usable.length > 0 && usable.every(({ effectiveWeight }) => effectiveWeight === 0);
       return when(isWrong, () => ({
         what: `All of ${someOf(idsOf(usable))} have weight 0.`,
-        fix: weir(facts, `register ${nameOf(service)} HOST:PORT --weight 100`),
+        fix: weir(facts, `weight ${nameOf(service)} ${usable[0]?.instance.id} 100`),
       }));
     }),
   },

@@ -5,6 +5,7 @@ import type { PolicyService } from "../../../ports/policy-service.ts";
 import type { AdminService, RegistryService } from "../../../ports/registry-service.ts";
 import type { TrafficService } from "../../../ports/traffic-service.ts";
 import type { WatchService } from "../../../ports/watch-service.ts";
+import type { WeightService } from "../../../ports/weight-service.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import { Backups, type BackupsOptions } from "../backup/backups.ts";
 import type { Discovery } from "../discovery/discovery.ts";
@@ -15,6 +16,7 @@ import type { ResourceService } from "../resources/ports/resource-service.ts";
 import { resourceAccess } from "../resources/resource-access.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
+import { weightAccess } from "../weights/weight-access.ts";
 import type { Weights } from "../weights/weights.ts";
 import type { XdsService } from "../xds/ports/xds-service.ts";
 import { XdsAccess } from "../xds/xds-access.ts";
@@ -35,6 +37,7 @@ export interface GuardedPorts {
   readonly admin: AdminService;
   readonly backups: Backups;
   readonly traffic: TrafficService;
+  readonly weights: WeightService;
 }
 
 export interface AccessOptions extends BackupsOptions {
@@ -62,6 +65,7 @@ export function openAccess(options: AccessOptions): GuardedPorts {
     policies: policyAccess(guard, options.resources),
     resources: resourceAccess(guard, options.resources, options.drains),
     backups: new Backups(guard, options),
+    weights: weightAccess(guard, options.resources, options.discovery),
     admin: new AdminAccess(guard, options.admin),
     traffic: new TrafficAccess(guard, options.replica, options.traffic),
   };

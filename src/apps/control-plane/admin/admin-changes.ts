@@ -1,3 +1,4 @@
+import { NO_METADATA } from "../../../core/model/instance.ts";
 import {
   DEFAULT_NAMESPACE,
   type InstanceId,
@@ -13,6 +14,7 @@ import type { AdminChange, AdminChanges } from "../../../ports/admin-http.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { PolicyService } from "../../../ports/policy-service.ts";
 import type { RegistryService } from "../../../ports/registry-service.ts";
+import type { WeightService } from "../../../ports/weight-service.ts";
 
 type Fields = AdminChange["fields"];
 
@@ -22,13 +24,16 @@ const ANYHOW = { etag: "", isValidateOnly: false, requestId: "" };
 /**
  * What can be changed by `POST`, with the rights that the same call needs over gRPC. All take `service` and `namespace`;
  * `/drain`, `/undrain` and `/evict` also `instance`, and `registration` to change it only while that process holds the id.
+ * `/weight` takes `instance` and `weight`, which is `null` to reset it.
  */
 export function adminChanges({
   registry,
   policies,
+  weights,
 }: {
   readonly registry: RegistryService;
   readonly policies: PolicyService;
+  readonly weights: WeightService;
 }): AdminChanges {
   return {
     "/drain": async ({ caller, fields, signal }) =>
@@ -38,6 +43,14 @@ export function adminChanges({
     "/evict": async ({ caller, fields }) =>
       done({ registration: await registry.evict(caller, leaseIn(fields)) }),
     "/policy": (change) => changePolicy(policies, change),
+    "/weight": async ({ caller, fields }) => {
+      const { weight } = fields;
+      if (weight !== null && typeof weight !== "number")
+        throw wrong("weight", "is not a number, or null to reset it");
+      const instance = { instanceId: leaseIn(fields).instanceId, labels: NO_METADATA };
+      const change = { ...serviceIn(fields), ...instance, weight: weight ?? undefined };
+      return done(await weights.set(caller, change));
+    },
   };
 }
 

@@ -146,6 +146,7 @@ function instancesPage(registry: RegistryService, request: AdminRequest): HttpAn
     ...record.instance,
     state: record.endpoint.state,
     draining: record.isDraining,
+    effective: registry.weightOf(record.service.key, record.endpoint),
     leaseRemainingMs: Math.round(registry.leaseRemainingMs(record)),
     session: record.group.sessionId,
   }));

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { duration, durationText } from "../../../config/fields.ts";
 import { balancingText } from "../../../config/policy-document.ts";
 import { readBalancing } from "../../../core/balancing/balancing.ts";
 import { POLICY_NAMES } from "../../../core/balancing/policy.ts";
@@ -19,7 +20,39 @@ const balancing = z
   })
   .meta({ description: "How agents balance requests.", examples: [...POLICY_NAMES] });
 
-const schema = z.strictObject({ balancing: balancing.optional() });
+const weights = z
+  .enum(["static", "auto"])
+  .meta({ description: "With `auto`, the control plane adjusts weights to the instances' load." });
+
+const slowStart = duration({ minMs: 0, maxMs: 3_600_000 });
+
+const schema = z
+  .strictObject({
+    balancing: balancing.optional(),
+    weights: weights.optional(),
+    slowStart: slowStart
+      .transform(durationText)
+      .meta({
+        description: "How long a new instance takes to reach its weight.",
+        examples: ["30s"],
+      })
+      .optional(),
+  })
+  .refine(
+    (spec) =>
+      spec.balancing?.split("?")[0] !== "round_robin" ||
+      (spec.weights !== "auto" && slowStartMs(spec.slowStart) === 0),
+    {
+      path: ["balancing"],
+      error:
+        "round_robin ignores weights, so that `weights: auto` and `slowStart` would do nothing; use weighted_round_robin",
+    },
+  );
+
+/** @param text the field of a valid spec */
+export function slowStartMs(text = "0s"): number {
+  return slowStart.parse(text);
+}
 
 export type PolicySpec = z.output<typeof schema>;
 

@@ -1,5 +1,6 @@
 import { POLICY } from "../policies/policy-kind.ts";
+import { WEIGHTS } from "../weights/weights-kind.ts";
 import type { ResourceKind } from "./kind.ts";
 
 /** Every kind of resource. Store, wire and command line need no other list. */
-export const RESOURCE_KINDS: readonly ResourceKind[] = [POLICY];
+export const RESOURCE_KINDS: readonly ResourceKind[] = [POLICY, WEIGHTS];

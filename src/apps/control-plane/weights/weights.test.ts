@@ -14,7 +14,7 @@ function register(plane: ControlPlane, id: string, more: object = {}): void {
 }
 
 function configure(plane: ControlPlane, settings: Partial<WeightSettings>): void {
-  plane.weights.configure(ORDERS, { isAuto: false, slowStartMs: 0, ...settings });
+  plane.weights.configure(ORDERS, settings);
 }
 
 function weightsAt({ discovery }: ControlPlane): Record<string, number> {
@@ -153,4 +153,28 @@ test("replicas serve the same weights, which neither the loss of the computing o
   await load(8, () => expect(weightsAt(two)).toEqual(settled));
   expect(weightsAt(four)).toEqual(settled);
   expect(four.replica.resolve(ORDERS).digest).toEqual(two.replica.resolve(ORDERS).digest);
+});
+
+test("concurrent changes of one service all count, and the last reset deletes the resource", async () => {
+  const plane = aControlPlane(new FakeClock());
+  for (const id of ["a", "b", "c"]) register(plane, id, V2);
+  const operator = { name: "operator", peer: "" };
+  const set = (instanceId: string, weight?: number) => {
+    const labels = instanceId === "" ? V2.metadata : new Map();
+    return plane.access.weights.set(operator, {
+      namespace: "default",
+      service: "orders",
+      instanceId,
+      labels,
+      weight,
+    });
+  };
+  await Promise.all([set("a", 1), set("b", 2), set("", 3)]);
+  expect(weightsAt(plane)).toEqual({ a: 1, b: 2, c: 3 });
+  expect(await set("", 3)).toMatchObject({ changed: false, instanceCount: 3 });
+  expect((await set("", 4)).warnings.at(-1)).toContain("2 of these instances keep the weight");
+  for (const id of ["a", "b", ""]) expect(await set(id)).toMatchObject({ changed: true });
+  expect(await set("a")).toMatchObject({ changed: false });
+  expect(weightsAt(plane)).toEqual({ a: 100, b: 100, c: 100 });
+  expect(plane.access.resources.list(operator, "", "", { size: 10, token: "" }).items).toEqual([]);
 });

@@ -5,8 +5,8 @@ import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
 import { hlcWallMs } from "../../../core/registry/hlc.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
-import type { Discovery } from "../discovery/discovery.ts";
 import { repeat } from "../../../timing/repeat.ts";
+import type { Discovery } from "../discovery/discovery.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import {
   baseWeight,
@@ -61,9 +61,10 @@ export class Weights implements RegistryObserver {
     };
   }
 
-  /** Applies at once. @param settings `undefined` for the registered weights */
-  configure(key: ServiceKey, settings: WeightSettings | undefined): void {
-    if (settings !== undefined) this.#settings.set(key, settings);
+  /** Changes some settings of a service, and applies them at once. */
+  configure(key: ServiceKey, change: Partial<WeightSettings>): void {
+    const settings = { ...(this.#settings.get(key) ?? PLAIN), ...change };
+    if (Object.values(settings).some(Boolean)) this.#settings.set(key, settings);
     else if (!this.#settings.delete(key)) return;
     this.#options.discovery.reweigh(key);
     this.#options.discovery.publish();

@@ -11,6 +11,7 @@ import { DiscoveryServiceClient } from "../../../gen/weir/v1/discovery.ts";
 import { PolicyServiceClient } from "../../../gen/weir/v1/policy.ts";
 import { LeaseResult, RegistryServiceClient } from "../../../gen/weir/v1/registry.ts";
 import { ResourceServiceClient, ResourceServiceService } from "../../../gen/weir/v1/resource.ts";
+import { WeightServiceClient } from "../../../gen/weir/v1/weight.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
 import type { ControlPlaneApi, RenewOutcome } from "../../../ports/control-plane-api.ts";
 import { msToDuration } from "../../wire/duration.ts";
@@ -23,6 +24,7 @@ import { drainReport, instanceListing, leaseGrant, serviceSummary } from "./api-
 import { trafficApi } from "./api-traffic.ts";
 import { type ChannelAccess, PLAIN_ACCESS } from "./channel-access.ts";
 import { policyApi } from "./policy-client.ts";
+import { weightSetter } from "./weight-client.ts";
 
 /** Added to a drain's own deadline, so that the answer DEADLINE still arrives. */
 const DRAIN_GRACE_MS = 5_000;
@@ -139,7 +141,7 @@ function generatedApis(
   credentials: ChannelCredentials,
   options: ClientOptions,
   call: Call,
-): Pick<ControlPlaneApi, "resources" | "backups" | "policies"> {
+): Pick<ControlPlaneApi, "resources" | "backups" | "policies" | "setWeight"> {
   return {
     resources: unaryApi(
       ResourceServiceService,
@@ -151,6 +153,7 @@ function generatedApis(
       new BackupServiceClient(address, credentials, options),
       call,
     ),
+    setWeight: weightSetter(new WeightServiceClient(address, credentials, options), call),
     policies: policyApi(new PolicyServiceClient(address, credentials, options), call),
   };
 }

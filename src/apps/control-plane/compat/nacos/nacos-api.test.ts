@@ -191,3 +191,11 @@ test("a request without a stream tells its client to connect again", async () =>
     errorCode: 301,
   });
 });
+
+test("clients get the weight that an operator set", async () => {
+  await ask("InstanceRequest", ofOrders());
+  const names = { namespace: "default", service: "orders", labels: new Map() };
+  const instanceId = endpoints()[0]?.id ?? "";
+  await plane.access.weights.set(CALLER, { ...names, instanceId, weight: 250 });
+  expect(await hosts()).toMatchObject([{ weight: 2.5 }]);
+});

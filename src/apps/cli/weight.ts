@@ -1,0 +1,73 @@
+import type { Command } from "commander";
+import type { Metadata } from "../../core/model/instance.ts";
+import { echo } from "../../core/model/text.ts";
+import { MAX_WEIGHT } from "../../core/model/validate-instance.ts";
+import type { ChangedWeight, WeightChange } from "../../ports/weight-service.ts";
+import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
+import type { CliContext } from "./context.ts";
+import { UsageError } from "./exit-code.ts";
+import { collectPair, formatPairs } from "./filters.ts";
+import { counted, printJson } from "./output.ts";
+import { printable } from "./table.ts";
+
+type Word = string | undefined;
+
+interface WeightOptions extends ConnectionOptions {
+  readonly label?: Metadata;
+  readonly reset?: boolean;
+}
+
+/** `weir weight SERVICE INSTANCE|--label KEY=VALUE WEIGHT|--reset`. */
+export function defineWeight(command: Command, context: CliContext): void {
+  withConnection(command)
+    .argument("<service>", "its name, or NAMESPACE/NAME")
+    .argument("[instance]", "the instance's id; left out with --label")
+    .argument("[weight]", `its share of requests, 0..${MAX_WEIGHT}; left out with --reset`)
+    .option(
+      "--label <key=value>",
+      "all instances with this metadata, also later ones; repeatable",
+      collectPair,
+    )
+    .option("--reset", "remove the weight that was set for this id or these labels")
+    .action(async (text: string, first: Word, second: Word, options: WeightOptions) => {
+      const words = [first, second].filter((word) => word !== undefined);
+      const change = { ...serviceOf(context, options, text), ...selectionOf(words, options) };
+      const result = await withApi(context, options, (api) => api.setWeight(change));
+      if (options.output === "json") printJson(context, asJson(change, result));
+      else context.terminal.out(`${printable(asText(change, result))}\n`);
+      for (const warning of result.warnings) context.terminal.say(printable(warning));
+    });
+}
+
+function selectionOf(words: string[], { label, reset = false }: WeightOptions) {
+  if (words.length !== Number(label === undefined) + Number(!reset)) {
+    throw new UsageError(
+      "give an instance or --label, and a weight or --reset: `weir weight orders orders-1 50`, `weir weight orders --label version=v2 --reset`",
+    );
+  }
+  const instanceId = label === undefined ? (words[0] ?? "") : "";
+  const weight = reset ? undefined : weightFrom(words.at(-1) ?? "");
+  return { instanceId, labels: label ?? new Map(), weight };
+}
+
+function weightFrom(text: string): number {
+  if (/^\d+$/.test(text) && Number(text) <= MAX_WEIGHT) return Number(text);
+  throw new UsageError(`${echo(text)} is not a weight: write a whole number of 0..${MAX_WEIGHT}`);
+}
+
+function asJson(
+  { namespace, service, instanceId, labels, weight }: WeightChange,
+  result: ChangedWeight,
+): object {
+  const selection = { instance: instanceId, labels: Object.fromEntries(labels) };
+  return { namespace, service, ...selection, weight: weight ?? null, ...result };
+}
+
+function asText(change: WeightChange, { changed, instanceCount }: ChangedWeight): string {
+  const { namespace, service, instanceId, labels, weight } = change;
+  const selection =
+    instanceId || `${formatPairs(labels)} (${counted(instanceCount, "instance")} now)`;
+  const subject = `${namespace}/${service} ${selection}`;
+  if (weight !== undefined) return `${subject}: weight ${weight}`;
+  return `${subject}: ${changed ? "the weight is reset" : "no weight was set"}`;
+}

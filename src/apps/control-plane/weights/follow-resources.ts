@@ -1,0 +1,17 @@
+import { POLICY, slowStartMs } from "../policies/policy-kind.ts";
+import type { Delivery } from "../resources/delivery.ts";
+import type { Weights } from "./weights.ts";
+import { WEIGHTS } from "./weights-kind.ts";
+
+/** Gives `weights` the operators' settings, now and after every change. */
+export function followResources(delivery: Delivery, weights: Weights): void {
+  delivery.follow(WEIGHTS, (service, spec) =>
+    weights.configure(service, { instances: spec?.instances, labels: spec?.labels }),
+  );
+  delivery.follow(POLICY, (service, spec) =>
+    weights.configure(service, {
+      isAuto: spec?.weights === "auto",
+      slowStartMs: slowStartMs(spec?.slowStart),
+    }),
+  );
+}

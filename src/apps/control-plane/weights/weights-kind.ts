@@ -1,0 +1,48 @@
+import { z } from "zod";
+import { isInstanceId } from "../../../core/model/names.ts";
+import { MAX_WEIGHT } from "../../../core/model/validate-instance.ts";
+import { checkMetadata } from "../../../core/model/validate-metadata.ts";
+import type { ResourceKind } from "../resources/kind.ts";
+
+/** Each instance is compared with every rule. */
+const MAX_LABEL_RULES = 64;
+
+const NO_WEIGHT = { error: `must be a whole number of 0..${MAX_WEIGHT}` };
+
+const weight = z.int(NO_WEIGHT).min(0, NO_WEIGHT).max(MAX_WEIGHT, NO_WEIGHT);
+
+const instances = z
+  .record(z.string(), weight)
+  .superRefine((weights, context) => {
+    for (const id of Object.keys(weights).filter((one) => !isInstanceId(one)))
+      context.addIssue({ code: "custom", path: [id], message: "is not an instance id" });
+  })
+  .meta({ description: "Weights by instance id. They take precedence over labels." });
+
+const match = z
+  .record(z.string(), z.string({ error: "must be text: put it in quotes" }))
+  .superRefine((pairs, context) => {
+    const labels = new Map(Object.entries(pairs));
+    if (labels.size === 0) context.addIssue("needs at least one label");
+    for (const { description } of checkMetadata(undefined, "", labels) ?? [])
+      context.addIssue(description);
+  });
+
+const labels = z
+  .array(z.strictObject({ match, weight }))
+  .max(MAX_LABEL_RULES, { error: `has more than the limit of ${MAX_LABEL_RULES} rules` })
+  .meta({
+    description:
+      "Weights of the instances with all labels of `match`. The last rule that matches counts.",
+  });
+
+const schema = z.strictObject({ instances: instances.optional(), labels: labels.optional() });
+
+export type WeightsSpec = z.output<typeof schema>;
+
+export const WEIGHTS: ResourceKind<WeightsSpec> = {
+  name: "Weights",
+  description: "The weights of a service's instances, whatever they registered.",
+  schema,
+  isForAgents: false,
+};
