@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|soak|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 import { relayConformance } from "../conformance/relay.ts";
 import { alarms } from "./alarms/alarms.ts";
@@ -19,8 +19,10 @@ import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./harness/scale.t
 import { library } from "./library/library.ts";
 import { leave } from "./programs/leave.ts";
 import { programs } from "./programs/programs.ts";
+import { soak } from "./soak/soak.ts";
 import { tcp } from "./tcp/tcp.ts";
 import { upgrade } from "./upgrade/upgrade.ts";
+import { weights } from "./weights/weights.ts";
 import { xds } from "./xds/xds.ts";
 import { xdsDeploy } from "./xds/xds-deploy.ts";
 
@@ -47,11 +49,13 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     alarms,
     "small-fleet": smallFleet,
     upgrade,
+    weights,
+    soak,
     conformance: ({ only }, say) => relayConformance(only, say),
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|soak|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

@@ -117,13 +117,17 @@ async function startPlanes(stage: Stage, scale: Scale): Promise<Planes> {
 }
 
 /** @returns where HAProxy takes requests */
-async function startHaproxy(stage: Stage, { address }: Plane): Promise<string> {
+export async function startHaproxy(
+  stage: Stage,
+  { address }: Pick<Plane, "address">,
+  service = SERVICE,
+): Promise<string> {
   const port = await freePort();
-  const socket = join(stage.directory, "haproxy.sock");
-  const config = join(stage.directory, "haproxy.cfg");
-  await writeFile(config, haproxyConfig({ port, socket, backend: SERVICE }));
+  const socket = join(stage.directory, `${service}.sock`);
+  const config = join(stage.directory, `haproxy-${service}.cfg`);
+  await writeFile(config, haproxyConfig({ port, socket, backend: service }));
   stage.foreign("haproxy", [findHaproxy() ?? "haproxy", "-db", "-f", config]);
-  stage.weir("weir-haproxy", ["haproxy", "--server", address, "--socket", socket, SERVICE]);
+  stage.weir("weir-haproxy", ["haproxy", "--server", address, "--socket", socket, service]);
   return `http://127.0.0.1:${port}`;
 }
 

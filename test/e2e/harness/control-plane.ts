@@ -27,6 +27,8 @@ export interface ControlPlaneOptions {
   readonly settleAfter?: string | undefined;
   /** More flags of `weir server`. */
   readonly flags?: readonly string[];
+  /** A command that runs it. */
+  readonly within?: readonly string[];
 }
 
 /** Starts one replica and waits until it serves. */
@@ -41,7 +43,7 @@ export async function startControlPlane(
   if (options.settleAfter !== undefined) args.push("--settle-after", options.settleAfter);
   let program: Program;
   const start = async (): Promise<void> => {
-    program = stage.weir("server", args);
+    program = stage.weir("server", args, options.within);
     await waitUntil(`the server answers on ${adminAddress}`, START_TIMEOUT_MS, async () => {
       return (await fetch(`http://${adminAddress}/healthz`)).ok;
     });

@@ -19,7 +19,7 @@ export async function startInstance(
   keeper: Keeper,
   programs: GrpcPrograms,
   name: string,
-  more: Pick<KeptProcess, "weight" | "priority"> = {},
+  more: Pick<KeptProcess, "weight" | "priority" | "metadata"> = {},
 ): Promise<GrpcInstance> {
   const program = stage.foreign(name, programs.serve(name));
   let output = "";

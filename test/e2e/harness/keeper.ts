@@ -18,6 +18,7 @@ export interface KeptProcess {
   readonly weight?: number;
   /** Default: 0. */
   readonly priority?: number;
+  readonly metadata?: Map<string, string>;
 }
 
 interface Kept {
@@ -106,7 +107,7 @@ function describe(service: string, protocol: Protocol, one: KeptProcess): Instan
     priority: one.priority ?? 0,
     weight: one.weight,
     locality: undefined,
-    metadata: new Map(),
+    metadata: one.metadata ?? new Map(),
     health: Health.HEALTH_HEALTHY,
     registrationId: `${one.name}-${one.pid}`,
     generation: 0n,

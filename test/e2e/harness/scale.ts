@@ -37,6 +37,8 @@ export interface Scale {
   readonly dashboard: DashboardScale;
   /** Small: one fault instead of twelve. */
   readonly alarms: { readonly isSmall: boolean };
+  /** How many service names come and go in `soak`. */
+  readonly soakNames: number;
   /** The one suite that `conformance` runs. Default: all. */
   readonly only?: string | undefined;
   /** `checkout` replaces the release from the git history. */
@@ -91,6 +93,7 @@ export const FULL_SCALE: Scale = {
   partition: FULL_PARTITION,
   dashboard: { services: 50, instancesEach: 4 },
   alarms: { isSmall: false },
+  soakNames: 100_000,
 };
 
 /** The same in a minute at most, for every run of the tests. */
@@ -111,6 +114,7 @@ export const SMALL_SCALE: Scale = {
   partition: SMALL_PARTITION,
   dashboard: { services: 10, instancesEach: 3 },
   alarms: { isSmall: true },
+  soakNames: 10_000,
 };
 
 /** The last line of a run with `--json`. */

@@ -32,7 +32,7 @@ export type XdsClientName = string;
  */
 export async function startXdsClients(
   stage: Stage,
-  plane: ControlPlane,
+  plane: Pick<ControlPlane, "address">,
   service: string,
   names: readonly XdsClientName[],
 ): Promise<GrpcCaller[]> {
@@ -60,7 +60,11 @@ function library(name: string): Promise<GrpcPrograms> {
 }
 
 /** @returns where Envoy listens for calls to the service */
-async function startProxy(stage: Stage, plane: ControlPlane, service: string): Promise<string> {
+async function startProxy(
+  stage: Stage,
+  plane: Pick<ControlPlane, "address">,
+  service: string,
+): Promise<string> {
   const listen = `127.0.0.1:${await freePort()}`;
   await startEnvoy(
     stage,
@@ -73,7 +77,7 @@ async function startProxy(stage: Stage, plane: ControlPlane, service: string): P
 /** @param gateways documents for `weir xds listeners` */
 export async function startEnvoy(
   stage: Stage,
-  plane: ControlPlane,
+  plane: Pick<ControlPlane, "address">,
   gateways: string,
 ): Promise<void> {
   const binary = await envoyBinary();
@@ -96,7 +100,7 @@ export async function startEnvoy(
 
 async function print(
   stage: Stage,
-  plane: ControlPlane | undefined,
+  plane: Pick<ControlPlane, "address"> | undefined,
   path: string,
   args: readonly string[],
 ): Promise<void> {

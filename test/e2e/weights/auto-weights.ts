@@ -1,0 +1,139 @@
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { waitUntil } from "../../support/wait-until.ts";
+import { startHaproxy } from "../haproxy/haproxy.ts";
+import type { Cluster, Replica } from "../harness/cluster.ts";
+import type { Stage } from "../harness/stage.ts";
+import { OpenLoop } from "./open-loop.ts";
+import { type Part, weir } from "./part.ts";
+
+const INSTANCES = fileURLToPath(new URL("queue-instances.ts", import.meta.url));
+
+const SERVICE = "queue";
+const SLOTS = 8;
+const TIMES_MS = [300, 100, 100, 100, 100];
+const UTILISATION = 0.7;
+
+/** With static weights the slow instance's queue grows for as long as this lasts, and so does the p99. */
+const WINDOW_MS = 5_000;
+const SETTLE_MS = 30_000;
+const STEADY_MS = 15_000;
+
+/** Longer than a replica takes to continue the computation. */
+const AFTER_LOSS_MS = 12_000;
+
+const MAX_P99_RATIO = 0.5;
+const MAX_SWING = 0.2;
+
+type Weights = readonly number[];
+
+/** HAProxy, which knows only weights, sends an open-loop load to five instances of which one is three times slower. */
+export async function autoWeights(stage: Stage, cluster: Cluster): Promise<Part> {
+  const servers = cluster.addresses.join(",");
+  const args = [servers, SERVICE, ...[SLOTS, ...TIMES_MS].map(String)];
+  await once(stage.script("queue-instances", INSTANCES, args).child, "message");
+  const origin = await startHaproxy(stage, { address: servers }, SERVICE);
+  await waitUntil("HAProxy answers", 20_000, async () => (await fetch(origin)).ok);
+  const capacity = TIMES_MS.reduce((sum, ms) => sum + (SLOTS * 1_000) / ms, 0);
+  const file = join(stage.directory, "auto.json");
+  await writeFile(
+    file,
+    JSON.stringify({ kind: "Policy", name: SERVICE, spec: { weights: "auto" } }),
+  );
+
+  const load = new OpenLoop(origin, UTILISATION * capacity);
+  stage.onClose(() => load.finish());
+  const startedAtMs = performance.now();
+  await delay(WINDOW_MS);
+  await weir(stage, cluster, ["apply", "-f", file]);
+  const settledAtMs = performance.now() + SETTLE_MS;
+  const ramp = await sample(cluster.replicas, SETTLE_MS);
+  stage.note(`the slow instance's weight: ${distinct(ramp.map(([slow]) => slow)).join(", ")}`);
+  const steady = await sample(cluster.replicas, STEADY_MS);
+  const afterLoss = await loseReplicas(stage, cluster, steady.at(-1) ?? []);
+  const endedAtMs = performance.now();
+  await load.finish();
+
+  const staticMs = load.p99Ms(startedAtMs, startedAtMs + WINDOW_MS);
+  const autoMs = load.p99Ms(settledAtMs - WINDOW_MS, settledAtMs);
+  const swing = swingOf([...steady, ...afterLoss.samples]);
+  const figures = {
+    static_p99_ms: Math.round(staticMs),
+    auto_p99_ms: Math.round(autoMs),
+    auto_p99_ratio: Number((autoMs / staticMs).toFixed(3)),
+    steady_p99_ms: Math.round(load.p99Ms(settledAtMs, endedAtMs)),
+    slow_weight: steady.at(-1)?.[0] ?? 0,
+    weight_swing_max: Number(swing.toFixed(3)),
+    weights_changed_by_loss: afterLoss.changed,
+  };
+  const shortfalls = [
+    !(figures.auto_p99_ratio <= MAX_P99_RATIO) && "weights: auto did not halve the p99",
+    !(swing <= MAX_SWING) && "a weight swung by more than a fifth",
+    afterLoss.changed > 0 && "the loss of a replica changed weights",
+  ].filter((line) => line !== false);
+  return { requests: load.requests, failures: load.failures, figures, shortfalls };
+}
+
+/** Kills the leader, and then the replica that computes the weights. @returns how many weights changed meanwhile */
+async function loseReplicas(stage: Stage, cluster: Cluster, before: Weights) {
+  const leads = await leaderOf(stage, cluster);
+  const samples: Weights[] = [];
+  const lose = async (id: string, role: string): Promise<Replica> => {
+    const lost = cluster.replicas.find((replica) => replica.id === id);
+    if (lost === undefined) throw new Error(`no replica ${role}`);
+    await lost.kill();
+    stage.note(`${id}, which ${role}, is killed`);
+    const others = cluster.replicas.filter((replica) => replica !== lost);
+    samples.push(...(await sample(others, AFTER_LOSS_MS)));
+    return lost;
+  };
+  const computes = await computerOf(stage, cluster);
+  const lost = await lose(leads, leads === computes ? "leads and computes" : "leads");
+  if (leads !== computes) {
+    await lost.restart();
+    await waitUntil(`${lost.id} has the weights`, 30_000, async () => {
+      return ((await weightsAt(lost))[0] ?? 100) < 100;
+    });
+    await lose(computes, "computes");
+  }
+  const changed = before.filter((weight, i) => samples.some((one) => one[i] !== weight)).length;
+  return { samples, changed };
+}
+
+async function leaderOf(stage: Stage, cluster: Cluster): Promise<string> {
+  return JSON.parse(await weir(stage, cluster, ["members", "-o", "json"])).leader;
+}
+
+async function computerOf(stage: Stage, cluster: Cluster): Promise<string> {
+  const { weights } = JSON.parse(await weir(stage, cluster, ["explain", SERVICE, "-o", "json"]));
+  return /replica (\S+)$/.exec(weights)?.[1] ?? "";
+}
+
+/** The weights that each replica gives its clients, twice a second. */
+async function sample(replicas: readonly Replica[], forMs: number): Promise<Weights[]> {
+  const samples: Weights[] = [];
+  for (const untilMs = performance.now() + forMs; performance.now() < untilMs; await delay(500))
+    samples.push(...(await Promise.all(replicas.map(weightsAt))));
+  return samples;
+}
+
+async function weightsAt({ adminAddress }: Replica): Promise<Weights> {
+  const page = await fetch(`http://${adminAddress}/endpoints?service=${SERVICE}`);
+  const { endpoints } = (await page.json()) as { endpoints: { weight: number }[] };
+  return endpoints.map(({ weight }) => weight);
+}
+
+function swingOf(samples: readonly Weights[]): number {
+  const swings = TIMES_MS.map((_, i) => {
+    const weights = samples.map((one) => one[i] ?? 0);
+    return Math.max(...weights) / Math.min(...weights) - 1;
+  });
+  return Math.max(...swings);
+}
+
+function distinct<T>(values: readonly T[]): T[] {
+  return values.filter((value, i) => !values.slice(Math.max(0, i - 6), i).includes(value));
+}

@@ -1,0 +1,34 @@
+/** Instances with bounded concurrency that report their own figures: `queue-instances.ts SERVERS SERVICE SLOTS MS...`. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { Mesh, reportLoad } from "../../../src/apps/library/main.ts";
+
+const [servers = "", service = "", slots, ...times] = process.argv.slice(2);
+const mesh = await Mesh.connect({ controlPlane: servers.split(",") });
+
+for (const [index, ms] of times.entries()) {
+  const waiting: (() => void)[] = [];
+  let busy = 0;
+  const server = createServer((_request, response) => {
+    const work = (): void => {
+      busy += 1;
+      // Between half and one and a half times the mean.
+      setTimeout(finish, Number(ms) * (0.5 + Math.random()));
+    };
+    const finish = (): void => {
+      response.end();
+      busy -= 1;
+      waiting.shift()?.();
+    };
+    if (busy < Number(slots)) work();
+    else waiting.push(work);
+  });
+  server.keepAliveTimeout = 0;
+  reportLoad(server);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  await mesh.register({ service, id: `${service}-${index + 1}`, address: "127.0.0.1", port });
+}
+process.send?.("registered");
+process.on("disconnect", () => process.exit());

@@ -1,0 +1,142 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { Protocol } from "../../../src/gen/weir/v1/types.ts";
+import { freePort } from "../../support/free-port.ts";
+import { Load } from "../../support/load.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { startHaproxy } from "../haproxy/haproxy.ts";
+import { startAgent } from "../harness/agents.ts";
+import type { Cluster, Replica } from "../harness/cluster.ts";
+import type { GrpcCaller } from "../harness/grpc-caller.ts";
+import { startInstance } from "../harness/grpc-instances.ts";
+import { pythonPrograms } from "../harness/grpc-programs.ts";
+import { Keeper } from "../harness/keeper.ts";
+import { failureLines, HOST, SERVICE } from "../harness/scale.ts";
+import type { Stage } from "../harness/stage.ts";
+import { startEnvoy, startXdsClients } from "../harness/xds-clients.ts";
+import { type Part, weir } from "./part.ts";
+
+const GRPC_SERVICE = "echo";
+const VERSIONS = { a: "v1", b: "v2", c: "v2" };
+const CLIENTS = ["agent", "envoy", "haproxy", "grpcio"];
+
+/** What an operator types after `weir weight SERVICE`, and the weights that follow. */
+const CHANGES = [
+  { args: ["a", "300"], weights: { a: 300, b: 100, c: 100 } },
+  { args: ["--label", "version=v2", "600"], weights: { a: 300, b: 600, c: 600 } },
+  { args: ["b", "0"], weights: { a: 300, b: 0, c: 600 } },
+  { args: ["a", "--reset"], weights: { a: 100, b: 0, c: 600 } },
+];
+
+/** Of each client, for each change: grpcio draws at random, and its smallest share then varies by 5 %. */
+const REQUESTS = 2_500;
+const MAX_SHARE_ERROR = 0.2;
+
+/** Responses so far, by `CLIENT INSTANCE`. */
+type Counts = Map<string, number>;
+
+/** Operators change weights while an agent, Envoy, HAProxy and grpcio send requests, each through another replica. */
+export async function setWeights(stage: Stage, cluster: Cluster): Promise<Part> {
+  const [first, second, third] = cluster.replicas as [Replica, Replica, Replica];
+  await startInstances(stage, first);
+  const targets = await startProxies(stage, second, third);
+  const [caller] = (await startXdsClients(stage, third, GRPC_SERVICE, ["python"])) as [GrpcCaller];
+  const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: HOST };
+  const load = new Load({ targets, requestsPerSecond: 1_200, ...shape });
+  stage.onClose(() => load.stop() as undefined);
+  const calls = keepCalling(caller);
+  const count = async (): Promise<Counts> => {
+    const { served } = await load.report();
+    const http = served.map((one) => [`${one.target} ${one.instance}`, one.count] as const);
+    return new Map([...http, ...calls.counts]);
+  };
+  const errors: number[] = [];
+  for (const { args, weights } of CHANGES) {
+    for (const service of [SERVICE, GRPC_SERVICE])
+      await weir(stage, cluster, ["weight", service, ...args]);
+    await delay(1_000);
+    const found = await shareErrors(count, weights);
+    stage.note(`${args.join(" ")}: ${CLIENTS.map((of, i) => `${of} ${found[i]}`).join(", ")}`);
+    errors.push(...found);
+  }
+  const [report] = await Promise.all([load.finish(), calls.finish()]);
+  const failures = [...report.failures.map(({ error }) => error), ...calls.failures];
+  const figures = { share_error_max: Math.max(...errors) };
+  const isOff = !(figures.share_error_max <= MAX_SHARE_ERROR);
+  return {
+    requests: report.requests + [...calls.counts.values()].reduce((a, b) => a + b, 0),
+    ...{ failures, figures },
+    shortfalls: [
+      ...failureLines(report),
+      ...(isOff ? ["a share is off by more than a fifth"] : []),
+    ],
+  };
+}
+
+async function startInstances(stage: Stage, replica: Replica): Promise<void> {
+  const http = new Keeper(stage, replica, SERVICE);
+  const grpc = new Keeper(stage, replica, GRPC_SERVICE, Protocol.PROTOCOL_GRPC);
+  const python = await pythonPrograms();
+  for (const [name, version] of Object.entries(VERSIONS)) {
+    const metadata = new Map([["version", version]]);
+    const { port, pid } = await stage.nginx({ name });
+    await http.register({ name, port, pid, metadata });
+    await startInstance(stage, grpc, python, name, { metadata });
+  }
+}
+
+async function startProxies(stage: Stage, one: Replica, other: Replica) {
+  const agent = await startAgent(stage, { id: "agent", controlPlane: one.address });
+  const listen = `127.0.0.1:${await freePort()}`;
+  const gateway = { gateway: "edge", listen, routes: [{ service: SERVICE }] };
+  await startEnvoy(stage, other, JSON.stringify(gateway));
+  const haproxy = await startHaproxy(stage, one, SERVICE);
+  for (const origin of [`http://${listen}`, haproxy])
+    await waitUntil(`${origin} answers`, 20_000, async () => (await fetch(origin)).ok);
+  const origins = [agent.origin, `http://${listen}`, haproxy];
+  return origins.map((origin, i) => ({ name: CLIENTS[i] ?? "", origin }));
+}
+
+function keepCalling(caller: GrpcCaller) {
+  const counts: Counts = new Map();
+  const failures: string[] = [];
+  let isOver = false;
+  const calling = (async () => {
+    while (!isOver) {
+      const [report] = await Promise.all([caller.equal(100), delay(200)]);
+      failures.push(...report.failures);
+      for (const [name, count] of Object.entries(report.answered))
+        counts.set(`grpcio ${name}`, (counts.get(`grpcio ${name}`) ?? 0) + count);
+    }
+  })();
+  const finish = (): Promise<void> => {
+    isOver = true;
+    return calling;
+  };
+  return { counts, failures, finish };
+}
+
+/** @returns of each client, the largest relative error of a share; 1 for any request to an instance of weight 0 */
+async function shareErrors(
+  count: () => Promise<Counts>,
+  weights: Readonly<Record<string, number>>,
+): Promise<number[]> {
+  const before = await count();
+  const sum = (values: number[]): number => values.reduce((a, b) => a + b, 0);
+  const got = await waitUntil(`${REQUESTS} requests of each client`, 120_000, async () => {
+    const now = await count();
+    const since = (key: string): number => (now.get(key) ?? 0) - (before.get(key) ?? 0);
+    const rows = CLIENTS.map((client) =>
+      Object.keys(weights).map((id) => since(`${client} ${id}`)),
+    );
+    if (rows.every((row) => sum(row) >= REQUESTS)) return rows;
+    return delay(500, undefined);
+  });
+  const due = Object.values(weights);
+  return got.map((row) => {
+    const errors = row.map((requests, i) => {
+      const expected = (sum(row) * (due[i] ?? 0)) / sum(due);
+      return expected === 0 ? Math.min(1, requests) : Math.abs(requests / expected - 1);
+    });
+    return Number(Math.max(...errors).toFixed(3));
+  });
+}

@@ -1,0 +1,28 @@
+import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { autoWeights } from "./auto-weights.ts";
+import type { Part } from "./part.ts";
+import { setWeights } from "./set-weights.ts";
+
+const PARTS = { set: setWeights, auto: autoWeights };
+
+/** Weights that operators set, and weights that follow load, with three replicas. `--only set|auto` runs one part. */
+export function weights({ only }: Scale, say: (line: string) => void): Promise<Run> {
+  const chosen = Object.entries(PARTS).filter(([name]) => only === undefined || name === only);
+  if (chosen.length === 0) throw new Error(`--only is set or auto, not ${only}`);
+  return Stage.run(say, async (stage) => {
+    const cluster = await startCluster(stage, { settleAfter: "2s" });
+    await waitUntilAllSettled(cluster.replicas);
+    const parts: Part[] = [];
+    for (const [, run] of chosen) parts.push(await run(stage, cluster));
+    const failures = parts.flatMap((part) => part.failures);
+    const requests = parts.reduce((sum, part) => sum + part.requests, 0);
+    const figures = Object.assign(
+      { requests, failed: failures.length },
+      ...parts.map((part) => part.figures),
+    );
+    const failed = failures.slice(0, 5).map((line) => `a request failed: ${line}`);
+    return runOf("weights", figures, [...failed, ...parts.flatMap((part) => part.shortfalls)]);
+  });
+}
