@@ -41,6 +41,8 @@ export interface HealthMonitorOptions {
    * refuses are no result; until the first one the instance counts as unhealthy and gets no requests.
    */
   readonly onChange: (instanceKey: string, health: Health, detail: string) => void;
+  /** Called with each result that agrees with the instance's health. */
+  readonly onResult?: (result: ProbeResult) => void;
 }
 
 interface Watched {
@@ -127,6 +129,8 @@ export class HealthMonitor {
     const isNews = hasReported ? watched.state.isHealthy !== before.isHealthy : !isTolerated;
     watched.hasReported ||= isNews;
     this.#probeAgain(instanceKey, watched, startedAtMs, plan.intervalMs);
+    if (watched.hasReported && result.ok === watched.state.isHealthy)
+      this.#options.onResult?.(result);
     // Last, because the listener may remove the instance.
     if (isNews) onChange(instanceKey, healthIn(watched.state), result.detail);
   }

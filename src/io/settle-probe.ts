@@ -3,7 +3,7 @@ import type { ProbeResult } from "../ports/prober.ts";
 /** Callbacks that end a running probe. */
 export interface OpenProbe {
   /** Ends the probe; later calls change nothing. */
-  readonly settle: (ok: boolean, detail: string) => void;
+  readonly settle: (ok: boolean, detail: string, more?: Omit<ProbeResult, "ok" | "detail">) => void;
   /** Ends the probe because the connection failed. */
   readonly fail: (error: unknown) => void;
 }
@@ -21,15 +21,16 @@ export function settleProbe(
   return new Promise((resolve) => {
     let close: (() => void) | undefined;
     let isSettled = false;
-    const settle = (ok: boolean, detail: string, isRefused = false): void => {
+    const settle: OpenProbe["settle"] = (ok, detail, more) => {
       if (isSettled) return;
       isSettled = true;
       clearTimeout(timer);
       signal.removeEventListener("abort", onAbort);
       close?.();
-      resolve({ ok, detail, ...(isRefused && { isRefused: true }) });
+      resolve({ ok, detail, ...more });
     };
-    const fail = (error: unknown) => settle(false, describeFailure(error), wasRefused(error));
+    const fail = (error: unknown) =>
+      settle(false, describeFailure(error), wasRefused(error) ? { isRefused: true } : {});
     const onAbort = (): void => settle(false, "the probe was cancelled");
     const timer = setTimeout(() => settle(false, `no answer within ${timeoutMs} ms`), timeoutMs);
     signal.addEventListener("abort", onAbort);

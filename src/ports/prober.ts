@@ -48,6 +48,9 @@ export interface ProbeResult {
   readonly ok: boolean;
   /** For people: the response, or why there was none. */
   readonly detail: string;
+  /** Of an HTTP response. */
+  readonly status?: number;
+  readonly location?: string | undefined;
   /** The connection was refused: unlike a timeout, this proves that no process listens there. */
   readonly isRefused?: true;
 }

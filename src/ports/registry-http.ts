@@ -12,6 +12,8 @@ export interface RegistryRequest {
   readonly accept: string;
   /** Whether it unpacks an answer with `content-encoding: gzip`. */
   readonly acceptsGzip: boolean;
+  /** The header X-Forwarded-For, which proves nothing. */
+  readonly forwardedFor?: string;
   /** `""` without one. */
   readonly body: string;
   readonly caller: Principal;

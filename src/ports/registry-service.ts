@@ -12,7 +12,7 @@ import type { RegisterInput } from "../core/registry/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../core/registry/record.ts";
 import type { LeaseKey, LeaseResult } from "../core/registry/registry.ts";
 import type { FrozenScope } from "../core/registry/self-preservation.ts";
-import type { Principal } from "./authorizer.ts";
+import type { Principal, Verb } from "./authorizer.ts";
 import type { BusState } from "./bus.ts";
 import type { ReplicatedMember } from "./cluster-view.ts";
 import type { MeshEvent } from "./mesh-event.ts";
@@ -114,6 +114,8 @@ export interface RegistryService {
   readonly isComplete: boolean;
   /** @param read makes the registration ready; what it throws counts as a refusal, too */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
+  /** For a protocol that acts on a registration without another of these methods. */
+  checkRight(caller: Principal, verb: Verb, service: ServiceKey): void;
   /** At once when this replica keeps all of them. */
   renew(caller: Principal, leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]>;
   /** Journaled before it resolves. @returns whose registration was removed */

@@ -5,6 +5,7 @@ import { fromPayload } from "../../src/apps/control-plane/compat/nacos/io/nacos-
 import { nacosApi } from "../../src/apps/control-plane/compat/nacos/nacos-api.ts";
 import { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { Random } from "../../src/core/model/random.ts";
+import { linearRegExp } from "../../src/io/linear-regexp.ts";
 import type { RegistryApi } from "../../src/ports/registry-http.ts";
 import { aControlPlane, quietLog } from "../support/control-plane.ts";
 import { FakeClock } from "../support/fake-clock.ts";
@@ -51,7 +52,8 @@ const caller = { name: "fuzzer", peer: "127.0.0.1:40000" };
 /** Each case notes its input, and rejects only for an internal error. */
 export function registryPorts(random: Random, note: (input: string) => void) {
   const clock = new FakeClock();
-  const { registry } = aControlPlane(clock).access;
+  const plane = aControlPlane(clock);
+  const { registry } = plane.access;
   const prober = { probe: async () => ({ ok: true, detail: "" }) };
   const consul = openConsulDoor({
     registry,
@@ -60,6 +62,9 @@ export function registryPorts(random: Random, note: (input: string) => void) {
     prober,
     log: quietLog,
     softwareVersion: "fuzz",
+    records: plane.registry,
+    replicas: () => [],
+    linearRegExp,
   });
   const eureka = eurekaApi(registry);
   const nacos = nacosApi(registry, clock);

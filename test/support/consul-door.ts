@@ -1,9 +1,11 @@
 import {
   type ConsulDoor,
+  type ConsulDoorOptions,
   openConsulDoor,
 } from "../../src/apps/control-plane/compat/consul/consul-door.ts";
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import { failed } from "../../src/io/http/http-caller.ts";
+import { linearRegExp } from "../../src/io/linear-regexp.ts";
 import type { Principal } from "../../src/ports/authorizer.ts";
 import type { ProbeResult } from "../../src/ports/prober.ts";
 import type { SavedBody } from "../../src/ports/saved-body.ts";
@@ -25,7 +27,12 @@ export class TestConsul {
   caller: Principal = { name: "test", peer: "127.0.0.1:40000" };
   readonly door: ConsulDoor;
 
-  constructor(plane: ControlPlane, clock: FakeClock, memory?: SavedBody) {
+  constructor(
+    plane: ControlPlane,
+    clock: FakeClock,
+    memory?: SavedBody,
+    peers?: ConsulDoorOptions["peers"],
+  ) {
     this.door = openConsulDoor({
       registry: plane.access.registry,
       clock,
@@ -34,6 +41,10 @@ export class TestConsul {
       log: quietLog,
       softwareVersion: "test",
       memory,
+      records: plane.registry,
+      replicas: () => [],
+      linearRegExp,
+      peers,
     });
   }
 

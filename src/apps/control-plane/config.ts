@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { z } from "zod";
-import { address, duration } from "../../config/fields.ts";
+import { address, duration, words } from "../../config/fields.ts";
 import { logShape } from "../../config/log-fields.ts";
 import { natsShape, natsViolations } from "../../config/nats-fields.ts";
 import {
@@ -44,6 +44,8 @@ export const schema = z.object({
   eureka: address.optional(),
   /** gRPC for clients of Nacos, which add 1000 to the port that they are given; without it there is none. */
   nacos: address.optional(),
+  /** Public DNS names by which clients may reach the ports of Consul and Eureka. */
+  registryHosts: words.pipe(z.array(z.string().toLowerCase())).default([]),
   /** A file that says where alarms go; without it there are none. */
   alarms: filePath.optional(),
   ...logShape,

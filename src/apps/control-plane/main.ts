@@ -236,6 +236,10 @@ function grpcServices(
   return weirServices({ ...access, health, others, alarms: () => alarmReport(alarms) });
 }
 
+function registryOf({ access, registry, watches }: ControlPlane) {
+  return { registry: access.registry, records: registry, replicas: watches.peers };
+}
+
 async function startServer(
   config: ServerConfig,
   softwareVersion: string,
@@ -268,15 +272,8 @@ async function startServer(
     open.push(admin);
     const grpc = await startGrpcServer(config.listen, services, security, calls);
     open.push(grpc);
-    const { registry } = plane.access;
-    const doors = await openDoors(config, {
-      registry,
-      security,
-      log,
-      softwareVersion,
-      dnsAnswers,
-      stateFiles,
-    });
+    const world = { security, log, softwareVersion, dnsAnswers, stateFiles, peers };
+    const doors = await openDoors(config, { ...world, ...registryOf(plane) });
     const isTls = security.certificates !== undefined;
     const addresses = { grpc: grpc.address, admin: admin.address, ...doors.addresses };
     for (const [name, address] of Object.entries(addresses)) {

@@ -13,6 +13,7 @@ import { assemble, type ControlPlaneOptions, type ReplicaParts } from "./assembl
 import type { Discovery } from "./discovery/discovery.ts";
 import { startLeaderWork } from "./leader/leader-work.ts";
 import { Rebalancer } from "./rebalancer.ts";
+import type { JournaledRegistry } from "./registry/journaled-registry.ts";
 import { LeaseReaper } from "./registry/lease-reaper.ts";
 import { newRefusalTally } from "./registry/registry-errors.ts";
 import { longestLeaseMs, nextEpoch, restore } from "./registry/restore.ts";
@@ -40,6 +41,7 @@ export interface ControlPlane {
   /** For protocols. Each call first checks its caller's rights. */
   readonly access: GuardedPorts;
   readonly replica: RegistryReplica;
+  readonly registry: JournaledRegistry;
   readonly discovery: Discovery;
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;

@@ -3,12 +3,17 @@ import {
   DEFAULT_NAMESPACE,
   type InstanceId,
   isInstanceId,
+  isName,
   type ServiceKey,
   serviceKey,
 } from "../model/names.ts";
 
+/** The port of Consul's servers among themselves: clients show it, and do not use it. */
+export const SERVER_PORT = 8_300;
+
 /** Leaves room for the hash. */
 const MAX_KEPT_CHARACTERS = 100;
+const MAX_START_CHARACTERS = 54;
 
 /**
  * Consul takes any text as a service's name. Weir's are host names, too, so `User_Service` is `user-service`, for clients of
@@ -21,8 +26,22 @@ export function serviceNameOf(name: string): string {
     .replace(/^-+|-+$/g, "");
 }
 
-export function serviceKeyOf(name: string): ServiceKey {
-  return serviceKey(DEFAULT_NAMESPACE, serviceNameOf(name));
+/** A label that no other name has, whatever its case: for a name that is too long, has no letters of a label, or collides. */
+export function hashedNameOf(name: string): string {
+  const start = serviceNameOf(serviceNameOf(name).slice(0, MAX_START_CHARACTERS));
+  const hash = hash64(name.toLowerCase()).toString(36).slice(-8);
+  return `${start || "service"}-${hash}`;
+}
+
+/** The services of the mesh that a name may be: its label, if that is valid, and the hashed one. */
+export function serviceKeysOf(name: string): [ServiceKey, ServiceKey?] {
+  const [plain, hashed] = [serviceNameOf(name), serviceKey(DEFAULT_NAMESPACE, hashedNameOf(name))];
+  return isName(plain) ? [serviceKey(DEFAULT_NAMESPACE, plain), hashed] : [hashed];
+}
+
+/** An instance's id when the service of another machine has the plain one. */
+export function scopedIdOf(id: string, machine: string): InstanceId {
+  return instanceIdOf(`${id}@${machine}`);
 }
 
 /** Consul takes any text as an ID: two that differ must not become one. */

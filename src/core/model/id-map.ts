@@ -54,6 +54,11 @@ export class IdMap<Value extends Identified> {
     return true;
   }
 
+  /** One of the values; `undefined` when there is none. */
+  any(): Value | undefined {
+    return this.#values.find((value) => value !== undefined);
+  }
+
   /** A copy, in no particular order. */
   values(): Value[] {
     return this.#values.filter((value) => value !== undefined);

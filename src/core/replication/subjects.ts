@@ -16,6 +16,7 @@ export const ONLY_SHARD = "0";
 /**
  * `delta`: batches of changes. `hb`: heartbeats. `pull`: requests for an origin's records. `ctl`: goodbyes.
  * `call`: requests that only the addressed replica can answer. `traffic`: what agents see of their requests.
+ * `consul`: TTL reports for the replica that runs the check.
  * `resources`: digests of the resources in force.
  * `alarms`: problems that only one replica sees, and what people were told. `weights`: the factors of `weights: auto`.
  */
@@ -28,6 +29,7 @@ export type SubjectKind =
   | "traffic"
   | "alarms"
   | "resources"
+  | "consul"
   | "weights";
 
 const SUBJECT = /^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$/;

@@ -27,10 +27,13 @@ export const httpProber: Prober<HttpProbeTarget> = {
       const at = { host, port, path, method, headers, agent: false, lookup: lookupHost };
       const probe = tls === undefined ? request(at) : secureRequest({ ...at, ...tlsOptions(tls) });
       probe.on("error", fail);
-      probe.on("response", ({ statusCode = 0 }) => {
+      probe.on("response", ({ statusCode = 0, headers: { location } }) => {
         const ok = statusCode >= MIN_HEALTHY_STATUS && statusCode <= MAX_HEALTHY_STATUS;
         const asked = ok || authority === undefined ? "" : ` to Host: ${authority}`;
-        settle(ok, `${method} ${path} answered ${statusCode}${asked}`);
+        settle(ok, `${method} ${path} answered ${statusCode}${asked}`, {
+          status: statusCode,
+          location,
+        });
       });
       probe.end(target.body);
       return () => probe.destroy();

@@ -105,7 +105,7 @@ describe.skipIf(findNatsServer() === undefined)("a cluster", () => {
     const before = await history(a);
     expect(await run("backup saved")).toMatchObject({
       exit: 0,
-      out: expect.stringMatching(/saved a: .*\nsaved b: .*consul/),
+      out: expect.stringMatching(/saved a: .*\nsaved b: .*journal/),
     });
     expect(readFileSync(join(folder, "saved/a/policies-last-good"), "utf8")).toContain("peak_ewma");
 

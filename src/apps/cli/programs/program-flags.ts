@@ -26,6 +26,10 @@ export function withServerFlags(command: Command): Command {
         .option("--retention <duration>", "time to remember what has ended (default 1h)")
         .option("--eureka <host:port>", "serve clients of Eureka, for example on 127.0.0.1:8761")
         .option("--nacos <host:port>", "serve clients of Nacos, for example on 127.0.0.1:9848")
+        .option(
+          "--registry-hosts <names>",
+          "more DNS names of the Consul and Eureka ports, separated by commas",
+        )
         .option("--alarms <file>", "tell people of faults, as this file says (YAML)"),
     ),
   );

@@ -8,7 +8,7 @@ import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../../../core/registry/record.ts";
 import type { LeaseKey, LeaseResult } from "../../../core/registry/registry.ts";
-import type { Principal } from "../../../ports/authorizer.ts";
+import type { Principal, Verb } from "../../../ports/authorizer.ts";
 import type {
   AttachSession,
   AttachSink,
@@ -56,6 +56,10 @@ export class RegistryAccess implements RegistryService {
 
   register(caller: Principal, read: () => RegisterInput): InstanceRecord {
     return this.#guard.admit(caller, read, (input) => this.#replica.register(input));
+  }
+
+  checkRight(caller: Principal, verb: Verb, service: ServiceKey): void {
+    this.#guard.allow(caller, verb, service);
   }
 
   renew(caller: Principal, leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]> {

@@ -6,6 +6,7 @@ import type { StateFiles } from "../../../io/file/state-files.ts";
 import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
 import { startGrpcServer } from "../../../io/grpc/server/server.ts";
 import { startRegistryHttp } from "../../../io/http/registry/registry-listener.ts";
+import { linearRegExp } from "../../../io/linear-regexp.ts";
 import { httpProber } from "../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../io/probe/tcp-prober.ts";
 import { systemClock } from "../../../io/system-clock.ts";
@@ -13,7 +14,7 @@ import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { RegistryService } from "../../../ports/registry-service.ts";
 import type { ServerConfig } from "../config.ts";
-import { openConsulDoor } from "./consul/consul-door.ts";
+import { type ConsulDoorOptions, openConsulDoor } from "./consul/consul-door.ts";
 import type { DnsCode } from "./dns/core/dns-answer.ts";
 import { startDns } from "./dns/io/dns-server.ts";
 import { eurekaApi } from "./eureka/eureka-api.ts";
@@ -27,7 +28,7 @@ interface OpenDoor {
   stop(): Promise<void>;
 }
 
-interface DoorsWorld {
+interface DoorsWorld extends Pick<ConsulDoorOptions, "records" | "peers" | "replicas"> {
   readonly registry: RegistryService;
   readonly security: ListenerSecurity;
   readonly log: Log;
@@ -41,21 +42,26 @@ type OpenOne = (listen: string, world: DoorsWorld, config: ServerConfig) => Prom
 
 /** By their settings. */
 const DOORS: Readonly<Record<DoorName, OpenOne>> = {
-  dns: (listen, { registry, dnsAnswers }) => startDns(listen, registry, dnsAnswers),
-  async consul(listen, { registry, security, log, softwareVersion, stateFiles }, { advertise }) {
+  dns: (listen, { registry, dnsAnswers, replicas }) =>
+    startDns(listen, registry, dnsAnswers, replicas),
+  async consul(
+    listen,
+    { security, stateFiles, ...world },
+    { advertise, registryHosts: hostNames },
+  ) {
     const prober = proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber });
-    const around = { clock: systemClock, random: Math.random, prober, log };
+    const around = { clock: systemClock, random: Math.random, prober, linearRegExp };
     const memory = stateFiles?.document("consul", CONSUL_FILE);
-    const door = openConsulDoor({ ...around, registry, memory, softwareVersion, advertise });
-    const port = { name: "the Consul API", flag: "--consul", security };
+    const door = openConsulDoor({ ...around, ...world, memory, advertise });
+    const port = { name: "the Consul API", flag: "--consul", security, hostNames };
     const http = await startRegistryHttp(listen, door.api, port).catch(async (error: unknown) => {
       await door.stop();
       throw error;
     });
     return { address: http.address, stop: () => http.stop().then(() => door.stop()) };
   },
-  eureka: (listen, { registry, security }) => {
-    const port = { name: "the Eureka API", flag: "--eureka", security };
+  eureka: (listen, { registry, security }, { registryHosts: hostNames }) => {
+    const port = { name: "the Eureka API", flag: "--eureka", security, hostNames };
     return startRegistryHttp(listen, eurekaApi(registry), port);
   },
   nacos(listen, { registry, security: { certificates } }) {

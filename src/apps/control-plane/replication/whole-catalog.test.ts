@@ -67,5 +67,5 @@ test("a Consul client that waits with the index of another replica gets its list
   const lists: unknown[] = [];
   void consul.get("/v1/catalog/services?index=7").then(({ body }) => lists.push(body));
   await cluster.pass(20_000);
-  expect(lists).toEqual([{ orders: [] }]);
+  expect(lists).toEqual([{ consul: [], orders: [] }]);
 });

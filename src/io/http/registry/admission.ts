@@ -10,8 +10,8 @@ import { bearerOrBasicToken, type Peer } from "../../listener/credentials.ts";
 import { isOwnHost } from "../../listener/own-host.ts";
 import { answerFor } from "../http-caller.ts";
 
-/** Domains that no web page can have. Sources: RFC 2606, RFC 6762, RFC 8375, ICANN's `.internal`; `svc` is that of Kubernetes. */
-const PRIVATE_DOMAIN = /\.(local|localhost|internal|test|home\.arpa|svc)$/;
+/** Domains that no web page can have. Sources: RFC 2606, RFC 6762, RFC 8375, ICANN's `.internal`; `svc` is that of Kubernetes, `consul` that of Consul. */
+const PRIVATE_DOMAIN = /\.(local|localhost|internal|test|home\.arpa|svc|consul|weir)$/;
 
 /** Neither throws nor rejects. @param gone aborts when the caller waits no longer */
 export type AnswerTo = (body: string, gone: AbortController) => HttpAnswer | Promise<HttpAnswer>;
@@ -30,10 +30,11 @@ export function admissionTo(
   api: RegistryApi,
   listen: string,
   { certificates, tokens }: ListenerSecurity,
+  hostNames: readonly string[] = [],
 ): Admit {
   const authenticator = new Authenticator(tokens);
   const isOpen = certificates === undefined && tokens === undefined;
-  const checkHost = isOpen ? hostCheck(listen) : undefined;
+  const checkHost = isOpen ? hostCheck(listen, hostNames) : undefined;
   return ({ method, target, host, text }, peer) => {
     const headers = headersOf(text);
     const refusal = headers.hasOrigin ? FROM_PAGE : checkHost?.(host);
@@ -44,10 +45,10 @@ export function admissionTo(
     if (identity === undefined) return NO_TOKEN;
     const path = segmentsOf(pathname);
     if (path === undefined) return { status: 400, body: "the path has an invalid %-escape\n" };
-    const { accept, acceptsGzip } = headers;
+    const { accept, acceptsGzip, forwardedFor } = headers;
     return (body, gone) =>
       answerFor({ identity, peer: peer.address, authenticator }, gone, ({ caller, signal }) =>
-        api({ method, path, query, accept, acceptsGzip, body, caller, signal }),
+        api({ method, path, query, accept, acceptsGzip, forwardedFor, body, caller, signal }),
       );
   };
 }
@@ -75,6 +76,7 @@ function headersOf(head: string) {
     hasOrigin: false,
     authorization: "",
     consulToken: "",
+    forwardedFor: "",
   };
   fields.begin(head, head.indexOf("\r\n") + 2, head.length - 2);
   while (fields.next()) {
@@ -83,24 +85,33 @@ function headersOf(head: string) {
     else if (fields.is("origin")) headers.hasOrigin = true;
     else if (fields.is("authorization")) headers.authorization ||= fields.value;
     else if (fields.is("x-consul-token")) headers.consulToken ||= fields.value;
+    else if (fields.is("x-forwarded-for")) headers.forwardedFor ||= fields.value;
   }
   return headers;
 }
 
 /** Remembers the last host, because nearly all clients name the same. */
-function hostCheck(listen: string): (host: string) => HttpAnswer | undefined {
-  let last = { host: "", refusal: refusalOfHost("", listen) };
+function hostCheck(
+  listen: string,
+  hostNames: readonly string[],
+): (host: string) => HttpAnswer | undefined {
+  let last: { host: string; refusal: HttpAnswer | undefined } = { host: "", refusal: undefined };
   return (host) => {
-    if (host !== last.host) last = { host, refusal: refusalOfHost(host, listen) };
+    if (host !== last.host) last = { host, refusal: refusalOfHost(host, listen, hostNames) };
     return last.refusal;
   };
 }
 
 /** A web page whose name was made to point here is known by that name. */
-function refusalOfHost(host: string, listen: string): HttpAnswer | undefined {
+function refusalOfHost(
+  host: string,
+  listen: string,
+  hostNames: readonly string[],
+): HttpAnswer | undefined {
   const name = hostOf(host).toLowerCase();
   if (isOwnHost(host, listen) || !name.includes(".") || PRIVATE_DOMAIN.test(name)) return undefined;
-  const body = `a web page could have the name ${name}: use this machine's address, a name without dots, or set --token-file\n`;
+  if (hostNames.includes(name)) return undefined;
+  const body = `a web page could have the name ${name}: use this machine's address, a name without dots, add the name to --registry-hosts, or set --token-file\n`;
   return { status: 403, body };
 }
 

@@ -20,6 +20,8 @@ const TIMEOUTS: ConnectionTimeouts = {
 
 export interface RegistryListenerOptions extends Pick<ListenOptions, "name" | "flag"> {
   readonly security: ListenerSecurity;
+  /** Accepted in `Host` besides those that no web page can have; in lower case. */
+  readonly hostNames?: readonly string[];
   /** Defaults: 120 s idle, 15 s for a request, 30 s unread. */
   readonly timeouts?: Partial<ConnectionTimeouts>;
 }
@@ -35,7 +37,11 @@ export async function startRegistryHttp(
 ): Promise<Listener> {
   const { name, flag, security } = options;
   const timeouts = { ...TIMEOUTS, ...options.timeouts };
-  const context = { admit: admissionTo(api, address, security), batches: new Batches(), timeouts };
+  const context = {
+    admit: admissionTo(api, address, security, options.hostNames),
+    batches: new Batches(),
+    timeouts,
+  };
   const refusing = { ...context, admit: () => portIsFull(MAX_CONNECTIONS) };
   const connections = new Set<RegistryConnection>();
   const { certificates } = security;

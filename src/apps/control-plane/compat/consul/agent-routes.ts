@@ -1,63 +1,59 @@
-import { hostOf } from "../../../../core/model/host-port.ts";
-import { isLoopback } from "../../../../core/model/loopback.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { Principal } from "../../../../ports/authorizer.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import { type CheckStatus, type ProgramHost, readCheck, readReport } from "./check-definition.ts";
-import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
-import { isOn } from "./lists.ts";
+import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import { type CheckStatus, readCheck, readReport } from "./check-definition.ts";
+import type { Sender } from "./consul-agent.ts";
+import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
+import { isOn } from "./selection.ts";
 import { readService } from "./service-definition.ts";
 
 const DONE: HttpAnswer = { status: 200, body: "" };
 
 /** `/v1/agent`: what programs tell the agent of their machine. */
-export function agentRoutes({ agent, host }: ConsulApiOptions): Record<string, ConsulRoute> {
-  const report =
-    (status: CheckStatus): ConsulRoute =>
-    async ({ caller, query }, id) => {
-      await agent.report(caller, id, { status, output: query.get("note") ?? "" });
+export function agentRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
+  const { agent } = options;
+  const change =
+    (make: (sender: Sender, request: RegistryRequest, id: string) => Promise<void>): ConsulRoute =>
+    async (request, id) => {
+      await make(senderOf(request, options), request, id);
       return DONE;
     };
+  const report = (status: CheckStatus): ConsulRoute =>
+    change((sender, { query }, id) =>
+      agent.report(sender, id, { status, output: query.get("note") ?? "" }),
+    );
   return {
-    "PUT agent/service/register": async ({ caller, body, query }) => {
-      const isWhole = isOn(query, "replace-existing-checks");
-      await agent.register(caller, readService(body, programHost(caller, host)), isWhole);
-      return DONE;
-    },
-    "PUT agent/service/deregister/": async ({ caller }, id) => {
-      await agent.deregister(caller, id);
-      return DONE;
-    },
-    "PUT agent/service/maintenance/": async ({ caller, query, signal }, id) => {
-      if (!query.has("enable")) {
-        throw invalidArgument([{ field: "enable", description: "is missing; say true or false" }]);
-      }
-      const reason = query.get("reason") ?? "";
-      await agent.setMaintenance(caller, id, { isOn: isOn(query, "enable"), reason, signal });
-      return DONE;
-    },
-    "PUT agent/check/register": async ({ caller, body }) => {
-      const { serviceId, check } = readCheck(body, programHost(caller, host));
-      await agent.addCheck(caller, serviceId, check);
-      return DONE;
-    },
-    "PUT agent/check/deregister/": async ({ caller }, id) => {
-      await agent.removeCheck(caller, id);
-      return DONE;
-    },
+    "PUT agent/service/register": change((sender, { body, query }) =>
+      agent.register(
+        sender,
+        { definition: readService(body, sender.origin) },
+        isOn(query, "replace-existing-checks"),
+      ),
+    ),
+    "PUT agent/service/deregister/": change((sender, _, id) => agent.deregister(sender, id)),
+    "PUT agent/service/maintenance/": change((sender, { query }, id) =>
+      agent.setMaintenance(sender, id, reasonIn(query)),
+    ),
+    "PUT agent/maintenance": change((sender, { query }) =>
+      agent.setNodeMaintenance(sender, reasonIn(query)),
+    ),
+    "PUT agent/check/register": change((sender, { body }) => {
+      const { serviceId, check } = readCheck(body, sender.origin);
+      return agent.addCheck(sender, serviceId, check);
+    }),
+    "PUT agent/check/deregister/": change((sender, _, id) => agent.removeCheck(sender, id)),
     "PUT agent/check/pass/": report("passing"),
     "PUT agent/check/warn/": report("warning"),
     "PUT agent/check/fail/": report("critical"),
-    "PUT agent/check/update/": async ({ caller, body }, id) => {
-      await agent.report(caller, id, readReport(body));
-      return DONE;
-    },
+    "PUT agent/check/update/": change((sender, { body }, id) =>
+      agent.report(sender, id, readReport(body)),
+    ),
   };
 }
 
-/** @param here the host at which others reach this machine */
-function programHost({ peer }: Principal, here: string): ProgramHost {
-  const address = hostOf(peer).replace(/^::ffff:/, "");
-  const isHere = isLoopback(peer.replace(/^::ffff:/, ""));
-  return { address: isHere ? here : address, isHere };
+/** `undefined` ends a maintenance. */
+function reasonIn(query: URLSearchParams): string | undefined {
+  if (!query.get("enable"))
+    throw invalidArgument([{ field: "enable", description: "is missing; say true or false" }]);
+  return isOn(query, "enable") ? (query.get("reason") ?? "") : undefined;
 }

@@ -11,12 +11,15 @@ import type { SharedAnswer } from "./shared-answer.ts";
 const DEFAULT_WAIT_MS = 300_000;
 const MAX_WAIT_MS = 600_000;
 
+/** A client may bring a body that this replica has yet to receive. It waits this long before it gets this replica's. */
+const CATCH_UP_MS = 500;
+
 /**
- * Answers once the index is another one than the caller knows, or after `wait`.
+ * Answers once the body is another one than the caller has, or after `wait`.
  *
  * Until this replica has settled it may lack instances, and Consul's clients take every list for the truth: an empty one ends
  * their traffic, but after an error or without an answer they keep what they have. So a query that can wait waits for that, if it
- * would get an empty list, or comes with an index of another run or replica; and an empty list is an error.
+ * would get an empty list, or has a body that this replica never had; and an empty list is an error.
  */
 export async function answerQuery(
   answer: SharedAnswer,
@@ -24,18 +27,20 @@ export async function answerQuery(
   { clock, waiting }: { readonly clock: Clock; readonly waiting: WaitingQueries },
 ): Promise<HttpAnswer> {
   const known = indexIn(query);
+  const canWait = query.has("index") || query.has("wait");
   const late = new AbortController();
   const end = (): void => late.abort();
   const cancel = clock.after(waitIn(query), end);
   if (signal.aborted) end();
   signal.addEventListener("abort", end, { once: true });
   try {
-    for (;;) {
+    for (let turn = 0; ; turn++) {
       await answer.refresh(caller, known, signal);
-      const isSure = answer.isComplete || (!answer.isEmpty && answer.hasGiven(known));
-      if (late.signal.aborted || (isSure && answer.index !== known)) break;
-      if (!query.has("index") && !query.has("wait")) break;
-      await waiting.run(() => answer.change(caller, late.signal));
+      if (late.signal.aborted || !canWait) break;
+      const isNews = isNewsFor(answer, known);
+      if (isNews && (turn > 0 || !answer.mayBeBehind(known))) break;
+      const catchUp = isNews ? clock.after(CATCH_UP_MS, end) : undefined;
+      await waiting.run(() => answer.change(caller, late.signal)).finally(catchUp);
     }
   } finally {
     cancel();
@@ -47,11 +52,16 @@ export async function answerQuery(
     body: answer.body,
     contentType: "application/json",
     headers: {
-      "x-consul-index": String(answer.index),
+      "x-consul-index": String(answer.indexAfter(known)),
       "x-consul-knownleader": "true",
       "x-consul-lastcontact": "0",
     },
   };
+}
+
+function isNewsFor(answer: SharedAnswer, known: number): boolean {
+  const isSure = answer.isComplete || (!answer.isEmpty && answer.hasHad(known));
+  return isSure && !answer.isAt(known);
 }
 
 function unsettled(): MeshError {
@@ -61,9 +71,11 @@ function unsettled(): MeshError {
   );
 }
 
+/** An index that no replica can have given counts as none. */
 function indexIn(query: URLSearchParams): number {
   const text = query.get("index") || "0";
-  if (/^\d{1,20}$/.test(text)) return Number(text);
+  if (/^\d{1,20}$/.test(text))
+    return Number(text) < 0.99 * Number.MAX_SAFE_INTEGER ? Number(text) : 0;
   const description = "must be the X-Consul-Index of an earlier answer";
   throw invalidArgument([{ field: "index", description }]);
 }

@@ -14,7 +14,7 @@ const MIN_INTERVAL_MS = 1_000;
 const DEFAULT_TIMEOUT_MS = 10_000;
 const MIN_DEREGISTER_AFTER_MS = 60_000;
 
-const STATUSES = ["passing", "warning", "critical"] as const;
+export const STATUSES = ["passing", "warning", "critical"] as const;
 
 /** `warning` still gets requests. */
 export type CheckStatus = (typeof STATUSES)[number];
@@ -27,6 +27,8 @@ export interface CheckDefinition {
   readonly notes: string;
   /** Until its first result. */
   readonly status: CheckStatus;
+  /** Of a check in the catalog, which nothing runs. */
+  readonly output?: string;
   /** Its program must report within this time. Left out when the server probes. */
   readonly ttlMs?: number;
   readonly plan?: ProbePlan;
@@ -157,16 +159,19 @@ function httpTarget(fields: CheckFields, from: ProgramHost): ProbeTarget | undef
   const url = URL.parse(http);
   const isSecure = url?.protocol === "https:";
   if (url === null || !(isSecure || url.protocol === "http:")) return undefined;
+  const login = loginOf(url);
+  const given = Object.entries(header).map(([name, values]) => [name.toLowerCase(), values]);
+  const { host: [authority = url.host] = [], ...headers } = {
+    ...(login && { authorization: [login.authorization] }),
+    ...Object.fromEntries(given),
+  };
   const tls = { serverName: tlsservername || url.hostname, isTrusted: tlsskipverify };
-  const hasOwn = Object.keys(header).some((name) => name.toLowerCase() === "authorization");
-  const login = hasOwn ? undefined : loginOf(url);
-  const headers = { ...header, ...(login && { authorization: [login.authorization] }) };
   return {
     kind: "http",
     host: hostIn(url, from),
     port: Number(url.port || (isSecure ? 443 : 80)),
     path: url.pathname + url.search,
-    authority: url.host,
+    authority,
     ...(method !== "" && { method }),
     ...(Object.keys(headers).length > 0 && { headers }),
     ...(body !== "" && { body }),

@@ -1,283 +1,318 @@
-import { instanceIdOf } from "../../../../core/consul/names.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import { nameIn } from "../../../../core/consul/consul-metadata.ts";
+import { instanceIdOf, serviceKeysOf } from "../../../../core/consul/names.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import {
-  DEFAULT_NAMESPACE,
-  type InstanceId,
-  type ServiceKey,
-} from "../../../../core/model/names.ts";
-import type { Random } from "../../../../core/model/random.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
 import { echo } from "../../../../core/model/text.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
+import type { InstanceRecord } from "../../../../core/registry/record.ts";
 import type { LeaseKey } from "../../../../core/registry/registry.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
-import type { Clock } from "../../../../ports/clock.ts";
-import type { Log } from "../../../../ports/log.ts";
-import type { Prober } from "../../../../ports/prober.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
-import type { SavedBody } from "../../../../ports/saved-body.ts";
-import { AgentSessions } from "./agent-sessions.ts";
+import { leaseOf } from "../../registry/attach-sessions.ts";
 import type { CheckDefinition } from "./check-definition.ts";
-import type { KeptFacts } from "./consul-views.ts";
-import { KeptService, type SavedService } from "./kept-service.ts";
+import { type Keeper, type KeeperOptions, scopedId } from "./keeper.ts";
+import type { Place } from "./kept-service.ts";
+import { isOfAnotherMachine, meant, type Origin } from "./machines.ts";
+import type { PeerReports } from "./peer-reports.ts";
+import type { Registration } from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
-import { SavedServices } from "./saved-services.ts";
 import { named, type ServiceDefinition } from "./service-definition.ts";
+import type { Found } from "./service-index.ts";
 
-export interface ConsulAgentOptions {
-  readonly registry: RegistryService;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly prober: Prober;
-  readonly log: Log;
-  /** Where its services survive a restart; left out when they do not. */
-  readonly memory?: SavedBody | undefined;
+/** A request's caller, and the machine that it speaks for. */
+export interface Sender {
+  readonly caller: Principal;
+  readonly origin: Origin;
+  readonly signal: AbortSignal;
 }
 
-/**
- * What Consul's agent does for the programs of its machine, here for those of any: it keeps registered what they registered once,
- * and runs the checks.
- */
+type Maintenance = Pick<Registration, "maintenance" | "nodeMaintenance">;
+
+/** What Consul's agent does for the programs of its machine, here for those of any, at any replica. Methods throw MeshError. */
 export class ConsulAgent {
-  readonly #options: ConsulAgentOptions;
-  readonly #sessions: AgentSessions;
-  readonly #saved: SavedServices;
-  readonly #services = new Map<InstanceId, KeptService>();
-  /** By the id of the check. */
-  readonly #checked = new Map<string, KeptService>();
+  readonly #options: KeeperOptions;
+  readonly #keeper: Keeper;
+  readonly #reports: PeerReports;
 
-  constructor(options: ConsulAgentOptions) {
+  constructor(options: KeeperOptions, keeper: Keeper, reports: PeerReports) {
     this.#options = options;
-    this.#saved = new SavedServices(options, () => Array.from(this.services, ({ saved }) => saved));
-    this.#sessions = new AgentSessions({
-      ...options,
-      find: ({ instanceId, registrationId }) => {
-        const kept = this.#services.get(instanceId);
-        return kept?.registrationId === registrationId ? kept : undefined;
-      },
-      forget: (kept) => this.#forget(kept),
-    });
+    this.#keeper = keeper;
+    this.#reports = reports;
   }
 
-  /** Brings back the services of its last run. */
-  start(): void {
-    for (const saved of this.#saved.load()) {
-      const kept = this.#newService(saved, { name: saved.caller, peer: "the state directory" });
-      this.#sessions.restored(kept);
-      this.#keep(kept, true);
-    }
+  /** The service with that ID that the sender means, with the present results of its checks. */
+  find(
+    { origin }: Pick<Sender, "origin">,
+    id: string,
+    by: "id" | "check" = "id",
+  ): Found | undefined {
+    const found = meant(this.#keeper.index.find(by, id), origin, id);
+    return found && this.#keeper.present(found);
   }
 
-  /** Its services stay registered until their leases run out. */
-  async stop(): Promise<void> {
-    for (const kept of this.services) kept.stop();
-    this.#sessions.stop();
-    await this.#saved.flush();
+  /** The services of the sender's machine. */
+  ofMachine({ origin }: Pick<Sender, "origin">): Found[] {
+    return this.#keeper.index
+      .find("machine", origin.address)
+      .map((found) => this.#keeper.present(found));
   }
 
-  get services(): Iterable<KeptService> {
-    return this.#services.values();
-  }
-
-  find(id: string): KeptService | undefined {
-    return this.#services.get(instanceIdOf(id));
-  }
-
-  /** @throws MeshError INSTANCE_NOT_FOUND */
-  known(id: string): KeptService {
-    const kept = this.find(id);
-    if (kept !== undefined) return kept;
-    throw unknownService(id);
-  }
-
-  /** What it knows of an instance that it keeps. */
-  factsOf({ id, registrationId }: Endpoint): KeptFacts | undefined {
-    const kept = this.#services.get(id);
-    return kept?.registrationId === registrationId ? kept.facts : undefined;
+  /** What `/v1/catalog/register` wrote for a node. */
+  ofNode(name: string): Found[] {
+    return this.#keeper.index.find("node", name);
   }
 
   /**
-   * Registers a service, or replaces the one with its ID. Waits for the disk, because programs register only once; a write
-   * that fails is logged and repeated, and does not keep the program from starting.
-   * @param isWhole its former checks end; otherwise those with other IDs stay, as Consul has it
-   * @throws MeshError when it is refused; the former one stays then
+   * Registers a service, or replaces the one with its ID on the same machine.
+   * @param isWhole its former checks end; otherwise those with other IDs stay, as in Consul
    */
   async register(
-    caller: Principal,
-    definition: ServiceDefinition,
+    sender: Sender,
+    given: Pick<Registration, "definition" | "node">,
     isWhole: boolean,
   ): Promise<void> {
-    const former = this.find(definition.id);
+    const { definition, node } = given;
+    const next: Registration = {
+      ...given,
+      caller: sender.caller.name,
+      machine: sender.origin.address,
+      results: [],
+    };
+    const twins = node ? this.ofNode(node.name) : this.#keeper.index.find("id", definition.id);
+    const former = sameMachine(
+      twins.map((one) => this.#keeper.present(one)),
+      next,
+      sender.origin.isLocal,
+    );
     const ids = new Set(definition.checks.map(({ id }) => id));
-    const others = isWhole
-      ? []
-      : (former?.definition.checks ?? []).filter(({ id }) => !ids.has(id));
-    const whole = { ...definition, checks: [...definition.checks, ...others] };
-    this.#replace(caller, whole, former);
-    if (former !== undefined && former.service !== this.find(definition.id)?.service) {
-      const { service, instanceId, registrationId } = former;
-      await this.#options.registry.deregister(caller, { service, instanceId, registrationId });
+    const { checks = [] } = former?.registration.definition ?? {};
+    const kept = isWhole ? [] : checks.filter(({ id }) => !ids.has(id));
+    const results = former?.registration.results.filter(([id]) => !node || !ids.has(id)) ?? [];
+    const whole = { ...definition, checks: [...definition.checks, ...kept] };
+    const registration = {
+      ...next,
+      definition: whole,
+      results,
+      ...this.#maintenanceOf(sender, next, former),
+    };
+    if (former === undefined || !this.#isRepeated(sender, former.record, registration)) {
+      await this.#change(sender, registration, this.#placeOf(registration, former));
     }
-    await this.#saved.flush();
+    if (
+      former !== undefined &&
+      !former.record.isGone &&
+      former.record.service.key !== this.#serviceOf(whole, former)
+    ) {
+      await this.#options.registry.deregister(sender.caller, leaseOf(former.record));
+    }
   }
 
-  /** Ends a service, wherever it was registered. @throws MeshError INSTANCE_NOT_FOUND */
-  async deregister(caller: Principal, id: string): Promise<void> {
-    const kept = this.find(id);
-    const lease = this.#leaseOf(caller, id);
-    try {
-      await this.#options.registry.deregister(caller, lease);
-    } catch (error) {
-      const isGone = error instanceof MeshError && error.code === "INSTANCE_NOT_FOUND";
-      if (kept === undefined || !isGone) throw error;
-    }
-    if (kept !== undefined && this.find(id) === kept) this.#forget(kept);
-    await this.#saved.flush();
+  /** Ends a service, wherever and whichever way it was registered. */
+  async deregister(sender: Sender, id: string): Promise<void> {
+    await this.#options.registry.deregister(sender.caller, this.#leaseOf(sender, id));
   }
 
-  /** Drains a service, or ends that. Does not wait until no agent uses it. @throws MeshError */
-  async setMaintenance(
-    caller: Principal,
+  /** Drains a service, or ends that. Does not wait until no agent uses it. @param reason `undefined` ends it */
+  async setMaintenance(sender: Sender, id: string, reason: string | undefined): Promise<void> {
+    const found = this.find(sender, id);
+    if (found !== undefined) return this.#maintain(sender, found, { maintenance: reason });
+    await this.#setDraining(sender, this.#leaseOf(sender, id), reason !== undefined);
+  }
+
+  /** The same for all services of the sender's machine. */
+  async setNodeMaintenance(sender: Sender, reason: string | undefined): Promise<void> {
+    const all = this.ofMachine(sender);
+    if (all.length === 0 && reason !== undefined) {
+      const message = `no service is registered from ${sender.origin.address}; name another machine with ?node=ADDRESS`;
+      throw new MeshError("INSTANCE_NOT_FOUND", message);
+    }
+    const changed = all.filter(
+      ({ registration }) => (registration.nodeMaintenance ?? reason) !== undefined,
+    );
+    await Promise.all(
+      changed.map((found) => this.#maintain(sender, found, { nodeMaintenance: reason })),
+    );
+  }
+
+  /** Adds a check to a service, or replaces the one with its ID. */
+  async addCheck(sender: Sender, serviceId: string, check: CheckDefinition): Promise<void> {
+    const found = this.find(sender, serviceId) ?? unknownService(serviceId);
+    const [added = check] = named([check], serviceId, found.registration.definition.name);
+    await this.changeCheck(sender, found, added.id, added);
+  }
+
+  /** @param check `undefined` removes it */
+  changeCheck(
+    sender: Sender,
+    { record, registration }: Found,
     id: string,
-    { isOn, reason, signal }: { isOn: boolean; reason: string; signal: AbortSignal },
+    check?: CheckDefinition,
   ): Promise<void> {
-    const lease = this.#leaseOf(caller, id);
-    const { registry } = this.#options;
-    const about: Pick<KeptService, "drainReason"> = this.find(id) ?? { drainReason: "" };
-    const { drainReason } = about;
-    // First, because answers are made as soon as it is drained.
-    about.drainReason = isOn ? reason : "";
-    try {
-      if (isOn) await registry.drain(caller, lease, 0, signal);
-      else await registry.undrain(caller, lease);
-    } catch (error) {
-      about.drainReason = drainReason;
-      throw error;
-    }
-    this.#saved.changed();
+    const checks = [
+      ...registration.definition.checks.filter((one) => one.id !== id),
+      ...(check ? [check] : []),
+    ];
+    const results = registration.results.filter(([one]) => one !== id);
+    const definition = { ...registration.definition, checks };
+    return this.#change(sender, { ...registration, definition, results }, leaseOf(record));
   }
 
-  /** Adds a check to a service, or replaces the one with its ID. @throws MeshError */
-  async addCheck(caller: Principal, serviceId: string, check: CheckDefinition): Promise<void> {
-    const kept = this.known(serviceId);
-    const { definition } = kept;
-    const [added = check] = named([check], serviceId, definition.name);
-    const others = definition.checks.filter(({ id }) => id !== added.id);
-    this.#replace(caller, { ...definition, checks: [...others, added] }, kept);
-    await this.#saved.flush();
+  async removeCheck(sender: Sender, checkId: string): Promise<void> {
+    await this.changeCheck(sender, this.#withCheck(sender, checkId), checkId);
   }
 
-  /** @throws MeshError INSTANCE_NOT_FOUND */
-  async removeCheck(caller: Principal, checkId: string): Promise<void> {
-    const kept = this.#ownerOf(checkId);
-    const { definition } = kept;
-    const checks = definition.checks.filter(({ id }) => id !== checkId);
-    this.#replace(caller, { ...definition, checks }, kept);
-    await this.#saved.flush();
-  }
-
-  /** What a program says of its TTL check: a sign of life, which needs the same right as a renewal. @throws MeshError */
-  async report(caller: Principal, checkId: string, result: CheckResult): Promise<void> {
-    const { checks, service, instanceId, registrationId } = this.#ownerOf(checkId);
-    const check = checks.get(checkId);
-    if (check?.definition.ttlMs === undefined) {
+  /** What a program says of its TTL check: a sign of life, which needs the same right as a renewal. */
+  async report(sender: Sender, checkId: string, result: CheckResult): Promise<void> {
+    const { record, registration } = this.#withCheck(sender, checkId);
+    this.#options.registry.checkRight(sender.caller, "register", record.service.key);
+    if (registration.definition.checks.find(({ id }) => id === checkId)?.ttlMs === undefined) {
       const description = `${echo(checkId)} has no TTL: the server probes it, and takes no reports`;
       throw invalidArgument([{ field: "CheckID", description }]);
     }
-    const renewal = this.#options.registry.renew(caller, [{ service, instanceId, registrationId }]);
-    check.report(result);
-    // The agent keeps the lease anyway: this replica need not know yet what became of it.
-    await Promise.resolve(renewal).catch(() => undefined);
-  }
-
-  #replace(caller: Principal, definition: ServiceDefinition, former?: KeptService): void {
-    if (former?.caller.name === caller.name && isSame(former.definition, definition)) {
-      // Some programs register again and again: their checks go on.
-      this.#sessions.register(former);
-      former.repeated();
+    if (!this.#keeper.kept.has(record) && (await this.#reports.forward(record, checkId, result)))
       return;
-    }
-    const { results = [], drainReason = "" } = former?.saved ?? {};
-    const saved = { definition, caller: caller.name, results, drainReason };
-    const kept = this.#newService({ ...saved, registrationId: "" }, caller);
-    this.#sessions.register(kept);
-    if (former !== undefined) this.#forget(former);
-    this.#keep(kept);
-    this.#saved.changed();
+    if (!this.#keeper.kept.has(record) && !record.isGone)
+      this.#keeper.takeOver(registration, leaseOf(record));
+    const check = this.#keeper.kept.get(record)?.checks.get(checkId);
+    (check ?? unknownCheck(checkId)).report(result);
   }
 
-  #newService(saved: SavedService, caller: Principal): KeptService {
-    const { clock, random, prober, log } = this.#options;
-    const kept: KeptService = new KeptService(saved, caller, {
-      ...{ clock, random, prober },
-      changed: () => {
-        this.#sessions.changed(kept);
-        this.#saved.changed();
-      },
-      givenUp: () => {
-        const { id, name } = kept.definition;
-        log.warn({ service: name, id }, "was critical for too long and is deregistered");
-        this.deregister(caller, id).catch((err: unknown) =>
-          log.warn({ err, service: name, id }, "could not be deregistered"),
-        );
-      },
-    });
-    return kept;
+  /**
+   * Waits for the disk, because programs register only once. A write that fails does not keep the program from
+   * starting: the journal logs it, and the next snapshot has the service.
+   */
+  async #change(sender: Sender, registration: Registration, place: Place): Promise<void> {
+    const record = this.#keeper.keep(registration, place, sender.caller);
+    const saved = this.#options.records.save(record).catch(() => undefined);
+    const isOut = (registration.maintenance ?? registration.nodeMaintenance) !== undefined;
+    if (isOut && !record.isDraining) await this.#setDraining(sender, leaseOf(record), true);
+    await saved;
   }
 
-  #keep(kept: KeptService, isRestored = false): void {
-    this.#services.set(kept.instanceId, kept);
-    for (const id of kept.checks.keys()) this.#checked.set(id, kept);
-    kept.start(isRestored);
+  async #maintain(
+    sender: Sender,
+    { record, registration }: Found,
+    change: Maintenance,
+  ): Promise<void> {
+    this.#options.registry.checkRight(sender.caller, "drain", record.service.key);
+    const next = { ...registration, ...maintenanceIn({ record, registration }), ...change };
+    const owner = { ...sender.caller, name: registration.caller };
+    // First, because answers are made as soon as it is drained.
+    const saved = this.#options.records
+      .save(this.#keeper.keep(next, leaseOf(record), owner))
+      .catch(() => undefined);
+    await this.#setDraining(
+      sender,
+      leaseOf(record),
+      (next.maintenance ?? next.nodeMaintenance) !== undefined,
+    );
+    await saved;
   }
 
-  #forget(kept: KeptService): void {
-    kept.stop();
-    this.#sessions.forgotten(kept);
-    this.#services.delete(kept.instanceId);
-    for (const id of kept.checks.keys()) {
-      if (this.#checked.get(id) === kept) this.#checked.delete(id);
-    }
-    this.#saved.changed();
-  }
-
-  #ownerOf(checkId: string): KeptService {
-    const kept = this.#checked.get(checkId);
-    if (kept !== undefined) return kept;
-    const message = `Unknown check ID ${echo(checkId)}: this server runs no such check; register its service again`;
-    throw new MeshError("INSTANCE_NOT_FOUND", message);
-  }
-
-  /** Programs name the instance alone, and may have registered it at another replica. */
-  #leaseOf(caller: Principal, id: string): LeaseKey {
-    const instanceId = instanceIdOf(id);
-    const service = this.find(id)?.service ?? this.#serviceWith(caller, id, instanceId);
-    return { service, instanceId, registrationId: "" };
-  }
-
-  #serviceWith(caller: Principal, id: string, instanceId: InstanceId): ServiceKey {
+  async #setDraining(
+    { caller, signal }: Sender,
+    lease: LeaseKey,
+    isDraining: boolean,
+  ): Promise<void> {
     const { registry } = this.#options;
-    const found: ServiceKey[] = [];
-    let token = "";
-    do {
-      const page = registry.listServices(caller, DEFAULT_NAMESPACE, { size: 1_000, token });
-      for (const { key, records } of page.items) if (records.get(instanceId)) found.push(key);
-      token = page.nextPageToken;
-    } while (token !== "");
-    const [service] = found;
-    if (service === undefined) throw unknownService(id);
-    if (found.length === 1) return service;
-    const description = `${found.join(", ")} each have ${echo(id)}; use \`weir evict\` or \`weir drain\``;
+    await (isDraining ? registry.drain(caller, lease, 0, signal) : registry.undrain(caller, lease));
+  }
+
+  #maintenanceOf({ origin }: Sender, next: Registration, former: Found | undefined): Maintenance {
+    if (former !== undefined) return maintenanceIn(former);
+    const sibling = next.node ? undefined : this.#keeper.index.first("machine", origin.address);
+    return { nodeMaintenance: sibling && maintenanceIn(sibling).nodeMaintenance };
+  }
+
+  /** Some programs register again and again: their checks go on, and it counts as a sign of life. */
+  #isRepeated({ caller }: Sender, record: InstanceRecord, registration: Registration): boolean {
+    const kept = this.#keeper.kept.get(record);
+    if (kept === undefined || JSON.stringify(kept.registration) !== JSON.stringify(registration))
+      return false;
+    this.#options.registry.checkRight(caller, "register", record.service.key);
+    for (const check of kept.checks.values()) check.expireLater();
+    return true;
+  }
+
+  #placeOf(registration: Registration, former: Found | undefined): Place {
+    const service = this.#serviceOf(registration.definition, former);
+    if (former?.record.service.key === service)
+      return { service, instanceId: former.record.id, registrationId: "" };
+    const plain = {
+      service,
+      instanceId: instanceIdOf(registration.definition.id),
+      registrationId: "",
+    } as const;
+    const holder = this.#options.records.records.find(plain);
+    const isTaken = holder !== undefined && this.#keeper.index.registrationOf(holder) !== undefined;
+    return isTaken ? { ...plain, instanceId: scopedId(registration) } : plain;
+  }
+
+  /** The name's label, unless Consul's clients use that under another name. */
+  #serviceOf({ name }: ServiceDefinition, former: Found | undefined): ServiceKey {
+    if (former?.registration.definition.name === name) return former.record.service.key;
+    const [plain, hashed = plain] = serviceKeysOf(name);
+    const { services } = this.#options.records.records;
+    if (services.get(hashed)?.records.size) return hashed;
+    const holder = services.get(plain)?.records.any();
+    const theirs = holder && nameIn(holder.endpoint, holder.service.name);
+    return theirs !== undefined && theirs.toLowerCase() !== name.toLowerCase() ? hashed : plain;
+  }
+
+  #withCheck(sender: Sender, checkId: string): Found {
+    return this.find(sender, checkId, "check") ?? unknownCheck(checkId);
+  }
+
+  /** Programs name the instance alone, which may have registered another way. */
+  #leaseOf(sender: Sender, id: string): LeaseKey {
+    const own = this.find(sender, id);
+    if (own !== undefined) return leaseOf(own.record);
+    const { records } = this.#options.records;
+    const others = [...records.services.values()]
+      .flatMap(
+        (service) =>
+          (service.namespace === "default" && service.records.get(instanceIdOf(id))) || [],
+      )
+      .filter((record) => this.#keeper.index.registrationOf(record) === undefined);
+    const [first, second] = others;
+    if (first === undefined)
+      return unknownService(id, this.#keeper.index.first("id", id)?.registration.machine);
+    if (second === undefined) return { ...leaseOf(first), registrationId: "" };
+    const description = `${others.map(({ service }) => service.key).join(", ")} each have ${echo(id)}; use \`weir evict\` or \`weir drain\``;
     throw invalidArgument([{ field: "ID", description }]);
   }
 }
 
-/** They are saved as JSON, too. */
-function isSame(one: ServiceDefinition, other: ServiceDefinition): boolean {
-  return JSON.stringify(one) === JSON.stringify(other);
+/** Of the services with the ID, the one that a registration replaces: by preference the one at its address. */
+function sameMachine(
+  twins: readonly Found[],
+  next: Registration,
+  isLocal: boolean,
+): Found | undefined {
+  const { id, address } = next.definition;
+  const same = twins.filter(
+    ({ registration }) =>
+      registration.definition.id === id && !isOfAnotherMachine(registration, next, isLocal),
+  );
+  return (
+    same.find(({ registration }) => registration.definition.address.value === address.value) ??
+    same[0]
+  );
 }
 
-function unknownService(id: string): MeshError {
-  const message = `Unknown service ID ${echo(id)}. Ensure that the service ID is passed, not the service name.`;
-  return new MeshError("INSTANCE_NOT_FOUND", message);
+/** `weir undrain` ends a maintenance too. */
+function maintenanceIn({ record, registration }: Found): Maintenance {
+  const { maintenance, nodeMaintenance } = record.isDraining ? registration : ({} as Maintenance);
+  return { maintenance, nodeMaintenance };
+}
+
+/** @param machine has a service with this ID */
+export function unknownService(id: string, machine = ""): never {
+  const advice = machine && ` The machine ${machine} has one: add ?node=${machine} to mean that.`;
+  const message = `Unknown service ID ${echo(id)}. Ensure that the service ID is passed, not the service name.${advice}`;
+  throw new MeshError("INSTANCE_NOT_FOUND", message);
+}
+
+function unknownCheck(id: string): never {
+  const message = `Unknown check ID ${echo(id)}: this machine has no such check; register its service again`;
+  throw new MeshError("INSTANCE_NOT_FOUND", message);
 }

@@ -1,15 +1,26 @@
 import type { RegistryApi } from "../../../../ports/registry-http.ts";
+import { agentQueries } from "./agent-queries.ts";
 import { agentRoutes } from "./agent-routes.ts";
+import { catalogRoutes } from "./catalog-routes.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
 import { queryRoutes } from "./query-routes.ts";
+import { SharedAnswers } from "./shared-answers.ts";
 import { unsupported } from "./unsupported.ts";
 
 /** Of a route, before the name that follows. */
-const MAX_WORDS = 3;
+const MAX_WORDS = 4;
 
 /** Consul's HTTP API, as far as programs use it to register and to discover: docs/consul.md. */
 export function consulApi(options: ConsulApiOptions): RegistryApi {
-  const routes = new Map(Object.entries({ ...agentRoutes(options), ...queryRoutes(options) }));
+  const answers = new SharedAnswers(options.registry, options.clock);
+  const routes = new Map(
+    Object.entries({
+      ...agentRoutes(options),
+      ...catalogRoutes(options),
+      ...agentQueries(options, answers),
+      ...queryRoutes(options, answers),
+    }),
+  );
   return (request) => {
     const { path } = request;
     const method = request.method === "HEAD" ? "GET" : request.method;

@@ -1,12 +1,22 @@
 import { hostOf } from "../../../../core/model/host-port.ts";
 import type { RegistryApi } from "../../../../ports/registry-http.ts";
-import { ConsulAgent, type ConsulAgentOptions } from "./consul-agent.ts";
+import type { SavedBody } from "../../../../ports/saved-body.ts";
+import { ConsulAgent } from "./consul-agent.ts";
 import { consulApi } from "./consul-api.ts";
+import type { ConsulApiOptions } from "./consul-route.ts";
+import { Keeper, type KeeperOptions } from "./keeper.ts";
+import { migrate, saveForRollback } from "./legacy-file.ts";
+import { type ConsulPeers, PeerReports } from "./peer-reports.ts";
 
-export interface ConsulDoorOptions extends ConsulAgentOptions {
-  readonly softwareVersion: string;
+export interface ConsulDoorOptions
+  extends KeeperOptions,
+    Pick<ConsulApiOptions, "softwareVersion" | "replicas" | "linearRegExp"> {
   /** Where others reach this machine, `host:port`; left out when only its own programs do. */
   readonly advertise?: string | undefined;
+  /** Left out by a replica that runs alone. */
+  readonly peers?: ConsulPeers | undefined;
+  /** The file `consul`; left out without a state directory. */
+  readonly memory?: SavedBody | undefined;
 }
 
 /** Consul's API and the agent behind it. */
@@ -17,12 +27,24 @@ export interface ConsulDoor {
 
 /** Lets programs that were written for Consul register and discover, with the services of the last run. */
 export function openConsulDoor(options: ConsulDoorOptions): ConsulDoor {
-  const { advertise = "127.0.0.1:0", memory, log } = options;
-  if (memory === undefined) {
+  const { advertise = "127.0.0.1:0", memory, peers, log } = options;
+  if ((memory ?? peers) === undefined) {
     log.warn({}, "programs register with Consul once: give --state-dir, or a restart forgets them");
   }
-  const agent = new ConsulAgent(options);
-  agent.start();
-  const host = hostOf(advertise);
-  return { api: consulApi({ ...options, agent, host }), stop: () => agent.stop() };
+  const keeper = new Keeper(options);
+  const cancelMigration = memory && migrate(memory, keeper, options);
+  const reports = new PeerReports(options, keeper, peers);
+  const agent = new ConsulAgent(options, keeper, reports);
+  return {
+    api: consulApi({ ...options, agent, keeper, host: hostOf(advertise) }),
+    async stop() {
+      cancelMigration?.();
+      reports.stop();
+      keeper.stop();
+      if (memory === undefined) return;
+      await saveForRollback(memory, keeper).catch((err: unknown) =>
+        log.warn({ err }, "the file for a rollback was not written"),
+      );
+    },
+  };
 }

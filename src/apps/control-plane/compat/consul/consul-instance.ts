@@ -3,73 +3,106 @@ import {
   AGENT,
   CHECKS,
   ID,
+  MORE,
   NAME,
+  NO_PORT,
   tagsToMetadata,
 } from "../../../../core/consul/consul-metadata.ts";
-import { instanceIdOf, serviceNameOf } from "../../../../core/consul/names.ts";
-import type { Instance, Port, ServiceDefaults } from "../../../../core/model/instance.ts";
-import type { FieldViolation } from "../../../../core/model/mesh-error.ts";
-import { DEFAULT_NAMESPACE, type RegistrationId } from "../../../../core/model/names.ts";
+import { withFitting } from "../../../../core/model/fitting-metadata.ts";
 import {
-  DEFAULT_LEASE_MS,
+  DEFAULT_WEIGHT,
+  type Instance,
+  type ServiceDefaults,
+} from "../../../../core/model/instance.ts";
+import type { FieldViolation } from "../../../../core/model/mesh-error.ts";
+import { type RegistrationId, splitServiceKey } from "../../../../core/model/names.ts";
+import {
   instanceViolations,
+  MAX_WEIGHT,
   type ValidInstance,
 } from "../../../../core/model/validate-instance.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { RegisterInput } from "../../../../core/registry/admission.ts";
 import type { CheckStatus } from "./check-definition.ts";
+import type { Place } from "./kept-service.ts";
+import { type Registration, toNative } from "./registration.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
-/** What only the agent knows of a service. */
-export interface AgentFacts {
-  /** The replica that runs its checks. */
-  readonly agent: string;
-  readonly statuses: readonly CheckStatus[];
-  /** Of its last registration; `""` for a new one. */
-  readonly registrationId: RegistrationId | "";
-}
+/** Shorter than usual: after its replica died, a service waits two leases for a client that it does not have. */
+export const LEASE_MS = 9_000;
 
-/** A service of Consul's as an instance of Weir's. @throws MeshError INVALID_ARGUMENT that names Consul's fields */
-export function registrationOf(definition: ServiceDefinition, facts: AgentFacts): RegisterInput {
-  const { name, id, address, weight, region, zone, checks } = definition;
+/** Stands for none, with a weight of 0. Source: RFC 863. */
+const DISCARD_PORT = 9;
+
+/** Of tags in the metadata; the rest of its 4 KiB is left to `Meta`. */
+const MAX_TAG_PIECES = 12;
+
+/**
+ * A service of Consul's as an instance of Weir's.
+ * @param agent the replica that runs its checks
+ * @throws MeshError INVALID_ARGUMENT that names Consul's fields
+ */
+export function inputOf(registration: Registration, place: Place, agent: string): RegisterInput {
+  const { definition } = registration;
+  const { address, region, zone, checks } = definition;
+  const statuses = registration.results.map(([, { status }]) => status);
   // A check by gRPC says what the port speaks; nothing else does.
   const isGrpc = checks.some(({ plan }) => plan?.target.kind === "grpc");
   const defaults: ServiceDefaults | undefined = isGrpc
     ? { protocol: "grpc", policy: "" }
     : undefined;
-  const port: Port = {
-    name: "http",
-    port: definition.port,
-    protocol: defaults?.protocol ?? "http1",
-  };
+  const port = hasPort(definition) ? definition.port : DISCARD_PORT;
   const instance: Instance = {
-    namespace: DEFAULT_NAMESPACE,
-    service: serviceNameOf(name),
-    id: instanceIdOf(id),
+    ...splitServiceKey(place.service),
+    id: place.instanceId,
     address,
-    ports: [port],
-    weight,
+    ports: [{ name: "http", port, protocol: defaults?.protocol ?? "http1" }],
+    weight: weightOf(definition, statuses),
     priority: 0,
     locality: { region, zone, subZone: "" },
-    metadata: metadataOf(definition, facts),
-    health: facts.statuses.includes("critical") ? "unhealthy" : "healthy",
-    registrationId: facts.registrationId as RegistrationId,
+    metadata: metadataOf(definition, place, agent, statuses),
+    health: statuses.includes("critical") ? "unhealthy" : "healthy",
+    registrationId: place.registrationId as RegistrationId,
     generation: 0,
-    leaseMs: DEFAULT_LEASE_MS,
+    leaseMs: LEASE_MS,
+    native: toNative(registration),
   };
   const violations = instanceViolations(instance, "", (text) => isIP(text) !== 0);
   if (violations !== undefined) throw invalidArgument(violations.map(inConsulsWords));
   return { instance: instance as ValidInstance, defaults };
 }
 
-function metadataOf(definition: ServiceDefinition, facts: AgentFacts): Map<string, string> {
+function hasPort({ port, address }: ServiceDefinition): boolean {
+  return port !== 0 || address.kind === "unix";
+}
+
+function weightOf(definition: ServiceDefinition, statuses: readonly CheckStatus[]): number {
+  const { weight, weights } = definition;
+  if (!hasPort(definition)) return 0;
+  if (weights === undefined || !statuses.includes("warning")) return weight;
+  return Math.min(MAX_WEIGHT, weights.warning * DEFAULT_WEIGHT);
+}
+
+/** What agents, DNS and replicas of release 0.1 see of it. */
+function metadataOf(
+  definition: ServiceDefinition,
+  place: Place,
+  agent: string,
+  statuses: readonly CheckStatus[],
+): Map<string, string> {
   const { name, id, tags, meta } = definition;
-  const { agent, statuses } = facts;
-  const metadata = new Map([...Object.entries(meta), ...tagsToMetadata(tags), [AGENT, agent]]);
-  if (serviceNameOf(name) !== name) metadata.set(NAME, name);
-  if (instanceIdOf(id) !== id) metadata.set(ID, id);
+  const metadata = new Map([[AGENT, agent]]);
   if (statuses.length > 1 || statuses.includes("warning")) metadata.set(CHECKS, statuses.join());
-  return metadata;
+  if (!hasPort(definition)) metadata.set(NO_PORT, "true");
+  const isRenamed = splitServiceKey(place.service).service !== name;
+  if (isRenamed) withFitting(metadata, [[NAME, name]]);
+  if (place.instanceId !== id) withFitting(metadata, [[ID, id]]);
+  const pieces = tagsToMetadata(tags);
+  const size = metadata.size;
+  if (pieces.length <= MAX_TAG_PIECES) withFitting(metadata, pieces);
+  const hasAllTags = metadata.size === size + pieces.length && !tags.includes("");
+  if (!hasAllTags || isRenamed !== metadata.has(NAME)) metadata.set(MORE, "true");
+  return withFitting(metadata, Object.entries(meta));
 }
 
 const CONSULS_FIELDS: Readonly<Record<string, string>> = {

@@ -2,23 +2,34 @@ import { beforeEach, expect, test } from "vitest";
 import { TestConsul } from "../../../../../test/support/consul-door.ts";
 import { aControlPlane } from "../../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import type { JournalEntry, RegistryStore } from "../../../../ports/registry-store.ts";
 
 const REGISTER = "/v1/agent/service/register";
 
-let writes: Uint8Array[];
+let journal: JournalEntry[];
+let file: Uint8Array | undefined;
 
 beforeEach(() => {
-  writes = [];
+  journal = [];
+  file = undefined;
 });
 
 /** Starts with what is on the disk now. The former run's clock stands still, as after a crash. */
-function aRun() {
+function aRun(replicaId = "cp") {
   const clock = new FakeClock();
-  const consul = new TestConsul(aControlPlane(clock), clock, {
-    load: () => writes.at(-1),
-    async save(body) {
+  const store: RegistryStore = {
+    load: () => ({ header: undefined, records: [], journal: [...journal], problems: [] }),
+    async appendJournal(entry) {
       await new Promise(setImmediate);
-      writes.push(body);
+      journal.push(entry);
+    },
+    async writeSnapshot() {},
+    async close() {},
+  };
+  const consul = new TestConsul(aControlPlane(clock, { store, replicaId }), clock, {
+    load: () => file,
+    async save(body) {
+      file = body;
     },
   });
   const pass = async (seconds: number): Promise<void> => {
@@ -31,13 +42,14 @@ function aRun() {
   return { consul, pass, agent };
 }
 
-test("what was answered survives a crash, and what comes together is written together", async () => {
+test("what was answered survives a crash and a new host name; each registration writes only itself", async () => {
   const { consul } = aRun();
   const ids = Array.from({ length: 20 }, (_, at) => `web-${at}`);
   await Promise.all(ids.map((ID) => consul.put(REGISTER, { ID, Name: "web", Port: 80 })));
-  expect(writes).toHaveLength(1);
+  expect(journal).toHaveLength(20);
+  expect(file).toBeUndefined();
   await consul.put("/v1/agent/check/register", { ServiceID: "web-0", Name: "beat", TTL: "9s" });
-  const next = aRun();
+  const next = aRun("other");
   await next.pass(5);
   expect(Object.keys(await next.agent("services")).sort()).toEqual(ids.sort());
   expect(await next.agent("checks")).toHaveProperty("beat");
@@ -45,7 +57,12 @@ test("what was answered survives a crash, and what comes together is written tog
 
 test("a program that died meanwhile fails its check as usual, and is not taken for one that starts", async () => {
   const first = aRun();
-  const Check = { TCP: "127.0.0.1:80", Interval: "4s", FailuresBeforeCritical: 3 };
+  const Check = {
+    TCP: "127.0.0.1:80",
+    Interval: "4s",
+    FailuresBeforeCritical: 3,
+    Status: "passing",
+  };
   await first.consul.put(REGISTER, { Name: "web", Port: 80, Check });
   await first.pass(3);
   const next = aRun();
@@ -82,4 +99,21 @@ test("a first failure that is tolerated leaves a check as it began", async () =>
   expect(await agent("checks")).toMatchObject({
     "service:web": { Status: "passing", Output: "connected" },
   });
+});
+
+test("a stop leaves the file that release 0.1 reads, and a start takes its services", async () => {
+  const first = aRun();
+  await first.consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Check: { TTL: "20s" } });
+  await first.consul.put("/v1/agent/check/pass/service:a?note=fine");
+  await first.consul.door.stop();
+  journal = [];
+  const next = aRun();
+  await next.pass(7);
+  expect(await next.agent("checks")).toMatchObject({
+    "service:a": { Status: "passing", Output: "fine" },
+  });
+  expect(new TextDecoder().decode(file)).toBe("[]");
+  const last = aRun();
+  await last.pass(21);
+  expect(await last.agent("checks")).toMatchObject({ "service:a": { Status: "critical" } });
 });

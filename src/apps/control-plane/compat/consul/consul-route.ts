@@ -1,15 +1,19 @@
-import type { Clock } from "../../../../ports/clock.ts";
+import type { ReplicaAddress } from "../../../../ports/destination.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
-import type { ConsulAgent } from "./consul-agent.ts";
+import type { ConsulAgent, Sender } from "./consul-agent.ts";
+import type { Keeper, KeeperOptions } from "./keeper.ts";
+import { originOf } from "./machines.ts";
 
 /** What the routes of Consul's API use. */
-export interface ConsulApiOptions {
-  readonly registry: RegistryService;
-  readonly agent: ConsulAgent;
-  readonly clock: Clock;
+export interface ConsulApiOptions extends Pick<KeeperOptions, "registry" | "clock"> {
   readonly softwareVersion: string;
+  /** The replicas with an address; they stand for Consul's servers. */
+  readonly replicas: () => readonly ReplicaAddress[];
+  /** Makes a regular expression that runs in linear time, because clients choose it. */
+  readonly linearRegExp: (source: string) => RegExp;
+  readonly agent: ConsulAgent;
+  readonly keeper: Pick<Keeper, "kept">;
   /** The host at which others reach this machine. */
   readonly host: string;
 }
@@ -19,3 +23,7 @@ export type ConsulRoute = (
   request: RegistryRequest,
   name: string,
 ) => HttpAnswer | Promise<HttpAnswer>;
+
+export function senderOf(request: RegistryRequest, { host }: ConsulApiOptions): Sender {
+  return { caller: request.caller, signal: request.signal, origin: originOf(request, host) };
+}

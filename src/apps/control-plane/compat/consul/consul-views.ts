@@ -1,9 +1,21 @@
-import { CHECKS, ID, metaIn, NAME, tagsIn } from "../../../../core/consul/consul-metadata.ts";
+import { isIPv4, isIPv6 } from "node:net";
+import {
+  CHECKS,
+  ID,
+  metaIn,
+  NAME,
+  NATIVE_PREFIX,
+  tagsIn,
+} from "../../../../core/consul/consul-metadata.ts";
+import { SERVER_PORT } from "../../../../core/consul/names.ts";
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
+import { asRegistered } from "../../../../core/discovery/weighted-endpoint.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../core/model/instance.ts";
 import type { Listed } from "../../reads/endpoint-index.ts";
-import type { CheckStatus } from "./check-definition.ts";
+import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
+import { type CatalogNode, fromNative, type Registration } from "./registration.ts";
+import type { ServiceDefinition } from "./service-definition.ts";
 
 /** Consul's default. A mesh has no datacenters. */
 export const DATACENTER = "dc1";
@@ -15,145 +27,259 @@ export interface CheckView {
   readonly Status: CheckStatus;
   readonly Notes: string;
   readonly Output: string;
+  readonly Type: string;
 }
 
 /** An instance in Consul's words. */
 export interface InstanceView {
-  readonly node: string;
-  readonly service: object & {
-    readonly ID: string;
-    readonly Service: string;
-    readonly Tags: readonly string[];
-    readonly Address: string;
-    readonly Port: number;
-    readonly Meta: Readonly<Record<string, string>>;
-    readonly Weights: object;
-  };
+  readonly node: ReturnType<typeof nodeView>;
+  readonly service: ReturnType<typeof serviceView>;
+  readonly nodeChecks: readonly CheckView[];
   readonly checks: readonly CheckView[];
 }
 
-/** What the agent that keeps an instance knows of it. */
-export interface KeptFacts {
-  readonly checks: readonly CheckView[];
-  /** Why it is in maintenance, if that was said. */
-  readonly drainReason: string;
-}
+/** What Consul shows of a machine whose agent runs. Source: hashicorp/consul, agent/structs/catalog.go. */
+const ALIVE: CheckView = {
+  ...{ CheckID: "serfHealth", Name: "Serf Health Status", Status: "passing" },
+  ...{ Notes: "", Output: "Agent alive and reachable", Type: "" },
+};
 
-/** @returns `undefined` for instances that this agent does not keep */
-export type FindKept = (endpoint: Endpoint) => KeptFacts | undefined;
+const units = new WeakMap<
+  ServiceView,
+  { readonly version: number; readonly unit: number | undefined }
+>();
 
-/** Consul has whole numbers, of which 1 is the default; finer steps are shown as Weir counts them. */
-export function weightUnit(view: ServiceView): number {
-  return view.endpoints().every(({ weight }) => weight % DEFAULT_WEIGHT === 0) ? DEFAULT_WEIGHT : 1;
-}
-
-export function nodeOf({ address }: Endpoint): string {
-  return address.kind === "unix" ? "localhost" : address.value;
-}
-
-/** An instance, whatever way it registered. @param unit the `weightUnit` of its service, where weights are shown */
-export function instanceOf(
-  { view, endpoint }: Listed,
-  findKept: FindKept,
-  unit = DEFAULT_WEIGHT,
-): InstanceView {
-  const { id, address, ports, metadata, locality, weight } = endpoint;
-  const isSocket = address.kind === "unix";
-  const name = metadata.get(NAME) ?? view.service;
-  const service = {
-    ID: metadata.get(ID) ?? id,
-    Service: name,
-    Tags: tagsIn(metadata),
-    Address: isSocket ? "" : address.value,
-    ...(isSocket && { SocketPath: address.value }),
-    Port: ports[0]?.port ?? 0,
-    Meta: metaIn(metadata),
-    Weights: { Passing: weight / unit, Warning: weight / unit },
-    EnableTagOverride: false,
-    ...(locality.region !== "" && {
-      Locality: { Region: locality.region, Zone: locality.zone },
-    }),
-  };
+/** An instance, whichever way it registered. @param isWeighed its weights are shown, which needs a look at its whole service */
+export function instanceOf({ view, endpoint }: Listed, isWeighed: boolean): InstanceView {
+  const instance = instanceView(
+    fromNative(endpoint.native) ?? guessed(view.service, endpoint),
+    endpoint,
+  );
+  const unit = isWeighed ? weightUnit(view) : undefined;
+  if (unit === undefined) return instance;
+  const weight = endpoint.weight / unit;
   return {
-    node: nodeOf(endpoint),
-    service,
-    checks: checksOf(endpoint, service.ID, name, findKept(endpoint)),
+    ...instance,
+    service: { ...instance.service, Weights: { Passing: weight, Warning: weight } },
   };
 }
 
-export function statusOf(checks: readonly CheckView[]): CheckStatus {
+/** `undefined` while all weights are as Consul's clients gave them. Consul has whole numbers; finer steps are shown as Weir counts them. */
+function weightUnit(view: ServiceView): number | undefined {
+  const known = units.get(view);
+  if (known?.version === view.version) return known.unit;
+  const endpoints = view.endpoints();
+  const isAsGiven = endpoints.every(
+    (one) => one.native?.startsWith(NATIVE_PREFIX) && asRegistered(one) === one,
+  );
+  const isWhole = endpoints.every(({ weight }) => weight % DEFAULT_WEIGHT === 0);
+  const step = isWhole ? DEFAULT_WEIGHT : 1;
+  const unit = isAsGiven ? undefined : step;
+  units.set(view, { version: view.version, unit });
+  return unit;
+}
+
+export function hostOfInstance({ kind, value }: Endpoint["address"]): string {
+  return kind === "unix" ? "localhost" : value;
+}
+
+export function instanceView(
+  registration: Registration,
+  { state }: Pick<Endpoint, "state">,
+): InstanceView {
+  const { definition, node } = registration;
+  const results = new Map(registration.results);
+  const checks = definition.checks.map((check): CheckView => {
+    const { status = check.status, output = check.output ?? "" } = results.get(check.id) ?? {};
+    return {
+      CheckID: check.id,
+      Name: check.name,
+      Status: status,
+      Notes: check.notes,
+      Output: output,
+      Type: typeOf(check),
+    };
+  });
+  const nodeChecks = node === undefined ? [ALIVE] : [];
+  const { maintenance, nodeMaintenance } = registration;
+  if (state === "draining" && nodeMaintenance !== undefined)
+    nodeChecks.unshift(maintenanceCheck("node", "", nodeMaintenance));
+  if (state === "draining" && (maintenance !== undefined || nodeMaintenance === undefined)) {
+    checks.push(
+      maintenanceCheck("service", `:${definition.id}`, maintenance ?? "it is being drained"),
+    );
+  }
+  return {
+    node: nodeView(node ?? hostOfInstance(definition.address)),
+    service: serviceView(definition, node),
+    nodeChecks,
+    checks,
+  };
+}
+
+/** A replica, as Consul lists its own servers. */
+export function serverView(host: string): InstanceView {
+  const address = { kind: "ip", value: host } as const;
+  const definition = {
+    id: "consul",
+    name: "consul",
+    tags: [],
+    meta: {},
+    address,
+    port: SERVER_PORT,
+    weight: DEFAULT_WEIGHT,
+    region: "",
+    zone: "",
+    checks: [],
+  };
+  return instanceView({ definition, caller: "", machine: "", results: [] }, { state: "healthy" });
+}
+
+/** Has every field that a filter can select. */
+export const SAMPLE: InstanceView = {
+  ...serverView("127.0.0.1"),
+  service: {
+    ...serverView("127.0.0.1").service,
+    SocketPath: "",
+    Locality: { Region: "", Zone: "" },
+  },
+  checks: [ALIVE],
+};
+
+export function statusOf(checks: readonly Pick<CheckView, "Status">[]): CheckStatus {
   const has = (status: CheckStatus) => checks.some(({ Status }) => Status === status);
   if (has("critical")) return "critical";
   return has("warning") ? "warning" : "passing";
 }
 
 /** An entry of `/v1/health/service/NAME`. */
-export function healthEntry(instance: InstanceView): object {
-  const { node, service } = instance;
-  return { Node: nodeView(node), Service: service, Checks: checkEntries(instance) };
+export function healthEntry(instance: InstanceView) {
+  return { Node: instance.node, Service: instance.service, Checks: allCheckEntries(instance) };
 }
 
 /** An entry of `/v1/catalog/service/NAME`. */
-export function catalogEntry({ node, service }: InstanceView): object {
-  const { Node, Meta, ...about } = nodeView(node);
+export function catalogEntry({
+  node: { Meta, ...node },
+  service: { ID, Service, ...service },
+}: InstanceView) {
+  const fields = Object.entries(service).map(([name, value]) => [`Service${name}`, value]);
   return {
-    ...{ Node, ...about, NodeMeta: Meta },
-    ServiceID: service.ID,
-    ServiceName: service.Service,
+    ...node,
+    NodeMeta: Meta,
+    ServiceID: ID,
+    ServiceName: Service,
     ServiceTags: service.Tags,
-    ServiceAddress: service.Address,
-    ServicePort: service.Port,
-    ServiceMeta: service.Meta,
-    ServiceWeights: service.Weights,
-    ServiceEnableTagOverride: false,
+    ...(Object.fromEntries(fields) as object),
   };
 }
 
-export function checkEntries({ node, service, checks }: InstanceView): CheckView[] {
+export function checkEntries({ node, service, checks }: InstanceView) {
   const { ID: ServiceID, Service: ServiceName, Tags: ServiceTags } = service;
-  return checks.map((check) => ({ Node: node, ...check, ServiceID, ServiceName, ServiceTags }));
+  return checks.map((check) => ({
+    Node: node.Node,
+    ...check,
+    ServiceID,
+    ServiceName,
+    ServiceTags,
+  }));
 }
 
-/** Consul's node is a machine: here, an address at which instances run. */
-export function nodeView(address: string) {
+/** With those of its node first. */
+export function allCheckEntries(instance: InstanceView): ReturnType<typeof checkEntries> {
+  const service = { ...instance.service, ID: "", Service: "", Tags: [] };
+  return [
+    ...checkEntries({ ...instance, service, checks: instance.nodeChecks }),
+    ...checkEntries(instance),
+  ];
+}
+
+/** Consul's node is a machine: here, an address at which instances run, unless the catalog was given one. */
+export function nodeView(node: string | CatalogNode) {
+  const { id, name, address, meta, taggedAddresses }: CatalogNode =
+    typeof node === "string"
+      ? { id: "", name: node, address: node, meta: {}, taggedAddresses: { lan: node, wan: node } }
+      : node;
   return {
-    ...{ ID: "", Node: address, Address: address, Datacenter: DATACENTER },
-    ...{ TaggedAddresses: { lan: address, wan: address }, Meta: {} },
+    ID: id,
+    Node: name,
+    Address: address,
+    Datacenter: DATACENTER,
+    TaggedAddresses: taggedAddresses,
+    Meta: meta,
   };
 }
 
-/** Of its checks, as its state and metadata tell them. */
-export function statusesOf({ state, metadata }: Endpoint): CheckStatus[] {
-  const health = state === "unhealthy" ? "critical" : "passing";
-  return (metadata.get(CHECKS) ?? health).split(",") as CheckStatus[];
-}
-
-function checksOf(
-  endpoint: Endpoint,
-  id: string,
-  name: string,
-  kept: KeptFacts | undefined,
-): readonly CheckView[] {
-  const statuses = statusesOf(endpoint);
-  const guessed = statuses.map((Status, index) => ({
-    CheckID: `service:${id}${statuses.length > 1 ? `:${index + 1}` : ""}`,
-    Name: `Service '${name}' check`,
-    Status,
-    Notes: "",
-    Output: "",
-  }));
-  const checks = kept === undefined || kept.checks.length === 0 ? guessed : kept.checks;
-  if (endpoint.state !== "draining") return checks;
-  return [...checks, maintenanceCheck(id, kept?.drainReason || "it is being drained")];
-}
-
-/** What Consul shows of a service that was taken out. Source: hashicorp/consul, agent.EnableServiceMaintenance. */
-function maintenanceCheck(id: string, reason: string): CheckView {
+function serviceView(definition: ServiceDefinition, node: CatalogNode | undefined) {
+  const { id, name, tags, meta, address, port, weight, weights, region, zone } = definition;
+  const isSocket = address.kind === "unix";
+  // Agents add the service's own address under these names.
+  const family = (isIPv4(address.value) && "ipv4") || (isIPv6(address.value) && "ipv6");
+  const own = { Address: address.value, Port: port };
+  const added = family && node === undefined && { [`lan_${family}`]: own, [`wan_${family}`]: own };
   return {
-    CheckID: `_service_maintenance:${id}`,
-    Name: "Service Maintenance Mode",
+    Kind: "",
+    ID: id,
+    Service: name,
+    Tags: tags,
+    Address: isSocket ? "" : address.value,
+    ...(isSocket && { SocketPath: address.value }),
+    TaggedAddresses: { ...added, ...definition.taggedAddresses },
+    Port: port,
+    Meta: meta,
+    Weights: {
+      Passing: weights?.passing ?? weight / DEFAULT_WEIGHT,
+      Warning: weights?.warning ?? 1,
+    },
+    EnableTagOverride: definition.enableTagOverride ?? false,
+    ...(region !== "" && { Locality: { Region: region, Zone: zone } }),
+  };
+}
+
+/** An instance that came another way, or from a replica of release 0.1. Its health is shown as a check. */
+function guessed(
+  service: string,
+  { id, address, ports, metadata, locality, weight, state }: Endpoint,
+): Registration {
+  const [ownId, name] = [metadata.get(ID) ?? id, metadata.get(NAME) ?? service];
+  const statuses = (metadata.get(CHECKS) ?? (state === "unhealthy" ? "critical" : "passing")).split(
+    ",",
+  ) as CheckStatus[];
+  const checks = statuses.map((status, index) => ({
+    id: `service:${ownId}${statuses.length > 1 ? `:${index + 1}` : ""}`,
+    ...{ name: `Service '${name}' check`, notes: "", status },
+  }));
+  const labels = {
+    tags: tagsIn(metadata),
+    meta: metaIn(metadata),
+    region: locality.region,
+    zone: locality.zone,
+  };
+  const definition = {
+    id: ownId,
+    name,
+    address,
+    port: ports[0]?.port ?? 0,
+    weight,
+    checks,
+    ...labels,
+  };
+  return { definition, caller: "", machine: "", results: [] };
+}
+
+function typeOf({ ttlMs, plan }: CheckDefinition): string {
+  return ttlMs === undefined ? (plan?.target.kind ?? "") : "ttl";
+}
+
+/** Source: hashicorp/consul, agent.EnableServiceMaintenance and EnableNodeMaintenance. */
+function maintenanceCheck(of: "service" | "node", suffix: string, reason: string): CheckView {
+  return {
+    CheckID: `_${of}_maintenance${suffix}`,
+    Name: `${of === "node" ? "Node" : "Service"} Maintenance Mode`,
     Status: "critical",
-    Notes: reason,
+    Notes:
+      reason ||
+      `Maintenance mode is enabled for this ${of}, but no reason was provided. This is a default message.`,
     Output: "",
+    Type: "maintenance",
   };
 }

@@ -1,93 +1,55 @@
-import { instanceIdOf, serviceKeyOf } from "../../../../core/consul/names.ts";
-import type { RegistrationId, ServiceKey } from "../../../../core/model/names.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../../../../core/model/names.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
-import type { RegisterInput } from "../../../../core/registry/admission.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
-import { type CheckDefinition, MAX_CHECKS } from "./check-definition.ts";
-import { registrationOf } from "./consul-instance.ts";
-import type { KeptFacts } from "./consul-views.ts";
-import { type CheckOptions, type CheckResult, RunningCheck } from "./running-check.ts";
-import type { ServiceDefinition } from "./service-definition.ts";
+import { MAX_CHECKS } from "./check-definition.ts";
+import type { Registration } from "./registration.ts";
+import { type CheckOptions, RunningCheck } from "./running-check.ts";
 
-/** A service as the agent's file has it. */
-export interface SavedService {
-  readonly definition: ServiceDefinition;
-  /** The name of the caller that registered it. */
-  readonly caller: string;
+/** Where a Consul client's service is in the mesh. */
+export interface Place {
+  readonly service: ServiceKey;
+  readonly instanceId: InstanceId;
+  /** `""` for a new one. */
   readonly registrationId: RegistrationId | "";
-  /** By the ids of its checks. */
-  readonly results: readonly (readonly [string, CheckResult])[];
-  readonly drainReason: string;
 }
 
-/** A service that Consul's agent keeps registered, with its checks. */
+/** A service whose lease this replica keeps, with its running checks. */
 export class KeptService {
   readonly caller: Principal;
-  readonly definition: ServiceDefinition;
-  readonly service: ServiceKey;
   readonly checks: ReadonlyMap<string, RunningCheck>;
-  registrationId: RegistrationId | "";
-  /** Why it is in maintenance, as its operator said. */
-  drainReason: string;
+  place: Place;
+  /** When its record was written last (monotonic). */
+  writtenAtMs = 0;
+  /** The output of a check has changed since. */
+  hasNewOutput = false;
+  readonly #registration: Registration;
 
   /** @throws MeshError INVALID_ARGUMENT for too many checks */
-  constructor(saved: SavedService, caller: Principal, options: CheckOptions) {
-    const { definition, results } = saved;
-    if (definition.checks.length > MAX_CHECKS) {
-      const description = `${definition.checks.length} are more than ${MAX_CHECKS}`;
-      throw invalidArgument([{ field: "Checks", description }]);
+  constructor(registration: Registration, place: Place, caller: Principal, options: CheckOptions) {
+    const { checks } = registration.definition;
+    if (checks.length > MAX_CHECKS) {
+      throw invalidArgument([
+        { field: "Checks", description: `${checks.length} are more than ${MAX_CHECKS}` },
+      ]);
     }
+    this.#registration = registration;
+    this.place = place;
     this.caller = caller;
-    this.definition = definition;
-    this.service = serviceKeyOf(definition.name);
-    this.registrationId = saved.registrationId;
-    this.drainReason = saved.drainReason;
-    const last = new Map(results);
-    const runningCheck = (check: CheckDefinition) =>
-      new RunningCheck(check, last.get(check.id), options);
-    this.checks = new Map(definition.checks.map((check) => [check.id, runningCheck(check)]));
+    const last = new Map(registration.results);
+    this.checks = new Map(
+      checks.map((check) => [check.id, new RunningCheck(check, last.get(check.id), options)]),
+    );
   }
 
-  get instanceId() {
-    return instanceIdOf(this.definition.id);
-  }
-
-  get saved(): SavedService {
-    const { definition, caller, registrationId, drainReason } = this;
+  /** With the present results. */
+  get registration(): Registration {
     const results = Array.from(this.checks, ([id, { result }]) => [id, result] as const);
-    return { definition, caller: caller.name, registrationId, results, drainReason };
+    return { ...this.#registration, caller: this.caller.name, results };
   }
 
-  /** Its instance as it is now. @throws MeshError INVALID_ARGUMENT */
-  registration(agent: string): RegisterInput {
-    const statuses = Array.from(this.checks.values(), ({ result }) => result.status);
-    return registrationOf(this.definition, {
-      agent,
-      statuses,
-      registrationId: this.registrationId,
-    });
-  }
-
-  /** For answers. */
-  get facts(): KeptFacts {
-    const checks = Array.from(this.checks.values(), ({ definition, result }) => ({
-      CheckID: definition.id,
-      Name: definition.name,
-      Status: result.status,
-      Notes: definition.notes,
-      Output: result.output,
-    }));
-    return { checks, drainReason: this.drainReason };
-  }
-
-  /** @param isRestored with all others of the last run */
-  start(isRestored: boolean): void {
-    for (const check of this.checks.values()) check.start(isRestored);
-  }
-
-  /** Its program registered it again, which is a sign of life. */
-  repeated(): void {
-    for (const check of this.checks.values()) check.expireLater();
+  /** @param isTakenOver with many others, from an earlier run or another replica */
+  start(isTakenOver: boolean): void {
+    for (const check of this.checks.values()) check.start(isTakenOver);
   }
 
   stop(): void {

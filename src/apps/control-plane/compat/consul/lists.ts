@@ -1,173 +1,102 @@
-import { AGENT, ID, NAME, tagsIn } from "../../../../core/consul/consul-metadata.ts";
+import { CHECKS, nameIn, tagsOf } from "../../../../core/consul/consul-metadata.ts";
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
-import { invalidArgument } from "../../../../core/model/violations.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import type { Catalog } from "../../../../ports/registry-service.ts";
 import { EndpointIndex, type Listed, listedIn } from "../../reads/endpoint-index.ts";
-import { jsonList, jsonObject } from "../../reads/long-text.ts";
+import { jsonObject } from "../../reads/long-text.ts";
 import { Pace } from "../../reads/pace.ts";
-import {
-  catalogEntry,
-  checkEntries,
-  DATACENTER,
-  type FindKept,
-  healthEntry,
-  type InstanceView,
-  instanceOf,
-  nodeOf,
-  nodeView,
-  statusesOf,
-  statusOf,
-  weightUnit,
-} from "./consul-views.ts";
+import { hostOfInstance, instanceOf, nodeView } from "./consul-views.ts";
+import { type CatalogNode, fromNative } from "./registration.ts";
 
-/** Writes the JSON of a response from all services, or from one, which may not exist. */
-export type ListOfAll = (catalog: Catalog) => Promise<Buffer>;
-export type ListOfOne = (views: readonly ServiceView[]) => Promise<Buffer>;
-
-/** What the lists of `/v1/health/service` and `/v1/catalog/service` may be limited to. */
-export interface ServiceFilter {
-  readonly tags: readonly string[];
-  readonly isPassing: boolean;
-}
-
-/** @throws MeshError INVALID_ARGUMENT */
-export function filterIn(query: URLSearchParams): ServiceFilter {
-  for (const field of ["filter", "node-meta"]) {
-    const description = "Weir cannot filter by this; use tag or passing, or filter the answer";
-    if (query.get(field)) throw invalidArgument([{ field, description }]);
-  }
-  const tags = query.getAll("tag").filter(Boolean).sort();
-  return { tags, isPassing: isOn(query, "passing") };
-}
-
-/** Present without a value means yes. @throws MeshError INVALID_ARGUMENT */
-export function isOn(query: URLSearchParams, field: string): boolean {
-  const text = query.get(field)?.toLowerCase();
-  if (text === undefined || /^(0|f|false)$/.test(text)) return false;
-  if (/^(1|t|true)?$/.test(text)) return true;
-  throw invalidArgument([{ field, description: "must be true or false" }]);
-}
-
-/** Consul's lists of one service. */
-export function serviceLists(findKept: FindKept) {
-  const list =
-    (entriesOf: (one: InstanceView) => object[]): ListOfOne =>
-    (views) => {
-      const [unit] = views.map(weightUnit);
-      return jsonList(
-        listedIn(views),
-        (one) => entriesOf(instanceOf(one, findKept, unit)),
-        new Pace(),
-      );
-    };
-  const matching = ({ tags, isPassing }: ServiceFilter, entry: (one: InstanceView) => object) =>
-    list((one) => {
-      const isWanted =
-        tags.every((tag) => one.service.Tags.includes(tag)) &&
-        (!isPassing || statusOf(one.checks) === "passing");
-      return isWanted ? [entry(one)] : [];
-    });
-  return {
-    health: (filter: ServiceFilter) => matching(filter, healthEntry),
-    catalog: (filter: ServiceFilter) => matching(filter, catalogEntry),
-    checks: () => list(checkEntries),
-    kept:
-      (id: string): ListOfOne =>
-      async (views) => {
-        const isAsked = ({ endpoint }: Listed) =>
-          (endpoint.metadata.get(ID) ?? endpoint.id) === id && findKept(endpoint) !== undefined;
-        const one = [...listedIn(views)].find(isAsked);
-        return json(one ? keptEntry(instanceOf(one, findKept, weightUnit(one.view)).service) : {});
-      },
-  };
-}
-
-/** Consul's lists across services. */
-export function catalogLists(findKept: FindKept) {
-  const byName = new EndpointIndex(({ service }, { metadata }) => [
-    JSON.stringify([metadata.get(NAME) ?? service, ...tagsIn(metadata)]),
+/** Finds what Consul's lists across services hold, at a cost that follows the response. */
+export class Lists {
+  /** Each term is a name with the tags of one instance, as JSON. */
+  readonly #byName = new EndpointIndex(({ service }, endpoint) => [
+    JSON.stringify([nameIn(endpoint, service) ?? service, ...tagsOf(endpoint)]),
   ]);
-  const byNode = new EndpointIndex((_view, endpoint) => [nodeOf(endpoint)]);
-  const byTrouble = new EndpointIndex((_view, endpoint) => [
-    ...statusesOf(endpoint).filter((status) => status !== "passing"),
-    ...(endpoint.state === "draining" ? ["critical"] : []),
+  readonly #byNode = new EndpointIndex((_view, endpoint) => [
+    catalogNodeOf(endpoint)?.name ?? hostOfInstance(endpoint.address),
   ]);
-  const byAgent = new EndpointIndex((_view, { metadata }) => (metadata.has(AGENT) ? [AGENT] : []));
-  const checks = (listed: Iterable<Listed>, status: string) => {
-    const entriesOf = (one: Listed) => {
-      const instance = instanceOf(one, findKept);
-      return checkEntries({
-        ...instance,
-        checks: instance.checks.filter(({ Status }) => status === "any" || Status === status),
-      });
-    };
-    return jsonList(listed, entriesOf, new Pace());
-  };
-  /** A JSON object of what this agent keeps. */
-  const kept =
-    (pairsOf: (one: InstanceView) => (readonly [string, object])[]): ListOfAll =>
-    async (catalog) => {
-      const units = new Map<ServiceView, number>();
-      const own = (await byAgent.find(catalog, AGENT)).filter(
-        ({ endpoint }) => findKept(endpoint) !== undefined,
-      );
-      return jsonObject(
-        own,
-        (one) => {
-          const unit = units.get(one.view) ?? weightUnit(one.view);
-          units.set(one.view, unit);
-          return pairsOf(instanceOf(one, findKept, unit));
-        },
-        new Pace(),
-      );
-    };
-  return {
-    services: async (catalog: Catalog) => tagsByName(await byName.terms(catalog)),
-    async nodes(catalog: Catalog) {
-      const pace = new Pace();
-      const nodes = await pace.sorted(await byNode.terms(catalog), (a, b) => a < b);
-      return jsonList(nodes, (node) => [nodeView(node)], pace);
-    },
-    /** Of one state, or `any`. */
-    checksIn:
-      (status: string): ListOfAll =>
-      async (catalog) => {
-        const isMost = status === "any" || status === "passing";
-        return checks(
-          isMost ? listedIn(catalog.services()) : await byTrouble.find(catalog, status),
-          status,
-        );
-      },
-    checksAt:
-      (node: string): ListOfAll =>
-      async (catalog) =>
-        checks(await byNode.find(catalog, node), "any"),
-    keptServices: kept(({ service }) => [[service.ID, keptEntry(service)]]),
-    keptChecks: kept((one) => checkEntries(one).map((check) => [check.CheckID, check])),
-  };
-}
-
-/** @param terms each a name and the tags of one of its instances, as JSON */
-async function tagsByName(terms: readonly string[]): Promise<Buffer> {
-  const pace = new Pace();
-  const tags = new Map<string, Set<string>>();
-  await pace.each(terms, (term) => {
-    const [name = "", ...own] = JSON.parse(term) as string[];
-    const known = tags.get(name) ?? new Set();
-    tags.set(name, known);
-    for (const tag of own) known.add(tag);
-  });
-  return jsonObject(
-    [...tags.keys()].sort(),
-    (name) => [[name, [...(tags.get(name) ?? [])].sort()]],
-    pace,
+  readonly #byCatalogNode = new EndpointIndex((_view, endpoint) =>
+    [catalogNodeOf(endpoint) ?? []].flat().map((node) => JSON.stringify(node)),
   );
+  readonly #byTrouble = new EndpointIndex((view, endpoint) => {
+    if (endpoint.state === "healthy" && !endpoint.metadata.has(CHECKS)) return [];
+    const { nodeChecks, checks } = instanceOf({ view, endpoint }, false);
+    return [...new Set([...nodeChecks, ...checks].map(({ Status }) => Status))].filter(
+      (status) => status !== "passing",
+    );
+  });
+
+  async names(catalog: Catalog): Promise<TagsByName> {
+    const names = new TagsByName();
+    await new Pace().each(await this.#byName.terms(catalog), (term) => {
+      const [name = "", ...tags] = JSON.parse(term) as string[];
+      names.add(name, tags);
+    });
+    return names;
+  }
+
+  /** @returns their names in order, and what turns a name into its entry */
+  async nodes(
+    catalog: Catalog,
+  ): Promise<[string[], (name: string) => ReturnType<typeof nodeView>]> {
+    const given = (await this.#byCatalogNode.terms(catalog))
+      .sort()
+      .map((term) => JSON.parse(term) as CatalogNode);
+    const byName = new Map(given.map((node) => [node.name, node]));
+    const names = await new Pace().sorted(await this.#byNode.terms(catalog), (a, b) => a < b);
+    return [names, (name) => nodeView(byName.get(name) ?? name)];
+  }
+
+  at(catalog: Catalog, node: string): Promise<Listed[]> {
+    return this.#byNode.find(catalog, node);
+  }
+
+  /** At least those with a check in that state, in one order at every replica. @param status one state, or `any` */
+  async withStatus(catalog: Catalog, status: string): Promise<Iterable<Listed>> {
+    if (status !== "any" && status !== "passing") return this.#byTrouble.find(catalog, status);
+    return listedIn(await new Pace().sorted(catalog.services(), (a, b) => a.key < b.key));
+  }
+}
+
+/** The response of `/v1/catalog/services`. */
+export class TagsByName {
+  readonly #all = new Map<string, Set<string>>();
+
+  add(name: string, tags: readonly string[]): void {
+    const known = this.#all.get(name) ?? new Set();
+    this.#all.set(name, known);
+    for (const tag of tags) known.add(tag);
+  }
+
+  /** In one order at every replica. */
+  json(): Promise<Buffer> {
+    return jsonObject(
+      [...this.#all.keys()].sort(),
+      (name) => [[name, [...(this.#all.get(name) ?? [])].sort()]],
+      new Pace(),
+    );
+  }
+}
+
+/**
+ * The instances that a name means, without regard to case: those that registered it, and those that came another way.
+ * If none registered it, it is taken for the service's name in the mesh.
+ */
+export function instancesNamed(views: readonly ServiceView[], name: string): Listed[] {
+  const all = [...listedIn(views)];
+  const wanted = name.toLowerCase();
+  const nameOf = ({ view, endpoint }: Listed) => nameIn(endpoint, view.service)?.toLowerCase();
+  return all.some((one) => nameOf(one) === wanted)
+    ? all.filter((one) => (nameOf(one) ?? wanted) === wanted)
+    : all;
 }
 
 export function json(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value));
 }
 
-function keptEntry(service: InstanceView["service"]): object {
-  return { ...service, Datacenter: DATACENTER };
+function catalogNodeOf({ native }: Endpoint): CatalogNode | undefined {
+  return native?.includes('"node":{') ? fromNative(native)?.node : undefined;
 }

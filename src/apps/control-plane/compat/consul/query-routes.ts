@@ -1,81 +1,141 @@
-import { joinHostPort } from "../../../../core/model/host-port.ts";
+import { SERVER_PORT } from "../../../../core/consul/names.ts";
+import type { ServiceView } from "../../../../core/discovery/service-view.ts";
+import { hostOf, joinHostPort } from "../../../../core/model/host-port.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
-import { WaitingQueries } from "../../waiting-queries.ts";
-import { answerQuery } from "./blocking-query.ts";
+import type { Catalog } from "../../../../ports/registry-service.ts";
+import { type Listed, listedIn } from "../../reads/endpoint-index.ts";
+import { jsonList } from "../../reads/long-text.ts";
+import { Pace } from "../../reads/pace.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
-import { DATACENTER, type FindKept, nodeView } from "./consul-views.ts";
-import { catalogLists, filterIn, json, type ListOfAll, serviceLists } from "./lists.ts";
-import { ofNothing, SharedAnswers } from "./shared-answers.ts";
+import {
+  allCheckEntries,
+  catalogEntry,
+  checkEntries,
+  DATACENTER,
+  healthEntry,
+  type InstanceView,
+  instanceOf,
+  SAMPLE,
+  serverView,
+} from "./consul-views.ts";
+import { instancesNamed, json, Lists, TagsByName } from "./lists.ts";
+import { originOf } from "./machines.ts";
+import { Selection } from "./selection.ts";
+import type { SharedAnswers } from "./shared-answers.ts";
 
-/** The port of Consul's servers among themselves: clients show it, and do not use it. */
-const SERVER_PORT = 8_300;
+type List = (catalog: Catalog) => Promise<Buffer>;
 
-/** Half of the connections of the port. */
-const MAX_WAITING = 4_096;
-
-/** What programs ask of the mesh. Every answer can be waited for. */
-export function queryRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
-  const { registry, agent, clock, host } = options;
-  const answers = new SharedAnswers(registry, clock);
-  const port = { clock, waiting: new WaitingQueries(MAX_WAITING) };
-  const findKept: FindKept = (endpoint) => agent.factsOf(endpoint);
-  const [lists, ofOne] = [catalogLists(findKept), serviceLists(findKept)];
-
-  const constant =
-    (body: unknown): ConsulRoute =>
-    (request) => {
-      const source = { since: ofNothing(json(body)) };
-      return answerQuery(answers.of(request.path.join("/"), source), request, port);
+/** What programs ask of the mesh. Every answer can be waited for, and is the same at every replica. */
+export function queryRoutes(
+  options: ConsulApiOptions,
+  answers: SharedAnswers,
+): Record<string, ConsulRoute> {
+  const { host, registry } = options;
+  const lists = new Lists();
+  const servers = (): InstanceView[] => {
+    const hosts = options.replicas().map(({ address }) => hostOf(address));
+    return [...new Set(hosts.length > 0 ? hosts : [host])].sort().map(serverView);
+  };
+  const ofService =
+    (entriesOf: (instance: InstanceView) => object | object[]): ConsulRoute =>
+    (request, name) => {
+      const selection = new Selection(request.query, options);
+      const entries = selection.entries(entriesOf, entriesOf !== checkEntries);
+      const make = (views: readonly ServiceView[]) => {
+        const all = [...(name === "consul" ? servers() : []), ...instancesNamed(views, name)];
+        return jsonList(
+          all,
+          (one) => entries("view" in one ? instanceOf(one, true) : one),
+          new Pace(),
+        );
+      };
+      return answers.answer(request, selection.key, { since: answers.ofService(name, make) });
     };
-  const all = (request: RegistryRequest, make: ListOfAll, isOwn = false) => {
-    filterIn(request.query);
-    const source = { since: answers.ofAll(make), isOwn };
-    return answerQuery(answers.of(request.path.join("/"), source), request, port);
-  };
-  const one = (request: RegistryRequest, name: string, kind: "health" | "catalog" | "checks") => {
-    const filter = filterIn(request.query);
-    const source = { since: answers.ofService(name, ofOne[kind](filter)) };
-    const answer = answers.of(JSON.stringify([kind, name, filter]), source);
-    return answerQuery(answer, request, port);
-  };
-
+  const ofAll =
+    (maker: (selection: Selection, name: string) => List): ConsulRoute =>
+    (request, given) => {
+      const selection = new Selection(request.query, options);
+      // `agent/self` calls every machine by the replica's name.
+      const name = given === registry.replicaId ? originOf(request, host).address : given;
+      return answers.answer(request, `${name} ${selection.key}`, {
+        since: answers.ofAll(maker(selection, name)),
+      });
+    };
+  const constant = (body: unknown) => (request: RegistryRequest) => answers.constant(request, body);
   const leader = joinHostPort(host, SERVER_PORT);
   return {
-    "GET agent/self": constant(selfOf(options)),
-    "GET agent/members": constant([memberOf(options)]),
-    "GET agent/services": (request) => all(request, lists.keptServices, true),
-    "GET agent/checks": (request) => all(request, lists.keptChecks, true),
-    "GET agent/service/": (request, id) => {
-      const { definition } = agent.known(id);
-      const source = {
-        since: answers.ofService(definition.name, ofOne.kept(definition.id)),
-        isOwn: true,
-      };
-      return answerQuery(answers.of(JSON.stringify([id, definition.name]), source), request, port);
-    },
-    "GET catalog/services": (request) => all(request, lists.services),
-    "GET catalog/nodes": (request) => all(request, lists.nodes),
+    "GET catalog/services": ofAll((selection) => names(lists, selection, servers)),
+    "GET catalog/nodes": ofAll((selection) => nodes(lists, selection)),
+    "GET catalog/node/": ofAll((selection, name) => node(lists, selection, name, true)),
+    "GET catalog/node-services/": ofAll((selection, name) => node(lists, selection, name, false)),
     "GET catalog/datacenters": constant([DATACENTER]),
-    "GET catalog/service/": (request, name) => one(request, name, "catalog"),
-    "GET health/service/": (request, name) => one(request, name, "health"),
-    "GET health/checks/": (request, name) => one(request, name, "checks"),
-    "GET health/node/": (request, node) => all(request, lists.checksAt(node)),
-    "GET health/state/": (request, status) => all(request, lists.checksIn(status)),
+    "GET catalog/service/": ofService(catalogEntry),
+    "GET health/service/": ofService(healthEntry),
+    "GET health/checks/": ofService(checkEntries),
+    "GET health/node/": ofAll((selection, name) =>
+      checks(selection, (catalog) => lists.at(catalog, name), "any"),
+    ),
+    "GET health/state/": ofAll((selection, status) =>
+      checks(selection, (catalog) => lists.withStatus(catalog, status), status),
+    ),
     "GET status/leader": constant(leader),
     "GET status/peers": constant([leader]),
   };
 }
 
-function selfOf({ registry, host, softwareVersion, ...options }: ConsulApiOptions): object {
-  const { replicaId: NodeName } = registry;
-  return {
-    Config: { Datacenter: DATACENTER, NodeName, Server: true, Version: softwareVersion },
-    Member: memberOf({ registry, host, softwareVersion, ...options }),
-    Meta: nodeView(host).Meta,
+function names(lists: Lists, selection: Selection, servers: () => InstanceView[]): List {
+  const entries = selection.entries(catalogEntry);
+  return async (catalog) => {
+    const found = selection.key === "" ? await lists.names(catalog) : new TagsByName();
+    const add = (instance: InstanceView): void => {
+      for (const { ServiceName, ServiceTags } of entries(instance))
+        found.add(ServiceName, ServiceTags);
+    };
+    servers().forEach(add);
+    if (selection.key !== "")
+      await new Pace().each(listedIn(catalog.services()), (one) => add(instanceOf(one, true)));
+    return found.json();
   };
 }
 
-function memberOf({ registry, host, softwareVersion }: ConsulApiOptions): object {
-  const Tags = { dc: DATACENTER, role: "consul", build: softwareVersion };
-  return { Name: registry.replicaId, Addr: host, Port: SERVER_PORT, Tags, Status: 1 };
+function nodes(lists: Lists, selection: Selection): List {
+  const entries = selection.entries((instance) => instance.node);
+  return async (catalog) => {
+    const [all, nodeOf] = await lists.nodes(catalog);
+    return jsonList(all, (name) => entries({ ...SAMPLE, node: nodeOf(name) }), new Pace());
+  };
+}
+
+function node(lists: Lists, selection: Selection, name: string, isById: boolean): List {
+  const entries = selection.entries(({ service }) => service);
+  return async (catalog) => {
+    const instances: InstanceView[] = [];
+    await new Pace().each(await lists.at(catalog, name), (one) =>
+      instances.push(instanceOf(one, true)),
+    );
+    const services = instances.flatMap(entries);
+    const Services = isById ? Object.fromEntries(services.map((one) => [one.ID, one])) : services;
+    return json(instances[0] === undefined ? null : { Node: instances[0].node, Services });
+  };
+}
+
+/** @param status one state, or `any` */
+function checks(
+  selection: Selection,
+  find: (catalog: Catalog) => Promise<Iterable<Listed>>,
+  status: string,
+): List {
+  const entries = selection.entries(allCheckEntries);
+  return async (catalog) => {
+    // Each instance of a node has the node's checks.
+    const seen = new Set<string>();
+    const isNew = (key: string): boolean => seen.size < seen.add(key).size;
+    const entriesOf = (one: Listed) =>
+      entries(instanceOf(one, false)).filter(
+        ({ Status, ServiceID, Node, CheckID }) =>
+          (status === "any" || Status === status) &&
+          (ServiceID !== "" || isNew(`${CheckID} ${Node}`)),
+      );
+    return jsonList(await find(catalog), entriesOf, new Pace());
+  };
 }

@@ -5,6 +5,8 @@ import type { Clock } from "../../../../ports/clock.ts";
 import type { Prober } from "../../../../ports/prober.ts";
 import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
 
+import { BUSY, consulProber } from "./http-check.ts";
+
 /** Consul's own limit. Source: hashicorp/consul, checks.DefaultBufSize. */
 const MAX_OUTPUT_CHARACTERS = 4_096;
 
@@ -12,8 +14,10 @@ export interface CheckOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober;
-  /** Its status is another one. */
+  /** Called when the status changes. */
   readonly changed: () => void;
+  /** Called when only the output changes. */
+  readonly outputChanged: () => void;
   /** It was critical for as long as its definition allows. */
   readonly givenUp: () => void;
 }
@@ -38,11 +42,15 @@ export class RunningCheck {
   constructor(definition: CheckDefinition, last: CheckResult | undefined, options: CheckOptions) {
     this.definition = definition;
     this.#options = options;
-    this.#result = last ?? { status: definition.status, output: "" };
+    this.#result = last ?? { status: definition.status, output: definition.output ?? "" };
     this.#monitor = new HealthMonitor({
       ...options,
-      onChange: (_, health, detail) =>
-        this.#found({ status: health === "healthy" ? "passing" : "critical", output: detail }),
+      prober: consulProber(options.prober),
+      onChange: () => undefined,
+      onResult: ({ ok, status, detail }) => {
+        const passing = status === BUSY ? "warning" : "passing";
+        this.#found({ status: ok ? passing : "critical", output: detail });
+      },
     });
   }
 
@@ -50,14 +58,14 @@ export class RunningCheck {
     return this.#result;
   }
 
-  /** @param isRestored with many others: probes are then spread over their interval, as there are not sockets for all at once */
-  start(isRestored: boolean): void {
+  /** @param isTakenOver with many others: probes are then spread over their interval, as there are not sockets for all at once */
+  start(isTakenOver: boolean): void {
     const { plan } = this.definition;
     const { clock, random } = this.#options;
     if (plan !== undefined) {
       const state = this.#result.status === "critical" ? UNPROVEN : PROVEN;
       const probe = (): void => this.#monitor.add("", plan, state);
-      if (isRestored) this.#cancelStart = clock.after(random() * plan.intervalMs, probe);
+      if (isTakenOver) this.#cancelStart = clock.after(random() * plan.intervalMs, probe);
       else probe();
     }
     this.expireLater();
@@ -78,9 +86,12 @@ export class RunningCheck {
   }
 
   #found({ status, output }: CheckResult): void {
-    const before = this.#result.status;
+    const before = this.#result;
     this.#result = { status, output: output.slice(0, MAX_OUTPUT_CHARACTERS) };
-    if (status === before) return;
+    if (status === before.status) {
+      if (this.#result.output !== before.output) this.#options.outputChanged();
+      return;
+    }
     this.#endLater();
     this.#options.changed();
   }

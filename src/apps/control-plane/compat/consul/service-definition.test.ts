@@ -68,8 +68,8 @@ test.each([
       ...{ id: "web-1", tags: ["v1"], meta: { A_b: "c" } },
       address: { kind: "ip", value: "10.0.0.1" },
       checks: [
-        { ...CHECK, id: "service:web-1:1", status: "passing", ttlMs: 90_000 },
-        { ...CHECK, id: "service:web-1:2", ttlMs: 15_000 },
+        { ...CHECK, id: "service:web-1:1", ttlMs: 15_000 },
+        { ...CHECK, id: "service:web-1:2", status: "passing", ttlMs: 90_000 },
       ],
     },
   ],

@@ -6,8 +6,9 @@ import { MAX_WEIGHT } from "../../../../core/model/validate-instance.ts";
 import { type CheckDefinition, checkSchema, type ProgramHost } from "./check-definition.ts";
 import { object, readJson, text } from "./consul-json.ts";
 
-/** Weir's weights allow finer steps than Consul's, of which 1 is the default. */
-const MAX_PASSING_WEIGHT = MAX_WEIGHT / DEFAULT_WEIGHT;
+/** Consul's limits. Source: hashicorp/consul, agent/structs/structs.go. */
+const MAX_CONSUL_WEIGHT = 65_535;
+const MAX_META = { pairs: 64, key: 128, value: 512 };
 
 /** A service as a program registers it with Consul's agent. Saved as JSON. */
 export interface ServiceDefinition {
@@ -17,16 +18,57 @@ export interface ServiceDefinition {
   readonly tags: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
   readonly address: Address;
-  /** 0 for a unix socket. */
+  /** 0 for a unix socket, and for a service without one. */
   readonly port: number;
   /** As Weir counts. */
   readonly weight: number;
+  /** As the program gave them, if it did. */
+  readonly weights?: { readonly passing: number; readonly warning: number };
+  readonly taggedAddresses?: Readonly<
+    Record<string, { readonly Address: string; readonly Port: number }>
+  >;
+  readonly enableTagOverride?: boolean;
   readonly region: string;
   readonly zone: string;
   readonly checks: readonly CheckDefinition[];
 }
 
-const words = z.array(z.string()).default([]);
+const meta = z
+  .record(z.string().min(1).max(MAX_META.key), z.string().max(MAX_META.value))
+  .refine(
+    (pairs) => Object.keys(pairs).length <= MAX_META.pairs,
+    `has more than ${MAX_META.pairs} pairs`,
+  )
+  .refine((pairs) => !Object.keys(pairs).some(isReserved), "keys may not begin with consul-");
+
+/** The fields of a service, at an agent or in the catalog, but for its name and checks. */
+export const serviceShape = {
+  id: text,
+  tags: z.array(z.string()).default([]),
+  address: text,
+  socketpath: text,
+  port: z.number().int().default(0),
+  meta: meta.default({}),
+  weights: object({
+    passing: z.number().int().min(1).max(MAX_CONSUL_WEIGHT).default(1),
+    warning: z.number().int().min(0).max(MAX_CONSUL_WEIGHT).default(0),
+  }).optional(),
+  taggedaddresses: z
+    .record(z.string(), object({ address: text, port: z.number().int().default(0) }))
+    .optional(),
+  enabletagoverride: z.boolean().default(false),
+  locality: object({ region: text, zone: text }).default({ region: "", zone: "" }),
+  kind: z
+    .literal("", "Weir has no proxies or gateways of Consul's kinds; leave it out")
+    .default(""),
+  connect: object({
+    sidecarservice: z
+      .undefined("Weir starts no sidecars; run `weir agent` beside the program, and leave it out")
+      .optional(),
+  }).optional(),
+};
+
+type ServiceFields = z.output<z.ZodObject<typeof serviceShape>> & { readonly name: string };
 
 /**
  * Reads the body of `/v1/agent/service/register`.
@@ -36,50 +78,42 @@ const words = z.array(z.string()).default([]);
 export function readService(body: string, from: ProgramHost): ServiceDefinition {
   const check = checkSchema(from);
   const isSaid = (value: unknown) => value !== null && Object.keys(value ?? {}).length > 0;
-  const one = z.preprocess((value) => (isSaid(value) ? value : undefined), check.optional());
-  const several = z.preprocess(
-    (value) => (Array.isArray(value) ? value.filter(isSaid) : value),
-    z.array(check).default([]),
-  );
   const schema = object({
-    id: text,
+    ...serviceShape,
     name: z.string({ error: "is missing; name the service" }).min(1, "is empty; name the service"),
-    tags: words,
-    address: text,
-    socketpath: text,
-    port: z.number().int().default(0),
-    meta: z
-      .record(z.string(), z.string())
-      .refine((meta) => !Object.keys(meta).some(isReserved), "keys may not begin with consul-")
-      .default({}),
-    weights: object({
-      passing: z.number().int().min(1).max(MAX_PASSING_WEIGHT).default(1),
-    }).default({ passing: 1 }),
-    locality: object({ region: text, zone: text }).default({ region: "", zone: "" }),
-    kind: z
-      .literal("", "Weir has no proxies or gateways of Consul's kinds; leave it out")
-      .default(""),
-    connect: object({
-      sidecarservice: z
-        .undefined("Weir starts no sidecars; run `weir agent` beside the program, and leave it out")
-        .optional(),
-    }).optional(),
-    check: one,
-    checks: several,
+    check: z.preprocess((value) => (isSaid(value) ? value : undefined), check.optional()),
+    checks: z.preprocess(
+      (value) => (Array.isArray(value) ? value.filter(isSaid) : value),
+      z.array(check).default([]),
+    ),
   });
-  const { name, id, weights, locality, check: last, checks, ...given } = readJson(schema, body);
-  const all = last === undefined ? checks : [...checks, last];
+  const { check: first, checks, ...given } = readJson(schema, body);
+  return definitionOf(given, from.address, first === undefined ? checks : [first, ...checks]);
+}
+
+/** @param host for a service without an address */
+export function definitionOf(
+  given: ServiceFields,
+  host: string,
+  checks: readonly CheckDefinition[],
+): ServiceDefinition {
+  const { name, tags, meta, weights, locality, taggedaddresses: tagged } = given;
+  const id = given.id || name;
+  const addresses = Object.entries(tagged ?? {}).map(([key, { address, port }]) => [
+    key,
+    { Address: address, Port: port },
+  ]);
   return {
-    id: id || name,
-    name,
-    tags: given.tags.filter(Boolean),
-    meta: given.meta,
-    address: addressOf(given.socketpath, given.address || from.address),
+    ...{ id, name, tags, meta },
+    address: addressOf(given.socketpath, given.address || host),
     port: given.socketpath === "" ? given.port : 0,
-    weight: weights.passing * DEFAULT_WEIGHT,
+    weight: Math.min(MAX_WEIGHT, (weights?.passing ?? 1) * DEFAULT_WEIGHT),
+    ...(weights && { weights: { passing: weights.passing, warning: weights.warning } }),
+    ...(tagged && { taggedAddresses: Object.fromEntries(addresses) }),
+    ...(given.enabletagoverride && { enableTagOverride: true }),
     region: locality.region,
     zone: locality.zone,
-    checks: named(all, id || name, name),
+    checks: named(checks, id, name),
   };
 }
 

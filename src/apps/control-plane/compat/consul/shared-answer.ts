@@ -2,9 +2,18 @@ import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { pause } from "../../../../timing/pause.ts";
 import { SharedRuns } from "../../reads/pace.ts";
+import { hashIn, hashOfBody, indexOf } from "./consul-index.ts";
 
 /** Making an answer takes at most a sixth of the time while others wait for the next one. */
 const REST_FACTOR = 5;
+
+/** A change that another replica had this long ago has arrived here, or is lost. */
+const RECENT_MS = 3_000;
+
+/** Far more changes than happen between a response and the next query. */
+const MAX_HASHES = 32;
+
+const EMPTY = /^(\[\]|\{\}|null|\{"consul":\[\]\})$/;
 
 /** Without a reason, each end would cost an error with its stack. */
 const UNWANTED = "no query waits any more";
@@ -33,7 +42,8 @@ export interface AnswerSource {
 export class SharedAnswer {
   readonly #clock: Clock;
   readonly #source: AnswerSource;
-  readonly #base: number;
+  /** Hashes of its latest bodies, the present one last. */
+  #hashes: number[] = [];
   readonly #updates = new SharedRuns((state: AnswerState) => this.#update(state));
   readonly #waits = new Set<() => void>();
   /** Ends the wait for the next change when no query needs it any more. */
@@ -43,28 +53,42 @@ export class SharedAnswer {
   #readyAtMs = 0;
   body: Buffer = Buffer.alloc(0);
   /** Consul's index: grows when the body changes. 0 before the first one. */
-  index = 0;
+  #index = 0;
   isComplete = false;
 
-  /** @param base larger than every index of an earlier run */
-  constructor(clock: Clock, source: AnswerSource, base: number) {
+  constructor(clock: Clock, source: AnswerSource) {
     this.#clock = clock;
     this.#source = source;
-    this.#base = base;
   }
 
   get isWaitedFor(): boolean {
     return this.#waits.size > 0;
   }
 
-  /** `[]` or `{}`. */
+  /** `[]`, `{}`, `null`, or only the name of the servers. */
   get isEmpty(): boolean {
-    return this.body.length === 2;
+    return this.body.length < 16 && EMPTY.test(this.body.toString());
   }
 
-  /** Whether a client can have got this index here. */
-  hasGiven(index: number): boolean {
-    return index === 0 || (index >= this.#base && index <= this.index);
+  /** Whether a client with this index has the present body, from whichever replica. */
+  isAt(index: number): boolean {
+    return index > 0 && this.#index > 0 && hashIn(index) === hashIn(this.#index);
+  }
+
+  /** Whether such a client has a body that this replica has had too, or none. */
+  hasHad(index: number): boolean {
+    return index === 0 || this.#hashes.includes(hashIn(index));
+  }
+
+  /** Whether its body may be newer than this replica's. */
+  mayBeBehind(index: number): boolean {
+    return !this.hasHad(index) && index >= indexOf(0, this.#clock.wallMs() - RECENT_MS, 0);
+  }
+
+  /** The index for a client that has `known`. */
+  indexAfter(known: number): number {
+    if (this.isAt(known)) return known;
+    return this.#index > known ? this.#index : indexOf(hashIn(this.#index), 0, known);
   }
 
   /**
@@ -74,12 +98,11 @@ export class SharedAnswer {
    */
   async refresh(caller: Principal, known: number, signal: AbortSignal): Promise<void> {
     const state = await this.#source.since(caller, -1, signal);
-    const isKnown = known === this.index && known !== 0;
-    if (isKnown || this.#isCurrent(state)) this.#noteComplete(state);
+    if (this.isAt(known) || this.#isCurrent(state)) this.#noteComplete(state);
     else await this.#updates.run(state);
   }
 
-  /** Resolves when `index` or `isComplete` may be another one, or `late` aborts. */
+  /** Resolves when the body or `isComplete` may be another one, or `late` aborts. */
   change(caller: Principal, late: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       this.#waits.add(resolve);
@@ -98,9 +121,9 @@ export class SharedAnswer {
     const stop = new AbortController();
     this.#stop = stop.signal;
     this.#giveUp = () => stop.abort(UNWANTED);
-    const { index, isComplete } = this;
+    const [index, { isComplete }] = [this.#index, this];
     try {
-      while (this.index === index && this.isComplete === isComplete) {
+      while (this.#index === index && this.isComplete === isComplete) {
         await this.#source.since(caller, this.#version, stop.signal);
         await this.#rest();
         if (stop.signal.aborted) return;
@@ -130,9 +153,11 @@ export class SharedAnswer {
     const body = await state.make();
     this.#noteComplete(state);
     this.#version = version;
-    if (this.index === 0 || !body.equals(this.body)) {
+    if (this.#index === 0 || !body.equals(this.body)) {
+      const hash = hashOfBody(body);
       this.body = body;
-      this.index = Math.max(this.index + 1, this.#base + version);
+      this.#hashes = [...this.#hashes.slice(1 - MAX_HASHES), hash];
+      this.#index = indexOf(hash, this.#clock.wallMs(), this.#index);
     }
     const nowMs = this.#clock.nowMs();
     this.#readyAtMs = nowMs + REST_FACTOR * (nowMs - startedAtMs);

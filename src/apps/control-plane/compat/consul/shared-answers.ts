@@ -1,36 +1,52 @@
-import { serviceKeyOf } from "../../../../core/consul/names.ts";
+import { serviceKeysOf } from "../../../../core/consul/names.ts";
+import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { DEFAULT_NAMESPACE } from "../../../../core/model/names.ts";
+import { DEFAULT_NAMESPACE, type ServiceKey } from "../../../../core/model/names.ts";
+import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
-import type { RegistryService } from "../../../../ports/registry-service.ts";
+import type { HttpAnswer } from "../../../../ports/http-answer.ts";
+import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import type { Catalog, RegistryService, ServiceState } from "../../../../ports/registry-service.ts";
 import { newestVersion } from "../../discovery/change-waits.ts";
-import type { ListOfAll, ListOfOne } from "./lists.ts";
+import { WaitingQueries } from "../../waiting-queries.ts";
+import { answerQuery } from "./blocking-query.ts";
+import { json } from "./lists.ts";
 import { type AnswerSource, SharedAnswer } from "./shared-answer.ts";
 
 /** Each holds the text of a list. More than this many are asked for only when names are made up. */
 const MAX_ANSWERS = 2_000;
 
-/** An index grows by one for each change, of which there are fewer than a million a second. */
-const INDEXES_PER_MS = 1_000;
+/** Half of the connections of the port. */
+const MAX_WAITING = 4_096;
 
 type Since = AnswerSource["since"];
+
+/** `undefined` for a service that does not exist. */
+type States = readonly (ServiceState | undefined)[];
 
 /** The answers that clients ask for, or wait for. */
 export class SharedAnswers {
   readonly #registry: RegistryService;
   readonly #clock: Clock;
   readonly #answers = new Map<string, SharedAnswer>();
-  /** Above all indexes of earlier runs, so that clients never see one go back. */
-  readonly #base: number;
+  readonly #waiting = new WaitingQueries(MAX_WAITING);
 
   constructor(registry: RegistryService, clock: Clock) {
     this.#registry = registry;
     this.#clock = clock;
-    this.#base = Math.floor(clock.wallMs()) * INDEXES_PER_MS + 1;
   }
 
-  /** @param name the same for the same answer */
-  of(name: string, source: AnswerSource): SharedAnswer {
+  /** Answers a query, which may wait. @param variant with the path, the same for the same answer */
+  answer(request: RegistryRequest, variant: string, source: AnswerSource): Promise<HttpAnswer> {
+    const answer = this.#of(`${request.path.join("/")} ${variant}`, source);
+    return answerQuery(answer, request, { clock: this.#clock, waiting: this.#waiting });
+  }
+
+  constant(request: RegistryRequest, body: unknown): Promise<HttpAnswer> {
+    return this.answer(request, "", { since: ofNothing(json(body)) });
+  }
+
+  #of(name: string, source: AnswerSource): SharedAnswer {
     const known = this.#answers.get(name);
     if (known !== undefined) {
       // The oldest is the one that was not asked for the longest.
@@ -39,32 +55,56 @@ export class SharedAnswers {
       return known;
     }
     if (this.#answers.size >= MAX_ANSWERS) this.#dropOldest();
-    const answer = new SharedAnswer(this.#clock, source, this.#base);
+    const answer = new SharedAnswer(this.#clock, source);
     this.#answers.set(name, answer);
     return answer;
   }
 
   /** For answers about all services. */
-  ofAll(list: ListOfAll): Since {
+  ofAll(list: (catalog: Catalog) => Promise<Buffer>): Since {
     return async (caller, known, signal) => {
       const catalog = await this.#registry.catalogSince(caller, DEFAULT_NAMESPACE, known, signal);
       return { make: () => list(catalog), version: catalog.version, isComplete: catalog.isWhole };
     };
   }
 
-  /** For answers about one service, which need not exist. */
-  ofService(name: string, list: ListOfOne): Since {
-    const key = serviceKeyOf(name);
-    return async (caller, version, signal) => {
-      try {
-        const state = await this.#registry.changedSince(caller, key, version, signal);
-        const { view, isComplete } = state;
-        return { make: () => list([view]), version: newestVersion(view), isComplete };
-      } catch (error) {
-        if (!(error instanceof MeshError) || error.code !== "SERVICE_NOT_FOUND") throw error;
-        return { make: () => list([]), version: 0, isComplete: this.#registry.isComplete };
-      }
+  /** For answers about one name, whose services need not exist. */
+  ofService(name: string, list: (views: readonly ServiceView[]) => Promise<Buffer>): Since {
+    const keys = serviceKeysOf(name).filter((key) => key !== undefined);
+    return async (caller, known, signal) => {
+      const present = await this.#statesOf(caller, keys, signal);
+      if (versionOf(present) === known) await this.#nextChange(caller, keys, present, signal);
+      const states =
+        versionOf(present) === known ? await this.#statesOf(caller, keys, signal) : present;
+      const views = states.flatMap((state) => state?.view ?? []);
+      return {
+        make: () => list(views),
+        version: versionOf(states),
+        isComplete: this.#registry.isComplete,
+      };
     };
+  }
+
+  #statesOf(caller: Principal, keys: readonly ServiceKey[], signal: AbortSignal): Promise<States> {
+    return Promise.all(
+      keys.map((key) => this.#registry.changedSince(caller, key, -1, signal).catch(unlessMissing)),
+    );
+  }
+
+  async #nextChange(
+    caller: Principal,
+    keys: readonly ServiceKey[],
+    states: States,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const done = new AbortController();
+    const either = AbortSignal.any([signal, done.signal]);
+    const waits = keys.map((key, i) =>
+      this.#registry
+        .changedSince(caller, key, versionOf(states.slice(i, i + 1)), either)
+        .catch(unlessMissing),
+    );
+    await Promise.race(waits).finally(() => done.abort("one has changed"));
   }
 
   #dropOldest(): void {
@@ -76,12 +116,25 @@ export class SharedAnswers {
   }
 }
 
+/** Changes whenever one of them does. */
+function versionOf(states: States): number {
+  return states.reduce(
+    (sum, state) => sum + (state === undefined ? 0 : newestVersion(state.view)),
+    0,
+  );
+}
+
+function unlessMissing(error: unknown): undefined {
+  if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return undefined;
+  throw error;
+}
+
 /** For answers that never change. */
-export function ofNothing(body: Buffer): Since {
-  return async (_caller, version, signal) => {
+const ofNothing =
+  (body: Buffer): Since =>
+  async (_caller, version, signal) => {
     if (version >= 0 && !signal.aborted) {
       await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
     }
     return { make: async () => body, version: 0, isComplete: true };
   };
-}

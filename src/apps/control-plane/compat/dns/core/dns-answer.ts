@@ -66,7 +66,12 @@ export function answerTo(text: string, type: string, source: DnsSource): DnsAnsw
     case "unknown":
       return { code: "NXDOMAIN", zone, records: [] };
     case "service": {
-      const chosen = chosenEndpoints(source.list(name.service), name.tag, source.random);
+      const hashed = name.hashed === undefined ? [] : source.list(name.hashed);
+      const chosen = chosenEndpoints(
+        hashed.length > 0 ? hashed : source.list(name.service),
+        name.tag,
+        source.random,
+      );
       // Clients give up a name that does not exist, and its instances may still be coming back.
       const nothing = source.isComplete ? "NXDOMAIN" : "SERVFAIL";
       const records = type === "SRV" ? srvRecords(chosen, zone) : addresses(chosen, type);

@@ -1,5 +1,7 @@
 import { DRAINING, endpointClass } from "../../../../../core/balancing/endpoint-class.ts";
+import { NO_PORT, tagsOf } from "../../../../../core/consul/consul-metadata.ts";
 import type { Endpoint } from "../../../../../core/model/endpoint.ts";
+import { DEFAULT_WEIGHT } from "../../../../../core/model/instance.ts";
 import type { Random } from "../../../../../core/model/random.ts";
 
 /** What DNS tells of an endpoint. Made once for many answers, because a service may have ten thousand. */
@@ -14,9 +16,6 @@ export interface DnsEndpoint {
   readonly tags: readonly string[];
 }
 
-/** Where an instance keeps the tags that it had in Consul, separated by commas. */
-const TAGS = "consul-tags";
-
 /**
  * An answer by TCP has room for as many SRV records with their addresses. Of a larger service, each answer tells of
  * others.
@@ -30,13 +29,13 @@ const MAX_CHOSEN = 1_000;
 export function dnsEndpoints(endpoints: readonly Endpoint[]): DnsEndpoint[] {
   return endpoints
     .filter((endpoint) => endpointClass(endpoint) < DRAINING && endpoint.address.kind !== "unix")
-    .map(({ address, ports, weight, priority, metadata }) => ({
+    .map(({ address, ports, weight, priority, metadata, native }) => ({
       host: address.value,
       isIp: address.kind === "ip",
-      port: ports[0]?.port ?? 0,
-      weight,
+      port: metadata.has(NO_PORT) ? 0 : (ports[0]?.port ?? 0),
+      weight: metadata.has(NO_PORT) ? DEFAULT_WEIGHT : weight,
       priority,
-      tags: (metadata.get(TAGS) ?? "").toLowerCase().split(/ *, */),
+      tags: tagsOf({ metadata, native }).map((tag) => tag.trim().toLowerCase()),
     }))
     .sort((a, b) => a.priority - b.priority);
 }

@@ -1,4 +1,4 @@
-import { serviceNameOf } from "../../../../../core/consul/names.ts";
+import { serviceKeysOf } from "../../../../../core/consul/names.ts";
 import {
   DEFAULT_NAMESPACE,
   isName,
@@ -15,6 +15,8 @@ export type DnsName =
       readonly kind: "service";
       readonly zone: string;
       readonly service: ServiceKey;
+      /** Where the name is if it collided with another one; it counts first. */
+      readonly hashed?: ServiceKey | undefined;
       readonly tag: string;
     }
   | { readonly kind: "address"; readonly zone: string; readonly ip: string }
@@ -48,6 +50,10 @@ export function readDnsName(text: string, isIp: (text: string) => boolean): DnsN
   if (ip !== undefined && isIp(ip)) return { kind: "address", zone, ip };
   const wanted = zone === MESH_DOMAIN ? meshService(labels) : consulService(labels);
   const { service = "", namespace = DEFAULT_NAMESPACE, tag = "" } = wanted ?? {};
+  if (zone === CONSUL_DOMAIN && service !== "") {
+    const [plain, hashed] = serviceKeysOf(service);
+    return { kind: "service", zone, service: plain, hashed, tag };
+  }
   // Clients choose this text: validate it before it becomes a key.
   if (!isName(service) || !isName(namespace)) return { kind: "unknown", zone };
   return { kind: "service", zone, service: serviceKey(namespace, service), tag };
@@ -81,8 +87,7 @@ function consulService(labels: readonly string[]): Wanted | undefined {
   // Weir has no datacenters: whichever a program was configured with is this one.
   if (marker < 1 || suffix !== "dc" || rest.length > 0) return undefined;
   const named = labels.slice(0, marker);
-  const wanted = srvForm(named) ?? { service: named.pop() ?? "", tag: named.join(".") };
-  return { ...wanted, service: serviceNameOf(wanted.service) };
+  return srvForm(named) ?? { service: named.pop() ?? "", tag: named.join(".") };
 }
 
 /** `_orders._tcp`. Source: RFC 2782. In place of the protocol, Consul takes a tag. */

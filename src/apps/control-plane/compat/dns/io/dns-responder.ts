@@ -1,8 +1,12 @@
 import { isIP } from "node:net";
+import { SERVER_PORT } from "../../../../../core/consul/names.ts";
 import type { ServiceView } from "../../../../../core/discovery/service-view.ts";
+import { hostOf } from "../../../../../core/model/host-port.ts";
+import { DEFAULT_WEIGHT } from "../../../../../core/model/instance.ts";
 import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../../../core/model/names.ts";
 import type { Tally } from "../../../../../core/model/tally.ts";
+import type { ReplicaAddress } from "../../../../../ports/destination.ts";
 import type { RegistryService } from "../../../../../ports/registry-service.ts";
 import { answerTo, type DnsAnswer, type DnsCode } from "../core/dns-answer.ts";
 import { type DnsEndpoint, dnsEndpoints } from "../core/dns-endpoint.ts";
@@ -27,6 +31,11 @@ const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 
 /** What DNS needs of the registry. */
 export type ListedServices = Pick<RegistryService, "resolve" | "isComplete">;
 
+export type Replicas = () => readonly ReplicaAddress[];
+
+/** Consul lists its own servers under this name; here they are the replicas. */
+const SERVERS = "default/consul";
+
 interface Listed {
   readonly version: number;
   readonly endpoints: readonly DnsEndpoint[];
@@ -36,11 +45,13 @@ interface Listed {
 export class DnsResponder {
   readonly #registry: ListedServices;
   readonly #answers: Tally<DnsCode>;
+  readonly #replicas: Replicas;
   /** Of services that were asked for, at the version that was answered last. */
   readonly #listed = new WeakMap<ServiceView, Listed>();
 
   /** @param answers counts them by code */
-  constructor(registry: ListedServices, answers: Tally<DnsCode>) {
+  constructor(registry: ListedServices, answers: Tally<DnsCode>, replicas: Replicas = () => []) {
+    this.#replicas = replicas;
     this.#registry = registry;
     this.#answers = answers;
   }
@@ -96,9 +107,20 @@ export class DnsResponder {
       this.#listed.set(view, { version: view.version, endpoints });
       return endpoints;
     } catch (error) {
-      if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return [];
+      if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND")
+        return service === SERVERS ? this.#servers() : [];
       throw error;
     }
+  }
+
+  #servers(): DnsEndpoint[] {
+    const hosts = this.#replicas().map(({ address }) => hostOf(address));
+    const server = { port: SERVER_PORT, weight: DEFAULT_WEIGHT, priority: 0, tags: [] };
+    return (hosts.length > 0 ? hosts : ["127.0.0.1"]).map((host) => ({
+      ...server,
+      host,
+      isIp: isIP(host) !== 0,
+    }));
   }
 }
 

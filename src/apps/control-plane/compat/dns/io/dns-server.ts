@@ -9,7 +9,7 @@ import { peerOf } from "../../../../../io/listener/credentials.ts";
 import { listen, listenError } from "../../../../../io/listener/listen.ts";
 import type { DnsCode } from "../core/dns-answer.ts";
 import { HEADER_BYTES } from "./dns-query.ts";
-import { DnsResponder, type ListedServices } from "./dns-responder.ts";
+import { DnsResponder, type ListedServices, type Replicas } from "./dns-responder.ts";
 
 /** Clients ask by TCP for what does not fit into a datagram, and then hang up. */
 const PORT = { name: "DNS", flag: "--dns", maxConnections: 256 };
@@ -33,8 +33,9 @@ export async function startDns(
   address: string,
   registry: ListedServices,
   answers: Tally<DnsCode>,
+  replicas?: Replicas,
 ): Promise<RunningDns> {
-  const responder = new DnsResponder(registry, answers);
+  const responder = new DnsResponder(registry, answers, replicas);
   const tcp = await listen(
     address,
     PORT,

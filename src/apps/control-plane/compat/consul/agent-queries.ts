@@ -1,0 +1,140 @@
+import { SERVER_PORT } from "../../../../core/consul/names.ts";
+import type { HttpAnswer } from "../../../../ports/http-answer.ts";
+import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import { jsonObject } from "../../reads/long-text.ts";
+import { Pace } from "../../reads/pace.ts";
+import type { CheckStatus } from "./check-definition.ts";
+import { unknownService } from "./consul-agent.ts";
+import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
+import {
+  allCheckEntries,
+  checkEntries,
+  DATACENTER,
+  type InstanceView,
+  instanceView,
+  statusOf,
+} from "./consul-views.ts";
+import { json } from "./lists.ts";
+import { Selection } from "./selection.ts";
+import type { Found } from "./service-index.ts";
+import type { SharedAnswers } from "./shared-answers.ts";
+
+/** For load balancers, which read only the status. Source: developer.hashicorp.com/consul/api-docs/agent/service. */
+const HTTP_STATUS: Readonly<Record<CheckStatus, number>> = {
+  passing: 200,
+  warning: 429,
+  critical: 503,
+};
+
+const viewOf = ({ record, registration }: Found): InstanceView =>
+  instanceView(registration, record.endpoint);
+const serviceEntry = ({ service }: InstanceView) => ({ ...service, Datacenter: DATACENTER });
+const checksOf = (instance: InstanceView) =>
+  allCheckEntries(instance).filter(({ CheckID }) => CheckID !== "serfHealth");
+
+/** What programs ask the agent of their machine. */
+export function agentQueries(
+  options: ConsulApiOptions,
+  answers: SharedAnswers,
+): Record<string, ConsulRoute> {
+  const { agent, keeper, registry } = options;
+  /** Those that this replica keeps, then those of the caller's machine, which take their place where IDs are equal. */
+  const listed =
+    <Entry extends object>(
+      entriesOf: (instance: InstanceView) => Entry | Entry[],
+      idOf: (entry: Entry) => string,
+    ): ConsulRoute =>
+    (request) => {
+      const sender = senderOf(request, options);
+      const selection = new Selection(request.query, options);
+      const entries = selection.entries(entriesOf);
+      const make = async () => {
+        const byId = new Map<string, Entry>();
+        const add = (found: Found) => {
+          for (const entry of found.registration.node ? [] : entries(viewOf(found)))
+            byId.set(idOf(entry), entry);
+        };
+        const pace = new Pace();
+        await pace.each([...keeper.kept], ([record, { registration }]) =>
+          add({ record, registration }),
+        );
+        await pace.each(agent.ofMachine(sender), add);
+        return jsonObject(byId, (pair) => [pair], pace);
+      };
+      return answers.answer(request, `${sender.origin.address} ${selection.key}`, {
+        since: answers.ofAll(make),
+        isOwn: true,
+      });
+    };
+  const readable = (request: RegistryRequest, all: readonly Found[]): InstanceView[] => {
+    for (const { record } of all) registry.checkRight(request.caller, "watch", record.service.key);
+    return all.map(viewOf);
+  };
+  return {
+    "GET agent/self": (request) => answers.constant(request, selfOf(options)),
+    "GET agent/members": (request) => answers.constant(request, [memberOf(options)]),
+    "GET agent/services": listed(serviceEntry, ({ ID }) => ID),
+    "GET agent/checks": listed(checksOf, ({ CheckID }) => CheckID),
+    "GET agent/service/": (request, id) => {
+      const sender = senderOf(request, options);
+      const { name } = (agent.find(sender, id) ?? unknownService(id)).registration.definition;
+      const make = async () =>
+        json([agent.find(sender, id) ?? []].flat().map(viewOf).map(serviceEntry)[0] ?? {});
+      return answers.answer(request, `${sender.origin.address} ${name}`, {
+        since: answers.ofService(name, make),
+        isOwn: true,
+      });
+    },
+    "GET agent/health/service/id/": (request, id) => {
+      const instances = readable(
+        request,
+        [agent.find(senderOf(request, options), id) ?? []].flat(),
+      );
+      return health(
+        request,
+        instances,
+        ([one]) => one ?? { AggregatedStatus: "critical", Service: null, Checks: null },
+      );
+    },
+    "GET agent/health/service/name/": (request, name) => {
+      const named = agent
+        .ofMachine(senderOf(request, options))
+        .filter((one) => one.registration.definition.name === name);
+      return health(request, readable(request, named), (all) => all);
+    },
+  };
+}
+
+function health(
+  { query, accept }: RegistryRequest,
+  instances: readonly InstanceView[],
+  bodyOf: (entries: object[]) => object,
+): HttpAnswer {
+  const entries = instances.map((one) => ({
+    AggregatedStatus: statusOf([...one.nodeChecks, ...one.checks]),
+    Service: serviceEntry(one),
+    Checks: [...checkEntries(one), ...checksOf(one).filter(({ ServiceID }) => ServiceID === "")],
+  }));
+  const worst = statusOf(entries.map(({ AggregatedStatus }) => ({ Status: AggregatedStatus })));
+  const status = entries.length === 0 ? 404 : HTTP_STATUS[worst];
+  if (query.get("format") !== "text" && accept !== "text/plain") {
+    return { status, contentType: "application/json", body: JSON.stringify(bodyOf(entries)) };
+  }
+  return { status, body: entries.length === 0 ? "no such service on this machine" : worst };
+}
+
+function selfOf(options: ConsulApiOptions): object {
+  const { registry, softwareVersion } = options;
+  const Config = {
+    Datacenter: DATACENTER,
+    NodeName: registry.replicaId,
+    Server: true,
+    Version: softwareVersion,
+  };
+  return { Config, Member: memberOf(options), Meta: {} };
+}
+
+function memberOf({ registry, host, softwareVersion }: ConsulApiOptions): object {
+  const Tags = { dc: DATACENTER, role: "consul", build: softwareVersion };
+  return { Name: registry.replicaId, Addr: host, Port: SERVER_PORT, Tags, Status: 1 };
+}

@@ -1,0 +1,106 @@
+import { z } from "zod";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import type { HttpAnswer } from "../../../../ports/http-answer.ts";
+import { leaseOf } from "../../registry/attach-sessions.ts";
+import { type CheckDefinition, STATUSES } from "./check-definition.ts";
+import type { Sender } from "./consul-agent.ts";
+import { object, readJson, text } from "./consul-json.ts";
+import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
+import type { CatalogNode } from "./registration.ts";
+import { definitionOf, serviceShape } from "./service-definition.ts";
+
+const DONE: HttpAnswer = { status: 200, contentType: "application/json", body: "true" };
+
+const pairs = z.record(z.string(), z.string()).default({});
+const nodeName = z.string({ error: "is missing; name the node" }).min(1, "is empty; name the node");
+
+const check = object({
+  checkid: text,
+  name: text,
+  notes: text,
+  output: text,
+  status: z.enum([...STATUSES, ""]).default(""),
+  serviceid: z.string({ error: "is missing; Weir checks services, not machines" }).min(1),
+});
+
+const entry = object({
+  id: text,
+  node: nodeName,
+  address: z.string({ error: "is missing; give the node's address" }).min(1),
+  nodemeta: pairs,
+  taggedaddresses: pairs,
+  service: object({
+    ...serviceShape,
+    service: z.string({ error: "is missing; name the service" }).min(1),
+  }).optional(),
+  check: check.optional(),
+  checks: z.array(check).default([]),
+});
+
+const removal = object({ node: nodeName, serviceid: text, checkid: text });
+
+/** `/v1/catalog`: services of machines without an agent. Their checks keep the status that they were given. */
+export function catalogRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
+  const { agent, registry } = options;
+  return {
+    "PUT catalog/register": async (request) => {
+      await register(options, senderOf(request, options), readJson(entry, request.body));
+      return DONE;
+    },
+    "PUT catalog/deregister": async (request) => {
+      const { node, serviceid, checkid } = readJson(removal, request.body);
+      for (const found of agent.ofNode(node)) {
+        const { id, checks } = found.registration.definition;
+        if (serviceid === id || serviceid + checkid === "")
+          await registry.deregister(request.caller, leaseOf(found.record));
+        else if (serviceid === "" && checks.some((one) => one.id === checkid)) {
+          await agent.changeCheck(senderOf(request, options), found, checkid);
+        }
+      }
+      return DONE;
+    },
+  };
+}
+
+async function register(
+  { agent }: ConsulApiOptions,
+  sender: Sender,
+  given: z.output<typeof entry>,
+): Promise<void> {
+  const {
+    id,
+    node: name,
+    address,
+    nodemeta: meta,
+    taggedaddresses: taggedAddresses,
+    service,
+  } = given;
+  const node: CatalogNode = { id, name, address, meta, taggedAddresses };
+  const checks = given.check === undefined ? given.checks : [...given.checks, given.check];
+  const present = agent.ofNode(name).map(({ registration }) => registration.definition);
+  const added = service && definitionOf({ ...service, name: service.service }, address, []);
+  const definitions = [...present.filter((one) => one.id !== added?.id), ...(added ? [added] : [])];
+  const stray = checks.find(({ serviceid }) => !definitions.some((one) => one.id === serviceid));
+  if (stray !== undefined || definitions.length === 0) {
+    const description = stray
+      ? `the node has no service ${stray.serviceid}`
+      : "is missing; Weir keeps no nodes without services";
+    throw invalidArgument([{ field: stray ? "Check.ServiceID" : "Service", description }]);
+  }
+  // All of them, because each carries the node's fields.
+  const writes = definitions.map((definition) => {
+    const own = checks.filter(({ serviceid }) => serviceid === definition.id).map(staticCheck);
+    return agent.register(sender, { definition: { ...definition, checks: own }, node }, false);
+  });
+  await Promise.all(writes);
+}
+
+function staticCheck({
+  checkid,
+  name,
+  notes,
+  status,
+  output,
+}: z.output<typeof check>): CheckDefinition {
+  return { id: checkid || name, name, notes, status: status || "critical", output };
+}

@@ -1,0 +1,225 @@
+import { scopedIdOf } from "../../../../core/consul/names.ts";
+import type { RemovalReason } from "../../../../core/model/endpoint.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { Random } from "../../../../core/model/random.ts";
+import type { InstanceRecord } from "../../../../core/registry/record.ts";
+import type { Principal } from "../../../../ports/authorizer.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Log } from "../../../../ports/log.ts";
+import type { Prober } from "../../../../ports/prober.ts";
+import type {
+  AttachSession,
+  AttachSink,
+  RegistryService,
+} from "../../../../ports/registry-service.ts";
+import { repeat } from "../../../../timing/repeat.ts";
+import { leaseOf } from "../../registry/attach-sessions.ts";
+import type { JournaledRegistry } from "../../registry/journaled-registry.ts";
+import { inputOf, LEASE_MS } from "./consul-instance.ts";
+import { KeptService, type Place } from "./kept-service.ts";
+import { isOfAnotherMachine } from "./machines.ts";
+import type { Registration } from "./registration.ts";
+import { type Found, ServiceIndex } from "./service-index.ts";
+
+/** Two beats may be late. */
+const BEAT_MS = LEASE_MS / 3;
+
+/** Each write reaches every agent, so an output that changes alone waits. Consul waits five minutes. */
+const OUTPUT_DELAY_MS = 60_000;
+
+/** Changes are taken from the registry itself. */
+const SINK: AttachSink = { isLocal: true, notice() {}, drain() {}, end() {} };
+
+export interface KeeperOptions {
+  readonly registry: RegistryService;
+  readonly records: Pick<JournaledRegistry, "records" | "observe" | "save">;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly prober: Prober;
+  readonly log: Log;
+}
+
+/**
+ * Keeps the leases and runs the checks of the Consul services that this replica owns, however it came to own them: by a
+ * request, from its disk, or by adoption after another replica died.
+ */
+export class Keeper {
+  readonly index = new ServiceIndex();
+  readonly #options: KeeperOptions;
+  readonly #kept = new Map<InstanceRecord, KeptService>();
+  /** One for each caller, with its rights. */
+  readonly #sessions = new Map<string, AttachSession>();
+  /** Adopted by a replica that does not keep them, as of the last beat. */
+  #neglected = new Set<InstanceRecord>();
+  readonly #stopBeats: () => void;
+  #isStopped = false;
+
+  constructor(options: KeeperOptions) {
+    this.#options = options;
+    const { records, clock } = options;
+    for (const service of records.records.services.values()) {
+      for (const record of service.records.values()) this.index.update(record);
+    }
+    records.observe({
+      upserted: (record) => this.index.update(record),
+      removed: (record, reason) => this.#removed(record, reason),
+      handedOver: (record) => this.#drop(record),
+    });
+    this.#stopBeats = repeat(clock, BEAT_MS, () => this.#beat());
+    this.#takeUnkept();
+  }
+
+  get kept(): ReadonlyMap<InstanceRecord, KeptService> {
+    return this.#kept;
+  }
+
+  /** With the present results, if this replica runs its checks. */
+  present(found: Found): Found {
+    const registration = this.#kept.get(found.record)?.registration;
+    return registration === undefined ? found : { record: found.record, registration };
+  }
+
+  /**
+   * Registers a service here, in place of the one that is there, and starts its checks.
+   * @throws MeshError when it is refused; the former one stays then
+   */
+  keep(
+    registration: Registration,
+    place: Place,
+    caller: Principal,
+    isTakenOver = false,
+  ): InstanceRecord {
+    const { clock, random, prober, records } = this.#options;
+    const kept: KeptService = new KeptService(registration, place, caller, {
+      ...{ clock, random, prober },
+      changed: () => this.#attempt(kept.registration, () => this.#write(kept)),
+      outputChanged: () => {
+        kept.hasNewOutput = true;
+      },
+      givenUp: () => this.#giveUp(kept),
+    });
+    const former = records.records.find({ ...place, registrationId: "" });
+    const replaced = former && this.#kept.get(former);
+    // Before the write, which must not be taken for another machine's.
+    if (former !== undefined) this.#kept.delete(former);
+    try {
+      const record = this.#write(kept);
+      replaced?.stop();
+      this.#kept.set(record, kept);
+      kept.start(isTakenOver);
+      return record;
+    } catch (error) {
+      if (former !== undefined && replaced !== undefined) this.#kept.set(former, replaced);
+      throw error;
+    }
+  }
+
+  /** Makes this replica the owner of a service, as it is. A refusal is logged. */
+  takeOver(registration: Registration, place: Place): InstanceRecord | undefined {
+    const caller = { name: registration.caller, peer: "an earlier request" };
+    return this.#attempt(registration, () => this.keep(registration, place, caller, true));
+  }
+
+  /** Its services stay registered until their leases run out, or another replica adopts them. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#stopBeats();
+    for (const kept of this.#kept.values()) kept.stop();
+    for (const session of this.#sessions.values()) session.closed();
+  }
+
+  #beat(): void {
+    for (const session of this.#sessions.values()) session.beat();
+    this.#takeUnkept();
+    const nowMs = this.#options.clock.nowMs();
+    for (const kept of this.#kept.values()) {
+      const isDue = kept.hasNewOutput && nowMs - kept.writtenAtMs >= OUTPUT_DELAY_MS;
+      if (isDue) this.#attempt(kept.registration, () => this.#write(kept));
+    }
+  }
+
+  /** An adopter without a Consul port leaves a service suspect; after a beat, any replica with one takes it. */
+  #takeUnkept(): void {
+    const unkept: InstanceRecord[] = [];
+    for (const record of this.index.records) {
+      if (record.isSuspect || (record.isOwn && !this.#kept.has(record))) unkept.push(record);
+    }
+    const former = this.#neglected;
+    this.#neglected = new Set(unkept.filter(({ isOwn }) => !isOwn));
+    for (const record of unkept.filter((one) => one.isOwn || former.has(one))) {
+      const registration = this.index.registrationOf(record);
+      if (registration !== undefined) this.takeOver(registration, leaseOf(record));
+    }
+  }
+
+  #write(kept: KeptService): InstanceRecord {
+    const { registry, clock } = this.#options;
+    const { caller, place, registration } = kept;
+    const session = this.#sessions.get(caller.name) ?? registry.attach(caller, "consul", SINK);
+    this.#sessions.set(caller.name, session);
+    const [result] = session.register([kept], () =>
+      inputOf(registration, place, registry.replicaId),
+    );
+    if (result === undefined || result instanceof MeshError) throw result;
+    kept.place = leaseOf(result);
+    kept.writtenAtMs = clock.nowMs();
+    kept.hasNewOutput = false;
+    return result;
+  }
+
+  #attempt<T>({ definition }: Registration, write: () => T): T | undefined {
+    try {
+      return this.#isStopped ? undefined : write();
+    } catch (err) {
+      const fields = { err, service: definition.name, id: definition.id };
+      this.#options.log.warn(fields, "a service of the Consul API was refused");
+      return undefined;
+    }
+  }
+
+  #removed(record: InstanceRecord, reason: RemovalReason): void {
+    const kept = this.#drop(record);
+    this.index.remove(record);
+    if (kept === undefined || reason === "deregistered" || reason === "evicted") return;
+    // The registry is in the middle of its change.
+    queueMicrotask(() => this.#comeBack(kept));
+  }
+
+  /** Its lease ran out while this process stalled, or two machines took one ID at different replicas at once. */
+  #comeBack({ registration, place }: KeptService): void {
+    const holder = this.#options.records.records.find({ ...place, registrationId: "" });
+    const theirs = holder && this.index.registrationOf(holder);
+    if (holder === undefined) this.takeOver(registration, place);
+    else if (theirs !== undefined && isOfAnotherMachine(registration, theirs, true)) {
+      this.takeOver(registration, {
+        ...place,
+        instanceId: scopedId(registration),
+        registrationId: "",
+      });
+    }
+  }
+
+  #drop(record: InstanceRecord): KeptService | undefined {
+    const kept = this.#kept.get(record);
+    this.#kept.delete(record);
+    kept?.stop();
+    return kept;
+  }
+
+  #giveUp({ caller, place, registration: { definition } }: KeptService): void {
+    const { registry, log } = this.#options;
+    const fields = { service: definition.name, id: definition.id };
+    log.warn(fields, "was critical for too long and is deregistered");
+    registry
+      .deregister(caller, place)
+      .catch((err: unknown) => log.warn({ ...fields, err }, "could not be deregistered"));
+  }
+}
+
+/** The instance's id while another machine's service has the plain one. */
+export function scopedId({ definition, node, machine }: Registration): Place["instanceId"] {
+  const { value } = definition.address;
+  const isShared =
+    definition.address.kind === "unix" || /^(127\.0\.0\.1|::1|localhost)$/.test(value);
+  return scopedIdOf(definition.id, node?.name ?? (isShared ? machine : value));
+}

@@ -1,0 +1,99 @@
+import { isIP } from "node:net";
+import { hostOf, joinHostPort } from "../../../../core/model/host-port.ts";
+import { isLoopback } from "../../../../core/model/loopback.ts";
+import { echo } from "../../../../core/model/text.ts";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import type { ProgramHost } from "./check-definition.ts";
+import type { Registration } from "./registration.ts";
+
+/**
+ * In Consul every machine has an agent of its own, and IDs are unique only there. Here all machines share the agents, so
+ * these rules decide which machine's service an ID means. They are no protection: a caller may name any machine.
+ */
+
+/** The machine that a request comes from. */
+export interface Origin extends ProgramHost {
+  /** It runs on the machine of this replica, or behind a proxy there. */
+  readonly isLocal: boolean;
+  /** The request named the machine with `?node=`. */
+  readonly isNamed: boolean;
+}
+
+const isLoopbackHost = (host: string): boolean => isLoopback(joinHostPort(host, 0));
+
+/** @param here the host at which others reach this machine */
+export function originOf(
+  { caller, forwardedFor = "", query }: Pick<RegistryRequest, "caller" | "forwardedFor" | "query">,
+  here: string,
+): Origin {
+  const named = query.get("node") ?? "";
+  const [forwarded = ""] = forwardedFor.split(",", 1).map((one) => one.trim());
+  const given = named || (isIP(forwarded) === 0 ? hostOf(caller.peer) : forwarded);
+  const address = given.replace(/^::ffff:/, "");
+  const isHere = address === "127.0.0.1" || address === "::1";
+  return {
+    address: isHere ? here : address,
+    isHere,
+    isLocal: isLoopbackHost(address),
+    isNamed: named !== "",
+  };
+}
+
+/** Whether a registration with the ID of `former` is that of another machine, and so does not replace it. */
+export function isOfAnotherMachine(
+  former: Registration,
+  next: Registration,
+  isLocal: boolean,
+): boolean {
+  if (former.node !== undefined || next.node !== undefined)
+    return former.node?.name !== next.node?.name;
+  const [was, is] = [former.definition.address, next.definition.address];
+  const isSameMachine = former.machine === next.machine || former.machine === "";
+  if (was.value === is.value)
+    return !isSameMachine && (is.kind === "unix" || isLoopbackHost(is.value));
+  if (former.machine === "") return true;
+  if (!isSameMachine) return true;
+  // One sender, two addresses: a program that has moved, or two programs behind a proxy or NAT.
+  if (next.machine === was.value || next.machine === is.value) return false;
+  return !isLocal || passesProbes(former);
+}
+
+function passesProbes({ definition, results }: Registration): boolean {
+  const probed = new Set(
+    definition.checks.flatMap(({ id, plan }) => (plan === undefined ? [] : id)),
+  );
+  return results.some(([id, { status }]) => probed.has(id) && status === "passing");
+}
+
+export function isOfMachine({ machine, definition }: Registration, { address }: Origin): boolean {
+  return machine === address || definition.address.value === address;
+}
+
+/**
+ * Of the services with an ID, or with a check of that ID, the one that the caller means.
+ * @returns `undefined` when it is another machine's, or there is none
+ * @throws MeshError INVALID_ARGUMENT when that cannot be known
+ */
+export function meant<Found extends { readonly registration: Registration }>(
+  all: readonly Found[],
+  origin: Origin,
+  id: string,
+): Found | undefined {
+  const atAddress = all.filter(
+    ({ registration }) => registration.definition.address.value === origin.address,
+  );
+  const sentFrom = all.filter(({ registration }) => isOfMachine(registration, origin));
+  const [own] = [atAddress, sentFrom].find(({ length }) => length === 1) ?? [];
+  if (own !== undefined) return own;
+  // A program that registered itself keeps its ID against other machines, which remove theirs before they register.
+  const isOpen = ({ registration: { machine, definition, results } }: Found): boolean =>
+    machine !== definition.address.value || results.some(([, { status }]) => status === "critical");
+  const candidates = sentFrom.length > 0 || origin.isNamed ? sentFrom : all.filter(isOpen);
+  if (candidates.length === 0 || all.length === 1) return candidates[0];
+  const addresses = all
+    .map(({ registration }) => registration.definition.address.value)
+    .slice(0, 5);
+  const description = `${echo(id)} is registered for several machines (${addresses.join(", ")}), and this request comes from ${origin.address}; add ?node=ADDRESS, have the proxy send X-Forwarded-For, or use unique IDs`;
+  throw invalidArgument([{ field: "ID", description }]);
+}

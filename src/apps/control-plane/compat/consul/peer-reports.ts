@@ -1,0 +1,65 @@
+import { z } from "zod";
+import type { InstanceRecord } from "../../../../core/registry/record.ts";
+import type { LeaseKey } from "../../../../core/registry/registry.ts";
+import type { ClusterSubjects } from "../../../../core/replication/subjects.ts";
+import type { Bus, BusMessage } from "../../../../ports/bus.ts";
+import { leaseOf } from "../../registry/attach-sessions.ts";
+import { STATUSES } from "./check-definition.ts";
+import type { Keeper, KeeperOptions } from "./keeper.ts";
+import type { CheckResult } from "./running-check.ts";
+
+/** A program waits for the response; an owner that takes longer is as good as gone. */
+const TIMEOUT_MS = 1_000;
+
+const TAKEN = Uint8Array.of(1);
+
+const report = z.object({
+  lease: z.object({ service: z.string(), instanceId: z.string(), registrationId: z.string() }),
+  checkId: z.string(),
+  result: z.object({ status: z.enum(STATUSES), output: z.string() }),
+});
+
+export interface ConsulPeers {
+  readonly bus: Bus;
+  readonly subjects: ClusterSubjects;
+}
+
+/** Passes TTL reports to the replica that runs the check: only it knows since when the program is silent. */
+export class PeerReports {
+  readonly stop: () => void;
+  readonly #peers: ConsulPeers | undefined;
+
+  constructor(
+    { registry, records }: KeeperOptions,
+    keeper: Keeper,
+    peers: ConsulPeers | undefined,
+  ) {
+    this.#peers = peers;
+    const take = (message: BusMessage): void => {
+      const { lease, checkId, result } = report.parse(
+        JSON.parse(new TextDecoder().decode(message.payload)),
+      );
+      const record = records.records.find(lease as LeaseKey);
+      const check = record && keeper.kept.get(record)?.checks.get(checkId);
+      check?.report(result);
+      message.reply(check === undefined ? new Uint8Array() : TAKEN);
+    };
+    const subscription = peers?.bus.subscribe(
+      peers.subjects.of("consul", registry.replicaId),
+      take,
+    );
+    this.stop = () => subscription?.close();
+  }
+
+  /** Never rejects. @returns whether the owner took it */
+  async forward(record: InstanceRecord, checkId: string, result: CheckResult): Promise<boolean> {
+    if (this.#peers === undefined || record.isOwn) return false;
+    const { bus, subjects } = this.#peers;
+    const payload = new TextEncoder().encode(
+      JSON.stringify({ lease: leaseOf(record), checkId, result }),
+    );
+    const subject = subjects.of("consul", record.group.ownerId);
+    const reply = await bus.request(subject, payload, TIMEOUT_MS).catch(() => undefined);
+    return reply?.[0] === TAKEN[0];
+  }
+}

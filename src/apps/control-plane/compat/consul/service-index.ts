@@ -1,0 +1,71 @@
+import { NATIVE_PREFIX } from "../../../../core/consul/consul-metadata.ts";
+import type { InstanceRecord } from "../../../../core/registry/record.ts";
+import { fromNative, type Registration } from "./registration.ts";
+
+/** A service of a Consul client, at any replica. */
+export interface Found {
+  readonly record: InstanceRecord;
+  readonly registration: Registration;
+}
+
+type Key = "id" | "check" | "machine" | "node";
+
+/** Finds the services of Consul's clients in the registry by what their requests name. */
+export class ServiceIndex {
+  /** The native registration that each record is indexed under. */
+  readonly #natives = new Map<InstanceRecord, string>();
+  readonly #byKey = new Map<string, Set<InstanceRecord>>();
+
+  get records(): Iterable<InstanceRecord> {
+    return this.#natives.keys();
+  }
+
+  /** Follows a new or changed record. */
+  update(record: InstanceRecord): void {
+    const { native } = record.instance;
+    const former = this.#natives.get(record);
+    // A replica of release 0.1 that adopts an instance drops the rest of it.
+    if (native === former || (native === undefined && record.isSuspect)) return;
+    this.remove(record);
+    if (native?.startsWith(NATIVE_PREFIX) !== true) return;
+    this.#natives.set(record, native);
+    for (const key of keysOf(native))
+      this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(record));
+  }
+
+  remove(record: InstanceRecord): void {
+    for (const key of keysOf(this.#natives.get(record))) {
+      const records = this.#byKey.get(key);
+      records?.delete(record);
+      if (records?.size === 0) this.#byKey.delete(key);
+    }
+    this.#natives.delete(record);
+  }
+
+  registrationOf(record: InstanceRecord): Registration | undefined {
+    return fromNative(this.#natives.get(record));
+  }
+
+  first(by: Key, text: string): Found | undefined {
+    const [record] = this.#byKey.get(`${by} ${text}`) ?? [];
+    const registration = record && this.registrationOf(record);
+    return record && registration && { record, registration };
+  }
+
+  /** @param by `id` and `check` find those of agents; `machine` also by a service's address; `node` those of the catalog. */
+  find(by: Key, text: string): Found[] {
+    return [...(this.#byKey.get(`${by} ${text}`) ?? [])].flatMap((record) => {
+      const registration = this.registrationOf(record);
+      return registration === undefined ? [] : [{ record, registration }];
+    });
+  }
+}
+
+function keysOf(native: string | undefined): string[] {
+  const registration = fromNative(native);
+  if (registration === undefined) return [];
+  const { definition, machine, node } = registration;
+  if (node !== undefined) return [`node ${node.name}`];
+  const machines = [machine, definition.address.value].map((one) => `machine ${one}`);
+  return [`id ${definition.id}`, ...machines, ...definition.checks.map(({ id }) => `check ${id}`)];
+}

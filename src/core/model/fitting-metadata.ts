@@ -1,0 +1,23 @@
+import { utf8Length } from "./text.ts";
+import { checkMetadata, MAX_METADATA_BYTES, MAX_METADATA_PAIRS } from "./validate-metadata.ts";
+
+type Pair = readonly [string, string];
+
+/**
+ * Adds to valid metadata, in their order, those of the pairs that are valid and fit. For registries whose limits are
+ * higher than the mesh's: their clients get the rest from `Instance.native`.
+ */
+export function withFitting(
+  metadata: Map<string, string>,
+  pairs: Iterable<Pair>,
+): Map<string, string> {
+  const sizeOf = ([key, value]: Pair): number => key.length + utf8Length(value);
+  let bytes = [...metadata].reduce((sum, pair) => sum + sizeOf(pair), 0);
+  for (const pair of pairs) {
+    const fits = metadata.size < MAX_METADATA_PAIRS && bytes + sizeOf(pair) <= MAX_METADATA_BYTES;
+    if (!fits || metadata.has(pair[0]) || checkMetadata(undefined, "", new Map([pair]))) continue;
+    metadata.set(...pair);
+    bytes += sizeOf(pair);
+  }
+  return metadata;
+}
