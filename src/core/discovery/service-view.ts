@@ -219,29 +219,14 @@ export class ServiceView {
     return { ...this.#header("delta", settled), fromVersion, upserts, removals };
   }
 
-  /** The whole set in chunks; `absent` when it is empty. */
-  snapshot(settled: boolean, sizeOf: (endpoint: Endpoint) => number): EndpointsUpdate[] {
+  /** The whole set as it is now, in chunks that are measured on demand; `absent` when it is empty. */
+  snapshot(
+    settled: boolean,
+    sizeOf: (endpoint: Endpoint) => number,
+  ): Iterator<EndpointsUpdate, undefined> {
     const all = this.endpoints();
-    const evictions = this.#recentEvictions();
-    if (all.length === 0) return [{ ...this.#header("absent", settled), removals: evictions }];
-    const chunks: Endpoint[][] = [[]];
-    let bytes = evictions.length * MAX_REMOVAL_BYTES;
-    for (const endpoint of all) {
-      const size = sizeOf(endpoint) + 4;
-      if (bytes + size > MAX_CHUNK_BYTES - 1024 && bytes > 0) {
-        chunks.push([]);
-        bytes = 0;
-      }
-      chunks.at(-1)?.push(endpoint);
-      bytes += size;
-    }
-    return chunks.map((upserts, chunk) => ({
-      ...this.#header("snapshot", settled),
-      upserts,
-      removals: chunk === 0 ? evictions : [],
-      chunk,
-      isLastChunk: chunk === chunks.length - 1,
-    }));
+    const header = this.#header(all.length === 0 ? "absent" : "snapshot", settled);
+    return chunksOf({ ...header, upserts: all, removals: this.#recentEvictions() }, sizeOf);
   }
 
   /** An answer without content: `pending`, `resumed` or `absent`. */
@@ -330,4 +315,23 @@ export class ServiceView {
       if (removal !== undefined && removal.version <= version) this.#removals.delete(id);
     }
   }
+}
+
+function* chunksOf(
+  whole: EndpointsUpdate,
+  sizeOf: (endpoint: Endpoint) => number,
+): Generator<EndpointsUpdate, undefined> {
+  let { removals } = whole;
+  let upserts: Endpoint[] = [];
+  let [chunk, bytes] = [0, removals.length * MAX_REMOVAL_BYTES];
+  for (const endpoint of whole.upserts) {
+    const size = sizeOf(endpoint) + 4;
+    if (bytes + size > MAX_CHUNK_BYTES - 1024 && bytes > 0) {
+      yield { ...whole, upserts, removals, chunk: chunk++, isLastChunk: false };
+      [upserts, removals, bytes] = [[], [], 0];
+    }
+    upserts.push(endpoint);
+    bytes += size;
+  }
+  yield { ...whole, upserts, removals, chunk };
 }

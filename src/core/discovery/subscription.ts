@@ -17,9 +17,14 @@ export interface Sent {
   readonly bytes: number;
 }
 
+/** Encodes a chunk when the first watcher needs it. Each watcher asks in order. */
+export type SnapshotFrames = (
+  chunk: number,
+) => { readonly bytes: Uint8Array; readonly isLast: boolean } | undefined;
+
 /** A snapshot on its way to one watcher: immutable, shared with all others at the same version. */
 export interface PendingChunks {
-  readonly frames: readonly Uint8Array[];
+  readonly frameAt: SnapshotFrames;
   readonly version: number;
   next: number;
 }

@@ -1,4 +1,3 @@
-import { isIP } from "node:net";
 import { ErrorCode } from "nats";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { BusProblem, BusProblemKind } from "../../ports/bus.ts";
@@ -98,9 +97,4 @@ export function permissionFix(operation: "publish" | "subscribe", subject: strin
     `add it to the user's permissions in the NATS server's configuration and reload it: ` +
     `permissions { ${operation}: { allow: ["${wide}"] } }`
   );
-}
-
-/** True for an IP address, which a certificate does not list among its DNS names. */
-function isAddress(host: string): boolean {
-  return isIP(host) !== 0;
 }

@@ -14,6 +14,9 @@ import type { StreamSubscription, Watcher } from "./watcher.ts";
 /** A watcher that acknowledges nothing for this long is disconnected, which frees its memory. */
 const MAX_SILENT_ACK_MS = 30_000;
 
+/** A large snapshot continues in the next turn of the event loop after this much: encoding it takes 40 ms. */
+const CHUNK_BYTES_A_TURN = 512 * 1_024;
+
 /**
  * Brings every watcher from its cursor to the present version. No watcher has a queue: one that
  * cannot take an update gets one merged delta later.
@@ -132,9 +135,14 @@ export class FanOut {
 
   /** Sends what the watcher can take now: deltas, which carry drains and removals, before snapshots. */
   pump(watcher: Watcher): void {
+    let chunkBytes = 0;
     while (watcher.mayReceive) {
       const subscription = watcher.nextDirty();
       if (subscription === undefined) return;
+      const { chunks } = subscription;
+      chunkBytes += chunks?.frameAt(chunks.next - 1)?.bytes.length ?? 0;
+      if (chunkBytes > CHUNK_BYTES_A_TURN)
+        return void this.#clock.after(0, () => this.pump(watcher));
       const service = this.#serviceOf(subscription.view.key);
       const isSettled = this.#isSettledFor(watcher);
       const step = { subscription, service, isSettled, nowMs: this.#clock.nowMs() };
@@ -316,23 +324,23 @@ function sendNotice(step: Step, kind: "pending" | "resumed" | "absent"): true {
 function beginSnapshot(step: Step): true {
   const { subscription, service, isSettled } = step;
   subscription.lastSent = isSettled ? "settled" : "unsettled";
-  const frames = service.snapshotFrames(isSettled);
-  subscription.chunks = { frames, version: service.view.version, next: 0 };
+  const frameAt = service.snapshotFrames(isSettled);
+  subscription.chunks = { frameAt, version: service.view.version, next: 0 };
   return sendChunk(step);
 }
 
 function sendChunk({ subscription, nowMs }: Step): true {
   const { chunks } = subscription;
-  const frame = chunks?.frames[chunks.next];
+  const frame = chunks?.frameAt(chunks.next);
   if (chunks === undefined || frame === undefined) {
     subscription.chunks = undefined;
     return true;
   }
   const chunk = chunks.next++;
-  if (chunks.next === chunks.frames.length) {
+  if (frame.isLast) {
     subscription.chunks = undefined;
     subscription.sentVersion = chunks.version;
   }
-  write(subscription, frame, endpointsUpdate(chunks.version, chunk, frame), nowMs);
+  write(subscription, frame.bytes, endpointsUpdate(chunks.version, chunk, frame.bytes), nowMs);
   return true;
 }

@@ -1,4 +1,5 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import type { SnapshotFrames } from "../../../core/discovery/subscription.ts";
 import type { UpdateEncoder } from "../../../ports/update-encoder.ts";
 import type { StreamSubscription } from "./watcher.ts";
 
@@ -23,7 +24,7 @@ export class WatchedService {
   #deltas = new Map<number, Uint8Array>();
   readonly #notices = new Map<NoticeKind, Uint8Array>();
   readonly #formers = new Map<number, Uint8Array>();
-  #snapshot: readonly Uint8Array[] | undefined;
+  #snapshot: SnapshotFrames | undefined;
   #record: Uint8Array | undefined;
   #isSettled = false;
 
@@ -53,12 +54,21 @@ export class WatchedService {
     return frame;
   }
 
-  snapshotFrames(settled: boolean): readonly Uint8Array[] {
+  snapshotFrames(settled: boolean): SnapshotFrames {
     this.#useSettled(settled);
-    this.#snapshot ??= this.view
-      .snapshot(settled, (endpoint) => this.#encoder.sizeOf(endpoint))
-      .map((update) => this.#encoder.encode(update));
+    this.#snapshot ??= this.#newSnapshot(settled);
     return this.#snapshot;
+  }
+
+  #newSnapshot(settled: boolean): SnapshotFrames {
+    const chunks = this.view.snapshot(settled, (endpoint) => this.#encoder.sizeOf(endpoint));
+    const frames: ReturnType<SnapshotFrames>[] = [];
+    return (chunk) => {
+      const update = chunk < frames.length ? undefined : chunks.next().value;
+      if (update !== undefined)
+        frames.push({ bytes: this.#encoder.encode(update), isLast: update.isLastChunk });
+      return frames[chunk];
+    };
   }
 
   recordFrame(settled: boolean): Uint8Array {

@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import type { ExplainedEndpoint } from "../../../core/balancing/explain.ts";
 import { explainNewAgent } from "../../../core/balancing/explain-new-agent.ts";
 import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
@@ -13,17 +14,16 @@ import { longResponse } from "../server/long-response.ts";
 const ENDPOINTS = 2;
 
 /** Answers `Explain`. @param key empty for any client. @throws MeshError INVALID_ARGUMENT */
-export function explanationOf(
+export async function explanationOf(
   { view, isComplete }: ServiceState,
   key: string,
   registry: RegistryService,
 ): Promise<Buffer> {
   const wanted = view.defaults?.policy ?? "";
-  const { balancing, endpoints, picks } = explainNewAgent(
-    view.endpoints(),
-    wanted,
-    key || undefined,
-  );
+  const all = view.endpoints();
+  // Ordering a large service and explaining it each take a turn.
+  await setImmediate();
+  const { balancing, endpoints, picks } = explainNewAgent(all, wanted, key || undefined);
   const { policy, session = "", hashOn = policy === "source_hash" ? "ip" : "" } = balancing;
   const head = ExplainResponse.encode({
     ...{ policy, session, hashOn, picks, replicaId: registry.replicaId, settled: isComplete },
