@@ -1,10 +1,10 @@
 import { execFile } from "node:child_process";
-import { existsSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connectApi } from "../../src/io/grpc/client/api-client.ts";
+import { condaProgram } from "../e2e/harness/conda-program.ts";
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
 import { javaProgram } from "../e2e/harness/java-program.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
@@ -108,15 +108,7 @@ async function consulProgram(): Promise<string> {
     () => true,
     () => false,
   );
-  if (isInstalled) return "consul";
-  const folder = join(tmpdir(), `weir-consul-server-${userInfo().uid}`);
-  const program = join(folder, "bin", "consul");
-  if (existsSync(program)) return program;
-  const create = ["create", "--yes", "--quiet", "--prefix", folder, "--channel", "conda-forge"];
-  await run("micromamba", [...create, "consul=1.7.3"]).catch((cause: unknown) => {
-    throw new Error("install consul, or micromamba, which gets it from conda-forge", { cause });
-  });
-  return program;
+  return isInstalled ? "consul" : condaProgram("consul", "1.7.3");
 }
 
 function consulAt(port: number) {

@@ -1,6 +1,7 @@
 /** `npm run test:conformance [-- NAME...]`: other projects' test suites. Ends with `N passed, N failed`. */
 import { parseArgs } from "node:util";
 import type { Run } from "../e2e/harness/scale.ts";
+import { differential } from "./differential/differential.ts";
 import { RELAY_SUITES, relayConformance } from "./relay.ts";
 
 interface ConformanceRun {
@@ -13,6 +14,7 @@ const RUNS: readonly ConformanceRun[] = [
     name,
     run: (say: (line: string) => void) => relayConformance(name, say),
   })),
+  { name: "differential", run: (say) => differential(undefined, say) },
 ];
 
 function say(line: string): void {

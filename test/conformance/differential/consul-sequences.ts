@@ -1,0 +1,54 @@
+import { seededRandom } from "../../support/seeded-random.ts";
+import type { Prober, Side } from "./consul-side.ts";
+
+const SEEDS = [1, 2, 3, 4];
+const STEPS = 40;
+const NAMES = ["web", "db"];
+
+/** Seeded random changes. A probe is one change with all lists after it. */
+export async function sequenceProbes({ read, prepare }: Prober): Promise<void> {
+  for (const seed of SEEDS) {
+    const next = changes(seededRandom(seed));
+    for (let step = 0; step < STEPS; step++) {
+      const [path, body] = next();
+      const responses = new Map<Side, string>();
+      await prepare(async (side) => responses.set(side, await side.put(`agent/${path}`, body)));
+      await read(`sequence/${seed}/${step} ${path}`, async (side) => ({
+        // The table has the response to an unknown ID.
+        response: path.includes("deregister") || responses.get(side),
+        checks: await side.get("agent/checks"),
+        names: await side.get("catalog/services"),
+        health: await Promise.all(
+          NAMES.flatMap((name) =>
+            ["", "?passing"].map((query) => side.get(`health/service/${name}${query}`)),
+          ),
+        ),
+      }));
+    }
+    await prepare((side) => side.clear());
+  }
+}
+
+function changes(random: () => number): () => readonly [string, object?] {
+  const oneOf = <T>(...choices: T[]): T => choices[Math.floor(random() * choices.length)] as T;
+  const check = () => ({ TTL: "10m", Status: oneOf("passing", "warning", "critical") });
+  return () => {
+    const id = oneOf("a", "b", "c");
+    const checkId = oneOf(`service:${id}`, `service:${id}:2`, `extra-${id}`);
+    const service = {
+      ...{ ID: id, Name: id === "c" ? "db" : "web", Address: "127.0.0.1", Port: oneOf(81, 81, 82) },
+      ...{ Tags: oneOf([], ["x"], ["x", "y"]), Checks: oneOf([], [check()], [check(), check()]) },
+    };
+    return oneOf<readonly [string, object?]>(
+      ["service/register", service],
+      ["service/register", service],
+      ["service/register?replace-existing-checks=true", service],
+      [`service/deregister/${id}`],
+      [`service/maintenance/${id}?enable=${oneOf(true, false)}&reason=work`],
+      ["check/register", { ID: `extra-${id}`, Name: "extra", ServiceID: id, ...check() }],
+      [`check/deregister/${checkId}`],
+      [`check/${oneOf("pass", "warn", "fail")}/${checkId}?note=said`],
+      [`check/update/${checkId}`, { Status: oneOf("passing", "critical"), Output: "updated" }],
+    );
+  };
+}

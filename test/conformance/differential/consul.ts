@@ -1,0 +1,106 @@
+import { isDeepStrictEqual } from "node:util";
+import { condaProgram } from "../../e2e/harness/conda-program.ts";
+import { startControlPlane } from "../../e2e/harness/control-plane.ts";
+import type { Stage } from "../../e2e/harness/stage.ts";
+import { freePort } from "../../support/free-port.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import type { Comparison } from "./comparison.ts";
+import { checkProbes } from "./consul-checks.ts";
+import { commandProbes, dnsProbes } from "./consul-clients.ts";
+import { catalogProbes, queryProbes, registrationProbes } from "./consul-reference.ts";
+import { sequenceProbes } from "./consul-sequences.ts";
+import { type Prober, Side } from "./consul-side.ts";
+
+/** A real agent writes to its catalog a moment after it has responded. */
+const SYNC_MS = 2_500;
+const START_MS = 60_000;
+
+export async function consulDifferential(stage: Stage): Promise<Comparison[]> {
+  const program = await condaProgram("consul", "1.7.3");
+  const [real, weir] = [await startConsul(stage, program), await startWeir(stage, program)];
+  const all: Comparison[] = [];
+  const both = (ask: (side: Side) => Promise<unknown>) => Promise.all([ask(real), ask(weir)]);
+  const prober: Prober = {
+    async write(name, ask) {
+      const [theirs, ours] = await both(ask);
+      all.push({ probe: `consul/${name}`, real: theirs, weir: ours });
+    },
+    async read(name, ask) {
+      const untilMs = performance.now() + SYNC_MS;
+      let [theirs, ours] = await both(ask);
+      while (!isDeepStrictEqual(theirs, ours) && performance.now() < untilMs) {
+        await new Promise((resolve) => setTimeout(resolve, 25));
+        [theirs, ours] = await both(ask);
+      }
+      all.push({ probe: `consul/${name}`, real: theirs, weir: ours });
+    },
+    async prepare(ask) {
+      await both(ask);
+    },
+  };
+  const parts = [
+    registrationProbes,
+    queryProbes,
+    catalogProbes,
+    checkProbes,
+    dnsProbes,
+    commandProbes,
+    sequenceProbes,
+  ];
+  for (const part of parts) {
+    await part(prober);
+    await both((side) => side.clear());
+  }
+  return all;
+}
+
+/** Weir names a node by its address, so the real one gets that name too. */
+async function startConsul(stage: Stage, program: string): Promise<Side> {
+  const [http, dns] = [await freePort(), await freePort()];
+  const ports = {
+    http,
+    dns,
+    server: await freePort(),
+    "serf-lan": await freePort(),
+    "serf-wan": -1,
+    grpc: -1,
+  };
+  stage.foreign("consul", [
+    ...[
+      program,
+      "agent",
+      "-dev",
+      "-bind",
+      "127.0.0.1",
+      "-client",
+      "127.0.0.1",
+      "-node",
+      "127.0.0.1",
+    ],
+    ...[
+      "-hcl",
+      "disable_update_check=true",
+      "-hcl",
+      'check_update_interval="0s"',
+      "-log-level",
+      "warn",
+    ],
+    ...Object.entries(ports).flatMap(([name, port]) => [`-${name}-port`, String(port)]),
+  ]);
+  return started(new Side(http, dns, program));
+}
+
+async function startWeir(stage: Stage, program: string): Promise<Side> {
+  const [http, dns] = [await freePort(), await freePort()];
+  const flags = ["--consul", `127.0.0.1:${http}`, "--dns", `127.0.0.1:${dns}`];
+  await startControlPlane(stage, { settleAfter: "0s", flags });
+  return started(new Side(http, dns, program));
+}
+
+async function started(side: Side): Promise<Side> {
+  await waitUntil("a server lists itself", START_MS, async () => {
+    const { body } = await side.get("catalog/service/consul");
+    return Array.isArray(body) && body.length > 0;
+  });
+  return side;
+}

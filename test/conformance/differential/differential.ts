@@ -1,0 +1,62 @@
+import { readFileSync } from "node:fs";
+import { type Run, runOf } from "../../e2e/harness/scale.ts";
+import { Stage } from "../../e2e/harness/stage.ts";
+import { type Comparison, type Differential, differenceIn } from "./comparison.ts";
+import { consulDifferential } from "./consul.ts";
+
+const SYSTEMS: Readonly<Record<string, Differential>> = {
+  consul: consulDifferential,
+};
+
+const TABLE = new URL("../../../docs/registry-differences.md", import.meta.url);
+
+const MIN_PROBES = 300;
+const MAX_DOCUMENTED_SHARE = 0.05;
+
+/** Compares Weir with real servers. @param only one system */
+export function differential(only: string | undefined, say: (line: string) => void): Promise<Run> {
+  const systems = Object.entries(SYSTEMS).filter(([name]) => (only ?? name) === name);
+  if (systems.length === 0) throw new Error(`--only takes ${Object.keys(SYSTEMS).join(" or ")}`);
+  return Stage.run(say, async (stage) => {
+    const all: Comparison[] = [];
+    for (const [name, compare] of systems) {
+      stage.note(`comparing with ${name}`);
+      all.push(...(await compare(stage)));
+    }
+    const listed = documentedProbes().filter((probe) =>
+      systems.some(([name]) => probe.startsWith(`${name}/`)),
+    );
+    const differing = all.filter(({ real, weir }) => differenceIn(real, weir) !== undefined);
+    const undocumented = differing.filter(({ probe }) => !listed.includes(probe));
+    const documented = differing.length - undocumented.length;
+    const outdated = listed.filter((name) => !differing.some(({ probe }) => probe === name));
+    return runOf(
+      "differential",
+      { probes: all.length, undocumented: undocumented.length, documented },
+      [
+        ...undocumented.map(({ probe, real, weir }) => `${probe} ${differenceIn(real, weir)}`),
+        ...outdated.map((probe) => `${probe} is documented as a difference, and is none`),
+        ...(only === undefined && all.length < MIN_PROBES
+          ? [`fewer than ${MIN_PROBES} probes`]
+          : []),
+        ...(only === undefined && documented > MAX_DOCUMENTED_SHARE * all.length
+          ? ["more than 5 % of the probes differ"]
+          : []),
+      ],
+    );
+  });
+}
+
+/** The last column of the table. */
+function documentedProbes(): string[] {
+  return readFileSync(TABLE, "utf8")
+    .split("\n")
+    .filter((line) => line.startsWith("|"))
+    .flatMap(
+      (line) =>
+        line
+          .split("|")
+          .at(-2)
+          ?.match(/(?<=`)\w+\/[^`]+(?=`)/g) ?? [],
+    );
+}

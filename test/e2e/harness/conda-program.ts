@@ -1,0 +1,23 @@
+import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
+import { tmpdir, userInfo } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+
+/**
+ * A program from conda-forge, kept for the next run.
+ * @returns its path
+ * @throws Error that says how to get it
+ */
+export async function condaProgram(name: string, version: string): Promise<string> {
+  const folder = join(tmpdir(), `weir-${name}-${version}-${userInfo().uid}`);
+  const program = join(folder, "bin", name);
+  if (existsSync(program)) return program;
+  const create = ["create", "--yes", "--quiet", "--prefix", folder, "--channel", "conda-forge"];
+  await promisify(execFile)("micromamba", [...create, `${name}=${version}`]).catch(
+    (cause: unknown) => {
+      throw new Error(`install micromamba, which gets ${name} from conda-forge`, { cause });
+    },
+  );
+  return program;
+}
