@@ -22,7 +22,7 @@ export function AlarmsView({ report }) {
   return [
     title,
     alarms.length === 0 ? h("p", {}, "No alarm is firing.") : h("ul", { class: "findings" }, items),
-    h("section", {}, [
+    h("section", { class: "channels" }, [
       h("h2", {}, "Notifications"),
       h(
         "ul",
@@ -35,7 +35,8 @@ export function AlarmsView({ report }) {
 
 /** @param {Report} report */
 function channelLines({ channels, isSending }) {
-  if (channels.length === 0) return ["None are sent: start the server with --alarms FILE."];
+  if (channels.length === 0)
+    return ["None are sent: name a channel in the file of weir server --alarms."];
   if (!isSending) return ["Another replica sends them."];
   return channels.map(({ name, sentCount, failedCount, problem }) => {
     const last = problem === "" ? "" : `; the last attempt failed: ${problem}`;

@@ -56,7 +56,7 @@ export function CallMap({ services, graph, places, focus }) {
               ? services.filter((one) => one.namespace === namespaceOf(key))
               : [],
             place: places.nodes.get(key) ?? { x: 0, y: 0 },
-            isFocus: key === focus,
+            isFocus: focus !== "" && key === focus,
           }),
         ),
       ]),

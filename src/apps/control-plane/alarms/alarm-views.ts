@@ -2,6 +2,7 @@ import type { AlarmReport } from "../../../api/alarms.ts";
 import { MetricsText } from "../../../core/model/metrics-text.ts";
 import type { AdminPages } from "../../../ports/admin-pages.ts";
 import type { Alarms } from "./alarms.ts";
+import { alarmKey } from "./core/alarm.ts";
 import { ALARM_RULES } from "./core/alarm-rules.ts";
 
 /** What operators see of the alarms. */
@@ -29,9 +30,19 @@ export function alarmMetrics({ alarms, channels }: AlarmViews): string {
   return text.toString();
 }
 
-/** The body of `/alarms`. */
-export function alarmsPage({ alarms, channels, isSending }: AlarmViews): AdminPages["alarms"] {
-  return { isSending, alarms, channels: channelStates(channels) };
+/** The body of `/alarms`, with the latest figures. */
+export function alarmsPage({
+  alarms,
+  problems,
+  channels,
+  isSending,
+}: AlarmViews): AdminPages["alarms"] {
+  const latest = new Map(problems.map((problem) => [alarmKey(problem), problem.what]));
+  const shown = alarms.map((alarm) => ({
+    ...alarm,
+    what: latest.get(alarmKey(alarm)) ?? alarm.what,
+  }));
+  return { isSending, alarms: shown, channels: channelStates(channels) };
 }
 
 /** Keeps the response within a message of gRPC. */
