@@ -22,6 +22,7 @@ const INNOCENT: Record<string, string> = {
   "src/io/wire/wire.ts": 'import { gen } from "../../gen/gen.ts";\nexport const wire = gen;\n',
   "src/io/grpc/server.ts": 'import { wire } from "../wire/wire.ts";\nexport const server = wire;\n',
   "src/io/http/listener.ts": "export const listener = 1;\n",
+  "src/api/shape.ts": "export const shape = 1;\n",
   "src/gen/gen.ts": "export const gen = 1;\n",
   "src/ports/clock.ts": 'import type { Duplex } from "node:stream";\nexport type Clock = Duplex;\n',
   "src/data-plane/path.ts":
@@ -125,6 +126,13 @@ test.each([
     rule: "shared-layers-know-no-feature",
     file: "src/core/health/bad.ts",
     imports: "../../apps/agent/core/plan.ts",
+  },
+  { rule: "api-is-derived-from-messages", file: "src/api/bad.ts", imports: "../io/grpc/server.ts" },
+  { rule: "only-io-runs-the-api", file: "src/apps/cli/bad.ts", imports: "../../api/shape.ts" },
+  {
+    rule: "timing-knows-the-clock-only",
+    file: "src/timing/bad.ts",
+    imports: "../core/model/noun.ts",
   },
   { rule: "gen-only-through-wire", file: "src/io/http/bad.ts", imports: "../../gen/gen.ts" },
 ])("$rule: $file may not import $imports", async ({ rule, file, imports }) => {
