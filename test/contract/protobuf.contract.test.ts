@@ -5,11 +5,14 @@ import { loadSync, type MessageTypeDefinition } from "@grpc/proto-loader";
 import { describe, expect, test } from "vitest";
 import * as replication from "../../src/gen/weir/replication/v1/replication.ts";
 import * as admin from "../../src/gen/weir/v1/admin.ts";
+import * as backup from "../../src/gen/weir/v1/backup.ts";
 import * as discovery from "../../src/gen/weir/v1/discovery.ts";
 import * as policy from "../../src/gen/weir/v1/policy.ts";
 import * as registry from "../../src/gen/weir/v1/registry.ts";
+import * as resource from "../../src/gen/weir/v1/resource.ts";
 import * as traffic from "../../src/gen/weir/v1/traffic.ts";
 import * as types from "../../src/gen/weir/v1/types.ts";
+import * as weight from "../../src/gen/weir/v1/weight.ts";
 import { encodeRegistered } from "../../src/io/wire/registered-writer.ts";
 import { encodeUpdate, updateFromWire } from "../../src/io/wire/update.ts";
 import { endpoint, removal, snapshot } from "../support/endpoint-updates.ts";
@@ -28,12 +31,29 @@ interface Codec {
 }
 
 const OURS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
-  "weir.v1": { ...admin, ...discovery, ...policy, ...registry, ...traffic, ...types },
+  "weir.v1": {
+    ...admin,
+    ...discovery,
+    ...policy,
+    ...registry,
+    ...traffic,
+    ...types,
+    ...backup,
+    ...resource,
+    ...weight,
+  },
   "weir.replication.v1": replication,
 };
 
 const THEIRS = loadSync(
-  ["weir/v1/admin.proto", "weir/v1/policy.proto", "weir/replication/v1/replication.proto"],
+  [
+    "weir/v1/admin.proto",
+    "weir/v1/policy.proto",
+    "weir/v1/backup.proto",
+    "weir/v1/resource.proto",
+    "weir/v1/weight.proto",
+    "weir/replication/v1/replication.proto",
+  ],
   { includeDirs: [repositoryFile("proto")], longs: String, enums: String },
 );
 
