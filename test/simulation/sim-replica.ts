@@ -8,12 +8,12 @@ import { quietHost, quietLog, testXds } from "../support/control-plane.ts";
 import { AttachServerEnd } from "./attach-link.ts";
 import { ReplicaDisk, storeOn } from "./disks.ts";
 import { RegistryCheck } from "./registry-check.ts";
+import { followerOf } from "./resource-follower.ts";
 import { SimBus } from "./sim-bus.ts";
 import { simProber } from "./sim-prober.ts";
 import { SimProcess } from "./sim-process.ts";
 import type { SimWorld } from "./sim-world.ts";
 import { WatchServerEnd } from "./watch-link.ts";
-import { followerOf } from "./weights.ts";
 
 /** Makes chunks of two endpoints, so that small services travel in several. */
 const ENDPOINT_BYTES = 100_000;

@@ -1,0 +1,26 @@
+import { ResourceHistory } from "../../src/apps/control-plane/resources/core/resource-history.ts";
+import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
+import type { SimProcess } from "./sim-process.ts";
+
+/** Until a replica's memory has a change of the store. */
+const FOLLOW_MS = 3;
+
+/** One process's view of the durable store. JetStream itself is not simulated: the store never fails. */
+export function followerOf(store: ResourceStore, process: SimProcess): ResourceStore {
+  const history = new ResourceHistory([...store.history.revisions()]);
+  return {
+    history,
+    state: store.state,
+    content: () => store.content(),
+    write: (change) => store.write(change),
+    watch: (listener) =>
+      store.watch((key) => {
+        const revision = store.history.newest(key);
+        process.clock.after(FOLLOW_MS, () => {
+          if (revision !== undefined) history.record(revision);
+          listener(key);
+        });
+      }),
+    close: async () => undefined,
+  };
+}
