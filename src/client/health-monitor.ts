@@ -121,6 +121,7 @@ export class HealthMonitor {
     if (result.isRefused && !hasReported && !watched.state.isProven && isYoung) {
       const intervalMs = Math.min(plan.intervalMs, STARTING_INTERVAL_MS);
       this.#probeAgain(instanceKey, watched, startedAtMs, intervalMs);
+      this.#options.onResult?.(result);
       return;
     }
     const before = watched.state;

@@ -6,7 +6,7 @@ import type { PendingAgent } from "../core/drains/drain-barrier.ts";
 import type { Endpoint } from "../core/model/endpoint.ts";
 import type { Health, Metadata } from "../core/model/instance.ts";
 import type { MeshError } from "../core/model/mesh-error.ts";
-import type { ServiceKey } from "../core/model/names.ts";
+import type { InstanceId, ServiceKey } from "../core/model/names.ts";
 import type { ExplainedWeight } from "../core/model/weight-source.ts";
 import type { RegisterInput } from "../core/registry/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../core/registry/record.ts";
@@ -116,6 +116,8 @@ export interface RegistryService {
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
   /** For a protocol that acts on a registration without another of these methods. */
   checkRight(caller: Principal, verb: Verb, service: ServiceKey): void;
+  /** One instance of a service, or the one with an id, to map a name. Needs no right, so it is not for responses. */
+  holderOf(service: ServiceKey, id?: InstanceId): InstanceRecord | undefined;
   /** At once when this replica keeps all of them. */
   renew(caller: Principal, leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]>;
   /** Journaled before it resolves. @returns whose registration was removed */

@@ -1,12 +1,9 @@
 import { execFile } from "node:child_process";
-import { tmpdir, userInfo } from "node:os";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { condaProgram } from "../e2e/harness/conda-program.ts";
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
-import { javaProgram } from "../e2e/harness/java-program.ts";
+import { startEureka } from "../e2e/harness/eureka-server.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/free-port.ts";
 import { waitUntil } from "../support/wait-until.ts";
@@ -15,10 +12,6 @@ import { pythonClient } from "./eureka.ts";
 import { asService, type ClientRegistry } from "./service-client.ts";
 
 const run = promisify(execFile);
-
-const EUREKA_SERVER = fileURLToPath(
-  new URL("../../bench/registries/eureka-server", import.meta.url),
-);
 
 /** Only ends a wait for what never comes. */
 const WITHIN_MS = 60_000;
@@ -85,14 +78,7 @@ async function runConsul(stage: Stage): Promise<void> {
 
 /** The client's only server is Eureka's own. */
 async function besideEureka(stage: Stage): Promise<ClientRegistry> {
-  const builds = join(tmpdir(), `weir-eureka-${userInfo().uid}`);
-  const [java = "", ...program] = await javaProgram(EUREKA_SERVER, builds, "Server");
-  const port = String(await freePort());
-  // By default a server repeats its answers for 30 s.
-  const fresh = "-Deureka.server.use-read-only-response-cache=false";
-  stage.foreign("eureka", [java, fresh, ...program, port]);
-  const url = `http://127.0.0.1:${port}/eureka`;
-  await waitUntil("Eureka answers", WITHIN_MS, async () => (await fetch(`${url}/apps/`)).ok);
+  const url = await startEureka(stage);
   // The client ignores a delta with the version and hash of its full list. That version is always 1, as is the first delta's.
   await fetch(`${url}/apps/delta`);
   const { address } = await startControlPlane(stage, { settleAfter: "0s" });

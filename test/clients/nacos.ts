@@ -1,3 +1,4 @@
+import { mkdir } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -5,8 +6,9 @@ import { javaProgram } from "../e2e/harness/java-program.ts";
 import { pythonWith } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/free-port.ts";
+import { runIn } from "../support/npm.ts";
 import type { Client } from "./client.ts";
-import { aServer } from "./orders.ts";
+import { aServer, expectSoon } from "./orders.ts";
 import { asService, type ClientRegistry } from "./service-client.ts";
 
 const SOURCES = fileURLToPath(new URL("nacos", import.meta.url));
@@ -22,7 +24,48 @@ export const NACOS_CLIENTS: readonly Client[] = [
     isSmall: false,
     run: asService(weirAsNacos, () => javaProgram(join(SOURCES, "java"), FOLDER)),
   },
+  { name: "npm nacos 2.6.0", isSmall: false, run: asService(weirAsHttp, nodeClient) },
+  { name: "Dubbo 3.3.7 with Nacos", isSmall: false, run: dubbo },
 ];
+
+async function weirAsHttp(stage: Stage): Promise<ClientRegistry> {
+  const url = `127.0.0.1:${await freePort()}`;
+  return { api: await aServer(stage, ["--nacos-http", url]), url };
+}
+
+async function nodeClient(): Promise<readonly string[]> {
+  const folder = join(FOLDER, "nacos-2.6.0");
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  await runIn(folder, "npm", [
+    "install",
+    "--prefix",
+    folder,
+    "--no-audit",
+    "--no-fund",
+    "--loglevel=error",
+    "nacos@2.6.0",
+  ]);
+  return [process.execPath, join(SOURCES, "client.cjs"), join(folder, "node_modules", "nacos")];
+}
+
+/** A consumer calls providers that come and go. */
+async function dubbo(stage: Stage): Promise<void> {
+  const program = await javaProgram(join(SOURCES, "dubbo"), FOLDER);
+  const { url } = await weirAsNacos(stage);
+  const ports = [await freePort(), await freePort()].sort((a, b) => a - b).map(String);
+  let called: string[] = [];
+  stage.foreign("consumer", [...program, url]).child.stdout?.on("data", (text) => {
+    const last = String(text)
+      .match(/^\[[\d, ]*\]$/gm)
+      ?.at(-1);
+    if (last !== undefined) called = last.match(/\d+/g) ?? [];
+  });
+  const [first] = ports.map((port) => stage.foreign(`provider-${port}`, [...program, url, port]));
+  await expectSoon("the providers that respond", ports, () => called);
+  stage.note("the consumer calls both providers");
+  first?.child.stdin?.end();
+  await expectSoon("the providers that respond", ports.slice(1), () => called);
+}
 
 async function weirAsNacos(stage: Stage): Promise<ClientRegistry> {
   const port = await freePort();

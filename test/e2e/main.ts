@@ -20,6 +20,7 @@ import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./harness/scale.t
 import { library } from "./library/library.ts";
 import { leave } from "./programs/leave.ts";
 import { programs } from "./programs/programs.ts";
+import { registryFailover } from "./registries/registry-failover.ts";
 import { soak } from "./soak/soak.ts";
 import { tcp } from "./tcp/tcp.ts";
 import { upgrade } from "./upgrade/upgrade.ts";
@@ -52,6 +53,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     upgrade,
     weights,
     soak,
+    "registry-failover": (_, say) => registryFailover(say),
     differential: ({ only }, say) => differential(only, say),
     conformance: ({ only }, say) => relayConformance(only, say),
   };

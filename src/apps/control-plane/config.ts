@@ -44,7 +44,9 @@ export const schema = z.object({
   eureka: address.optional(),
   /** gRPC for clients of Nacos, which add 1000 to the port that they are given; without it there is none. */
   nacos: address.optional(),
-  /** Public DNS names by which clients may reach the ports of Consul and Eureka. */
+  /** HTTP for clients of Nacos without gRPC; without it there is none. */
+  nacosHttp: address.optional(),
+  /** Public DNS names by which clients may reach the HTTP ports of Consul, Eureka and Nacos. */
   registryHosts: words.pipe(z.array(z.string().toLowerCase())).default([]),
   /** A file that says where alarms go; without it there are none. */
   alarms: filePath.optional(),
@@ -59,8 +61,13 @@ export type ServerConfig = z.infer<typeof schema>;
 export function serverConfigFrom(raw: RawSettings): ParsedSettings<ServerConfig> {
   const parsed = parseSettings(schema, raw);
   const { settings } = parsed;
-  const { listen, admin, dns, consul, eureka, nacos } = settings;
-  const doors = { ...(consul && { consul }), ...(eureka && { eureka }), ...(nacos && { nacos }) };
+  const { listen, admin, dns, consul, eureka, nacos, nacosHttp } = settings;
+  const doors = {
+    ...(consul && { consul }),
+    ...(eureka && { eureka }),
+    ...(nacos && { nacos }),
+    ...(nacosHttp && { nacosHttp }),
+  };
   const violations = [
     ...securityViolations(settings, { listen, admin, ...doors }),
     ...openPortViolations(settings, { dns }),

@@ -30,6 +30,7 @@ export function devConfigFrom({ flags, env, file }: DevConfigInput): DevConfig {
     consul,
     eureka,
     nacos,
+    nacosHttp,
     stateDir,
     settleAfter,
     ...shared
@@ -46,6 +47,7 @@ export function devConfigFrom({ flags, env, file }: DevConfigInput): DevConfig {
       consul: consul ?? (env["WEIR_CONSUL"] || undefined),
       eureka: eureka ?? (env["WEIR_EUREKA"] || undefined),
       nacos: nacos ?? (env["WEIR_NACOS"] || undefined),
+      nacosHttp: nacosHttp ?? (env["WEIR_NACOS_HTTP"] || undefined),
       stateDir: `${folder}/server`,
       settleAfter: settleAfter ?? SETTLE_AFTER,
       tokenFile: tokens,

@@ -26,10 +26,10 @@ export function serviceNameOf(name: string): string {
     .replace(/^-+|-+$/g, "");
 }
 
-/** A label that no other name has, whatever its case: for a name that is too long, has no letters of a label, or collides. */
-export function hashedNameOf(name: string): string {
+/** A label that no other identity has: for a name that is too long, has no letters of a label, or collides. */
+export function hashedNameOf(name: string, identity = name.toLowerCase()): string {
   const start = serviceNameOf(serviceNameOf(name).slice(0, MAX_START_CHARACTERS));
-  const hash = hash64(name.toLowerCase()).toString(36).slice(-8);
+  const hash = hash64(identity).toString(36).slice(-8);
   return `${start || "service"}-${hash}`;
 }
 

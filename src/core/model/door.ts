@@ -1,5 +1,5 @@
 /** Ports of the control plane for programs that were written for another registry; each is also the name of its setting. */
-export const DOOR_NAMES = ["dns", "consul", "eureka", "nacos"] as const;
+export const DOOR_NAMES = ["dns", "consul", "eureka", "nacos", "nacosHttp"] as const;
 
 export type DoorName = (typeof DOOR_NAMES)[number];
 

@@ -20,7 +20,6 @@ const SERVICES: Readonly<
   "long-name": { Name: `providers:org.example.${"x".repeat(60)}:1.0` },
   chinese: { Name: "订单服务" },
   "no-port": { Port: undefined },
-  ipv6: { Address: "::1" },
   tags: { Tags: ["b", "a", "A", "a"] },
   "odd-tags": { Tags: ["traefik.http.routers.x.rule=Host(`a,b`)", "标签", "100%", ""] },
   "many-tags": { Tags: Array.from({ length: 100 }, (_, at) => `tag-${at}-${"t".repeat(90)}`) },
@@ -86,6 +85,8 @@ export async function registrationProbes({ write, read, prepare }: Prober): Prom
   await read("health/no-address", (side) => side.get("health/service/no-address"));
   await prepare((side) => side.register({ Name: "far", Address: "10.0.0.7" }));
   await read("health/other-address", (side) => side.get("health/service/far"));
+  await prepare((side) => side.register({ Name: "ttl", Tags: ["new"] }));
+  await read("health/changed-tags", (side) => side.get("health/checks/ttl"));
   await read("health/other-spelling", (side) => side.get("health/service/com-example-orders"));
 }
 

@@ -16,11 +16,14 @@ export async function sequenceProbes({ read, prepare }: Prober): Promise<void> {
       await read(`sequence/${seed}/${step} ${path}`, async (side) => ({
         // The table has the response to an unknown ID.
         response: path.includes("deregister") || responses.get(side),
-        checks: await side.get("agent/checks"),
+        // The table has the tags in checks too.
+        checks: await side.get("agent/checks", "ServiceTags"),
         names: await side.get("catalog/services"),
         health: await Promise.all(
           NAMES.flatMap((name) =>
-            ["", "?passing"].map((query) => side.get(`health/service/${name}${query}`)),
+            ["", "?passing"].map((query) =>
+              side.get(`health/service/${name}${query}`, "ServiceTags"),
+            ),
           ),
         ),
       }));

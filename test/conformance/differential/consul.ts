@@ -12,7 +12,7 @@ import { sequenceProbes } from "./consul-sequences.ts";
 import { type Prober, Side } from "./consul-side.ts";
 
 /** A real agent writes to its catalog a moment after it has responded. */
-const SYNC_MS = 2_500;
+const SYNC_MS = 1_500;
 const START_MS = 60_000;
 
 export async function consulDifferential(stage: Stage): Promise<Comparison[]> {

@@ -3,9 +3,11 @@ import { type Run, runOf } from "../../e2e/harness/scale.ts";
 import { Stage } from "../../e2e/harness/stage.ts";
 import { type Comparison, type Differential, differenceIn } from "./comparison.ts";
 import { consulDifferential } from "./consul.ts";
+import { eurekaDifferential } from "./eureka.ts";
 
 const SYSTEMS: Readonly<Record<string, Differential>> = {
   consul: consulDifferential,
+  eureka: eurekaDifferential,
 };
 
 const TABLE = new URL("../../../docs/registry-differences.md", import.meta.url);

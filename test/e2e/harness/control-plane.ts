@@ -25,6 +25,8 @@ export interface ControlPlane {
 export interface ControlPlaneOptions {
   /** `--settle-after`, for runs that do not want to wait for the default. */
   readonly settleAfter?: string | undefined;
+  /** Of its log and its state directory, for a run with several. */
+  readonly name?: string;
   /** More flags of `weir server`. */
   readonly flags?: readonly string[];
   /** A command that runs it. */
@@ -36,14 +38,15 @@ export async function startControlPlane(
   stage: Stage,
   options: ControlPlaneOptions = {},
 ): Promise<ControlPlane> {
+  const { name = "server" } = options;
   const address = `127.0.0.1:${await freePort()}`;
   const adminAddress = `127.0.0.1:${await freePort()}`;
   const args = ["server", "--listen", address, "--admin", adminAddress, ...(options.flags ?? [])];
-  args.push("--state-dir", join(stage.directory, "server"));
+  args.push("--state-dir", join(stage.directory, name));
   if (options.settleAfter !== undefined) args.push("--settle-after", options.settleAfter);
   let program: Program;
   const start = async (): Promise<void> => {
-    program = stage.weir("server", args, options.within);
+    program = stage.weir(name, args, options.within);
     await waitUntil(`the server answers on ${adminAddress}`, START_TIMEOUT_MS, async () => {
       return (await fetch(`http://${adminAddress}/healthz`)).ok;
     });

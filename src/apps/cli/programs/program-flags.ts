@@ -26,9 +26,10 @@ export function withServerFlags(command: Command): Command {
         .option("--retention <duration>", "time to remember what has ended (default 1h)")
         .option("--eureka <host:port>", "serve clients of Eureka, for example on 127.0.0.1:8761")
         .option("--nacos <host:port>", "serve clients of Nacos, for example on 127.0.0.1:9848")
+        .option("--nacos-http <host:port>", "serve those that use its HTTP API (usually port 8848)")
         .option(
           "--registry-hosts <names>",
-          "more DNS names of the Consul and Eureka ports, separated by commas",
+          "more DNS names of the HTTP ports of other registries, separated by commas",
         )
         .option("--alarms <file>", "tell people of faults, as this file says (YAML)"),
     ),
@@ -132,6 +133,7 @@ export function withDevFlags(command: Command): Command {
     .option("--consul <host:port>", "its Consul API, for programs that use it (usually port 8500)")
     .option("--eureka <host:port>", "serve clients of Eureka, for example on 127.0.0.1:8761")
     .option("--nacos <host:port>", "serve clients of Nacos, for example on 127.0.0.1:9848")
+    .option("--nacos-http <host:port>", "serve those that use its HTTP API (usually port 8848)")
     .option("--listen <host:port>", "port for requests of applications (default 127.0.0.1:15001)")
     .option("--admin <host:port>", "the agent's metrics and readiness (default 127.0.0.1:15000)")
     .option("--settle-after <duration>", "time to let instances return after a start (default 2s)")

@@ -114,13 +114,14 @@ export function devLines(dev: {
 
 /** What programs that were written for another registry are given. */
 function doorLines(server: ServerAddresses): (readonly [title: string, url: string])[] {
-  const { dns, consul, eureka, nacos } = server.doors;
+  const { dns, consul, eureka, nacos, nacosHttp } = server.doors;
   const url = (address: string) => `${scheme(server)}://${address}`;
   return [
     ...(dns === undefined ? [] : [["DNS", dns] as const]),
     ...(consul === undefined ? [] : [["Consul API", url(consul)] as const]),
     ...(eureka === undefined ? [] : [["Eureka clients", `${url(eureka)}/eureka/`] as const]),
     ...(nacos === undefined ? [] : [["Nacos clients", nacosServer(nacos)] as const]),
+    ...(nacosHttp === undefined ? [] : [["Nacos HTTP API", url(nacosHttp)] as const]),
   ];
 }
 

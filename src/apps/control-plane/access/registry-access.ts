@@ -2,7 +2,7 @@ import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { Metadata } from "../../../core/model/instance.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
+import type { InstanceId, ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
@@ -60,6 +60,11 @@ export class RegistryAccess implements RegistryService {
 
   checkRight(caller: Principal, verb: Verb, service: ServiceKey): void {
     this.#guard.allow(caller, verb, service);
+  }
+
+  holderOf(service: ServiceKey, id?: InstanceId): InstanceRecord | undefined {
+    const records = this.#replica.registry.services.get(service)?.records;
+    return id === undefined ? records?.any() : records?.get(id);
   }
 
   renew(caller: Principal, leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]> {

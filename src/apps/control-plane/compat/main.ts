@@ -20,6 +20,7 @@ import { startDns } from "./dns/io/dns-server.ts";
 import { eurekaApi } from "./eureka/eureka-api.ts";
 import { nacosServices } from "./nacos/io/nacos-server.ts";
 import { nacosApi } from "./nacos/nacos-api.ts";
+import { nacosHttpApi } from "./nacos/nacos-http.ts";
 
 /** A port for programs that were written for another registry. */
 interface OpenDoor {
@@ -67,6 +68,10 @@ const DOORS: Readonly<Record<DoorName, OpenOne>> = {
   nacos(listen, { registry, security: { certificates } }) {
     const services = nacosServices(nacosApi(registry, systemClock));
     return startGrpcServer(listen, services, { certificates }, undefined, "--nacos");
+  },
+  nacosHttp(listen, { registry, security }, { registryHosts: hostNames }) {
+    const port = { name: "Nacos' HTTP API", flag: "--nacos-http", security, hostNames };
+    return startRegistryHttp(listen, nacosHttpApi(registry, systemClock), port);
   },
 };
 

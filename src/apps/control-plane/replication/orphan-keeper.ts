@@ -1,3 +1,4 @@
+import { renewsAnywhere } from "../../../core/eureka/native.ts";
 import type { Random } from "../../../core/model/random.ts";
 import { isLive, type ReplicaState } from "../../../core/model/replica-state.ts";
 import type { InstanceRecord, RecordLeases } from "../../../core/registry/record.ts";
@@ -72,6 +73,7 @@ export class OrphanKeeper {
   readonly #underWay = new Set<InstanceRecord>();
   /** The instances to probe in this round, the first one last. */
   #queue: InstanceRecord[] = [];
+  readonly #adopted = new WeakSet<InstanceRecord>();
   #adoptedCount = 0;
   readonly #abort = new AbortController();
   #sureSinceMs: number | undefined;
@@ -213,7 +215,16 @@ export class OrphanKeeper {
     if (aliveAtMs !== undefined && !record.isSuspect)
       registry.unowned.heardAtMs.set(record, aliveAtMs - DEAD_AFTER_MS - record.instance.leaseMs);
     registry.adopt(record, registry.unowned.group, nowMs);
+    this.#adopted.add(record);
     this.#adoptedCount++;
+  }
+
+  #hasLapsed(record: InstanceRecord): boolean {
+    return (
+      this.#adopted.has(record) &&
+      record.group === this.#options.registry.unowned.group &&
+      renewsAnywhere(record.instance)
+    );
   }
 
   #judge(record: InstanceRecord, result: ProbeResult): void {
@@ -224,7 +235,7 @@ export class OrphanKeeper {
     // Its client came back during the probe.
     if (!unowned.isSilent(record)) return;
     registry.suspect(record, nowMs);
-    if (result.isRefused === true) unowned.refused(record);
+    if (result.isRefused === true || this.#hasLapsed(record)) unowned.refused(record);
     else if (result.ok || result === UNASKED) unowned.answered(record);
     else unowned.unanswered(record, nowMs);
     const pauseMs = PROBE_AGAIN_MS * (1 - PROBE_JITTER + 2 * PROBE_JITTER * random());

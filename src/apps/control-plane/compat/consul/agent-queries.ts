@@ -113,7 +113,10 @@ function health(
   const entries = instances.map((one) => ({
     AggregatedStatus: statusOf([...one.nodeChecks, ...one.checks]),
     Service: serviceEntry(one),
-    Checks: [...checkEntries(one), ...checksOf(one).filter(({ ServiceID }) => ServiceID === "")],
+    Checks: [
+      ...checkEntries(one),
+      ...checksOf(one).filter(({ ServiceID }) => ServiceID === ""),
+    ].map((check) => ({ ...check, Type: "" })),
   }));
   const worst = statusOf(entries.map(({ AggregatedStatus }) => ({ Status: AggregatedStatus })));
   const status = entries.length === 0 ? 404 : HTTP_STATUS[worst];

@@ -8,6 +8,7 @@ import type { InstanceRecord } from "../../../../core/registry/record.ts";
 import type { LeaseKey } from "../../../../core/registry/registry.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import { leaseOf } from "../../registry/attach-sessions.ts";
+import { serviceFor } from "../named-services.ts";
 import type { CheckDefinition } from "./check-definition.ts";
 import { type Keeper, type KeeperOptions, scopedId } from "./keeper.ts";
 import type { Place } from "./kept-service.ts";
@@ -63,7 +64,7 @@ export class ConsulAgent {
 
   /**
    * Registers a service, or replaces the one with its ID on the same machine.
-   * @param isWhole its former checks end; otherwise those with other IDs stay, as in Consul
+   * @param isWhole its former checks end, and a maintenance is one; otherwise those with other IDs stay, as in Consul
    */
   async register(
     sender: Sender,
@@ -97,6 +98,8 @@ export class ConsulAgent {
     if (former === undefined || !this.#isRepeated(sender, former.record, registration)) {
       await this.#change(sender, registration, this.#placeOf(registration, former));
     }
+    if (isWhole && registration.maintenance !== undefined)
+      await this.setMaintenance(sender, definition.id, undefined);
     if (
       former !== undefined &&
       !former.record.isGone &&
@@ -133,7 +136,7 @@ export class ConsulAgent {
     );
   }
 
-  /** Adds a check to a service, or replaces the one with its ID. */
+  /** Adds a check to a service, or replaces the one with its ID, whose result stays. */
   async addCheck(sender: Sender, serviceId: string, check: CheckDefinition): Promise<void> {
     const found = this.find(sender, serviceId) ?? unknownService(serviceId);
     const [added = check] = named([check], serviceId, found.registration.definition.name);
@@ -151,7 +154,7 @@ export class ConsulAgent {
       ...registration.definition.checks.filter((one) => one.id !== id),
       ...(check ? [check] : []),
     ];
-    const results = registration.results.filter(([one]) => one !== id);
+    const results = registration.results.filter(([one]) => one !== id || check !== undefined);
     const definition = { ...registration.definition, checks };
     return this.#change(sender, { ...registration, definition, results }, leaseOf(record));
   }
@@ -247,15 +250,11 @@ export class ConsulAgent {
     return isTaken ? { ...plain, instanceId: scopedId(registration) } : plain;
   }
 
-  /** The name's label, unless Consul's clients use that under another name. */
   #serviceOf({ name }: ServiceDefinition, former: Found | undefined): ServiceKey {
     if (former?.registration.definition.name === name) return former.record.service.key;
-    const [plain, hashed = plain] = serviceKeysOf(name);
-    const { services } = this.#options.records.records;
-    if (services.get(hashed)?.records.size) return hashed;
-    const holder = services.get(plain)?.records.any();
-    const theirs = holder && nameIn(holder.endpoint, holder.service.name);
-    return theirs !== undefined && theirs.toLowerCase() !== name.toLowerCase() ? hashed : plain;
+    return serviceFor(this.#options.registry, serviceKeysOf(name), ({ endpoint, service }) => {
+      return (nameIn(endpoint, service.name) ?? name).toLowerCase() !== name.toLowerCase();
+    });
   }
 
   #withCheck(sender: Sender, checkId: string): Found {

@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { isIPv4, isIPv6 } from "node:net";
 import {
   CHECKS,
@@ -143,7 +144,7 @@ export const SAMPLE: InstanceView = {
     SocketPath: "",
     Locality: { Region: "", Zone: "" },
   },
-  checks: [ALIVE],
+  checks: [{ ...ALIVE, CheckID: "service:consul" }],
 };
 
 export function statusOf(checks: readonly Pick<CheckView, "Status">[]): CheckStatus {
@@ -197,7 +198,13 @@ export function allCheckEntries(instance: InstanceView): ReturnType<typeof check
 export function nodeView(node: string | CatalogNode) {
   const { id, name, address, meta, taggedAddresses }: CatalogNode =
     typeof node === "string"
-      ? { id: "", name: node, address: node, meta: {}, taggedAddresses: { lan: node, wan: node } }
+      ? {
+          id: nodeIdOf(node),
+          name: node,
+          address: node,
+          meta: {},
+          taggedAddresses: { lan: node, wan: node },
+        }
       : node;
   return {
     ID: id,
@@ -207,6 +214,11 @@ export function nodeView(node: string | CatalogNode) {
     TaggedAddresses: taggedAddresses,
     Meta: meta,
   };
+}
+
+/** Traefik tells the instances with one service ID apart by it. */
+function nodeIdOf(address: string): string {
+  return hash("sha256", address).replace(/(.{8})(.{4})(.{4})(.{4})(.{12}).*/, "$1-$2-$3-$4-$5");
 }
 
 function serviceView(definition: ServiceDefinition, node: CatalogNode | undefined) {

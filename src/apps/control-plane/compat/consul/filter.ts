@@ -92,6 +92,8 @@ class Parser {
     const isUnequal = this.#takes("!=");
     if (isUnequal || this.#takes("==")) {
       const wanted = this.#path().join(".");
+      const isNumber = typeof valuesAt(this.#sample, left)[0] === "number";
+      if (isNumber && !/^-?\d+$/.test(wanted)) refuse(`${echo(wanted)} is not a number`);
       return this.#on(
         left,
         isUnequal,

@@ -56,14 +56,17 @@ export function isOfAnotherMachine(
   if (!isSameMachine) return true;
   // One sender, two addresses: a program that has moved, or two programs behind a proxy or NAT.
   if (next.machine === was.value || next.machine === is.value) return false;
-  return !isLocal || passesProbes(former);
+  return !isLocal || mayPassProbes(former);
 }
 
-function passesProbes({ definition, results }: Registration): boolean {
+/** One that has not been probed yet has no output. */
+function mayPassProbes({ definition, results }: Registration): boolean {
   const probed = new Set(
     definition.checks.flatMap(({ id, plan }) => (plan === undefined ? [] : id)),
   );
-  return results.some(([id, { status }]) => probed.has(id) && status === "passing");
+  return results.some(
+    ([id, { status, output }]) => probed.has(id) && (status !== "critical" || output === ""),
+  );
 }
 
 export function isOfMachine({ machine, definition }: Registration, { address }: Origin): boolean {

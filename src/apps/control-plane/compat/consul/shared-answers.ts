@@ -1,14 +1,12 @@
 import { serviceKeysOf } from "../../../../core/consul/names.ts";
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { DEFAULT_NAMESPACE, type ServiceKey } from "../../../../core/model/names.ts";
-import type { Principal } from "../../../../ports/authorizer.ts";
+import { DEFAULT_NAMESPACE } from "../../../../core/model/names.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
-import type { Catalog, RegistryService, ServiceState } from "../../../../ports/registry-service.ts";
-import { newestVersion } from "../../discovery/change-waits.ts";
+import type { Catalog, RegistryService } from "../../../../ports/registry-service.ts";
 import { WaitingQueries } from "../../waiting-queries.ts";
+import { viewsSince } from "../named-services.ts";
 import { answerQuery } from "./blocking-query.ts";
 import { json } from "./lists.ts";
 import { type AnswerSource, SharedAnswer } from "./shared-answer.ts";
@@ -20,9 +18,6 @@ const MAX_ANSWERS = 2_000;
 const MAX_WAITING = 4_096;
 
 type Since = AnswerSource["since"];
-
-/** `undefined` for a service that does not exist. */
-type States = readonly (ServiceState | undefined)[];
 
 /** The answers that clients ask for, or wait for. */
 export class SharedAnswers {
@@ -70,41 +65,17 @@ export class SharedAnswers {
 
   /** For answers about one name, whose services need not exist. */
   ofService(name: string, list: (views: readonly ServiceView[]) => Promise<Buffer>): Since {
-    const keys = serviceKeysOf(name).filter((key) => key !== undefined);
+    const candidates = serviceKeysOf(name);
     return async (caller, known, signal) => {
-      const present = await this.#statesOf(caller, keys, signal);
-      if (versionOf(present) === known) await this.#nextChange(caller, keys, present, signal);
-      const states =
-        versionOf(present) === known ? await this.#statesOf(caller, keys, signal) : present;
-      const views = states.flatMap((state) => state?.view ?? []);
-      return {
-        make: () => list(views),
-        version: versionOf(states),
-        isComplete: this.#registry.isComplete,
-      };
+      const { views, ...state } = await viewsSince(
+        this.#registry,
+        caller,
+        candidates,
+        known,
+        signal,
+      );
+      return { ...state, make: () => list(views) };
     };
-  }
-
-  #statesOf(caller: Principal, keys: readonly ServiceKey[], signal: AbortSignal): Promise<States> {
-    return Promise.all(
-      keys.map((key) => this.#registry.changedSince(caller, key, -1, signal).catch(unlessMissing)),
-    );
-  }
-
-  async #nextChange(
-    caller: Principal,
-    keys: readonly ServiceKey[],
-    states: States,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const done = new AbortController();
-    const either = AbortSignal.any([signal, done.signal]);
-    const waits = keys.map((key, i) =>
-      this.#registry
-        .changedSince(caller, key, versionOf(states.slice(i, i + 1)), either)
-        .catch(unlessMissing),
-    );
-    await Promise.race(waits).finally(() => done.abort("one has changed"));
   }
 
   #dropOldest(): void {
@@ -114,19 +85,6 @@ export class SharedAnswers {
       return;
     }
   }
-}
-
-/** Changes whenever one of them does. */
-function versionOf(states: States): number {
-  return states.reduce(
-    (sum, state) => sum + (state === undefined ? 0 : newestVersion(state.view)),
-    0,
-  );
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return undefined;
-  throw error;
 }
 
 /** For answers that never change. */

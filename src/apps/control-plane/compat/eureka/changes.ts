@@ -1,11 +1,14 @@
+import { renewsAnywhere } from "../../../../core/eureka/native.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { LeaseKey, LeaseResult } from "../../../../core/registry/registry.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
-import { statusOf } from "./entry.ts";
+import { entryOf, statusOf } from "./entry.ts";
 import { STATUSES, statusIn } from "./fields.ts";
+import { splitMetadata } from "./kept-fields.ts";
 import { instanceIdOf, serviceOf } from "./names.ts";
+import { fromNative } from "./native.ts";
 import { registrationOf } from "./registration.ts";
 
 const DONE: HttpAnswer = { status: 200, body: "" };
@@ -33,12 +36,13 @@ export function changeOf(
   const { method, caller, body } = request;
   if (id === undefined) {
     if (method !== "POST") return undefined;
-    registry.register(caller, () => registrationOf(application, body));
+    registry.register(caller, () => registrationOf(registry, application, body));
     return REGISTERED;
   }
+  const instanceId = instanceIdOf(id);
   const lease: LeaseKey = {
-    service: serviceOf(application),
-    instanceId: instanceIdOf(id),
+    service: serviceOf(registry, application, instanceId),
+    instanceId,
     registrationId: "",
   };
   const call = part === undefined ? method : `${method} ${part}`;
@@ -68,10 +72,23 @@ const CALLS: Readonly<Record<string, Call>> = {
     else await registry.undrain(caller, lease);
     return DONE;
   },
-  "PUT metadata": () => ({
-    status: 501,
-    body: "metadata cannot be changed alone: register the instance again with its new metadata\n",
-  }),
+  "PUT metadata"(registry, { caller, query }, lease) {
+    const record = registry.find(caller, lease);
+    if (record === undefined || !renewsAnywhere(record.instance)) return REGISTER_AGAIN;
+    const entry = entryOf(record.service.name, record.endpoint);
+    // Its own, not an operator's.
+    const status =
+      splitMetadata(record.endpoint).kept.status ??
+      (record.instance.health === "healthy" ? "UP" : "DOWN");
+    const metadata = {
+      ...entry.metadata,
+      ...Object.fromEntries([...query].filter(([key]) => key !== "token")),
+    };
+    const lastDirtyTimestamp = fromNative(record.instance.native).dirtyMs;
+    const body = JSON.stringify({ instance: { ...entry, status, metadata, lastDirtyTimestamp } });
+    registry.register(caller, () => registrationOf(registry, entry.app, body));
+    return DONE;
+  },
   async "DELETE status"(registry, { caller }, lease) {
     await registry.undrain(caller, lease);
     return DONE;
@@ -80,7 +97,7 @@ const CALLS: Readonly<Record<string, Call>> = {
 
 /**
  * Renews the lease. A client whose last registration was lost, for example by a crash of this program, tells another status
- * than is known here, and has to register again.
+ * or a later change than is known here, and has to register again.
  */
 function heartbeat(
   registry: RegistryService,
@@ -91,7 +108,10 @@ function heartbeat(
     if (result !== "renewed") return REGISTER_AGAIN;
     const status = query.get("status");
     const record = status === null ? undefined : registry.find(caller, lease);
-    if (status === null || record === undefined || record.isDraining) return DONE;
+    if (status === null || record === undefined) return DONE;
+    const { dirtyMs } = fromNative(record.instance.native);
+    if (dirtyMs > 0 && Number(query.get("lastDirtyTimestamp")) > dirtyMs) return REGISTER_AGAIN;
+    if (record.isDraining) return DONE;
     return statusOf(record.endpoint) === statusIn(status) ? DONE : REGISTER_AGAIN;
   };
   const results = registry.renew(caller, [lease]);

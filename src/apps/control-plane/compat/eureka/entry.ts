@@ -15,7 +15,7 @@ const USUAL_SECURE_PORT = 443;
 export type Entry = ReturnType<typeof entryOf>;
 
 export function entryOf(service: string, endpoint: Endpoint) {
-  const { pairs, kept } = splitMetadata(endpoint.metadata);
+  const { pairs, kept, dirtyMs } = splitMetadata(endpoint);
   const { dataCenterInfo, ...fields } = Object.assign(ownFields(service, endpoint), kept);
   const { zone } = endpoint.locality;
   const sinceMs = String(hlcWallMs(endpoint.firstRegistered ?? 0));
@@ -28,7 +28,7 @@ export function entryOf(service: string, endpoint: Endpoint) {
     metadata: zone === "" ? pairs : { zone, ...pairs },
     isCoordinatingDiscoveryServer: "false",
     lastUpdatedTimestamp: sinceMs,
-    lastDirtyTimestamp: sinceMs,
+    lastDirtyTimestamp: dirtyMs > 0 ? String(dirtyMs) : sinceMs,
     // The list is the answer to `apps/delta` as well: see `application-list.ts`.
     actionType: "ADDED",
   };
@@ -70,9 +70,10 @@ const STATUS: Readonly<Record<EndpointState, Status>> = {
   draining: "OUT_OF_SERVICE",
 };
 
-export function statusOf({ state, weight, metadata }: Endpoint): Status {
+export function statusOf(endpoint: Endpoint): Status {
+  const { state, weight } = endpoint;
   if (weight === 0) return "OUT_OF_SERVICE";
   // What the instance itself said is more exact.
-  const said = state === "unhealthy" ? splitMetadata(metadata).kept.status : undefined;
+  const said = state === "unhealthy" ? splitMetadata(endpoint).kept.status : undefined;
   return said ?? STATUS[state];
 }

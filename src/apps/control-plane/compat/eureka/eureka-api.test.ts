@@ -144,7 +144,7 @@ describe("an instance of a Eureka client", () => {
     ["no instance", "{}", /instance/],
     ["no port", anInstance({ port: null }), /instance\.ports: 0 ports/],
     ["a port beyond 65535", anInstance({ port: 70_000 }), /instance\.ports\[0\]\.port/],
-    ["too much metadata", anInstance({ metadata: { a: "x".repeat(5_000) } }), /at most 4096/],
+    ["too much metadata", anInstance({ metadata: { a: "x".repeat(140_000) } }), /128 KiB/],
   ])("is refused with %s, and the field is named", async (_, body, reason) => {
     const answer = ask("POST /eureka/apps/ORDERS", { body });
     await expect(answer).rejects.toThrow(reason);
@@ -230,7 +230,7 @@ test("an operator takes an instance out of service, and back", async () => {
   for (const typo of ["", "?value=OUT_OF_SERVCE"]) {
     await expect(ask(`PUT ${status}${typo}`)).rejects.toThrow(/value: must be one of UP, /);
   }
-  expect((await ask("PUT /eureka/apps/ORDERS/a/metadata?b=c")).status).toBe(501);
+  expect((await ask("PUT /eureka/apps/ORDERS/a/metadata?b=c")).status).toBe(404);
   // Its client goes on, and knows nothing of that.
   expect((await ask("PUT /eureka/apps/ORDERS/pc-7:orders:5000?status=UP")).status).toBe(200);
   await register();
@@ -315,7 +315,6 @@ describe("the list", () => {
   test.each([
     "GET /eureka/apps/NONE",
     "GET /eureka/apps/NONE/a",
-    "GET /eureka/vips/none",
     "GET /",
     "GET /eureka/lastn",
     "GET /eureka/constructor/a",

@@ -58,13 +58,14 @@ export const fieldsSchema = z
     healthCheckUrl: text,
     secureHealthCheckUrl: text,
     countryId: count,
+    lastDirtyTimestamp: count,
     dataCenterInfo: z.object({
       name: z.enum(["MyOwn", "Amazon", "Netflix"]),
       metadata: pairs.optional(),
     }),
     leaseInfo: z.object({
-      renewalIntervalInSecs: count.default(30),
-      durationInSecs: count.default(90),
+      renewalIntervalInSecs: count.default(30).transform((seconds) => (seconds > 0 ? seconds : 30)),
+      durationInSecs: count.default(90).transform((seconds) => (seconds > 0 ? seconds : 90)),
     }),
     metadata: pairs,
   })

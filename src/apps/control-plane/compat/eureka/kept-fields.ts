@@ -1,7 +1,8 @@
 import { z } from "zod";
 import { partsOfMetadata } from "../../../../core/eureka/joined-metadata.ts";
-import type { Metadata } from "../../../../core/model/instance.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { type Fields, fieldsSchema } from "./fields.ts";
+import { fromNative } from "./native.ts";
 
 const keptSchema = z.compile(fieldsSchema);
 
@@ -13,7 +14,7 @@ export function keptOf(
   said: Fields,
   application: string,
   own: Fields,
-): Record<Exclude<keyof Fields, "metadata">, unknown> {
+): Record<Exclude<keyof Fields, "metadata" | "lastDirtyTimestamp">, unknown> {
   const { dataCenterInfo: center, leaseInfo: lease, status } = said;
   const isOwnCenter = center?.name === own.dataCenterInfo?.name && center?.metadata === undefined;
   const isOwnLease =
@@ -50,13 +51,16 @@ function unlessOwnPort(said: Fields["port"], own: Fields["port"]): Fields["port"
 }
 
 /** The reverse of `joinMetadata`, for the metadata of any instance. */
-export function splitMetadata(metadata: Metadata): {
+export function splitMetadata({ metadata, native }: Pick<Endpoint, "metadata" | "native">): {
   readonly pairs: Readonly<Record<string, string>>;
   readonly kept: Omit<Fields, "metadata">;
+  /** 0 when the client gave no `lastDirtyTimestamp`. */
+  readonly dirtyMs: number;
 } {
+  const { dirtyMs, overflow } = fromNative(native);
   const { pairs, text } = partsOfMetadata(metadata);
-  const { metadata: others, ...kept } = fieldsIn(text);
-  return { pairs: { ...pairs, ...others }, kept };
+  const { metadata: others, ...kept } = (overflow as Fields | undefined) ?? fieldsIn(text);
+  return { pairs: { ...pairs, ...others }, kept, dirtyMs };
 }
 
 /** Any client of Weir can write such pairs, so they are read like a request. */

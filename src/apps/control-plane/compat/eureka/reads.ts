@@ -14,7 +14,7 @@ import {
 import { entryOf } from "./entry.ts";
 import { type Format, formatFor, JSON_FORMAT, XML_FORMAT } from "./formats.ts";
 import { splitMetadata } from "./kept-fields.ts";
-import { serviceOf } from "./names.ts";
+import { candidatesOf } from "./names.ts";
 
 /** Clients keep the list that they have; a short one would replace it. */
 const NOT_YET: HttpAnswer = {
@@ -63,19 +63,18 @@ type LookUp = (question: Question) => Promise<Buffer | string | undefined>;
 
 /** Scripts and single clients ask for these. */
 function newLookUps(): Readonly<Record<string, LookUp>> {
-  const byId = new EndpointIndex((_view, { id, metadata }) => [
-    splitMetadata(metadata).kept.instanceId ?? id,
+  const byId = new EndpointIndex((_view, endpoint) => [
+    splitMetadata(endpoint).kept.instanceId ?? endpoint.id,
   ]);
   return {
     async apps({ catalog, format, name, id }) {
-      const view = catalog.find(serviceOf(name));
-      if (view === undefined) return undefined;
+      const views = candidatesOf(name).flatMap((key) => (key && catalog.find(key)) ?? []);
       if (id !== undefined) {
-        const inService = (await byId.find(catalog, id)).filter((one) => one.view === view);
+        const inService = (await byId.find(catalog, id)).filter((one) => views.includes(one.view));
         return instanceDocument(inService, format, name.toUpperCase());
       }
       const pace = new Pace();
-      const applications = await applicationsOf(listedIn([view]), format, pace);
+      const applications = await applicationsOf(listedIn(views), format, pace);
       const application = applications.find((one) => one.name === name.toUpperCase());
       return application && applicationDocument(application, format, pace);
     },
@@ -101,14 +100,12 @@ function instanceDocument(
 
 /** An instance may have several virtual addresses, separated by commas. */
 function byAddress(field: "vipAddress" | "secureVipAddress"): LookUp {
-  const index = new EndpointIndex(({ service }, { metadata }) =>
-    (splitMetadata(metadata).kept[field] ?? service).split(","),
+  const index = new EndpointIndex(({ service }, endpoint) =>
+    (splitMetadata(endpoint).kept[field] ?? service).split(","),
   );
   return async ({ catalog, format, name }) => {
     const pace = new Pace();
     const applications = await applicationsOf(await index.find(catalog, name), format, pace);
-    return applications.length === 0
-      ? undefined
-      : applicationsDocument(catalog, applications, format, pace);
+    return applicationsDocument(catalog, applications, format, pace);
   };
 }

@@ -1,6 +1,7 @@
 import { isIP } from "node:net";
 import { z } from "zod";
 import { joinMetadata } from "../../../../core/eureka/joined-metadata.ts";
+import { withFitting } from "../../../../core/model/fitting-metadata.ts";
 import {
   type Address,
   DEFAULT_WEIGHT,
@@ -10,7 +11,11 @@ import {
   type Port,
 } from "../../../../core/model/instance.ts";
 import { limitJson } from "../../../../core/model/json-limits.ts";
-import { DEFAULT_NAMESPACE, type RegistrationId } from "../../../../core/model/names.ts";
+import {
+  DEFAULT_NAMESPACE,
+  type RegistrationId,
+  splitServiceKey,
+} from "../../../../core/model/names.ts";
 import { checkAddress } from "../../../../core/model/validate-address.ts";
 import {
   checkLocality,
@@ -19,12 +24,15 @@ import {
   MIN_LEASE_MS,
   type ValidInstance,
 } from "../../../../core/model/validate-instance.ts";
+import { checkMetadata } from "../../../../core/model/validate-metadata.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { RegisterInput } from "../../../../core/registry/admission.ts";
+import type { RegistryService } from "../../../../ports/registry-service.ts";
 import { ownFields, SECURE_PORT } from "./entry.ts";
 import { type Fields, fieldsSchema } from "./fields.ts";
 import { keptOf } from "./kept-fields.ts";
-import { instanceIdOf, serviceNameOf } from "./names.ts";
+import { instanceIdOf, serviceOf } from "./names.ts";
+import { fromNative, toNative } from "./native.ts";
 
 const bodySchema = z.compile(z.object({ instance: fieldsSchema }));
 
@@ -36,15 +44,31 @@ const USUAL_LEASE_S = 90;
  * @param application its name in the path, which heartbeats repeat
  * @throws MeshError INVALID_ARGUMENT that names the fields
  */
-export function registrationOf(application: string, body: string): RegisterInput {
+export function registrationOf(
+  registry: RegistryService,
+  application: string,
+  body: string,
+): RegisterInput {
   const fields = fieldsIn(body);
   const { hostName = "", ipAddr = "", leaseInfo, metadata = {}, status = "UP" } = fields;
   const leaseMs = 1_000 * (leaseInfo?.durationInSecs ?? USUAL_LEASE_S);
-  const service = serviceNameOf(application);
-  const id = instanceIdOf(fields.instanceId ?? hostName);
+  const id = instanceIdOf(idIn(fields));
+  const key = serviceOf(registry, application, id);
+  const { service } = splitServiceKey(key);
+  const dirtyMs = fields.lastDirtyTimestamp ?? 0;
+  const present = registry.holderOf(key, id)?.instance;
+  // A request that was overtaken counts as a heartbeat, as in Eureka.
+  if (present !== undefined && dirtyMs > 0 && dirtyMs < fromNative(present.native).dirtyMs) {
+    return {
+      instance: { ...present, registrationId: "", generation: 0 } as ValidInstance,
+      defaults: undefined,
+    };
+  }
   const address = addressOf(hostName, ipAddr);
   const ports = portsOf(fields);
   const kept = keptOf(fields, application, ownFields(service, { id, address, ports }));
+  const joined = joinMetadata(metadata, kept);
+  const fits = checkMetadata(undefined, "", joined) === undefined;
   const instance: Instance = {
     namespace: DEFAULT_NAMESPACE,
     service,
@@ -54,7 +78,8 @@ export function registrationOf(application: string, body: string): RegisterInput
     weight: DEFAULT_WEIGHT,
     priority: 0,
     locality: localityOf(metadata["zone"]),
-    metadata: joinMetadata(metadata, kept),
+    metadata: fits ? joined : withFitting(new Map(), Object.entries(metadata)),
+    native: toNative(application, dirtyMs, fits ? undefined : { ...kept, metadata }),
     health: status === "UP" ? "healthy" : "unhealthy",
     // The registry derives them, as for every client that has none: a restarted process is taken at once.
     registrationId: "" as RegistrationId,
@@ -64,6 +89,11 @@ export function registrationOf(application: string, body: string): RegisterInput
   const violations = instanceViolations(instance, "instance", isIp);
   if (violations !== undefined) throw invalidArgument(violations);
   return { instance: instance as ValidInstance, defaults: undefined };
+}
+
+/** Source: com.netflix.appinfo.InstanceInfo.getId. */
+function idIn({ instanceId, dataCenterInfo: center, hostName = "" }: Fields): string {
+  return instanceId || (center?.name === "Amazon" && center.metadata?.["instance-id"]) || hostName;
 }
 
 function fieldsIn(body: string): Fields {

@@ -1,7 +1,8 @@
+import type { z } from "zod";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
-import { namespaceOf, prefixOf, serviceOf } from "./names.ts";
+import { fromNative, namespaceOf, prefixOf, serviceOf } from "./names.ts";
 import type { Registrations } from "./registrations.ts";
 import {
   batchRequest,
@@ -39,24 +40,38 @@ export const ANSWERS: ReadonlyMap<string, Answer> = new Map<string, Answer>([
   ["ServiceQueryRequest", { type: "QueryServiceResponse", answer: query }],
   [
     "ServiceListRequest",
-    { type: "ServiceListResponse", nothing: { count: 0, serviceNames: [] }, answer: list },
+    {
+      type: "ServiceListResponse",
+      nothing: { count: 0, serviceNames: [] },
+      answer: (client, body) => serviceNames(client, read(listRequest, body)),
+    },
   ],
 ]);
 
-async function changeInstance({ registrations }: NacosClient, body: unknown): Promise<object> {
+async function changeInstance(
+  { registry, registrations }: NacosClient,
+  body: unknown,
+): Promise<object> {
   const { type, instance, ...name } = read(instanceRequest, body);
   const isKnown = type === "registerInstance" || type === "deregisterInstance";
   if (!isKnown) {
     const description = "is neither registerInstance nor deregisterInstance";
     throw invalidArgument([{ field: "type", description }]);
   }
-  await registrations.publish(serviceOf(name), type === "registerInstance" ? [instance] : []);
+  await registrations.publish(
+    serviceOf(registry, name),
+    name,
+    type === "registerInstance" ? [instance] : [],
+  );
   return { type };
 }
 
-async function changeInstances({ registrations }: NacosClient, body: unknown): Promise<object> {
+async function changeInstances(
+  { registry, registrations }: NacosClient,
+  body: unknown,
+): Promise<object> {
   const { instances, ...name } = read(batchRequest, body);
-  await registrations.publish(serviceOf(name), instances);
+  await registrations.publish(serviceOf(registry, name), name, instances);
   return { type: "batchRegisterInstance" };
 }
 
@@ -73,14 +88,23 @@ async function query({ subscriptions }: NacosClient, body: unknown): Promise<obj
   return { serviceInfo: await subscriptions.query(wanted) };
 }
 
-function list({ registry, caller }: NacosClient, body: unknown): object {
-  const { namespace, groupName, pageNo, pageSize } = read(listRequest, body);
+/** One page of a group's names. */
+export function serviceNames(
+  { registry, caller }: Pick<NacosClient, "registry" | "caller">,
+  { namespace, groupName, pageNo, pageSize }: z.output<typeof listRequest>,
+): { readonly count: number; readonly serviceNames: readonly string[] } {
   const prefix = prefixOf(groupName);
   const names = registry
     .catalog(caller, namespaceOf(namespace))
     .services()
-    .filter(({ service, size }) => size > 0 && service.startsWith(prefix))
-    .map(({ service }) => service.slice(prefix.length))
+    .filter(({ size }) => size > 0)
+    .flatMap(({ key, service }) => {
+      const own = fromNative(registry.holderOf(key)?.instance.native);
+      if (own === undefined) return service.startsWith(prefix) ? service.slice(prefix.length) : [];
+      return own.groupName === groupName && own.namespace === (namespace || "public")
+        ? own.serviceName
+        : [];
+    })
     .sort();
   const start = (pageNo - 1) * pageSize;
   return { count: names.length, serviceNames: names.slice(start, start + pageSize) };

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { instanceIdOf } from "../../../../core/consul/names.ts";
-import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import { withFitting } from "../../../../core/model/fitting-metadata.ts";
 import {
   type Address,
   DEFAULT_WEIGHT,
@@ -16,6 +16,7 @@ import {
   splitServiceKey,
 } from "../../../../core/model/names.ts";
 import {
+  checkLocality,
   DEFAULT_LEASE_MS,
   instanceViolations,
   MAX_WEIGHT,
@@ -23,8 +24,10 @@ import {
 } from "../../../../core/model/validate-instance.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { RegisterInput } from "../../../../core/registry/admission.ts";
+import { listedIn } from "../../reads/endpoint-index.ts";
 import { Pace } from "../../reads/pace.ts";
-import type { NacosName } from "./names.ts";
+import type { NamedViews } from "../named-services.ts";
+import { fromNative, isOfOtherName, type NacosName, nativePrefixOf, toNative } from "./names.ts";
 import type { NacosInstance } from "./requests.ts";
 
 /** What Nacos calls the cluster of an instance that names none. */
@@ -34,24 +37,47 @@ export function idOf({ ip, port }: Pick<NacosInstance, "ip" | "port">): Instance
   return instanceIdOf(formatAddress({ kind: "ip", value: ip }, port));
 }
 
+/** What a client said that the mesh has no room for. */
+interface Overflow {
+  readonly weight?: number;
+  readonly clusterName?: string;
+  readonly metadata?: Readonly<Record<string, string>>;
+}
+
+function weightOf(sent: number): number {
+  return sent > 0
+    ? Math.min(Math.max(1, Math.round(sent * DEFAULT_WEIGHT)), MAX_WEIGHT)
+    : Math.floor(sent);
+}
+
 /** @throws MeshError INVALID_ARGUMENT that names the fields */
 export function registrationOf(
   service: ServiceKey,
+  name: NacosName,
   registrationId: RegistrationId,
   sent: NacosInstance,
 ): RegisterInput {
   const { ip, port, weight, healthy, enabled, clusterName, metadata } = sent;
   const address: Address = { kind: isIP(ip) === 0 ? "hostname" : "ip", value: ip };
+  // Clients of Nacos prefer instances of their own cluster, as agents do those of their zone.
+  const locality = { ...NO_LOCALITY, zone: clusterName === DEFAULT_CLUSTER ? "" : clusterName };
+  const isZone = checkLocality(undefined, "", locality) === undefined;
+  const fitting = withFitting(new Map(), metadata);
+  const overflow: Overflow = {
+    ...(weightOf(weight) !== weight * DEFAULT_WEIGHT && { weight }),
+    ...(!isZone && { clusterName }),
+    ...(fitting.size < metadata.size && { metadata: Object.fromEntries(metadata) }),
+  };
   const instance: Instance = {
     ...splitServiceKey(service),
     id: idOf(sent),
     address,
     ports: [{ name: "http", port, protocol: "http1" }],
-    weight: enabled ? Math.min(Math.round(weight * DEFAULT_WEIGHT), MAX_WEIGHT) : 0,
+    weight: enabled ? weightOf(weight) : 0,
     priority: 0,
-    // Clients of Nacos prefer instances of their own cluster, as agents do those of their zone.
-    locality: { ...NO_LOCALITY, zone: clusterName === DEFAULT_CLUSTER ? "" : clusterName },
-    metadata,
+    locality: isZone ? locality : NO_LOCALITY,
+    metadata: fitting,
+    native: toNative(name, overflow),
     health: healthy ? "healthy" : "unhealthy",
     registrationId,
     generation: 0,
@@ -71,14 +97,20 @@ export interface Wanted extends NacosName {
 
 /**
  * Nacos' `ServiceInfo`. Instances that take no requests are left out, as Nacos does with disabled ones.
- * @param view `undefined` for a service that does not exist
+ * While instances may still be coming back, `hosts` is `null` instead of empty: clients then keep their list.
  * @param nowMs since 1970; clients ignore an answer that is not newer than the last one
  */
-export async function serviceInfoOf(wanted: Wanted, view: ServiceView | undefined, nowMs: number) {
+export async function serviceInfoOf(
+  wanted: Wanted,
+  { views, isComplete }: NamedViews,
+  nowMs: number,
+) {
   const { serviceName: name, groupName, clusters, isHealthyOnly = false } = wanted;
   const names = clusters.split(",").filter(Boolean);
+  const prefix = nativePrefixOf(wanted);
   const hosts: ReturnType<typeof hostOf>[] = [];
-  await new Pace().each(view?.endpoints() ?? [], (endpoint) => {
+  await new Pace().each(listedIn(views), ({ endpoint }) => {
+    if (isOfOtherName(endpoint.native, prefix)) return;
     const { address, state, weight } = endpoint;
     if (address.kind === "unix" || state === "draining" || weight === 0) return;
     const host = hostOf(endpoint, `${groupName}@@${name}`);
@@ -91,21 +123,30 @@ export async function serviceInfoOf(wanted: Wanted, view: ServiceView | undefine
     allIPs: false,
     reachProtectionThreshold: false,
   };
-  return { name, groupName, clusters, hosts, lastRefTime: nowMs, ...usual };
+  return {
+    name,
+    groupName,
+    clusters,
+    hosts: isComplete || hosts.length > 0 ? hosts : null,
+    lastRefTime: nowMs,
+    ...usual,
+  };
 }
 
 function hostOf(endpoint: Endpoint, serviceName: string) {
-  const { id, address, ports, weight, locality, state, metadata } = endpoint;
+  const { id, address, ports, weight, locality, state, metadata, native } = endpoint;
+  const said: Overflow = fromNative(native)?.overflow ?? {};
+  const isAsSaid = said.weight !== undefined && weightOf(said.weight) === weight;
   return {
     instanceId: id,
     ip: address.value,
     port: ports[0]?.port ?? 0,
-    weight: weight / DEFAULT_WEIGHT,
+    weight: isAsSaid ? said.weight : weight / DEFAULT_WEIGHT,
     healthy: state !== "unhealthy",
     enabled: true,
     ephemeral: true,
-    clusterName: locality.zone || DEFAULT_CLUSTER,
+    clusterName: said.clusterName ?? (locality.zone || DEFAULT_CLUSTER),
     serviceName,
-    metadata: Object.fromEntries(metadata),
+    metadata: said.metadata ?? Object.fromEntries(metadata),
   };
 }

@@ -4,6 +4,7 @@ import { FakeClock } from "../../../../../test/support/fake-clock.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import type { ControlPlane } from "../../start.ts";
 import { nacosApi } from "./nacos-api.ts";
+import { nacosHttpApi } from "./nacos-http.ts";
 import type { NacosApi, NacosConnection, NacosMessage } from "./ports/nacos-api.ts";
 
 const CALLER = { name: "anonymous", peer: "10.0.0.7:40000" };
@@ -60,7 +61,7 @@ async function hosts(more: object = {}): Promise<Record<string, unknown>[]> {
 test.each([
   [{}, { weight: 100, state: "healthy" }, { weight: 1, healthy: true, clusterName: "DEFAULT" }],
   [{ weight: 0.5 }, { weight: 50 }, { weight: 0.5 }],
-  [{ weight: 10_000 }, { weight: 10_000 }, { weight: 100 }],
+  [{ weight: 10_000 }, { weight: 10_000 }, { weight: 10_000 }],
   [{ healthy: false }, { state: "unhealthy" }, { healthy: false }],
   [{ enabled: false }, { weight: 0 }, undefined],
   [{ clusterName: "HZ" }, { locality: { zone: "HZ" } }, { clusterName: "HZ" }],
@@ -170,14 +171,74 @@ test("a server that has just started pushes no list before it has heard from all
   await expect.poll(() => pushed.length).toBeGreaterThan(0);
 });
 
+test("a server that has just started responds without a list, and pushes the first instance", async () => {
+  start({ settleAfterMs: 30_000 });
+  const { serviceInfo } = await ask("SubscribeServiceRequest", { ...ofOrders(), subscribe: true });
+  expect(serviceInfo).toMatchObject({ hosts: null });
+  await ask("InstanceRequest", ofOrders());
+  clock.advance(1_000);
+  await expect
+    .poll(() => pushed)
+    .toMatchObject([{ body: { serviceInfo: { hosts: [{ port: 5000 }] } } }]);
+});
+
+test("names with one label, or none, stay apart, and long metadata comes back", async () => {
+  const names = [
+    { serviceName: "shop-orders" },
+    { serviceName: "orders", groupName: "SHOP" },
+    { serviceName: "orders", namespace: "dev_env" },
+    { serviceName: "orders", namespace: "dev-env" },
+    { serviceName: "订单" },
+    { serviceName: `providers:${"x".repeat(66)}` },
+  ];
+  const metadata = { methods: "m".repeat(400) };
+  for (const [at, name] of names.entries())
+    await ask("InstanceRequest", { ...ofOrders({ port: 1 + at, metadata }), ...name });
+  for (const [at, name] of names.entries())
+    expect(await hosts(name)).toMatchObject([{ port: 1 + at, metadata }]);
+  expect(await ask("ServiceListRequest", { groupName: "SHOP" })).toMatchObject({
+    serviceNames: ["orders"],
+  });
+});
+
+test("a client of the HTTP API is listed while it sends beats, and a beat brings it back", async () => {
+  const http = nacosHttpApi(plane.access.registry, clock);
+  const send = async (method: string, path: string, more = "") => {
+    const query = new URLSearchParams(`serviceName=DEFAULT_GROUP@@orders&${more}`);
+    const about = {
+      accept: "",
+      acceptsGzip: false,
+      body: "",
+      caller: CALLER,
+      signal: new AbortController().signal,
+    };
+    return String(
+      (await http({ ...about, method, path: `nacos/v1/ns/${path}`.split("/"), query })).body,
+    );
+  };
+  const at = "ip=10.0.0.7&port=5000";
+  expect(await send("POST", "instance", `${at}&weight=2`)).toBe("ok");
+  expect(JSON.parse(await send("GET", "instance/list")).hosts).toMatchObject([
+    { port: 5000, weight: 2 },
+  ]);
+  expect(await send("PUT", "instance/beat", at)).toContain('"code":10200');
+  await send("DELETE", "instance", at);
+  expect([await hosts(), await send("PUT", "instance/beat", at)]).toEqual([
+    [],
+    expect.stringContaining('"code":20404'),
+  ]);
+  await send("PUT", "instance/beat", 'beat={"ip":"10.0.0.7","port":5000}');
+  expect(await hosts()).toMatchObject([{ port: 5000 }]);
+});
+
 test.each([
   ["ConfigQueryRequest", {}, "ErrorResponse", /keeps no configuration/],
   ["PersistentInstanceRequest", {}, "ErrorResponse", /ephemeral=true/],
   ["QueryPromptRequest", {}, "ErrorResponse", /does not know QueryPromptRequest/],
   ["InstanceRequest", {}, "InstanceResponse", /^type: .*instance: /],
   ["InstanceRequest", ofOrders({ port: 0 }), "InstanceResponse", /port/],
-  ["InstanceRequest", { ...ofOrders(), serviceName: "??" }, "InstanceResponse", /^serviceName/],
-  ["ServiceListRequest", { namespace: "A/b" }, "ServiceListResponse", /^namespace/],
+  ["InstanceRequest", { ...ofOrders(), serviceName: "" }, "InstanceResponse", /^serviceName/],
+  ["ServiceListRequest", { pageNo: "x" }, "ServiceListResponse", /^pageNo/],
 ])("%s with %j is refused with a reason", async (type, body, answer, message) => {
   const refusal = { type: answer, resultCode: 500, message: expect.stringMatching(message) };
   expect(await ask(type, body)).toMatchObject(refusal);

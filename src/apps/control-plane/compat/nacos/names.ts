@@ -1,12 +1,13 @@
-import { serviceNameOf } from "../../../../core/consul/names.ts";
+import { hashedNameOf, serviceNameOf } from "../../../../core/consul/names.ts";
 import {
   DEFAULT_NAMESPACE,
   isName,
   type ServiceKey,
   serviceKey,
 } from "../../../../core/model/names.ts";
-import { echo } from "../../../../core/model/text.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
+import type { RegistryService } from "../../../../ports/registry-service.ts";
+import { type Candidates, serviceFor } from "../named-services.ts";
 
 /** Nacos' own name of a service. */
 export interface NacosName {
@@ -18,22 +19,67 @@ export interface NacosName {
 
 export const DEFAULT_GROUP = "DEFAULT_GROUP";
 
+/** Nacos' limit. Source: alibaba/nacos, ParamCheckRule. */
+const MAX_NAME_LENGTH = 512;
+
+/** Begins the `native` of an instance of Nacos' clients, a JSON array: namespace, group, name, and what the mesh has no room for. */
+const NATIVE_PREFIX = "nacos:";
+
 /** `orders` of the group `SHOP` is Weir's `shop-orders`, and that of the default group is `orders`. */
-export function serviceOf({ namespace, groupName, serviceName }: NacosName): ServiceKey {
-  const name = prefixOf(groupName) + serviceNameOf(serviceName);
-  if (isName(name)) return serviceKey(namespaceOf(namespace), name);
-  const description = `${echo(serviceName)} has no name in Weir: use at most 63 letters, digits and -`;
-  throw invalidArgument([{ field: "serviceName", description }]);
+export function candidatesOf(name: NacosName): Candidates {
+  const { groupName, serviceName } = name;
+  if (serviceName === "" || serviceName.length > MAX_NAME_LENGTH) {
+    throw invalidArgument([
+      { field: "serviceName", description: `must have 1 to ${MAX_NAME_LENGTH} characters` },
+    ]);
+  }
+  const [namespace, label] = [
+    namespaceOf(name.namespace),
+    prefixOf(groupName) + serviceNameOf(serviceName),
+  ];
+  const hashed = serviceKey(namespace, hashedNameOf(label, nativePrefixOf(name)));
+  return isName(label) ? [serviceKey(namespace, label), hashed] : [hashed];
+}
+
+export function serviceOf(registry: RegistryService, name: NacosName): ServiceKey {
+  return serviceFor(registry, candidatesOf(name), ({ instance }) =>
+    isOfOtherName(instance.native, nativePrefixOf(name)),
+  );
 }
 
 export function namespaceOf(namespace: string): string {
   if (namespace === "" || namespace === "public") return DEFAULT_NAMESPACE;
-  if (isName(namespace)) return namespace;
-  const description = `${echo(namespace)} is not allowed; use at most 63 of a-z, 0-9 and -`;
-  throw invalidArgument([{ field: "namespace", description }]);
+  const label = serviceNameOf(namespace);
+  return isName(label) ? label : hashedNameOf(namespace);
 }
 
 /** What the names of a group's services begin with. */
 export function prefixOf(groupName: string): string {
   return groupName === DEFAULT_GROUP ? "" : `${serviceNameOf(groupName)}-`;
+}
+
+export function nativePrefixOf({ namespace, groupName, serviceName }: NacosName): string {
+  return (
+    NATIVE_PREFIX + JSON.stringify([namespace || "public", groupName, serviceName]).slice(0, -1)
+  );
+}
+
+/** Instances that came another way belong to every name with their label. @param prefix of the name that is meant */
+export function isOfOtherName(native: string | undefined, prefix: string): boolean {
+  return native?.startsWith(NATIVE_PREFIX) === true && !native.startsWith(prefix);
+}
+
+export function toNative(name: NacosName, overflow: object): string {
+  return `${nativePrefixOf(name)},${JSON.stringify(overflow)}]`;
+}
+
+/** `undefined` for an instance that came another way. */
+export function fromNative(
+  native: string | undefined,
+): (NacosName & { readonly overflow: object }) | undefined {
+  if (!native?.startsWith(NATIVE_PREFIX)) return undefined;
+  const [namespace, groupName, serviceName, overflow] = JSON.parse(
+    native.slice(NATIVE_PREFIX.length),
+  );
+  return { namespace, groupName, serviceName, overflow };
 }

@@ -4,6 +4,7 @@ import type { RegisterInput } from "../../../../core/registry/admission.ts";
 import type { LeaseKey } from "../../../../core/registry/registry.ts";
 import type { AttachSession, NoticeKind } from "../../../../ports/registry-service.ts";
 import { idOf, registrationOf } from "./instances.ts";
+import type { NacosName } from "./names.ts";
 import type { NacosInstance } from "./requests.ts";
 
 type Published = Map<InstanceId, RegisterInput>;
@@ -20,11 +21,20 @@ export class Registrations {
   }
 
   /** As in Nacos, a client has one set of instances in a service, which a new one replaces. @throws MeshError */
-  async publish(service: ServiceKey, instances: readonly NacosInstance[]): Promise<void> {
+  async publish(
+    service: ServiceKey,
+    name: NacosName,
+    instances: readonly NacosInstance[],
+  ): Promise<void> {
     const known: Published = this.#published.get(service) ?? new Map();
     const wanted = instances.map((instance) => {
       const process = known.get(idOf(instance))?.instance.registrationId;
-      return registrationOf(service, process ?? (crypto.randomUUID() as RegistrationId), instance);
+      return registrationOf(
+        service,
+        name,
+        process ?? (crypto.randomUUID() as RegistrationId),
+        instance,
+      );
     });
     const results = this.#session.register(wanted, (input) => input);
     for (const [i, input] of wanted.entries()) {

@@ -1,22 +1,14 @@
-import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
-import { newestVersion } from "../../discovery/change-waits.ts";
+import { type NamedViews, viewsSince } from "../named-services.ts";
 import { serviceInfoOf, type Wanted } from "./instances.ts";
-import { serviceOf } from "./names.ts";
+import { candidatesOf } from "./names.ts";
 import type { NacosSink } from "./ports/nacos-api.ts";
 
 /** A program that calls more services than this should be several. */
 const MAX_SUBSCRIPTIONS = 1_000;
-
-interface Known {
-  /** `undefined` for a service that does not exist. */
-  readonly view: ServiceView | undefined;
-  readonly version: number;
-  readonly isComplete: boolean;
-}
 
 /** What one client is told of services. */
 export class Subscriptions {
@@ -37,8 +29,7 @@ export class Subscriptions {
 
   /** The instances as they are now. */
   async query(wanted: Wanted) {
-    const { view } = await this.#since(wanted, -1, new AbortController().signal);
-    return this.#infoOf(wanted, view);
+    return this.#infoOf(wanted, await this.#since(wanted, -1, new AbortController().signal));
   }
 
   /** Pushes the list at once, too: a client that comes back ignores the answer to its request. */
@@ -75,29 +66,21 @@ export class Subscriptions {
       const known = await this.#since(wanted, version, signal);
       if (signal.aborted) return;
       version = known.version;
-      // Until this replica has heard from all instances, clients keep the list that they have.
-      if (!known.isComplete) continue;
-      const serviceInfo = await this.#infoOf(wanted, known.view);
+      const serviceInfo = await this.#infoOf(wanted, known);
+      if (serviceInfo.hosts === null) continue;
       const requestId = String(++this.#pushes);
       const body = { requestId, module: "naming", namespace, serviceName, groupName, serviceInfo };
       await this.#sink.send({ type: "NotifySubscriberRequest", body });
     }
   }
 
-  async #since(wanted: Wanted, version: number, signal: AbortSignal): Promise<Known> {
-    try {
-      const service = serviceOf(wanted);
-      const state = await this.#registry.changedSince(this.#caller, service, version, signal);
-      return { ...state, version: newestVersion(state.view) };
-    } catch (error) {
-      if (!(error instanceof MeshError) || error.code !== "SERVICE_NOT_FOUND") throw error;
-      return { view: undefined, version: 0, isComplete: this.#registry.isComplete };
-    }
+  #since(wanted: Wanted, version: number, signal: AbortSignal): Promise<NamedViews> {
+    return viewsSince(this.#registry, this.#caller, candidatesOf(wanted), version, signal);
   }
 
-  #infoOf(wanted: Wanted, view: ServiceView | undefined) {
+  #infoOf(wanted: Wanted, known: NamedViews) {
     this.#lastMs = Math.max(Math.floor(this.#clock.wallMs()), this.#lastMs + 1);
-    return serviceInfoOf(wanted, view, this.#lastMs);
+    return serviceInfoOf(wanted, known, this.#lastMs);
   }
 }
 

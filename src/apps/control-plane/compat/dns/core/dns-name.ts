@@ -70,6 +70,13 @@ export function instanceName(ip: string, port: number, zone: string): string {
 }
 
 function addressIn(labels: readonly string[]): string | undefined {
+  // Consul's form, in hexadecimal, which clients may still hold from its SRV records.
+  const [hex = "", marker] = labels;
+  if (marker === ADDRESS_LABEL && /^[\da-f]{8}$/.test(hex))
+    return hex
+      .match(/../g)
+      ?.map((byte) => Number.parseInt(byte, 16))
+      .join(".");
   if (labels.length < 3 || labels.at(-1) !== ADDRESS_LABEL) return undefined;
   return labels.slice(0, -2).join(".").replaceAll("-", ":");
 }

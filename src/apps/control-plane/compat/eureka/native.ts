@@ -1,0 +1,26 @@
+import { EUREKA_PREFIX } from "../../../../core/eureka/native.ts";
+
+/**
+ * What replicas keep of a registration beside its metadata, as a JSON array: the application, `lastDirtyTimestamp`, and the
+ * kept fields if the metadata has no room for them.
+ */
+export function toNative(application: string, dirtyMs: number, overflow?: object): string {
+  return `${prefixOf(application)}${dirtyMs}${overflow ? `,${JSON.stringify(overflow)}` : ""}]`;
+}
+
+export function fromNative(native: string | undefined): {
+  readonly dirtyMs: number;
+  readonly overflow?: unknown;
+} {
+  if (!native?.startsWith(EUREKA_PREFIX)) return { dirtyMs: 0 };
+  const [, dirtyMs, overflow] = JSON.parse(native.slice(EUREKA_PREFIX.length));
+  return { dirtyMs, overflow };
+}
+
+export function isOfOtherApplication(native: string | undefined, application: string): boolean {
+  return native?.startsWith(EUREKA_PREFIX) === true && !native.startsWith(prefixOf(application));
+}
+
+function prefixOf(application: string): string {
+  return `${EUREKA_PREFIX}[${JSON.stringify(application.toUpperCase())},`;
+}

@@ -1,0 +1,177 @@
+import { limitJson } from "../../../../core/model/json-limits.ts";
+import type { RegistrationId } from "../../../../core/model/names.ts";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import type { LeaseKey } from "../../../../core/registry/registry.ts";
+import type { Principal } from "../../../../ports/authorizer.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { HttpAnswer } from "../../../../ports/http-answer.ts";
+import type { RegistryApi } from "../../../../ports/registry-http.ts";
+import type { RegistryService } from "../../../../ports/registry-service.ts";
+import { viewsSince } from "../named-services.ts";
+import { serviceNames } from "./answers.ts";
+import { idOf, registrationOf, serviceInfoOf } from "./instances.ts";
+import { candidatesOf, DEFAULT_GROUP, type NacosName, serviceOf } from "./names.ts";
+import { instanceRequest, listRequest, type NacosInstance, read } from "./requests.ts";
+
+/** A third of the lease, as in Nacos. */
+const BEAT_MS = 5_000;
+
+/** Nacos pushes changes to these clients by UDP; here they ask this often instead. */
+const POLL_MS = 1_000;
+
+/** Source: alibaba/nacos, NamingResponseCode. */
+const [RENEWED, REGISTER_AGAIN] = [10_200, 20_404];
+
+const OK: HttpAnswer = { status: 200, body: "ok" };
+
+interface Call {
+  readonly registry: RegistryService;
+  readonly clock: Clock;
+  readonly caller: Principal;
+  readonly signal: AbortSignal;
+  readonly name: NacosName;
+  readonly parameters: Readonly<Record<string, string>>;
+}
+
+const ROUTES = new Map<string, (call: Call) => HttpAnswer | Promise<HttpAnswer>>([
+  ["POST instance", (call) => register(call, instanceIn(call))],
+  ["DELETE instance", deregister],
+  ["PUT instance/beat", beat],
+  ["GET instance/list", instances],
+  ["GET service/list", services],
+  ["GET operator/metrics", () => json({ status: "UP" })],
+]);
+
+/** Version 1 of Nacos' HTTP API for naming, which clients without gRPC use. Source: nacos.io/docs/v1/open-api. */
+export function nacosHttpApi(registry: RegistryService, clock: Clock): RegistryApi {
+  return ({ method, path, query, body, caller, signal }) => {
+    const route = ROUTES.get(`${method} ${path.join("/").replace(/^(nacos\/)?v1\/ns\//, "")}`);
+    if (route === undefined)
+      return {
+        status: 404,
+        body: `below /nacos/v1/ns, Weir has ${[...ROUTES.keys()].join(", ")}\n`,
+      };
+    const parameters = Object.fromEntries([...query, ...new URLSearchParams(body)]);
+    const { namespaceId: namespace = "", groupName: group, serviceName: grouped = "" } = parameters;
+    const [serviceName = "", groupName = group || DEFAULT_GROUP] = grouped.split("@@", 2).reverse();
+    return route({
+      registry,
+      clock,
+      caller,
+      signal,
+      parameters,
+      name: { namespace, groupName, serviceName },
+    });
+  };
+}
+
+function register({ registry, caller, name }: Call, instance: NacosInstance): HttpAnswer {
+  registry.register(caller, () =>
+    registrationOf(serviceOf(registry, name), name, "" as RegistrationId, instance),
+  );
+  return OK;
+}
+
+async function deregister(call: Call): Promise<HttpAnswer> {
+  const lease = leaseOf(call, instanceIn(call));
+  if (call.registry.holderOf(lease.service, lease.instanceId) !== undefined)
+    await call.registry.deregister(call.caller, lease);
+  return OK;
+}
+
+/** A beat may carry its instance, which then comes back by itself. */
+async function beat(call: Call): Promise<HttpAnswer> {
+  const whole = jsonIn(call, "beat") as { readonly cluster?: unknown } | undefined;
+  const instance = whole ? parsed({ ...whole, clusterName: whole.cluster }) : instanceIn(call);
+  const [result] = await call.registry.renew(call.caller, [leaseOf(call, instance)]);
+  if (result !== "renewed" && whole) register(call, instance);
+  const code = result === "renewed" || whole ? RENEWED : REGISTER_AGAIN;
+  return json({ clientBeatInterval: BEAT_MS, code, lightBeatEnabled: false });
+}
+
+async function instances({
+  registry,
+  clock,
+  caller,
+  signal,
+  name,
+  parameters,
+}: Call): Promise<HttpAnswer> {
+  const { clusters = "", healthyOnly } = parameters;
+  const known = await viewsSince(registry, caller, candidatesOf(name), -1, signal);
+  const info = await serviceInfoOf(
+    { ...name, clusters, isHealthyOnly: healthyOnly === "true" },
+    known,
+    Math.floor(clock.wallMs()),
+  );
+  if (info.hosts === null)
+    return {
+      status: 503,
+      body: "this server has just started, and may not have heard of all instances: ask again soon\n",
+    };
+  return json({ ...info, name: `${name.groupName}@@${name.serviceName}`, cacheMillis: POLL_MS });
+}
+
+function services({
+  registry,
+  caller,
+  name,
+  parameters: { pageNo = "1", pageSize = "10" },
+}: Call): HttpAnswer {
+  const page = read(listRequest, { ...name, pageNo: Number(pageNo), pageSize: Number(pageSize) });
+  const { count, serviceNames: doms } = serviceNames({ registry, caller }, page);
+  return json({ count, doms });
+}
+
+function leaseOf({ registry, name }: Call, instance: NacosInstance): LeaseKey {
+  return { service: serviceOf(registry, name), instanceId: idOf(instance), registrationId: "" };
+}
+
+function instanceIn(call: Call): NacosInstance {
+  const {
+    ip,
+    port,
+    weight = "1",
+    healthy,
+    enable,
+    enabled = enable,
+    clusterName,
+    ephemeral,
+  } = call.parameters;
+  if (ephemeral === "false") {
+    throw invalidArgument([
+      {
+        field: "ephemeral",
+        description: "Weir keeps instances while they send beats; or use `weir register`",
+      },
+    ]);
+  }
+  const switches = { healthy: healthy !== "false", enabled: enabled !== "false" };
+  return parsed({
+    ip,
+    port: Number(port),
+    weight: Number(weight),
+    clusterName,
+    metadata: jsonIn(call, "metadata"),
+    ...switches,
+  });
+}
+
+function parsed(instance: object): NacosInstance {
+  return read(instanceRequest, { type: "", instance }).instance;
+}
+
+function jsonIn({ parameters }: Call, field: string): unknown {
+  const text = parameters[field];
+  if (!text) return undefined;
+  limitJson(text);
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw invalidArgument([{ field, description: "is not JSON" }]);
+  }
+}
+
+function json(value: object): HttpAnswer {
+  return { status: 200, contentType: "application/json", body: JSON.stringify(value) };
+}

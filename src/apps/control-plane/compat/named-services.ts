@@ -1,0 +1,74 @@
+import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import type { InstanceRecord } from "../../../core/registry/record.ts";
+import type { Principal } from "../../../ports/authorizer.ts";
+import type { RegistryService, ServiceState } from "../../../ports/registry-service.ts";
+import { newestVersion } from "../discovery/change-waits.ts";
+
+/** The services of the mesh that another registry's name may be: its label, if that is valid, and then the hashed one. */
+export type Candidates = readonly [ServiceKey, ServiceKey?];
+
+/** The service for a new instance: the label, unless the same registry's clients use that for another name. */
+export function serviceFor(
+  registry: Pick<RegistryService, "holderOf">,
+  [plain, hashed = plain]: Candidates,
+  isOfOtherName: (holder: InstanceRecord) => boolean,
+): ServiceKey {
+  if (registry.holderOf(hashed) !== undefined) return hashed;
+  const holder = registry.holderOf(plain);
+  return holder !== undefined && isOfOtherName(holder) ? hashed : plain;
+}
+
+export interface NamedViews {
+  /** Of those that exist. */
+  readonly views: readonly ServiceView[];
+  /** Changes whenever one of them does, or `isComplete`. */
+  readonly version: number;
+  readonly isComplete: boolean;
+}
+
+/** `undefined` for a service that does not exist. */
+type States = readonly (ServiceState | undefined)[];
+
+/** The candidates when `known` is not their version: at once, at the next change, or when `signal` aborts. */
+export async function viewsSince(
+  registry: RegistryService,
+  caller: Principal,
+  candidates: Candidates,
+  known: number,
+  signal: AbortSignal,
+): Promise<NamedViews> {
+  const keys = candidates.filter((key) => key !== undefined);
+  const since = (key: ServiceKey, version: number, until: AbortSignal) =>
+    registry.changedSince(caller, key, version, until).catch(unlessMissing);
+  const present = (): Promise<States> => Promise.all(keys.map((key) => since(key, -1, signal)));
+  let states = await present();
+  const version = (): number => 2 * versionOf(states) + Number(registry.isComplete);
+  if (version() === known && !signal.aborted) {
+    const done = new AbortController();
+    const end = (): void => done.abort("the wait is over");
+    signal.addEventListener("abort", end);
+    await Promise.race(
+      keys.map((key, i) => since(key, versionOf([states[i]]), done.signal)),
+    ).finally(() => {
+      signal.removeEventListener("abort", end);
+      end();
+    });
+    states = await present();
+  }
+  const views = states.flatMap((state) => state?.view ?? []);
+  return { views, version: version(), isComplete: registry.isComplete };
+}
+
+function versionOf(states: States): number {
+  return states.reduce(
+    (sum, state) => sum + (state === undefined ? 0 : newestVersion(state.view)),
+    0,
+  );
+}
+
+function unlessMissing(error: unknown): undefined {
+  if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return undefined;
+  throw error;
+}

@@ -1,0 +1,202 @@
+/** Traefik reads Consul's catalog from three replicas behind one address. The one that runs the checks is killed for good. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { connect, createServer as createTcpServer, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { freePort } from "../../support/free-port.ts";
+import { Load } from "../../support/load.ts";
+import { NatsServerProcess } from "../../support/nats-server.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { startReplica, waitUntilAllSettled } from "../harness/cluster.ts";
+import { condaProgram } from "../harness/conda-program.ts";
+import { type Run, runOf } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+
+const HOSTS = ["127.0.0.2", "127.0.0.3"];
+
+/** Longer than another replica may take to run the checks. */
+const TAKEOVER_MS = 60_000;
+
+/** One check interval, and two refreshes of Traefik. */
+const NOTICED_MS = 4_000;
+const STEADY_MS = 5_000;
+const START_MS = 60_000;
+
+export function registryFailover(say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const { replicas, ports } = await startReplicas(stage);
+    const consul = await balancer(stage, ports);
+    const port = await freePort();
+    const [failing] = await Promise.all(
+      HOSTS.map((host) => startHost(stage, host, port, ports[0])),
+    );
+    const lists = new ListCheck(consul);
+    const origin = await startTraefik(stage, consul);
+    const load = new Load({
+      targets: [{ name: "traefik", origin }],
+      host: "orders",
+      requestsPerSecond: 100,
+      postShare: 0.2,
+      slowShare: 0,
+      bodyBytes: 100,
+    });
+    stage.onClose(async () => load.stop());
+    await lists.expect(HOSTS, STEADY_MS);
+    stage.note("killing the replica that runs the checks");
+    await replicas[0]?.kill();
+    await lists.expect(HOSTS, TAKEOVER_MS);
+    const shortfalls: string[] = [];
+    for (const isHealthy of [false, true]) {
+      stage.note(isHealthy ? "the instance recovers" : "an instance fails its check");
+      if (failing === undefined) break;
+      failing.isHealthy = isHealthy;
+      await sleep(NOTICED_MS);
+      failing.requests = 0;
+      await lists.expect(HOSTS.slice(isHealthy ? 0 : 1), STEADY_MS);
+      if (failing.requests > 0 !== isHealthy)
+        shortfalls.push(`the instance got ${failing.requests} requests; healthy: ${isHealthy}`);
+    }
+    const { requests, failed, failures } = await load.finish();
+    shortfalls.push(...failures.map((one) => JSON.stringify(one)), ...lists.wrong.slice(0, 5));
+    return runOf(
+      "registry-failover",
+      { requests, failed, lists: lists.count, wrong_lists: lists.wrong.length },
+      shortfalls,
+    );
+  });
+}
+
+class ListCheck {
+  count = 0;
+  readonly wrong: string[] = [];
+  readonly #url: string;
+
+  constructor(port: number) {
+    this.#url = `http://127.0.0.1:${port}/v1/health/service/orders?passing`;
+  }
+
+  /** Each query has a connection of its own, and so asks the next replica. */
+  async expect(hosts: readonly string[], forMs: number): Promise<void> {
+    for (const untilMs = performance.now() + forMs; performance.now() < untilMs; await sleep(100)) {
+      const response = await fetch(this.#url, { headers: { connection: "close" } });
+      const entries = response.ok
+        ? ((await response.json()) as { Service: { Address: string } }[])
+        : [];
+      const listed = entries
+        .map(({ Service }) => Service.Address)
+        .sort()
+        .join();
+      this.count++;
+      if (listed !== hosts.join())
+        this.wrong.push(`status ${response.status} lists "${listed}", not "${hosts}"`);
+    }
+  }
+}
+
+async function startReplicas(stage: Stage) {
+  const nats = await NatsServerProcess.start({ hasJetStream: true });
+  stage.onClose(() => nats.stop());
+  const ports = [await freePort(), await freePort(), await freePort()] as const;
+  const starts = ports.map(async (port, at) =>
+    startReplica(stage, {
+      ...{
+        id: `replica-${at + 1}`,
+        nats: nats.url,
+        args: ["--consul", `127.0.0.1:${port}`],
+        cut() {},
+        heal() {},
+      },
+      ...{
+        address: `127.0.0.1:${await freePort()}`,
+        adminAddress: `127.0.0.1:${await freePort()}`,
+      },
+    }),
+  );
+  const replicas = await Promise.all(starts);
+  await waitUntilAllSettled(replicas);
+  return { replicas, ports };
+}
+
+/** One address for several ports: each connection goes to the next one that accepts it. */
+async function balancer(stage: Stage, ports: readonly number[]): Promise<number> {
+  let turn = 0;
+  const relay = (client: Socket, tries: number): void => {
+    const upstream = connect(ports[turn++ % ports.length] ?? 0, "127.0.0.1");
+    const retry = () => (tries > 0 ? relay(client, tries - 1) : client.destroy());
+    upstream.once("error", retry).once("connect", () => {
+      upstream.off("error", retry).on("error", () => client.destroy());
+      client
+        .once("close", () => upstream.destroy())
+        .pipe(upstream)
+        .pipe(client);
+    });
+  };
+  const port = await freePort();
+  const server = createTcpServer((client) =>
+    relay(
+      client.on("error", () => undefined),
+      ports.length,
+    ),
+  );
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  stage.onClose(async () => server.close());
+  return port;
+}
+
+/** Registers as Spring Cloud does: the ID is the name with the port, on every host. */
+async function startHost(stage: Stage, host: string, port: number, consulPort: number) {
+  const state = { isHealthy: true, requests: 0 };
+  const server = createServer((request, response) => {
+    const isCheck = request.url === "/health";
+    if (!isCheck) state.requests++;
+    request
+      .resume()
+      .once("end", () =>
+        response.writeHead(isCheck && !state.isHealthy ? 503 : 200, { "x-instance": host }).end(),
+      );
+  });
+  server.keepAliveTimeout = 0;
+  await once(server.listen(port, host), "listening");
+  stage.onClose(async () => server.close().closeAllConnections());
+  const Check = { HTTP: `http://${host}:${port}/health`, Interval: "1s" };
+  const body = JSON.stringify({
+    ID: `orders-${port}`,
+    Name: "orders",
+    Address: host,
+    Port: port,
+    Check,
+  });
+  const response = await fetch(`http://127.0.0.1:${consulPort}/v1/agent/service/register`, {
+    method: "PUT",
+    body,
+  });
+  if (!response.ok) throw new Error(await response.text());
+  await waitUntil(`${host} passes its check`, START_MS, async () => {
+    const list = await fetch(`http://127.0.0.1:${consulPort}/v1/health/service/orders?passing`);
+    return (await list.text()).includes(host);
+  });
+  return state;
+}
+
+/** @returns its origin, once it routes */
+async function startTraefik(stage: Stage, consulPort: number): Promise<string> {
+  const address = `127.0.0.1:${await freePort()}`;
+  const catalog = [`endpoint.address=127.0.0.1:${consulPort}`, "refreshInterval=1s", "watch=true"];
+  stage.foreign("traefik", [
+    await condaProgram("traefik", "3.7.1"),
+    ...[
+      "--global.checkNewVersion=false",
+      "--global.sendAnonymousUsage=false",
+      `--entryPoints.web.address=${address}`,
+    ],
+    ...catalog.map((setting) => `--providers.consulCatalog.${setting}`),
+    "--providers.consulCatalog.defaultRule=Host(`{{ .Name }}`) || Header(`X-Service`, `{{ .Name }}`)",
+  ]);
+  const origin = `http://${address}`;
+  await waitUntil(
+    "Traefik routes",
+    START_MS,
+    async () => (await fetch(origin, { headers: { "x-service": "orders" } })).ok,
+  );
+  return origin;
+}
