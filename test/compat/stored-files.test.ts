@@ -138,24 +138,29 @@ describe("what an earlier commit stored opens whole:", () => {
     expect(JSON.stringify(await get(admin, `/policy${orders}`))).toContain("least_request");
   });
 
-  test("the services of Consul's clients", async () => {
-    const { consul } = await serving("4259898/consul", "4259898/snapshot");
-    const checks = await waitUntil(
-      "its check and its maintenance are restored",
-      20_000,
-      async () => {
-        const found = Object.values((await get(consul, "/v1/agent/checks")) as object);
-        return found.length === 2 && found;
-      },
-    );
-    expect(await get(consul, "/v1/agent/services")).toMatchObject({
-      "billing-1": contents.CONSUL_SERVICE,
-    });
-    expect(checks).toContainEqual(
-      expect.objectContaining({ ...contents.CONSUL_CHECK, Status: "passing", Output: "fine" }),
-    );
-    expect(checks).toContainEqual(expect.objectContaining({ Status: "critical", Notes: "moving" }));
-  });
+  test.each([["4259898/consul", "4259898/snapshot"], ["cce5ef6/journal-00000001.log"]])(
+    "the services of Consul's clients in %s",
+    async (...files) => {
+      const { consul } = await serving(...files);
+      const checks = await waitUntil(
+        "its check and its maintenance are restored",
+        20_000,
+        async () => {
+          const found = Object.values((await get(consul, "/v1/agent/checks")) as object);
+          return found.length === 2 && found;
+        },
+      );
+      expect(await get(consul, "/v1/agent/services")).toMatchObject({
+        "billing-1": contents.CONSUL_SERVICE,
+      });
+      expect(checks).toContainEqual(
+        expect.objectContaining({ ...contents.CONSUL_CHECK, Status: "passing", Output: "fine" }),
+      );
+      expect(checks).toContainEqual(
+        expect.objectContaining({ Status: "critical", Notes: "moving" }),
+      );
+    },
+  );
 });
 
 describe("a file of a later version is refused and left untouched:", () => {
