@@ -1,6 +1,7 @@
 import { closeSync, openSync, readSync } from "node:fs";
 
 const PIECE_BYTES = 64 * 1024;
+const RETRY_MS = 5;
 
 /**
  * Reads a file that a user named, and stops at a limit: it may be the wrong one, a device or a pipe.
@@ -14,7 +15,7 @@ export function readTextFile(path: string | 0, maxMib = 1): string {
     const pieces: Buffer[] = [];
     for (let size = 0; size <= maxMib * 2 ** 20; ) {
       const piece = Buffer.allocUnsafe(PIECE_BYTES);
-      const length = readSync(file, piece);
+      const length = readWaiting(file, piece);
       if (length === 0) return Buffer.concat(pieces).toString();
       pieces.push(Buffer.copyBytesFrom(piece, 0, length));
       size += length;
@@ -22,5 +23,17 @@ export function readTextFile(path: string | 0, maxMib = 1): string {
     throw new RangeError(`it is larger than ${maxMib} MiB`);
   } finally {
     if (path !== 0) closeSync(file);
+  }
+}
+
+/** Node makes a pipe on standard input non-blocking, so a read fails while its writer has nothing yet. */
+function readWaiting(file: number, piece: Buffer): number {
+  for (;;) {
+    try {
+      return readSync(file, piece);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN") throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
+    }
   }
 }

@@ -25,7 +25,7 @@ export const NACOS_CLIENTS: readonly Client[] = [
     run: asService(weirAsNacos, () => javaProgram(join(SOURCES, "java"), FOLDER)),
   },
   { name: "npm nacos 2.6.0", isSmall: false, run: asService(weirAsHttp, nodeClient) },
-  { name: "Dubbo 3.3.7 with Nacos", isSmall: false, run: dubbo },
+  { name: "Dubbo 3.3.7 with nacos-client", isSmall: false, run: dubbo },
 ];
 
 async function weirAsHttp(stage: Stage): Promise<ClientRegistry> {

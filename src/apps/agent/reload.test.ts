@@ -12,7 +12,13 @@ test.each([
   ["", 'subscribe: ["*"]', [], ["subscribe"]],
   ["", "tokenFile: tokens", [], ["tokenFile"]],
   [instance(), `namespace: shop\n${instance()}`, [], ["instances", "namespace"]],
-  [instance(), instance(", inbound: 127.0.0.1:1"), [], ["instances"]],
+  [
+    instance(),
+    instance(", inbound: 127.0.0.1:1"),
+    [],
+    ["instance default/a/a-1, which has an inbound port"],
+  ],
+  [instance(", inbound: 127.0.0.1:1"), "", ["instances"], []],
   [
     instance(", inbound: 127.0.0.1:1"),
     instance(", inbound: 127.0.0.1:1, weight: 5"),

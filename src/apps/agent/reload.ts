@@ -23,10 +23,11 @@ export function planAgentReload(
   wanted: AgentConfig,
 ): Reloaded & { readonly settings: AgentConfig } {
   const held = heldBack(running, wanted);
+  const { instances, waiting } = besideInboundPorts(running.instances, wanted.instances);
   const live = LIVE.filter((name) => !held.includes(name));
   const { settings, applied, needRestart } = planReload(
     running,
-    { ...wanted, sources: running.sources },
+    { ...wanted, instances, sources: running.sources },
     live,
   );
   const sources = running.sources.map((old) => {
@@ -34,23 +35,46 @@ export function planAgentReload(
     return (isApplied ? wanted.sources.find(({ name }) => name === old.name) : undefined) ?? old;
   });
   const names = needRestart.map((name) => (name === "subscribeAll" ? "subscribe" : name));
-  return { settings: { ...settings, sources }, applied, needRestart: [...new Set(names)] };
+  return {
+    settings: { ...settings, sources },
+    applied,
+    needRestart: [
+      ...new Set(names),
+      ...waiting.map((key) => `instance ${key}, which has an inbound port`),
+    ],
+  };
+}
+
+/** Inbound ports open only at the start, so an instance that has or gets one stays as it is, but for its labels. It can be removed. */
+function besideInboundPorts(
+  running: readonly AgentInstance[],
+  wanted: readonly AgentInstance[],
+): { readonly instances: readonly AgentInstance[]; readonly waiting: readonly string[] } {
+  const before = new Map(running.map((local) => [local.key, local]));
+  const waiting = instanceChanges(running, wanted)
+    .started.filter(({ key, inbound }) => (inbound ?? before.get(key)?.inbound) !== undefined)
+    .map(({ key }) => key);
+  const instances = wanted.flatMap((local) =>
+    waiting.includes(local.key) ? (before.get(local.key) ?? []) : local,
+  );
+  return { instances, waiting };
 }
 
 /** Live settings that depend on something that stays as it is. */
 function heldBack(running: AgentConfig, wanted: AgentConfig): (keyof AgentConfig)[] {
   const differ = (part: (config: AgentConfig) => unknown) =>
     !isDeepStrictEqual(part(running), part(wanted));
-  const behindPorts = ({ instances }: AgentConfig) =>
-    instances.filter(({ inbound }) => inbound !== undefined).map(withoutLabels);
   const held: (keyof AgentConfig)[] = [];
   // Their names were completed with the new namespace.
   if (differ(({ namespace }) => namespace))
     held.push("routes", "subscribe", "services", "instances");
-  if (differ(({ locality }) => locality) || differ(behindPorts)) held.push("instances");
+  if (differ(({ locality }) => locality)) held.push("instances");
   if (differ(({ subscribeAll }) => subscribeAll)) held.push("subscribe");
   // Inbound ports keep the connect timeout that they were opened with.
-  if (behindPorts(running).length > 0 && differ(({ timeouts }) => timeouts.connect))
+  if (
+    running.instances.some(({ inbound }) => inbound !== undefined) &&
+    differ(({ timeouts }) => timeouts.connect)
+  )
     held.push("timeouts");
   return held;
 }

@@ -78,6 +78,7 @@ export function readChecksummed(path: string, format: FileFormat): ChecksummedCo
   if (version === undefined) return corrupt(`it is not a ${format.magic} file`);
   const [, , sha256, length] = bytes.toString("latin1", 0, lineEnd).split(" ");
   const body = bytes.subarray(lineEnd + 1);
+  if (Number.isNaN(Number(length))) return corrupt("its first line is damaged");
   if (body.length !== Number(length)) {
     return corrupt(`it has ${body.length} bytes instead of ${Number(length)}`);
   }

@@ -3,7 +3,12 @@ const [folder, serverList, port] = process.argv.slice(2);
 const { NacosNamingClient } = require(folder);
 
 const quiet = () => undefined;
-const logger = { debug: quiet, info: quiet, warn: quiet, error: (line) => process.stderr.write(`${line}\n`) };
+const logger = {
+  debug: quiet,
+  info: quiet,
+  warn: quiet,
+  error: (line) => process.stderr.write(`${line}\n`),
+};
 const client = new NacosNamingClient({ logger, serverList, namespace: "public" });
 const instance = { ip: "127.0.0.1", port: Number(port) };
 

@@ -29,6 +29,8 @@ test("a single server's backup restores it, and never replaces state or takes a 
   expect((await run("restore saved --state-dir new")).exit).toBe(0);
   await server("--state-dir", "new");
   expect(await run("diff -f p.yaml")).toMatchObject({ exit: 0 });
+  rmSync(join(folder, "saved/one/policies"));
+  expect((await run("restore saved --state-dir other")).err).toContain("is incomplete");
   truncateSync(join(folder, "saved/one/snapshot"), 100);
   expect((await run("restore saved --state-dir other")).err).toMatch(/snapshot is damaged/);
 });

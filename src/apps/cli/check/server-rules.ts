@@ -98,14 +98,16 @@ export const SERVER_RULES: readonly Rule[] = [
     id: "server-degraded",
     severity: "error",
     title: "A part of the control plane does not work, for example its journal or snapshot",
-    why: "It keeps serving, but data that it cannot write is lost at the next restart, and drains and deregistrations take effect but return an error.",
+    why: "It keeps serving, but without the data of a damaged file. Data that it cannot write is lost at the next restart, and drains and deregistrations then take effect but return an error.",
     find: ofServer(({ degraded, replicaId, stateDirectory, policyStore }) =>
       degraded
         .filter((what) => !isOfNats(what, policyStore))
         .map((what) => ({
           subject: `server ${replicaId}`,
           what: `Degraded: ${what}.`,
-          fix: `ls -ld ${stateDirectory?.path || "STATE_DIR"} && df -h ${stateDirectory?.path || "STATE_DIR"}    # make it writable for the server's user, or free disk space`,
+          fix: /set aside/.test(what)
+            ? "weir apply -f FILES    # or weir restore, for what is missing (docs/operating.md); a restart then ends this finding"
+            : `ls -ld ${stateDirectory?.path || "STATE_DIR"} && df -h ${stateDirectory?.path || "STATE_DIR"}    # make it writable for the server's user, or free disk space`,
         })),
     ),
   },

@@ -86,7 +86,7 @@ function balancingAt(
   if (history.length === 0) noPolicy(key);
   const found = history.find((one) => one.revision === revision);
   if (found?.policy !== undefined) return found.policy.balancing;
-  const what = found === undefined ? "is not kept" : "deleted the policy";
+  const what = found === undefined ? "is not kept" : "deleted the policy, or set no balancing";
   const message = `revision ${revision} of the policy of ${key} ${what}; \`weir policy history\` lists those that are there`;
   throw new MeshError("POLICY_NOT_FOUND", message);
 }

@@ -72,6 +72,11 @@ function verified(folder: string): Map<string, Uint8Array> {
     files.set(name, readFileSync(path));
   }
   if (files.size === 0) throw refusal(`${folder} holds no backup`);
+  // Every replica contributes one of the two.
+  if (!files.has("policies") && !files.has("policies-last-good"))
+    throw refusal(
+      `${folder} is incomplete: the file of resources is missing (policies, or policies-last-good)`,
+    );
   return files;
 }
 

@@ -47,7 +47,9 @@ export function openResourceStore({
     return new NatsStore({ ...cluster, lastGood, clock, log });
   }
   if (copy !== undefined && existsSync(copy)) throw alsoCluster(copy);
-  return own === undefined ? memoryStore(clock) : openFileStore(own, clock);
+  const store = own === undefined ? memoryStore(clock) : openFileStore(own, clock);
+  if (store.state.problem !== "") log.error({}, store.state.problem);
+  return store;
 }
 
 const NO_COPY: LastGoodCopy = { load: () => undefined, save: async () => undefined };

@@ -1,0 +1,15 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import { expect, test } from "vitest";
+
+test("standard input is read to its end, however late its writer is", async () => {
+  const module = JSON.stringify(new URL("text-file.ts", import.meta.url).href);
+  // Touching `process.stdin` makes it non-blocking, as the commands do.
+  const code = `const { readTextFile } = await import(${module}); process.stdin.isTTY; console.error("reading"); console.log(readTextFile(0));`;
+  const child = spawn(process.execPath, ["--input-type=module", "--eval", code]);
+  await once(child.stderr, "data");
+  child.stdin.write("early ");
+  setTimeout(() => child.stdin.end("late"), 100);
+  expect(await text(child.stdout)).toBe("early late\n");
+});
