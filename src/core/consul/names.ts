@@ -26,6 +26,11 @@ export function serviceNameOf(name: string): string {
     .replace(/^-+|-+$/g, "");
 }
 
+/** Its label lacks letters of the name, and so could be that of an unrelated service: `订单-web` is not `web`. */
+export function losesLetters(name: string): boolean {
+  return /[^ -~]/.test(name);
+}
+
 /** A label that no other identity has: for a name that is too long, has no letters of a label, or collides. */
 export function hashedNameOf(name: string, identity = name.toLowerCase()): string {
   const start = serviceNameOf(serviceNameOf(name).slice(0, MAX_START_CHARACTERS));

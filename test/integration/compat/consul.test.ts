@@ -20,7 +20,7 @@ async function aConsul(folder: string) {
       ...{ headers: { "x-consul-token": TOKEN, "content-type": "text/plain" } },
       ...init,
     });
-  return { ask, stop: () => server.stop() };
+  return { ask, admin: server.adminAddress, stop: () => server.stop() };
 }
 
 test("a program registers once, is probed, is found by those that wait, and is there after a restart", async () => {
@@ -36,7 +36,10 @@ test("a program registers once, is probed, is found by those that wait, and is t
   const body = JSON.stringify({ name: "http-service", port: program.port, check });
   expect((await ask("agent/service/register", { method: "PUT", body })).status).toBe(200);
   expect(await (await waiting).json()).toMatchObject([
-    { Service: { ID: "http-service", Port: program.port }, Checks: [{ Status: "passing" }] },
+    {
+      Service: { ID: "http-service", Port: program.port },
+      Checks: [{ CheckID: "serfHealth" }, { Status: "passing" }],
+    },
   ]);
   await stop();
 
@@ -45,4 +48,30 @@ test("a program registers once, is probed, is found by those that wait, and is t
   expect(services).toMatchObject({ "http-service": { Port: program.port } });
   await restarted.ask("agent/service/deregister/http-service", { method: "PUT" });
   expect(await (await restarted.ask("agent/services")).json()).toEqual({});
+});
+
+test("the credentials of a check are on no page", async () => {
+  const { ask, admin } = await aConsul(scratchFolder());
+  const { port } = await aServer((_request, response) => response.end());
+  const Check = {
+    HTTP: `http://127.0.0.1:${port}/`,
+    Header: { "X-Key": ["hunter2"] },
+    Interval: "10s",
+  };
+  await ask("agent/service/register", {
+    method: "PUT",
+    body: JSON.stringify({ Name: "web", Port: port, Check }),
+  });
+  const headers = { authorization: `Bearer ${TOKEN}` };
+  const pages = ["instances", "endpoints", "events"].map((page) =>
+    fetch(`http://${admin}/${page}?service=web`, { headers }),
+  );
+  for (const response of await Promise.all([
+    ...pages,
+    ask("agent/checks"),
+    ask("health/service/web"),
+  ])) {
+    const text = await response.text();
+    expect([text.includes("web"), text.includes("hunter2")]).toEqual([true, false]);
+  }
 });

@@ -1,4 +1,4 @@
-import { NO_METADATA } from "../../../core/model/instance.ts";
+import { type Instance, NO_METADATA } from "../../../core/model/instance.ts";
 import { DEFAULT_NAMESPACE, type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { readinessText } from "../../../core/model/readiness-check.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
@@ -139,11 +139,16 @@ export function adminPages(
   };
 }
 
+/** It may hold the credentials of a check. */
+function withoutNative({ native: _, ...instance }: Instance): Omit<Instance, "native"> {
+  return instance;
+}
+
 function instancesPage(registry: RegistryService, request: AdminRequest): HttpAnswer {
   const { caller } = request;
   const page = registry.listInstances(caller, serviceIn(request), NO_METADATA, EVERYTHING);
   const body: AdminPages["instances?"] = page.items.map((record) => ({
-    ...record.instance,
+    ...withoutNative(record.instance),
     state: record.endpoint.state,
     draining: record.isDraining,
     effective: registry.weightOf(record.service.key, record.endpoint),

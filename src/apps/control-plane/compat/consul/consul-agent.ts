@@ -1,5 +1,5 @@
 import { nameIn } from "../../../../core/consul/consul-metadata.ts";
-import { instanceIdOf, serviceKeysOf } from "../../../../core/consul/names.ts";
+import { instanceIdOf, losesLetters, serviceKeysOf } from "../../../../core/consul/names.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
 import { echo } from "../../../../core/model/text.ts";
@@ -252,9 +252,14 @@ export class ConsulAgent {
 
   #serviceOf({ name }: ServiceDefinition, former: Found | undefined): ServiceKey {
     if (former?.registration.definition.name === name) return former.record.service.key;
-    return serviceFor(this.#options.registry, serviceKeysOf(name), ({ endpoint, service }) => {
-      return (nameIn(endpoint, service.name) ?? name).toLowerCase() !== name.toLowerCase();
-    });
+    const { registry } = this.#options;
+    const [plain, hashed = plain] = serviceKeysOf(name);
+    const isSame = (holder: InstanceRecord | undefined, otherwise: string): boolean =>
+      ((holder && nameIn(holder.endpoint, holder.service.name)) ?? otherwise).toLowerCase() ===
+      name.toLowerCase();
+    // Release 0.1 gave such names the plain label, which they keep.
+    if (losesLetters(name) && !isSame(registry.holderOf(plain), "")) return hashed;
+    return serviceFor(registry, [plain, hashed], (holder) => !isSame(holder, name));
   }
 
   #withCheck(sender: Sender, checkId: string): Found {

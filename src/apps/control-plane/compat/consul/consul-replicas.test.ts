@@ -12,7 +12,8 @@ let two: TestConsul;
 let three: TestConsul;
 
 function start(replicaId: string): TestConsul {
-  const prober = { probe: async () => ({ ok: true, detail: "" }) };
+  // What a replica finds at the port of an orphan does not count for Consul's services: their checks do.
+  const prober = { probe: async () => ({ ok: false, detail: "", isRefused: true as const }) };
   const cluster = { ...pair.join(replicaId), prober };
   return new TestConsul(
     aControlPlane(pair.clock, { replicaId, cluster }),
@@ -148,7 +149,7 @@ test.each([
 });
 
 test("names that share a label, or have none, come back as they were registered", async () => {
-  const names = ["a_b", "a.b", "订单", "库存", "n".repeat(76)];
+  const names = ["a_b", "a.b", "订单-web", "web", "订单", "库存", "n".repeat(76)];
   for (const [at, Name] of names.entries())
     await one.put(REGISTER, { ID: `i${at}`, Name, Port: 80 + at });
   await pair.pass(1_000);
@@ -156,4 +157,9 @@ test("names that share a label, or have none, come back as they were registered"
     const { body } = await two.get(`/v1/catalog/service/${encodeURIComponent(name)}`);
     expect(body).toMatchObject([{ ServiceName: name, ServicePort: 80 + at }]);
   }
+});
+
+test("a name that loses letters does not get the label of another service", async () => {
+  await one.put(REGISTER, { Name: "订单-web", Port: 80 });
+  expect((await one.get("/v1/catalog/service/web")).body).toEqual([]);
 });

@@ -61,7 +61,7 @@ export class Keeper {
       for (const record of service.records.values()) this.index.update(record);
     }
     records.observe({
-      upserted: (record) => this.index.update(record),
+      upserted: (record) => this.#upserted(record),
       removed: (record, reason) => this.#removed(record, reason),
       handedOver: (record) => this.#drop(record),
     });
@@ -126,6 +126,16 @@ export class Keeper {
     this.#stopBeats();
     for (const kept of this.#kept.values()) kept.stop();
     for (const session of this.#sessions.values()) session.closed();
+  }
+
+  /** An adopted service is taken at once: without an owner it would expire if its port is closed, where its check should fail. */
+  #upserted(record: InstanceRecord): void {
+    this.index.update(record);
+    if (!record.isOwn || !record.isSuspect) return;
+    queueMicrotask(() => {
+      const registration = this.#kept.has(record) ? undefined : this.index.registrationOf(record);
+      if (registration !== undefined && record.isOwn) this.takeOver(registration, leaseOf(record));
+    });
   }
 
   #beat(): void {

@@ -1,4 +1,5 @@
 import { CHECKS, nameIn, tagsOf } from "../../../../core/consul/consul-metadata.ts";
+import { losesLetters } from "../../../../core/consul/names.ts";
 import type { ServiceView } from "../../../../core/discovery/service-view.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import type { Catalog } from "../../../../ports/registry-service.ts";
@@ -88,6 +89,7 @@ export function instancesNamed(views: readonly ServiceView[], name: string): Lis
   const all = [...listedIn(views)];
   const wanted = name.toLowerCase();
   const nameOf = ({ view, endpoint }: Listed) => nameIn(endpoint, view.service)?.toLowerCase();
+  if (losesLetters(name)) return all.filter((one) => nameOf(one) === wanted);
   return all.some((one) => nameOf(one) === wanted)
     ? all.filter((one) => (nameOf(one) ?? wanted) === wanted)
     : all;

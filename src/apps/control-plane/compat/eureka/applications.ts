@@ -67,10 +67,17 @@ async function written(
 ): Promise<Buffer> {
   const text = new LongText();
   text.add(open);
-  await pace.each(applications.entries(), ([i, { name, instances }]) => {
+  // Several services can have instances of one application, and clients keep one entry for a name.
+  const byName = Map.groupBy(applications, ({ name }) => name);
+  let separator = "";
+  await pace.each(byName, ([name, parts]) => {
     const [before, after] = format.application(name);
-    text.add(i === 0 ? before : format.separator + before);
-    text.append(instances);
+    text.add(separator + before);
+    separator = format.separator;
+    for (const [i, { instances }] of parts.entries()) {
+      if (i > 0) text.add(separator);
+      text.append(instances);
+    }
     text.add(after);
   });
   text.add(close);

@@ -1,4 +1,4 @@
-import { hashedNameOf, serviceNameOf } from "../../../../core/consul/names.ts";
+import { hashedNameOf, losesLetters, serviceNameOf } from "../../../../core/consul/names.ts";
 import {
   DEFAULT_NAMESPACE,
   isName,
@@ -38,7 +38,8 @@ export function candidatesOf(name: NacosName): Candidates {
     prefixOf(groupName) + serviceNameOf(serviceName),
   ];
   const hashed = serviceKey(namespace, hashedNameOf(label, nativePrefixOf(name)));
-  return isName(label) ? [serviceKey(namespace, label), hashed] : [hashed];
+  const isUsable = isName(label) && !losesLetters(groupName + serviceName);
+  return isUsable ? [serviceKey(namespace, label), hashed] : [hashed];
 }
 
 export function serviceOf(registry: RegistryService, name: NacosName): ServiceKey {
@@ -50,7 +51,7 @@ export function serviceOf(registry: RegistryService, name: NacosName): ServiceKe
 export function namespaceOf(namespace: string): string {
   if (namespace === "" || namespace === "public") return DEFAULT_NAMESPACE;
   const label = serviceNameOf(namespace);
-  return isName(label) ? label : hashedNameOf(namespace);
+  return isName(label) && !losesLetters(namespace) ? label : hashedNameOf(namespace);
 }
 
 /** What the names of a group's services begin with. */
