@@ -107,7 +107,7 @@ describe.skipIf(findNatsServer() === undefined)("a cluster", () => {
     const before = await history(a);
     expect(await run("backup saved")).toMatchObject({
       exit: 0,
-      out: expect.stringMatching(/saved a: .*\nsaved b: .*journal/),
+      out: expect.stringMatching(/saved a: .*\nsaved b: snapshot/),
     });
     expect(readFileSync(join(folder, "saved/a/policies-last-good"), "utf8")).toContain("peak_ewma");
 

@@ -299,7 +299,8 @@ test.each(NACOS)("%s of a Nacos client needs: %s", async (type, verb, body) => {
     resultCode: 500,
     message: expect.stringContaining("not you"),
   });
-  expect(asked).toEqual([verb]);
+  // A name may be either of two services.
+  expect([...new Set(asked)]).toEqual([verb]);
 });
 
 test("no way into a control plane is missing here", () => {

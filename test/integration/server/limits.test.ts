@@ -10,6 +10,9 @@ import {
   type Payload,
   RequestClient,
 } from "../../../src/gen/nacos/nacos_grpc_service.ts";
+import { RegisterRequest } from "../../../src/gen/weir/v1/registry.ts";
+import { instanceToWire } from "../../../src/io/wire/instance.ts";
+import { anInstance } from "../../support/builders.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
 import { call, exchange, get, type LimitedMesh, limitedMesh, SMALL_HEAP } from "./limited-mesh.ts";
 
@@ -55,6 +58,16 @@ const grpc =
   (method: string, ...messages: Buffer[]) =>
   () =>
     call(mesh.at.listen, method, ...messages);
+const instance = (more: object) => {
+  const request = {
+    ...RegisterRequest.decode(Buffer.alloc(0)),
+    instance: { ...instanceToWire(anInstance()), ...more },
+  };
+  return grpc(
+    "/weir.v1.RegistryService/Register",
+    Buffer.from(RegisterRequest.encode(request).finish()),
+  );
+};
 const RENEW = "/weir.v1.RegistryService/Renew";
 const ATTACH = "/weir.v1.RegistryService/Attach";
 
@@ -118,11 +131,15 @@ const LIMITS: readonly (readonly [string, string, () => Promise<string>, string]
     grpc(RENEW, repeated(1, 1, repeated(2, 1, Buffer.alloc(64, "a")))),
     "1..63",
   ],
-  ["metadata", "pairs", service({ Meta: pairs(33) }), "32"],
-  ["metadata", "a value", service({ Meta: pairs(1, 257) }), "256"],
-  ["metadata", "in all", service({ Meta: pairs(20, 250) }), "4096"],
+  ["metadata", "pairs", instance({ metadata: new Map(Object.entries(pairs(33))) }), "32"],
+  ["metadata", "a value", instance({ metadata: new Map(Object.entries(pairs(1, 257))) }), "256"],
+  ["metadata", "in all", instance({ metadata: new Map(Object.entries(pairs(20, 250))) }), "4096"],
+  ["an instance", "weight", instance({ weight: 10_001 }), "10000"],
   ["an instance", "checks", service({ Checks: Array(17).fill({ TTL: "1m" }) }), "16"],
-  ["an instance", "weight", service({ Weights: { Passing: 101 } }), "100"],
+  ["an instance", "Consul's weight", service({ Weights: { Passing: 65_536 } }), "65535"],
+  ["an instance", "a registration", service({ Tags: Array(600).fill("t".repeat(250)) }), "128 KiB"],
+  ["Consul and Eureka", "Meta, pairs", service({ Meta: pairs(65) }), "64"],
+  ["Consul and Eureka", "Meta, a value", service({ Meta: pairs(1, 513) }), "512"],
   ["a gRPC request", "bytes", grpc(RENEW, Buffer.alloc(4 * MIB + 1)), "4194304"],
   ["a gRPC request", "empty leases", grpc(RENEW, repeated(1, 2_000_000)), "more than 200000"],
   [

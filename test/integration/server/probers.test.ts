@@ -137,7 +137,7 @@ describe("http prober", () => {
     { code: 503, ok: false },
   ])("$code is healthy: $ok", async ({ code, ok }) => {
     const result = await answered((_request, response) => response.writeHead(code).end());
-    expect(result).toEqual({ ok, detail: `GET /healthz answered ${code}` });
+    expect(result).toEqual({ ok, detail: `GET /healthz answered ${code}`, status: code });
   });
 
   test("asks for the path it was told, and does not wait for the body", async () => {
@@ -168,7 +168,11 @@ describe("http prober", () => {
       const target = { kind: "http", host, port, path: "/healthz", ...how, tls } as const;
       return httpProber.probe(target, PATIENT_MS, never());
     };
-    expect(await ask(true)).toEqual({ ok: true, detail: "POST /healthz answered 200" });
+    expect(await ask(true)).toEqual({
+      ok: true,
+      detail: "POST /healthz answered 200",
+      status: 200,
+    });
     expect((await ask(false)).detail).toMatch(/certificate/);
     expect(asked).toEqual([["POST", "consul"]]);
   });

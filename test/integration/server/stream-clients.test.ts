@@ -30,8 +30,8 @@ beforeEach(() => {
   });
 });
 
-async function aServer() {
-  const flags = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s" };
+async function aServer(settleAfter = "0s") {
+  const flags = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter };
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
   onTestFinished(() => server.stop());
   return server;
@@ -139,9 +139,9 @@ test("5,000 instances travel in chunks, each batch has its results, and the dige
 });
 
 test("of too many subscriptions some are refused with a reason, and the stream goes on", async () => {
-  const { grpcAddress } = await aServer();
+  const { grpcAddress } = await aServer("10m");
   const { stream, refusals, updates, ends } = watched(grpcAddress);
-  // A stream of all services forgets no name, so that few messages are enough here.
+  // Until the server has settled, a stream of all services forgets no name, so that few messages are enough here.
   stream.subscribe(true, []);
   const name = (i: number) => ({ namespace: "default", service: `s-${i}`, resume: undefined });
   for (let i = 0; i <= 10_000; i += 1_000) {
@@ -154,7 +154,6 @@ test("of too many subscriptions some are refused with a reason, and the stream g
   expect(refusals).toEqual([
     "1000 from s-10000: a stream may subscribe to 10000 services; subscribe to all instead",
   ]);
-  // A server that has not settled yet sends two updates for a service.
   const answered = () => new Set(updates.map(({ service }) => service)).size;
   await waitUntil("answers to the others", 150_000, () => answered() >= 10_000);
   expect(answered()).toBe(10_000);

@@ -59,7 +59,11 @@ export function agentQueries(
           add({ record, registration }),
         );
         await pace.each(agent.ofMachine(sender), add);
-        return jsonObject(byId, (pair) => [pair], pace);
+        return jsonObject(
+          await pace.sorted([...byId], ([a], [b]) => a < b),
+          (pair) => [pair],
+          pace,
+        );
       };
       return answers.answer(request, `${sender.origin.address} ${selection.key}`, {
         since: answers.ofAll(make),
