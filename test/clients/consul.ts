@@ -133,7 +133,9 @@ async function runTemplate(stage: Stage): Promise<void> {
   };
   const written = (text: string) =>
     waitUntil(`consul-template writes "${text}"`, WITHIN_MS, async () => {
-      return (await readFile(output, "utf8").catch(() => "nothing")) === text;
+      return (
+        (await readFile(output, "utf8").catch(() => "nothing")) === `consul: 127.0.0.1:8300 ${text}`
+      );
     });
   await tell("register", '{"Name": "web", "Port": 80, "Address": "10.0.0.1"}');
   await written("web: 10.0.0.1:80 ");
