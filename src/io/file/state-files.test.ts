@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { quietLog } from "../../../test/support/control-plane.ts";
 import { scratchFolder } from "../../../test/support/scratch-folder.ts";
-import { CONSUL_FILE } from "./formats.ts";
+import { ALARMS_FILE, CONSUL_FILE } from "./formats.ts";
 import { StateFiles } from "./state-files.ts";
 
 function open() {
@@ -31,4 +31,15 @@ test("a document that cannot be read stops the start; a failed write is reported
   rmdirSync(path);
   await document.save(Buffer.from("a"));
   expect(files.problems).toEqual([]);
+});
+
+test("a failed write is repeated, and its problem ends when the disk works again", async () => {
+  const folder = join(scratchFolder(), "missing");
+  const files = new StateFiles(folder, quietLog, 10);
+  const document = files.document("alarms", ALARMS_FILE);
+  await expect(document.save(Buffer.from("told"))).rejects.toThrow(/cannot write/);
+  await expect.poll(() => files.problems).toHaveLength(1);
+  mkdirSync(folder);
+  await expect.poll(() => files.problems).toEqual([]);
+  expect(String(document.load())).toBe("told");
 });

@@ -10,13 +10,15 @@ import { errorCode, storageFailed } from "./storage-error.ts";
 export class StateFiles {
   readonly #stateDir: string;
   readonly #log: Log;
+  readonly #retryMs: number;
   readonly #damaged: string[] = [];
   /** Why the last write of a file failed, by its name. */
   readonly #unwritten = new Map<string, string>();
 
-  constructor(stateDir: string, log: Log) {
+  constructor(stateDir: string, log: Log, retryMs = 5_000) {
     this.#stateDir = stateDir;
     this.#log = log;
+    this.#retryMs = retryMs;
   }
 
   get problems(): string[] {
@@ -33,6 +35,24 @@ export class StateFiles {
   document(name: string, format: FileFormat): SavedBody {
     const path = join(this.#stateDir, name);
     let last: Promise<unknown> = Promise.resolve();
+    let latest: Uint8Array | undefined;
+    const save = (body: Uint8Array): Promise<void> => {
+      latest = body;
+      // Two writes of one file must not overlap.
+      const saved = last.then(() => writeChecksummed(path, format, [body]));
+      last = saved.then(
+        () => this.#unwritten.delete(name),
+        (error: Error) => {
+          this.#unwritten.set(name, error.message);
+          // Its owner saves only changes, so the problem would outlast its cause.
+          setTimeout(
+            () => latest === body && save(body).catch(() => undefined),
+            this.#retryMs,
+          ).unref();
+        },
+      );
+      return saved;
+    };
     return {
       load: () => {
         const file = readChecksummed(path, format);
@@ -43,15 +63,7 @@ export class StateFiles {
         }
         return file.kind === "ok" ? file.body : undefined;
       },
-      save: (body) => {
-        // Two writes of one file must not overlap.
-        const saved = last.then(() => writeChecksummed(path, format, [body]));
-        last = saved.then(
-          () => this.#unwritten.delete(name),
-          (error: Error) => this.#unwritten.set(name, error.message),
-        );
-        return saved;
-      },
+      save,
     };
   }
 
