@@ -1,8 +1,14 @@
+import type { ServiceKey } from "../core/model/names.ts";
+
 /** The caller of a request. `anonymous` on a listener without TLS and without a token. */
 export interface Principal {
   readonly name: string;
   /** `host:port` of the connection, for the audit line. */
   readonly peer: string;
+  /** With a certificate of the mesh, whose SPIFFE ID is the `name`: the join that it stems from. */
+  readonly holder?: string;
+  /** With such a certificate: all services that its holder joined for. */
+  readonly services?: readonly ServiceKey[];
 }
 
 /** What a caller wants to do. */

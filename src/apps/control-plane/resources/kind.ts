@@ -9,4 +9,9 @@ export interface ResourceKind<Spec = unknown> {
   readonly schema: z.ZodType<Spec>;
   /** Agents that watch the service receive the resource itself, not only its effect on their endpoints. */
   readonly isForAgents: boolean;
+  /**
+   * What a resource is named after. Default: `service`. Those of the `mesh` have any name, and changing one takes the right
+   * for all services. `internal` ones hold a feature's own state, and the API neither shows nor accepts them.
+   */
+  readonly scope?: "service" | "mesh" | "internal";
 }

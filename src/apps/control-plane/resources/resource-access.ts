@@ -11,6 +11,7 @@ import type { Guard } from "../access/guard.ts";
 import type { DrainWaits } from "../drains/drain-waits.ts";
 import { pageOf } from "../page.ts";
 import type { Revision } from "./core/revision.ts";
+import { RESOURCE_KINDS } from "./kinds.ts";
 import type { ResourceService } from "./ports/resource-service.ts";
 import type { Resources } from "./resources.ts";
 import { jsonSchemaOf } from "./specs.ts";
@@ -18,14 +19,23 @@ import { jsonSchemaOf } from "./specs.ts";
 /** Of specs in one page, in characters: with it, a response stays below the 4 MiB that gRPC clients accept. */
 const MAX_PAGE_CHARACTERS = 1024 * 1024;
 
+const INTERNAL_KINDS: ReadonlySet<string> = new Set(
+  RESOURCE_KINDS.flatMap(({ name, scope }) => (scope === "internal" ? [name] : [])),
+);
+
 /** Resources with access checks; each change records its caller's name. */
 export function resourceAccess(
   guard: Guard,
   resources: Resources,
   waits: DrainWaits,
 ): ResourceService {
+  const allow = (caller: Principal, verb: Verb, { kind, namespace, name }: ResourceName): void => {
+    const known = resources.kinds.find((one) => one.name.toLowerCase() === kind.toLowerCase());
+    if (known?.scope === "mesh") guard.allowAll(caller, verb);
+    else guard.allow(caller, verb, serviceKey(namespace, name));
+  };
   const allowed = (caller: Principal, verb: Verb, name: ResourceName): ResourceKey => {
-    guard.allow(caller, verb, serviceKey(name.namespace, name.name));
+    allow(caller, verb, name);
     return keyOfName({ ...name, kind: resources.kindOf(name.kind).name });
   };
   return {
@@ -33,7 +43,7 @@ export function resourceAccess(
       return resources.warning;
     },
     async apply(caller, wanted, change) {
-      for (const one of wanted) guard.allow(caller, "policy", serviceKey(one.namespace, one.name));
+      for (const one of wanted) allow(caller, "policy", one);
       return resources.apply(wanted, { ...change, changedBy: caller.name });
     },
     get: (caller, name) => resources.get(allowed(caller, "list", name)),
@@ -42,9 +52,8 @@ export function resourceAccess(
       const kind = kindText && resources.kindOf(kindText).name;
       const asked = resources.store.history.list().filter(({ key }) => {
         const name = splitResourceKey(key);
-        return (
-          (kind === "" || name.kind === kind) && (namespace === "" || name.namespace === namespace)
-        );
+        const isOfKind = kind === "" ? !INTERNAL_KINDS.has(name.kind) : name.kind === kind;
+        return isOfKind && (namespace === "" || name.namespace === namespace);
       });
       return limitedPage(asked, page);
     },

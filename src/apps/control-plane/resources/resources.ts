@@ -46,12 +46,13 @@ export interface ResourcesOptions {
 /** Changes of resources: validated by their kind, checked against the limits, and stored. */
 export class Resources {
   readonly store: ResourceStore;
+  /** Those that the API offers. */
   readonly kinds: readonly ResourceKind[];
   readonly #waitingFor: ResourcesOptions["waitingFor"];
 
   constructor({ store, kinds, waitingFor }: ResourcesOptions) {
     this.store = store;
-    this.kinds = kinds;
+    this.kinds = kinds.filter(({ scope }) => scope !== "internal");
     this.#waitingFor = waitingFor;
   }
 

@@ -1,0 +1,48 @@
+import type { X509Certificate } from "node:crypto";
+import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
+import { isRevoked, type Trust } from "../../core/identity/trust.ts";
+import type { ServiceKey } from "../../core/model/names.ts";
+
+/** What a certificate of the mesh says about its owner. */
+export interface PeerIdentity {
+  /** The SPIFFE ID. */
+  readonly id: string;
+  /** Names the join that the certificate stems from; renewals keep it. It is the subject's CN. */
+  readonly holder: string;
+  /** All services that the holder joined for, as the subject's OUs. */
+  readonly services: readonly ServiceKey[];
+  readonly expiresAtMs: number;
+}
+
+/** Reads a leaf without verifying it. @returns `undefined` unless its one URI is a SPIFFE ID of a mesh */
+export function identityIn(leaf: X509Certificate): PeerIdentity | undefined {
+  const alternatives = leaf.subjectAltName ?? "";
+  // Node quotes names that contain the separator; only a forged certificate has one.
+  const names = alternatives.includes('"') ? [] : alternatives.split(", ");
+  const uris = names.filter((name) => name.startsWith("URI:"));
+  const id = uris.length === 1 ? (uris[0] ?? "").slice("URI:".length) : "";
+  if (leaf.ca || parseSpiffeId(id) === undefined) return undefined;
+  const subject = (leaf.subject ?? "").split("\n");
+  const values = (type: string): string[] =>
+    subject.filter((line) => line.startsWith(`${type}=`)).map((line) => line.slice(3));
+  return {
+    id,
+    holder: values("CN")[0] ?? "",
+    services: values("OU") as ServiceKey[],
+    expiresAtMs: Date.parse(leaf.validTo),
+  };
+}
+
+/**
+ * Judges a peer whose chain was verified, at the handshake and again whenever trust changes or time passes.
+ * @returns why it is refused, with the remedy; `undefined` when it is accepted
+ */
+export function whyDistrusted(peer: PeerIdentity, trust: Trust, nowMs: number): string | undefined {
+  if (parseSpiffeId(peer.id)?.trustDomain !== trust.trustDomain)
+    return `${peer.id} is not of the trust domain ${trust.trustDomain}; join this cluster with a token of it`;
+  if (isRevoked(trust, peer.holder))
+    return `the certificate of ${peer.id} (holder ${peer.holder}) was revoked; join again with a new token`;
+  if (peer.expiresAtMs > nowMs) return undefined;
+  const when = new Date(peer.expiresAtMs).toISOString();
+  return `the certificate of ${peer.id} expired at ${when}; its agent renews it once it reaches the control plane`;
+}
