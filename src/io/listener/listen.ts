@@ -1,11 +1,12 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import { createServer as createTlsServer } from "node:tls";
+import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import { type HostPort, joinHostPort, parseHostPort, portOf } from "../../core/model/host-port.ts";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import { echo } from "../../core/model/text.ts";
 import type { ServerCertificates } from "../../ports/certificates.ts";
 import { handshakeOptions, serverContext } from "./tls-options.ts";
+import { detectTls, type TlsOrPlaintext } from "./tls-or-plaintext.ts";
 
 /** Only Linux spreads connections over the sockets that share a port. */
 export const CAN_SHARE_PORTS = process.platform === "linux";
@@ -34,6 +35,10 @@ export interface ListenOptions extends BindOptions {
   readonly errorCode?: MeshErrorCode;
   /** Enables TLS. Replaced ones apply to new connections. */
   readonly certificates?: ServerCertificates | undefined;
+  /** With `certificates`: accepts plaintext on the same port. Such sockets have no property `encrypted`. */
+  readonly alsoPlaintext?: TlsOrPlaintext | undefined;
+  /** Replaces options of the handshake, such as `MESH_SERVER_TLS`. */
+  readonly tls?: TlsOptions | undefined;
   /** Offered by ALPN, the preferred one first. */
   readonly protocols?: readonly string[];
   /** Further connections are accepted for a moment, so that their clients get a refusal. Default: no limit. */
@@ -113,25 +118,43 @@ export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => voi
   return () => clearInterval(timer);
 }
 
-function newServer(
-  { certificates, protocols = [] }: ListenOptions,
-  accept: (socket: Socket) => void,
-): Server {
+function newServer(port: ListenOptions, accept: (socket: Socket) => void): Server {
+  const { certificates, protocols = [], tls = {}, alsoPlaintext } = port;
   if (certificates === undefined) return createServer({ noDelay: true }, accept);
+  const context = () => ({ ...serverContext(certificates), ...tls });
   // Not half-open from the start, because a connection that ends during its handshake would never close.
   const options = {
     noDelay: true,
     ALPNProtocols: [...protocols],
     ...handshakeOptions(certificates),
   };
-  const server = createTlsServer({ ...options, ...serverContext(certificates) }, accept);
+  const secure = createTlsServer({ ...options, ...context() }, accept);
   // Node reports failed and slow handshakes, but leaves their sockets open.
-  server.on("tlsClientError", (_error, socket) => socket.destroy());
+  secure.on("tlsClientError", (_error, socket) => socket.destroy());
+  const server = alsoPlaintext ? mixedServer(secure, alsoPlaintext, accept) : secure;
   server.once(
     "close",
-    certificates.onChange(() => server.setSecureContext(serverContext(certificates))),
+    certificates.onChange(() => secure.setSecureContext(context())),
   );
   return server;
+}
+
+function mixedServer(
+  secure: Server,
+  detection: TlsOrPlaintext,
+  accept: (socket: Socket) => void,
+): Server {
+  return createServer({ noDelay: true }, (socket) => {
+    socket.on("error", ignore);
+    detectTls(socket, detection, (isTls) => {
+      if (isTls) secure.emit("connection", socket);
+      else {
+        accept(socket);
+        // As with a new socket, bytes flow once there is a reader.
+        if (socket.listenerCount("data") > 0) socket.resume();
+      }
+    });
+  });
 }
 
 async function bind(

@@ -1,8 +1,27 @@
+import { constants } from "node:crypto";
 import { isIP } from "node:net";
 import type { ClientCertificate, ServerCertificates } from "../../ports/certificates.ts";
 
 /** A handshake takes two round trips, so a slower client only holds a socket. Node's default is 120 s. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
+
+/** For both ends of a connection within the mesh. AES-128 and X25519 cost less than Node's defaults. */
+export const MESH_TLS = {
+  ciphers:
+    "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:ECDHE+AESGCM",
+  ecdhCurve: "X25519:P-256",
+} as const;
+
+/**
+ * For a port whose owner judges each client itself, by `authorized` and the certificate: a client that the handshake
+ * refuses would learn no reason. Sessions are not resumed, because that skips the check of the certificate.
+ */
+export const MESH_SERVER_TLS = {
+  ...MESH_TLS,
+  requestCert: true,
+  rejectUnauthorized: false,
+  secureOptions: constants.SSL_OP_NO_TICKET,
+} as const;
 
 /** What stays the same for the life of a port. */
 export function handshakeOptions(certificates: ServerCertificates) {

@@ -1,0 +1,68 @@
+import type { Socket } from "node:net";
+
+/** How a port that takes both tells TLS from plaintext. */
+export interface TlsOrPlaintext {
+  /**
+   * For protocols whose server speaks first: a client that is silent for this long uses plaintext. Asked for each
+   * connection. Default: silent clients are closed after a timeout.
+   */
+  readonly silenceMs?: () => number | undefined;
+  /** For protocols that may be TLS themselves: only a handshake that offers this ALPN protocol is for the port. */
+  readonly requiredProtocol?: string;
+}
+
+/** As long as an idle HTTP connection is kept: pools and browsers connect before they have a request. */
+const MAX_SILENCE_MS = 75_000;
+
+/** A record starts with its type, the major version, the minor version and its length. Source: RFC 8446, 5.1. */
+const HANDSHAKE = 22;
+const MAJOR_VERSION = 3;
+const RECORD_HEAD_BYTES = 5;
+
+/**
+ * Waits for the first bytes of a connection, and leaves them unread and the socket paused. A connection that
+ * ends without a byte, such as a probe's, is closed.
+ */
+export function detectTls(
+  socket: Socket,
+  { silenceMs, requiredProtocol }: TlsOrPlaintext,
+  detected: (isTls: boolean) => void,
+): void {
+  let bytes: Buffer = Buffer.alloc(0);
+  let isSettled = false;
+  const settle = (isTls: boolean): void => {
+    stop();
+    socket.off("data", received).off("close", stop).pause();
+    if (bytes.length > 0) socket.unshift(bytes);
+    detected(isTls);
+  };
+  const received = (piece: Buffer): void => {
+    bytes = bytes.length === 0 ? piece : Buffer.concat([bytes, piece]);
+    const isTls = startsHandshake(bytes, requiredProtocol);
+    if (isTls !== undefined) settle(isTls);
+  };
+  const stop = (): void => {
+    isSettled = true;
+    clearTimeout(timer);
+  };
+  const plaintextAfterMs = silenceMs?.();
+  const expire = (): void => {
+    if (isSettled) return;
+    if (plaintextAfterMs === undefined) socket.destroy();
+    else settle(false);
+  };
+  // After a pause of this process, bytes that have arrived are only reported after the timers.
+  const timer = setTimeout(() => setImmediate(expire), plaintextAfterMs ?? MAX_SILENCE_MS);
+  socket.on("data", received).once("close", stop);
+}
+
+/** @returns `undefined` while the bytes do not tell. */
+function startsHandshake(bytes: Buffer, protocol: string | undefined): boolean | undefined {
+  if (bytes[0] !== HANDSHAKE) return false;
+  if (protocol === undefined) return true;
+  if (bytes.length > 1 && bytes[1] !== MAJOR_VERSION) return false;
+  // ALPN lists each name behind its length.
+  if (bytes.includes(String.fromCharCode(protocol.length) + protocol, 0, "latin1")) return true;
+  if (bytes.length < RECORD_HEAD_BYTES) return undefined;
+  return bytes.length < RECORD_HEAD_BYTES + bytes.readUInt16BE(3) ? undefined : false;
+}
