@@ -24,9 +24,9 @@ const echo = (socket: Socket) => {
 
 async function open(alsoPlaintext: TlsOrPlaintext, accept = echo) {
   const options = { name: "a test", flag: "--x", certificates, tls: MESH_SERVER_TLS };
-  const listener = await listen("127.0.0.1:0", { ...options, alsoPlaintext } as never, accept);
+  const listener = await listen("127.0.0.1:0", { ...options, alsoPlaintext }, accept);
   onTestFinished(() => listener.stop());
-  return { host: "127.0.0.1", port: portOf(listener.bound) };
+  return { host: "127.0.0.1", port: Number(portOf(listener.bound)) };
 }
 
 test("one port takes TLS and plaintext, and loses no byte", async () => {
