@@ -9,10 +9,21 @@ export interface Principal {
   readonly holder?: string;
   /** With such a certificate: all services that its holder joined for. */
   readonly services?: readonly ServiceKey[];
+  /** Set on a port whose clients cannot authenticate: without an identity, they act as the one of the port. */
+  readonly port?: "dns" | "nacos";
 }
 
-/** What a caller wants to do. */
-export type Verb = "register" | "deregister" | "drain" | "list" | "watch" | "policy" | "admin";
+/** What a caller wants to do; docs/rights.md says what each verb covers. */
+export type Verb =
+  | "register"
+  | "deregister"
+  | "drain"
+  | "list"
+  | "watch"
+  | "policy"
+  | "admin"
+  | "inspect"
+  | "identity";
 
 /** Decides what callers may do. `service` is `"*"` for a whole namespace, `namespace` is `"*"` for all. */
 export interface Authorizer {

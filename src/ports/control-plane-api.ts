@@ -6,6 +6,7 @@ import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance, Metadata, ServiceDefaults } from "../core/model/instance.ts";
 import type { BackupServiceService } from "../gen/weir/v1/backup.ts";
 import type { ResourceServiceService } from "../gen/weir/v1/resource.ts";
+import type { RightsServiceService } from "../gen/weir/v1/rights.ts";
 import type { LeaseName, Registration } from "./attach-source.ts";
 import type { PolicyApi } from "./policy-api.ts";
 import type { PolicyStoreState } from "./policy-store.ts";
@@ -48,6 +49,7 @@ export interface ControlPlaneApi {
   /** Operators' policies for services. */
   readonly policies: PolicyApi;
   readonly resources: UnaryApi<ResourceServiceService>;
+  readonly rights: UnaryApi<RightsServiceService>;
   readonly backups: UnaryApi<BackupServiceService>;
   /** What clients see of services. */
   readonly traffic: TrafficApi;

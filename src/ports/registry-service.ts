@@ -4,7 +4,7 @@ import type { ProcessState, StateDirectoryState, StatusSummary } from "../api/se
 import type { ServiceView } from "../core/discovery/service-view.ts";
 import type { PendingAgent } from "../core/drains/drain-barrier.ts";
 import type { Endpoint } from "../core/model/endpoint.ts";
-import type { Health, Metadata } from "../core/model/instance.ts";
+import type { Address, Health, Metadata } from "../core/model/instance.ts";
 import type { MeshError } from "../core/model/mesh-error.ts";
 import type { InstanceId, ServiceKey } from "../core/model/names.ts";
 import type { ExplainedWeight } from "../core/model/weight-source.ts";
@@ -34,6 +34,8 @@ export interface AttachSink {
   /** Asks the client to go elsewhere. @param moveTo the id of the replica to try first; `""` for any */
   drain(retryAfterMs: number, moveTo: string): void;
   end(): void;
+  /** Its caller has lost a right that the session uses. Default: `end`. */
+  revoke?(): void;
   /** Its client lives in this process, and cannot move to another replica. */
   readonly isLocal?: boolean;
 }
@@ -115,7 +117,16 @@ export interface RegistryService {
   /** @param read makes the registration ready; what it throws counts as a refusal, too */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
   /** For a protocol that acts on a registration without another of these methods. */
-  checkRight(caller: Principal, verb: Verb, service: ServiceKey): void;
+  checkRight(caller: Principal, verb: Verb, target: ServiceKey | LeaseKey): void;
+  /** Refuses a caller that has no right at all. */
+  checkCaller(caller: Principal): void;
+  /** For a protocol that registers through a local session. @param probed the hosts that its checks connect to */
+  checkAddress(
+    caller: Principal,
+    service: ServiceKey,
+    address: Address,
+    probed: readonly string[],
+  ): void;
   /** One instance of a service, or the one with an id, to map a name. Needs no right, so it is not for responses. */
   holderOf(service: ServiceKey, id?: InstanceId): InstanceRecord | undefined;
   /** At once when this replica keeps all of them. */
@@ -186,6 +197,8 @@ export type AgentState = Exclude<Agent["state"], "unknown">;
 export interface AgentView extends Agent {
   /** What it announced; left out for clients that speak xDS. */
   readonly capabilities?: readonly string[];
+  /** Its SPIFFE ID; left out without one. */
+  readonly identity?: string;
   /** Where its metrics can be read from here, `host:port`; left out when they cannot. */
   readonly metricsAddress?: string | undefined;
 }

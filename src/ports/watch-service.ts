@@ -13,6 +13,8 @@ export interface WatchSink {
   heartbeat(): void;
   /** Asks the agent to go elsewhere. @param moveTo the id of the replica to try first; `""` for any */
   drain(retryAfterMs: number, reason: string, moveTo: string): void;
+  /** Tells the agent that it gets nothing about these services. */
+  refuse?(requests: readonly SubscriptionRequest[], reason: string): void;
   /** Ends the stream; without an error with status OK. */
   end(error?: MeshError): void;
 }
@@ -30,6 +32,8 @@ export interface WatchHello {
   readonly capabilities?: readonly string[];
   /** Where its metrics are, `host:port` as bound; left out or empty when it has none. */
   readonly metricsAddress?: string;
+  /** Its SPIFFE ID, as the guard knows it. */
+  readonly identity?: string;
   /** `host:port` that it connects from. */
   readonly peer: string;
   /** The newest positions that it was told; left out or empty when it was told none. */

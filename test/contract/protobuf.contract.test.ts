@@ -12,6 +12,7 @@ import * as registry from "../../src/gen/weir/v1/registry.ts";
 import * as resource from "../../src/gen/weir/v1/resource.ts";
 import * as traffic from "../../src/gen/weir/v1/traffic.ts";
 import * as types from "../../src/gen/weir/v1/types.ts";
+import * as rights from "../../src/gen/weir/v1/rights.ts";
 import * as weight from "../../src/gen/weir/v1/weight.ts";
 import { encodeRegistered } from "../../src/io/wire/registered-writer.ts";
 import { encodeUpdate, updateFromWire } from "../../src/io/wire/update.ts";
@@ -40,6 +41,7 @@ const OURS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     ...types,
     ...backup,
     ...resource,
+    ...rights,
     ...weight,
   },
   "weir.replication.v1": replication,
@@ -51,6 +53,7 @@ const THEIRS = loadSync(
     "weir/v1/policy.proto",
     "weir/v1/backup.proto",
     "weir/v1/resource.proto",
+    "weir/v1/rights.proto",
     "weir/v1/weight.proto",
     "weir/replication/v1/replication.proto",
   ],

@@ -88,6 +88,16 @@ export const VERBS: readonly Verb[] = [
     load: async () => (await import("./call/call.ts")).defineCall,
   },
   {
+    name: "whoami",
+    description: "show your identity on the control plane, and its rights",
+    load: async () => (await import("./rights/whoami.ts")).defineWhoami,
+  },
+  {
+    name: "can",
+    description: "ask whether an identity has a right on the control plane, and why",
+    load: async () => (await import("./rights/can.ts")).defineCan,
+  },
+  {
     name: "register",
     description: "register an instance and keep it registered until Ctrl-C",
     load: async () => (await import("./register.ts")).defineRegister,

@@ -1,5 +1,6 @@
 import { runEpoch } from "../../core/discovery/run-epoch.ts";
 import type { Update } from "../../core/discovery/update.ts";
+import type { Trust } from "../../core/identity/trust.ts";
 import { newFastRandom } from "../../core/model/fast-random.ts";
 import type { OriginPosition } from "../../core/model/version-vector.ts";
 import type { ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
@@ -30,6 +31,7 @@ import type { ResourceKind } from "./resources/kind.ts";
 import { RESOURCE_KINDS } from "./resources/kinds.ts";
 import type { ResourceStore } from "./resources/ports/resource-store.ts";
 import { Resources } from "./resources/resources.ts";
+import { followRights } from "./rights/follow-rights.ts";
 import { StreamTurnover } from "./stream-turnover.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
 import type { WhenCaughtUp } from "./watch/deferred-subscriptions.ts";
@@ -69,7 +71,9 @@ export interface ControlPlaneOptions {
   readonly cluster?: ClusterOptions;
   /** Lets agents that saw newer changes elsewhere wait briefly. Without it, and without a cluster, no agent waits. */
   readonly whenCaughtUp?: WhenCaughtUp;
-  /** Decides what callers may do. Default: every caller may do everything. */
+  /** Gives `undefined` in a cluster that was never initialised, where callers may do everything. */
+  readonly trust?: () => Trust | undefined;
+  /** May refuse what the rights allow. */
   readonly authorizer?: Authorizer;
   /** Called when a newer process has this replica's id: clients were sent away, and the program should end. */
   readonly fenced?: (reason: string) => void;
@@ -135,6 +139,7 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
     xds,
     resources,
     delivery,
+    rights: followRights(options, delivery, registry),
     replica,
   };
 }

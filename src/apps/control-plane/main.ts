@@ -41,6 +41,7 @@ import type { ServerConfig } from "./config.ts";
 import { LeaderLease } from "./leader/leader-lease.ts";
 import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
+import { rightsService } from "./rights/io/rights-server.ts";
 import { type ControlPlane, startControlPlane } from "./start.ts";
 import { weightService } from "./weights/io/weight-server.ts";
 import { xdsEncoder } from "./xds/io/encoder.ts";
@@ -232,6 +233,7 @@ function grpcServices(
     resourceService(access.resources),
     backupService(access.backups),
     weightService(access.weights),
+    rightsService(access.rights),
   ];
   return weirServices({ ...access, health, others, alarms: () => alarmReport(alarms) });
 }

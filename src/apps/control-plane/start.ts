@@ -21,6 +21,7 @@ import { SnapshotKeeper } from "./registry/snapshot-keeper.ts";
 import type { RegistryReplica } from "./registry-replica.ts";
 import type { Resources } from "./resources/resources.ts";
 import { StoreHealth } from "./resources/store-health.ts";
+import type { Rights } from "./rights/rights.ts";
 import type { StreamTurnover } from "./stream-turnover.ts";
 import type { Traffic } from "./traffic/traffic.ts";
 import type { WatchSessions } from "./watch/watch-sessions.ts";
@@ -49,6 +50,7 @@ export interface ControlPlane {
   readonly resources: Resources;
   readonly traffic: Traffic;
   readonly weights: Weights;
+  readonly rights: Rights;
   /** Moves streams to a replica that joins. */
   readonly turnover: StreamTurnover;
   /** Sends all clients away, then ends streams; writes the last snapshot. */
@@ -85,8 +87,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const ends = [
     storeHealth.start(),
     parts.delivery.stop,
-    parts.traffic.start(),
-    parts.weights.start(),
+    ...[parts.traffic, parts.weights, parts.rights].map((part) => part.start()),
   ];
   const cancelSettle = settleWhen(parts, clock, log, settlesAtMs - startedAtMs);
   let isDraining = false;

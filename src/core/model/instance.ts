@@ -63,6 +63,8 @@ export interface Instance {
    * and JSON. Replicated and saved, but never sent to agents. Replicas of release 0.1 drop it.
    */
   readonly native?: string;
+  /** The identity that it belongs to, as the guard decided. Earlier releases drop it. */
+  readonly registeredBy?: string;
 }
 
 /** In UTF-16 units. With it, an instance still fits into one message of NATS. */

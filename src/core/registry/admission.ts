@@ -133,7 +133,9 @@ export function completed(
     generation: generationOf(instance, known),
     leaseMs: instance.leaseMs,
   };
-  return instance.native === undefined ? whole : { ...whole, native: instance.native };
+  const { native, registeredBy } = instance;
+  const owned = registeredBy === undefined ? whole : { ...whole, registeredBy };
+  return native === undefined ? owned : { ...owned, native };
 }
 
 /** Why what is known of the instance forbids a registration; `undefined` when nothing does. */

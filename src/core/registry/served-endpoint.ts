@@ -87,6 +87,7 @@ export class ServedEndpoint implements Endpoint {
       this.#hashHigh === hash.high &&
       this.#hashLow === hash.low &&
       this.native === instance.native &&
+      this.#instance.registeredBy === instance.registeredBy &&
       this.operatorRevision === process.decision.revision
     );
   }

@@ -35,7 +35,7 @@ function attachmentBytes({ instance, defaults, owner }: Attachment): number {
   let units = namespace.length + service.length + id.length + registrationId.length;
   units += address.value.length + owner.replicaId.length + (defaults?.policy.length ?? 0);
   units += locality.region.length + locality.zone.length + locality.subZone.length;
-  units += instance.native?.length ?? 0;
+  units += (instance.native?.length ?? 0) + (instance.registeredBy?.length ?? 0);
   for (const { name } of ports) units += name.length;
   for (const [label, value] of metadata) units += label.length + value.length;
   const fixed = ATTACHMENT_BYTES + ports.length * PORT_BYTES + metadata.size * LABEL_BYTES;

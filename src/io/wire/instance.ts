@@ -76,7 +76,7 @@ export function instanceFromWire(
       { field: path, description: "is missing; set the instance to register" },
     ]);
   }
-  const instance = instanceUnchecked(message);
+  const instance = claimedInstance(message);
   const violations = instanceViolations(instance, path, isIp);
   if (violations !== undefined) throw invalidArgument(violations);
   return instance as ValidInstance;
@@ -84,6 +84,13 @@ export function instanceFromWire(
 
 /** An instance from a Weir server, which validated it at its registration. */
 export function instanceUnchecked(message: InstanceMessage): Instance {
+  const instance = claimedInstance(message);
+  const { registeredBy } = message;
+  return registeredBy ? { ...instance, registeredBy: sharedText(registeredBy) } : instance;
+}
+
+/** The fields that a client may set. */
+function claimedInstance(message: InstanceMessage): Instance {
   return {
     namespace: message.namespace === "" ? DEFAULT_NAMESPACE : sharedText(message.namespace),
     service: sharedText(message.service),
@@ -116,6 +123,7 @@ export function instanceToWire(instance: Instance): InstanceMessage {
     registrationId: instance.registrationId,
     generation: BigInt(instance.generation),
     lease: msToDuration(instance.leaseMs),
+    registeredBy: instance.registeredBy,
   };
 }
 

@@ -1,6 +1,4 @@
-import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import type { Tally } from "../../../core/model/tally.ts";
-import type { Authorizer } from "../../../ports/authorizer.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { PolicyService } from "../../../ports/policy-service.ts";
 import type { AdminService, RegistryService } from "../../../ports/registry-service.ts";
 import type { TrafficService } from "../../../ports/traffic-service.ts";
@@ -14,6 +12,8 @@ import { policyAccess } from "../policies/policies.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { ResourceService } from "../resources/ports/resource-service.ts";
 import { resourceAccess } from "../resources/resource-access.ts";
+import type { RightsService } from "../rights/ports/rights-service.ts";
+import { rightsAccess } from "../rights/rights-access.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import { weightAccess } from "../weights/weight-access.ts";
@@ -22,7 +22,7 @@ import type { XdsService } from "../xds/ports/xds-service.ts";
 import { XdsAccess } from "../xds/xds-access.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import { AdminAccess } from "./admin-access.ts";
-import { Guard } from "./guard.ts";
+import { Guard, type GuardOptions } from "./guard.ts";
 import { RegistryAccess } from "./registry-access.ts";
 import { TrafficAccess } from "./traffic-access.ts";
 import { WatchAccess } from "./watch-access.ts";
@@ -38,11 +38,14 @@ export interface GuardedPorts {
   readonly backups: Backups;
   readonly traffic: TrafficService;
   readonly weights: WeightService;
+  readonly rights: RightsService;
+  /** For features that check their callers themselves. */
+  readonly guard: Guard;
 }
 
-export interface AccessOptions extends BackupsOptions {
-  /** Default: every caller may do everything. */
-  readonly authorizer?: Authorizer;
+export interface AccessOptions extends BackupsOptions, GuardOptions {
+  readonly replicaId: string;
+  readonly clock: Clock;
   readonly replica: RegistryReplica;
   readonly discovery: Discovery;
   readonly watches: WatchSessions;
@@ -51,14 +54,14 @@ export interface AccessOptions extends BackupsOptions {
   readonly admin: AdminViews;
   readonly traffic: Traffic;
   readonly weights: Weights;
-  /** Counts refused registrations. */
-  readonly refusals: Tally<MeshErrorCode>;
 }
 
 /** All protocols share one guard. */
 export function openAccess(options: AccessOptions): GuardedPorts {
-  const guard = new Guard(options.refusals, options.authorizer);
+  const guard = new Guard(options);
   return {
+    guard,
+    rights: rightsAccess(guard, options),
     registry: new RegistryAccess(guard, options.replica, options.discovery, options.weights),
     watches: new WatchAccess(guard, options.watches),
     xds: new XdsAccess(guard, options.xds),

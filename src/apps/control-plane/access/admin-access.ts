@@ -12,7 +12,7 @@ import type {
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { Guard } from "./guard.ts";
 
-/** What operators see of a replica, for callers with the right `admin` for all services. */
+/** What operators see of a replica, for callers with the right `inspect`. */
 export class AdminAccess implements AdminService {
   readonly replicaId: string;
   readonly #guard: Guard;
@@ -45,7 +45,7 @@ export class AdminAccess implements AdminService {
   }
 
   #allowed(caller: Principal): AdminViews {
-    this.#guard.allowAll(caller, "admin");
+    this.#guard.allowAll(caller, "inspect");
     return this.#views;
   }
 }

@@ -4,7 +4,12 @@ import type { RegisterInput } from "../../../core/registry/admission.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { LeaseKey } from "../../../core/registry/registry.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
-import type { AttachSession, EndResult, HealthReport } from "../../../ports/registry-service.ts";
+import type {
+  AttachSession,
+  AttachSink,
+  EndResult,
+  HealthReport,
+} from "../../../ports/registry-service.ts";
 import type { OpenSession } from "../registry/attach-sessions.ts";
 import type { Guard } from "./guard.ts";
 
@@ -14,12 +19,17 @@ export class AttachAccess implements AttachSession {
   readonly #guard: Guard;
   readonly #caller: Principal;
   readonly #session: OpenSession;
+  readonly #release: () => void;
+  readonly #isLocal: boolean;
 
-  constructor(guard: Guard, caller: Principal, session: OpenSession) {
-    this.id = session.id;
+  constructor(guard: Guard, caller: Principal, sink: AttachSink, open: () => OpenSession) {
     this.#guard = guard;
     this.#caller = caller;
-    this.#session = session;
+    this.#isLocal = sink.isLocal === true;
+    const end = (): void => (sink.revoke ? sink.revoke() : sink.end());
+    const stream = { caller, end, isUnchanged: () => this.#mayKeepAll() };
+    [this.#session, this.#release] = guard.hold(stream, open, !this.#isLocal);
+    this.id = this.#session.id;
   }
 
   register<Item>(
@@ -27,10 +37,14 @@ export class AttachAccess implements AttachSession {
     read: (item: Item, index: number) => RegisterInput,
   ): (InstanceRecord | MeshError)[] {
     limitBatch(batch.length, "register.registrations");
+    const register = (input: RegisterInput): InstanceRecord => {
+      if (!this.#isLocal) this.#guard.rights.charge(this.#caller);
+      return this.#session.register(input);
+    };
     const results = batch.map((item, index) => {
       try {
         const readIt = () => read(item, index);
-        return this.#guard.admit(this.#caller, readIt, (input) => this.#session.register(input));
+        return this.#guard.admit(this.#caller, readIt, register, this.#isLocal);
       } catch (error) {
         if (error instanceof MeshError) return error;
         throw error;
@@ -46,18 +60,29 @@ export class AttachAccess implements AttachSession {
 
   setHealth(reports: readonly HealthReport[]): void {
     limitBatch(reports.length, "health.reports");
-    for (const { lease } of reports) this.#guard.allow(this.#caller, "register", lease.service);
+    for (const { lease } of reports) this.#guard.allowInstance(this.#caller, "register", lease);
     for (const { lease, health } of reports) this.#session.setHealth(lease, health);
     this.#session.flush();
   }
 
   async deregister(leases: readonly LeaseKey[]): Promise<EndResult[]> {
     limitBatch(leases.length, "deregister.leases");
-    for (const lease of leases) this.#guard.allow(this.#caller, "deregister", lease.service);
+    for (const lease of leases) this.#guard.allowInstance(this.#caller, "deregister", lease);
     return this.#session.deregister(leases);
   }
 
   closed(): void {
+    this.#release();
     this.#session.closed();
+  }
+
+  /** @throws MeshError for the first instance that its caller could not register now */
+  #mayKeepAll(): boolean {
+    for (const { service, instance } of this.#session.records()) {
+      this.#guard.allow(this.#caller, "register", service.key);
+      if (!this.#isLocal)
+        this.#guard.rights.checkAddress(this.#caller, service.key, instance.address);
+    }
+    return true;
   }
 }

@@ -1,63 +1,125 @@
 import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
 import type { Tally } from "../../../core/model/tally.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
+import type { LeaseKey, Registry } from "../../../core/registry/registry.ts";
 import type { Authorizer, Principal, Verb } from "../../../ports/authorizer.ts";
+import type { JudgedStream, Rights } from "../rights/rights.ts";
 
-/** Allows every call: for a listener that only this machine reaches. */
-const ALLOW_ALL: Authorizer = { refusal: () => undefined };
+export interface GuardOptions {
+  readonly rights: Rights;
+  /** May refuse what `rights` allows. */
+  readonly authorizer?: Authorizer;
+  /** Counts refused registrations. */
+  readonly refusals: Tally<MeshErrorCode>;
+  readonly replica: { readonly registry: Pick<Registry, "find"> };
+}
 
-/** The checks that every request passes, whatever its protocol. */
+/** The checks that every request passes, whatever its protocol. Methods named `allow` throw MeshError. */
 export class Guard {
-  readonly #authorizer: Authorizer;
-  readonly #refusals: Tally<MeshErrorCode>;
+  readonly rights: Rights;
+  readonly #options: GuardOptions;
 
-  /**
-   * @param refusals counts refused registrations
-   * @param authorizer default: every caller may do everything
-   */
-  constructor(refusals: Tally<MeshErrorCode>, authorizer: Authorizer = ALLOW_ALL) {
-    this.#authorizer = authorizer;
-    this.#refusals = refusals;
+  constructor(options: GuardOptions) {
+    this.rights = options.rights;
+    this.#options = options;
   }
 
   /**
-   * Registers one instance if its caller may.
+   * Registers one instance if its caller may, as the caller's own.
    * @param read parses the request; an error of `read` or `register` counts as a refusal
+   * @param isRepeated by this process, for a request whose address was checked when it came
    */
   admit(
     caller: Principal,
     read: () => RegisterInput,
     register: (input: RegisterInput) => InstanceRecord,
+    isRepeated = false,
   ): InstanceRecord {
     try {
       const input = read();
       const { namespace, service } = input.instance;
       this.#check(caller, "register", namespace, service);
-      return register(input);
+      return register(this.rights.rules ? this.#owned(caller, input, isRepeated) : input);
     } catch (error) {
-      if (error instanceof MeshError) this.#refusals.add(error.code);
+      if (error instanceof MeshError) this.#options.refusals.add(error.code);
       throw error;
     }
   }
 
-  /** @throws MeshError PERMISSION_DENIED with the authorizer's message */
-  allow(caller: Principal, verb: Verb, key: ServiceKey): void {
+  /** @param action what the audit log says of a change, without any of its content */
+  allow(caller: Principal, verb: Verb, key: ServiceKey, action?: string): void {
     const { namespace, service } = splitServiceKey(key);
-    this.#check(caller, verb, namespace, service);
+    this.#check(caller, verb, namespace, service, action);
   }
 
-  /** For all services of one namespace, or of all namespaces with `""`. @throws MeshError PERMISSION_DENIED */
-  allowAll(caller: Principal, verb: Verb, namespace = ""): void {
-    this.#check(caller, verb, namespace || "*", "*");
+  /** For all services of one namespace, or of all namespaces with `""`. */
+  allowAll(caller: Principal, verb: Verb, namespace = "", action?: string): void {
+    this.#check(caller, verb, namespace || "*", "*", action);
   }
 
-  #check(caller: Principal, verb: Verb, namespace: string, service: string): void {
-    const refusal = this.#authorizer.refusal(caller, verb, namespace, service);
-    if (refusal === undefined) return;
-    throw new MeshError("PERMISSION_DENIED", refusal, {
-      info: { verb, namespace, service, principal: caller.name },
-    });
+  /** For one instance, which may belong to another identity. */
+  allowInstance(caller: Principal, verb: Verb, lease: LeaseKey, action: string = verb): void {
+    const record = this.rights.rules && this.#options.replica.registry.find(lease);
+    if (record !== undefined && this.may(caller, verb, lease.service))
+      this.rights.checkOwner(caller, verb, record);
+    this.allow(caller, verb, lease.service, `${action} ${lease.instanceId}`);
+  }
+
+  /** The refusal of `allow`, for a stream that goes on after it. */
+  refusal(caller: Principal, verb: Verb, key: ServiceKey): MeshError | undefined {
+    try {
+      this.allow(caller, verb, key);
+      return undefined;
+    } catch (error) {
+      if (error instanceof MeshError) return error;
+      throw error;
+    }
+  }
+
+  /** Whether `rights` allows it; nothing is counted or logged. @param key left out for all services */
+  may(caller: Principal, verb: Verb, key = "*/*" as ServiceKey): boolean {
+    return this.rights.judge(caller, { verb, ...splitServiceKey(key) }).isAllowed;
+  }
+
+  /**
+   * Opens a stream that is judged again when rights change.
+   * @returns the stream, and what to call when it has closed
+   */
+  hold<Session>(
+    stream: JudgedStream,
+    open: () => Session,
+    isCounted = true,
+  ): [session: Session, release: () => void] {
+    const release = this.rights.hold(stream, isCounted);
+    try {
+      return [open(), release];
+    } catch (error) {
+      release();
+      throw error;
+    }
+  }
+
+  #owned(caller: Principal, input: RegisterInput, isRepeated: boolean): RegisterInput {
+    const { instance } = input;
+    const service = serviceKey(instance.namespace, instance.service);
+    if (!isRepeated) this.rights.checkAddress(caller, service, instance.address);
+    const place = { service, instanceId: instance.id, registrationId: "" } as const;
+    const present = this.#options.replica.registry.find(place);
+    // A silent instance may be kept for a day, and must not hold its id for so long.
+    if (present?.isSuspect === false) this.rights.checkOwner(caller, "register", present);
+    const registeredBy = this.rights.claim(caller, service, present);
+    return registeredBy ? { ...input, instance: { ...instance, registeredBy } } : input;
+  }
+
+  #check(caller: Principal, verb: Verb, namespace: string, service: string, action?: string): void {
+    const refusal = this.#options.authorizer?.refusal(caller, verb, namespace, service);
+    if (refusal !== undefined) {
+      throw new MeshError("PERMISSION_DENIED", refusal, {
+        info: { verb, namespace, service, principal: caller.name },
+      });
+    }
+    this.rights.check(caller, { verb, namespace, service }, action);
   }
 }

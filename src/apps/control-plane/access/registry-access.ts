@@ -1,7 +1,7 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
-import type { Metadata } from "../../../core/model/instance.ts";
+import type { Address, Metadata } from "../../../core/model/instance.ts";
 import type { InstanceId, ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
@@ -58,8 +58,24 @@ export class RegistryAccess implements RegistryService {
     return this.#guard.admit(caller, read, (input) => this.#replica.register(input));
   }
 
-  checkRight(caller: Principal, verb: Verb, service: ServiceKey): void {
-    this.#guard.allow(caller, verb, service);
+  checkRight(caller: Principal, verb: Verb, target: ServiceKey | LeaseKey): void {
+    if (typeof target === "string") this.#guard.allow(caller, verb, target);
+    else this.#guard.allowInstance(caller, verb, target);
+  }
+
+  checkCaller(caller: Principal): void {
+    this.#guard.rights.checkKnown(caller);
+  }
+
+  checkAddress(
+    caller: Principal,
+    service: ServiceKey,
+    address: Address,
+    probed: readonly string[],
+  ): void {
+    if (this.#guard.rights.rules === undefined) return;
+    this.#guard.allow(caller, "register", service);
+    this.#guard.rights.checkAddress(caller, service, address, probed);
   }
 
   holderOf(service: ServiceKey, id?: InstanceId): InstanceRecord | undefined {
@@ -69,17 +85,17 @@ export class RegistryAccess implements RegistryService {
 
   renew(caller: Principal, leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]> {
     limitBatch(leases.length, "leases");
-    for (const { service } of leases) this.#guard.allow(caller, "register", service);
+    for (const lease of leases) this.#guard.allowInstance(caller, "register", lease);
     return this.#replica.renew(leases);
   }
 
   async deregister(caller: Principal, lease: LeaseKey): Promise<string> {
-    this.#guard.allow(caller, "deregister", lease.service);
+    this.#guard.allowInstance(caller, "deregister", lease);
     return this.#replica.deregister(lease);
   }
 
   async evict(caller: Principal, lease: LeaseKey): Promise<string> {
-    this.#guard.allow(caller, "admin", lease.service);
+    this.#guard.allow(caller, "admin", lease.service, `evict ${lease.instanceId}`);
     return this.#replica.evict(lease);
   }
 
@@ -89,7 +105,7 @@ export class RegistryAccess implements RegistryService {
     deadlineMs = DEFAULT_DRAIN_MS,
     signal: AbortSignal,
   ): Promise<DrainResult> {
-    this.#guard.allow(caller, "drain", lease.service);
+    this.#guard.allowInstance(caller, "drain", lease);
     if (deadlineMs < 0 || deadlineMs > MAX_DRAIN_MS) {
       const description = `must be 0 s..${MAX_DRAIN_MS / 1_000} s`;
       throw invalidArgument([{ field: "deadline", description }]);
@@ -98,12 +114,12 @@ export class RegistryAccess implements RegistryService {
   }
 
   async undrain(caller: Principal, lease: LeaseKey): Promise<number> {
-    this.#guard.allow(caller, "drain", lease.service);
+    this.#guard.allowInstance(caller, "drain", lease, "undrain");
     return this.#replica.undrain(lease);
   }
 
   attach(caller: Principal, clientId: string, sink: AttachSink): AttachSession {
-    return new AttachAccess(this.#guard, caller, this.#replica.attach(clientId, sink));
+    return new AttachAccess(this.#guard, caller, sink, () => this.#replica.attach(clientId, sink));
   }
 
   listServices(caller: Principal, namespace: string, page: PageRequest): Page<RegisteredService> {
@@ -146,6 +162,7 @@ export class RegistryAccess implements RegistryService {
     this.#guard.allowAll(caller, "watch", namespace);
     if (version < 0) this.#discovery.commit();
     if (this.#discovery.version === version) await this.#changes.next(signal);
+    this.#stillAllowed(() => this.#guard.allowAll(caller, "watch", namespace));
     return this.#catalogOf(namespace);
   }
 
@@ -158,6 +175,7 @@ export class RegistryAccess implements RegistryService {
     this.#guard.allow(caller, "watch", service);
     if (version < 0) this.#discovery.commit();
     await this.#changes.changedSince(service, version, signal);
+    this.#stillAllowed(() => this.#guard.allow(caller, "watch", service));
     return this.#stateOf(service);
   }
 
@@ -171,6 +189,11 @@ export class RegistryAccess implements RegistryService {
 
   describeWeights(service: ServiceKey): string {
     return this.#weights.describe(service);
+  }
+
+  /** A right may end while a query waits. */
+  #stillAllowed(check: () => void): void {
+    if (this.#guard.rights.rules !== undefined) check();
   }
 
   #catalogOf(namespace: string): Catalog {

@@ -1,6 +1,7 @@
 import type { InFlightReport, ResourceAck } from "../../../core/discovery/update.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
-import { isInstanceId, serviceKey } from "../../../core/model/names.ts";
+import { hash64 } from "../../../core/model/hash.ts";
+import { isInstanceId, type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { echo } from "../../../core/model/text.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
@@ -14,6 +15,7 @@ import type {
   WatchSink,
 } from "../../../ports/watch-service.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
+import { Decisions } from "./decisions.ts";
 import type { Guard } from "./guard.ts";
 
 /** Enough for a UUID. Drains name up to 1,000 agents in one message. */
@@ -47,36 +49,55 @@ export class WatchAccess implements WatchService {
       const description = `${echo(runId)} is not a run id: 1..${MAX_RUN_ID_LENGTH} of letters, digits and . _ : @ -`;
       throw invalidArgument([{ field: "hello.run_id", description }]);
     }
-    const session = this.#watches.open({ ...hello, peer: caller.peer }, sink);
-    return new GuardedWatch(this.#guard, caller, session);
+    const profile = this.#guard.rights.rules?.profileOf(caller);
+    // Drains know an agent by its run. With the identity in it, no other identity can stand in for a lost agent, at any replica.
+    const bound = profile?.role && {
+      runId: `${runId}@${hash64(profile.id).toString(36)}`,
+      identity: profile.id,
+    };
+    const open = () => this.#watches.open({ ...hello, ...bound, peer: caller.peer }, sink);
+    return new GuardedWatch(this.#guard, caller, sink, open);
   }
 }
 
 class GuardedWatch implements WatchSession {
   readonly #guard: Guard;
   readonly #caller: Principal;
+  readonly #sink: WatchSink;
   readonly #session: WatchSession;
+  readonly #release: () => void;
+  readonly #decisions: Decisions;
 
-  constructor(guard: Guard, caller: Principal, session: WatchSession) {
+  constructor(guard: Guard, caller: Principal, sink: WatchSink, open: () => WatchSession) {
     this.#guard = guard;
     this.#caller = caller;
-    this.#session = session;
+    this.#sink = sink;
+    this.#decisions = new Decisions(guard, caller, (error) => sink.end(error));
+    [this.#session, this.#release] = guard.hold(this.#decisions, open);
   }
 
+  /** An agent subscribes to whatever its clients ask for, so a refusal of one service must not end its stream. */
   subscribe(requests: readonly SubscriptionRequest[]): readonly SubscriptionRequest[] {
     limitBatch(requests.length, "subscribe.subscriptions");
-    for (const { namespace, service } of requests) {
-      this.#guard.allow(this.#caller, "watch", serviceKey(namespace, service));
-    }
-    return this.#session.subscribe(requests);
+    const allowed = requests.filter((request) => {
+      const refusal = this.#decisions.refusal(serviceKey(request.namespace, request.service));
+      if (refusal === undefined) return true;
+      if (this.#guard.rights.rules === undefined) throw refusal;
+      this.#sink.refuse?.([request], refusal.message);
+      return false;
+    });
+    return this.#session.subscribe(allowed);
   }
 
   subscribeAll(): void {
-    this.#guard.allowAll(this.#caller, "watch");
+    const refusal = this.#decisions.refusal("*/*" as ServiceKey);
+    if (refusal !== undefined) throw refusal;
     this.#session.subscribeAll();
   }
 
   unsubscribe(requests: readonly SubscriptionRequest[]): void {
+    for (const { namespace, service } of requests)
+      this.#decisions.forget(serviceKey(namespace, service));
     this.#session.unsubscribe(requests);
   }
 
@@ -91,14 +112,22 @@ class GuardedWatch implements WatchSession {
   /** What agents may not watch they cannot send requests to; what they may not register they cannot serve. */
   reportTraffic(traffic: readonly ServiceTraffic[]): void {
     limitBatch(traffic.length, "traffic.services");
-    for (const { namespace, service, isServed } of traffic) {
-      this.#guard.allow(
-        this.#caller,
-        isServed ? "register" : "watch",
-        serviceKey(namespace, service),
-      );
-    }
-    this.#session.reportTraffic(traffic);
+    const allowed = traffic.filter(({ namespace, service, isServed }) => {
+      const key = serviceKey(namespace, service);
+      const refusal = this.#guard.refusal(this.#caller, isServed ? "register" : "watch", key);
+      if (refusal !== undefined && this.#guard.rights.rules === undefined) throw refusal;
+      return refusal === undefined;
+    });
+    this.#session.reportTraffic(allowed.map((one) => this.#withOwnSource(one)));
+  }
+
+  /** An agent speaks only for services that it may register. */
+  #withOwnSource(traffic: ServiceTraffic): ServiceTraffic {
+    const { rules } = this.#guard.rights;
+    if (rules === undefined || traffic.isServed) return traffic;
+    const claimed = traffic.source as ServiceKey;
+    if (claimed !== "" && this.#guard.may(this.#caller, "register", claimed)) return traffic;
+    return { ...traffic, source: rules.profileOf(this.#caller).services[0] ?? "" };
   }
 
   writable(): void {
@@ -106,6 +135,7 @@ class GuardedWatch implements WatchSession {
   }
 
   closed(isGoodbye: boolean): void {
+    this.#release();
     this.#session.closed(isGoodbye);
   }
 }

@@ -1,6 +1,8 @@
 import { MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
 import type { ServerResources, ServerStatus } from "../../../ports/registry-service.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
+import type { Rights } from "../rights/rights.ts";
+import { rightsMetrics } from "../rights/rights-metrics.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import { ACK_BOUNDS_MS } from "../watch/ack-times.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
@@ -18,12 +20,13 @@ export interface MeasuredReplica {
   readonly admin: AdminViews;
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
+  readonly rights: Rights;
   readonly traffic: Pick<Traffic, "totals">;
 }
 
 /** The server's metrics for Prometheus. */
 export function serverMetrics(
-  { replica, admin, watches, xds, traffic }: MeasuredReplica,
+  { replica, admin, watches, xds, traffic, rights }: MeasuredReplica,
   status: ServerStatus,
 ): string {
   const text = new MetricsText();
@@ -32,6 +35,7 @@ export function serverMetrics(
     { labels: { version: status.softwareVersion }, value: 1 },
   ]);
   instanceMetrics(text, replica.registry.services);
+  rightsMetrics(text, rights);
   text.gauge("weir_registry_services", "Known services.", one(status.serviceCount));
   text.gauge("weir_watch_streams", "Open Watch streams.", one(status.watchCount));
   text.gauge("weir_xds_streams", "Open streams of gRPC and Envoy clients.", one(xds.size));

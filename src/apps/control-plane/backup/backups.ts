@@ -33,7 +33,7 @@ export class Backups implements BackupService {
   }
 
   async create(caller: Principal): Promise<Backup> {
-    this.#guard.allowAll(caller, "admin");
+    this.#guard.allowAll(caller, "admin", "", "create a backup");
     const { replicaId, snapshots, copyState, resources } = this.#options;
     const { state, history } = resources.store;
     if (history.lastRevision === 0 && !state.isWritable) {
@@ -49,7 +49,7 @@ export class Backups implements BackupService {
   }
 
   read(caller: Principal, backupId: string, name: string, offset: number): Uint8Array {
-    this.#guard.allowAll(caller, "admin");
+    this.#guard.allowAll(caller, "admin", "", "read a backup");
     const file = this.#latest?.backupId === backupId ? this.#latest.files.get(name) : undefined;
     if (file === undefined) {
       const message = "this backup has expired, or another one began meanwhile; start it again";
@@ -60,7 +60,7 @@ export class Backups implements BackupService {
   }
 
   async repairStore(caller: Principal): Promise<{ writtenCount: number; resourceCount: number }> {
-    this.#guard.allowAll(caller, "admin");
+    this.#guard.allowAll(caller, "admin", "", "repair the store");
     const { resources } = this.#options;
     const { shared } = resources.store;
     if (shared === undefined) {

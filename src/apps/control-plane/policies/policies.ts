@@ -42,7 +42,7 @@ export function policyAccess(guard: Guard, resources: Resources): PolicyService 
       return resources.warning;
     },
     async apply(caller, policy, change) {
-      guard.allow(caller, "policy", policyKey(policy));
+      guard.allow(caller, "policy", policyKey(policy), "apply Policy");
       const violations = policyViolations(policy, "policy");
       if (violations !== undefined) throw invalidArgument(violations);
       return set(caller, policyKey(policy), policy.balancing, change);
@@ -57,7 +57,7 @@ export function policyAccess(guard: Guard, resources: Resources): PolicyService 
       return pageOf(policiesIn(resources, namespace), ({ key }) => key, page);
     },
     async delete(caller, key, change) {
-      guard.allow(caller, "policy", key);
+      guard.allow(caller, "policy", key, "delete Policy");
       await set(caller, key, undefined, change);
     },
     async history(caller, key) {
@@ -66,7 +66,7 @@ export function policyAccess(guard: Guard, resources: Resources): PolicyService 
       return history.length === 0 ? noPolicy(key) : history;
     },
     async rollback(caller, key, revision, change) {
-      guard.allow(caller, "policy", key);
+      guard.allow(caller, "policy", key, "roll back Policy");
       return set(caller, key, balancingAt(historyOf(key), key, revision), change);
     },
   };

@@ -160,6 +160,10 @@ export class OpenSession {
     return [...this.#groups.values()].some(({ size }) => size > 0);
   }
 
+  records(): InstanceRecord[] {
+    return [...this.#groups.values()].flatMap((group) => group.members());
+  }
+
   /** @throws MeshError for this registration only; the others of a batch continue. */
   register(input: RegisterInput): InstanceRecord {
     return this.#registry.register(input, this.#groupFor);

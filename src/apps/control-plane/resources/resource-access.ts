@@ -10,6 +10,7 @@ import type { Page, PageRequest } from "../../../ports/registry-service.ts";
 import type { Guard } from "../access/guard.ts";
 import type { DrainWaits } from "../drains/drain-waits.ts";
 import { pageOf } from "../page.ts";
+import { RIGHTS } from "../rights/rights-kind.ts";
 import type { Revision } from "./core/revision.ts";
 import { RESOURCE_KINDS } from "./kinds.ts";
 import type { ResourceService } from "./ports/resource-service.ts";
@@ -29,13 +30,16 @@ export function resourceAccess(
   resources: Resources,
   waits: DrainWaits,
 ): ResourceService {
-  const allow = (caller: Principal, verb: Verb, { kind, namespace, name }: ResourceName): void => {
-    const known = resources.kinds.find((one) => one.name.toLowerCase() === kind.toLowerCase());
-    if (known?.scope === "mesh") guard.allowAll(caller, verb);
-    else guard.allow(caller, verb, serviceKey(namespace, name));
+  const allow = (caller: Principal, verb: Verb, name: ResourceName, change = ""): void => {
+    const known = resources.kinds.find((one) => one.name.toLowerCase() === name.kind.toLowerCase());
+    const action = `${change} ${known?.name ?? "an unknown kind"} ${name.namespace}/${name.name}`;
+    if (known === RIGHTS) guard.allowAll(caller, change ? "identity" : "inspect", "", action);
+    else if (known?.scope === "mesh") guard.allowAll(caller, verb, "", action);
+    else guard.allow(caller, verb, serviceKey(name.namespace, name.name), action);
   };
-  const allowed = (caller: Principal, verb: Verb, name: ResourceName): ResourceKey => {
-    allow(caller, verb, name);
+  /** @param change for the audit log; left out for a read */
+  const allowed = (caller: Principal, name: ResourceName, change = ""): ResourceKey => {
+    allow(caller, change ? "policy" : "list", name, change);
     return keyOfName({ ...name, kind: resources.kindOf(name.kind).name });
   };
   return {
@@ -43,42 +47,60 @@ export function resourceAccess(
       return resources.warning;
     },
     async apply(caller, wanted, change) {
-      for (const one of wanted) allow(caller, "policy", one);
+      guard.rights.checkKnown(caller);
+      const action = change.isValidateOnly ? "validate" : "apply";
+      for (const one of wanted) allow(caller, "policy", one, action);
       return resources.apply(wanted, { ...change, changedBy: caller.name });
     },
-    get: (caller, name) => resources.get(allowed(caller, "list", name)),
+    get: (caller, name) => resources.get(allowed(caller, name)),
     list(caller, kindText, namespace, page) {
       guard.allowAll(caller, "list", namespace);
       const kind = kindText && resources.kindOf(kindText).name;
+      const hidden = hiddenKinds(guard, caller, resources);
       const asked = resources.store.history.list().filter(({ key }) => {
         const name = splitResourceKey(key);
         const isOfKind = kind === "" ? !INTERNAL_KINDS.has(name.kind) : name.kind === kind;
-        return isOfKind && (namespace === "" || name.namespace === namespace);
+        return (
+          isOfKind &&
+          !hidden.includes(name.kind) &&
+          (namespace === "" || name.namespace === namespace)
+        );
       });
       return limitedPage(asked, page);
     },
     delete: async (caller, name, change) =>
-      resources.delete(allowed(caller, "policy", name), { ...change, changedBy: caller.name }),
-    history: (caller, name) => resources.history(allowed(caller, "list", name)),
+      resources.delete(allowed(caller, name, "delete"), { ...change, changedBy: caller.name }),
+    history: (caller, name) => resources.history(allowed(caller, name)),
     rollback: async (caller, name, revision, change) =>
-      resources.rollback(allowed(caller, "policy", name), revision, {
+      resources.rollback(allowed(caller, name, "roll back"), revision, {
         ...change,
         changedBy: caller.name,
       }),
     async wait(caller, name, revision, { deadlineMs, signal }) {
-      const key = allowed(caller, "list", name);
+      const key = allowed(caller, name);
       resources.needAllReplicas();
       const service = serviceKey(name.namespace, name.name);
       return waits.until({ service, resource: { key, revision } }, deadlineMs, signal);
     },
     kinds(caller) {
-      guard.allowAll(caller, "list");
+      // `weir apply` needs the schemas, also with rights for one namespace only.
+      if (guard.rights.rules === undefined) guard.allowAll(caller, "list");
+      else guard.rights.checkKnown(caller);
       return resources.kinds.map((kind) => {
         const { name, description } = kind;
         return { name, description, jsonSchema: JSON.stringify(jsonSchemaOf(kind)) };
       });
     },
   };
+}
+
+/** Mesh-wide resources are stored in a namespace, but are not part of it. */
+function hiddenKinds(guard: Guard, caller: Principal, { kinds }: Resources): string[] {
+  return kinds
+    .filter(
+      (kind) => kind.scope === "mesh" && !guard.may(caller, kind === RIGHTS ? "inspect" : "list"),
+    )
+    .map(({ name }) => name);
 }
 
 function limitedPage(all: readonly Revision[], request: PageRequest): Page<Revision> {

@@ -21,6 +21,7 @@ export function agentView(watcher: Watcher, nowMs: number): AgentView {
   }
   return {
     id: hello.agentId,
+    ...(hello.identity && { identity: hello.identity }),
     peer: hello.peer,
     isDataPlane: hello.isDataPlane,
     state,
@@ -50,6 +51,7 @@ function reachable(address: string, peer: string): string | undefined {
 export function lostAgentView({ hello, lostAtMs, services }: LostAgent, nowMs: number): AgentView {
   return {
     id: hello.agentId,
+    ...(hello.identity && { identity: hello.identity }),
     peer: hello.peer,
     isDataPlane: true,
     state: "disconnected",

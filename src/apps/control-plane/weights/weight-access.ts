@@ -21,7 +21,7 @@ export function weightAccess(
   return {
     async set(caller, change) {
       const key = serviceKey(change.namespace, change.service);
-      guard.allow(caller, "policy", key);
+      guard.allow(caller, "policy", key, "set a weight");
       const violations = violationsOf(change);
       if (violations !== undefined) throw invalidArgument(violations);
       const { instanceId, weight } = change;

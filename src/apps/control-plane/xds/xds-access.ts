@@ -1,6 +1,6 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
+import { Decisions } from "../access/decisions.ts";
 import type { Guard } from "../access/guard.ts";
 import { LOAD_INTERVAL_MS } from "./load-reports.ts";
 import type {
@@ -25,23 +25,38 @@ export class XdsAccess implements XdsService {
   }
 
   open(caller: Principal, node: XdsNode, variant: XdsVariant, sink: XdsSink): XdsSession {
-    const refusal = (key: ServiceKey): string | undefined => this.#refusal(caller, key);
-    return this.#sessions.open({ node, variant, peer: caller.peer, refusal }, sink);
+    const decisions = new Decisions(this.#guard, caller, (error) => sink.end(error));
+    // One stream may carry the services of a whole process: a refusal must not end it.
+    const refusal = (key: ServiceKey): string | undefined => {
+      const error = decisions.refusal(key);
+      return error && `PERMISSION_DENIED: ${error.message}`;
+    };
+    const [session, release] = this.#guard.hold(decisions, () =>
+      this.#sessions.open({ node, variant, peer: caller.peer, refusal }, sink),
+    );
+    return {
+      request: (request) => session.request(request),
+      writable: () => session.writable(),
+      closed(isByClient) {
+        release();
+        session.closed(isByClient);
+      },
+    };
   }
 
   openLoads(caller: Principal, sink?: Pick<XdsSink, "sendAway">): XdsLoadSession {
-    const mayWatch = (key: ServiceKey): boolean => this.#refusal(caller, key) === undefined;
-    return this.#sessions.openLoads(caller.peer, mayWatch, sink);
-  }
-
-  /** One stream may carry the services of a whole process: a refusal must not end it. */
-  #refusal(caller: Principal, key: ServiceKey): string | undefined {
-    try {
-      this.#guard.allow(caller, "watch", key);
-      return undefined;
-    } catch (error) {
-      if (error instanceof MeshError) return `PERMISSION_DENIED: ${error.message}`;
-      throw error;
-    }
+    const mayWatch = (key: ServiceKey): boolean =>
+      this.#guard.refusal(caller, "watch", key) === undefined;
+    const stream = { caller, isUnchanged: () => true, end: () => sink?.sendAway() };
+    const [session, release] = this.#guard.hold(stream, () =>
+      this.#sessions.openLoads(caller.peer, mayWatch, sink),
+    );
+    return {
+      reported: (loads) => session.reported(loads),
+      closed() {
+        release();
+        session.closed();
+      },
+    };
   }
 }

@@ -185,7 +185,11 @@ export interface Instance {
    */
   generation: bigint;
   /** How long the server trusts silence, 3 s..300 s; 15 s when not said. */
-  lease: Duration | undefined;
+  lease:
+    | Duration
+    | undefined;
+  /** Set by the server in a cluster with identities: the identity that registered it, and that it belongs to. */
+  registeredBy?: string | undefined;
 }
 
 export interface Instance_MetadataEntry {
@@ -509,6 +513,7 @@ function createBaseInstance(): Instance {
     registrationId: "",
     generation: 0n,
     lease: undefined,
+    registeredBy: undefined,
   };
 }
 
@@ -555,6 +560,9 @@ export const Instance: MessageFns<Instance> = {
     }
     if (message.lease !== undefined) {
       Duration.encode(message.lease, writer.uint32(106).fork()).join();
+    }
+    if (message.registeredBy !== undefined) {
+      writer.uint32(114).string(message.registeredBy);
     }
     return writer;
   },
@@ -677,6 +685,14 @@ export const Instance: MessageFns<Instance> = {
             }
 
             message.lease = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.registeredBy = reader.string();
             continue;
           }
         }

@@ -11,6 +11,7 @@ import { DiscoveryServiceClient } from "../../../gen/weir/v1/discovery.ts";
 import { PolicyServiceClient } from "../../../gen/weir/v1/policy.ts";
 import { LeaseResult, RegistryServiceClient } from "../../../gen/weir/v1/registry.ts";
 import { ResourceServiceClient, ResourceServiceService } from "../../../gen/weir/v1/resource.ts";
+import { RightsServiceClient, RightsServiceService } from "../../../gen/weir/v1/rights.ts";
 import { WeightServiceClient } from "../../../gen/weir/v1/weight.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
 import type { ControlPlaneApi, RenewOutcome } from "../../../ports/control-plane-api.ts";
@@ -141,11 +142,16 @@ function generatedApis(
   credentials: ChannelCredentials,
   options: ClientOptions,
   call: Call,
-): Pick<ControlPlaneApi, "resources" | "backups" | "policies" | "setWeight"> {
+): Pick<ControlPlaneApi, "resources" | "rights" | "backups" | "policies" | "setWeight"> {
   return {
     resources: unaryApi(
       ResourceServiceService,
       new ResourceServiceClient(address, credentials, options),
+      call,
+    ),
+    rights: unaryApi(
+      RightsServiceService,
+      new RightsServiceClient(address, credentials, options),
       call,
     ),
     backups: unaryApi(

@@ -154,6 +154,11 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
     this.#say({ $case: "drain", value: { retryAfter, reason, replicas, moveTo } });
   }
 
+  refuse(requests: readonly SubscriptionRequest[], reason: string): void {
+    const subscriptions = requests.map((request) => ({ ...request, resume: undefined }));
+    this.#say({ $case: "refused", value: { subscriptions, reason } });
+  }
+
   end(error?: MeshError): void {
     if (error === undefined) this.#call.end();
     else this.#call.fail(error);
@@ -210,11 +215,10 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
     if (subscriptions.length === 0) return;
     const refused = session.subscribe(requestsFrom(subscriptions));
     if (refused.length === 0) return;
-    const value = {
-      subscriptions: refused.map((request) => ({ ...request, resume: undefined })),
-      reason: `a stream may subscribe to ${MAX_SUBSCRIPTIONS} services; subscribe to all instead`,
-    };
-    this.#say({ $case: "refused", value });
+    this.refuse(
+      refused,
+      `a stream may subscribe to ${MAX_SUBSCRIPTIONS} services; subscribe to all instead`,
+    );
   }
 
   #say(message: NonNullable<WatchResponse["message"]>): void {

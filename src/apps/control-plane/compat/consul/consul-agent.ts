@@ -14,7 +14,7 @@ import { type Keeper, type KeeperOptions, scopedId } from "./keeper.ts";
 import type { Place } from "./kept-service.ts";
 import { isOfAnotherMachine, meant, type Origin } from "./machines.ts";
 import type { PeerReports } from "./peer-reports.ts";
-import type { Registration } from "./registration.ts";
+import { callerOf, joinedFor, type Registration } from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
 import { named, type ServiceDefinition } from "./service-definition.ts";
 import type { Found } from "./service-index.ts";
@@ -75,6 +75,7 @@ export class ConsulAgent {
     const next: Registration = {
       ...given,
       caller: sender.caller.name,
+      callerServices: joinedFor(sender.caller),
       machine: sender.origin.address,
       results: [],
     };
@@ -95,6 +96,8 @@ export class ConsulAgent {
       results,
       ...this.#maintenanceOf(sender, next, former),
     };
+    // It is deregistered below when the service has another name now.
+    if (former !== undefined) this.#mayReplace(sender, former);
     if (former === undefined || !this.#isRepeated(sender, former.record, registration)) {
       await this.#change(sender, registration, this.#placeOf(registration, former));
     }
@@ -166,7 +169,7 @@ export class ConsulAgent {
   /** What a program says of its TTL check: a sign of life, which needs the same right as a renewal. */
   async report(sender: Sender, checkId: string, result: CheckResult): Promise<void> {
     const { record, registration } = this.#withCheck(sender, checkId);
-    this.#options.registry.checkRight(sender.caller, "register", record.service.key);
+    this.#options.registry.checkRight(sender.caller, "register", leaseOf(record));
     if (registration.definition.checks.find(({ id }) => id === checkId)?.ttlMs === undefined) {
       const description = `${echo(checkId)} has no TTL: the server probes it, and takes no reports`;
       throw invalidArgument([{ field: "CheckID", description }]);
@@ -184,6 +187,9 @@ export class ConsulAgent {
    * starting: the journal logs it, and the next snapshot has the service.
    */
   async #change(sender: Sender, registration: Registration, place: Place): Promise<void> {
+    const { address, checks } = registration.definition;
+    const probed = checks.flatMap(({ plan }) => plan?.target.host ?? []);
+    this.#options.registry.checkAddress(sender.caller, place.service, address, probed);
     const record = this.#keeper.keep(registration, place, sender.caller);
     const saved = this.#options.records.save(record).catch(() => undefined);
     const isOut = (registration.maintenance ?? registration.nodeMaintenance) !== undefined;
@@ -196,9 +202,9 @@ export class ConsulAgent {
     { record, registration }: Found,
     change: Maintenance,
   ): Promise<void> {
-    this.#options.registry.checkRight(sender.caller, "drain", record.service.key);
+    this.#options.registry.checkRight(sender.caller, "drain", leaseOf(record));
     const next = { ...registration, ...maintenanceIn({ record, registration }), ...change };
-    const owner = { ...sender.caller, name: registration.caller };
+    const owner = callerOf(registration);
     // First, because answers are made as soon as it is drained.
     const saved = this.#options.records
       .save(this.#keeper.keep(next, leaseOf(record), owner))
@@ -220,6 +226,11 @@ export class ConsulAgent {
     await (isDraining ? registry.drain(caller, lease, 0, signal) : registry.undrain(caller, lease));
   }
 
+  #mayReplace({ caller }: Sender, { record }: Found): void {
+    if (record.instance.registeredBy !== undefined && !record.isSuspect)
+      this.#options.registry.checkRight(caller, "register", leaseOf(record));
+  }
+
   #maintenanceOf({ origin }: Sender, next: Registration, former: Found | undefined): Maintenance {
     if (former !== undefined) return maintenanceIn(former);
     const sibling = next.node ? undefined : this.#keeper.index.first("machine", origin.address);
@@ -231,7 +242,7 @@ export class ConsulAgent {
     const kept = this.#keeper.kept.get(record);
     if (kept === undefined || JSON.stringify(kept.registration) !== JSON.stringify(registration))
       return false;
-    this.#options.registry.checkRight(caller, "register", record.service.key);
+    this.#options.registry.checkRight(caller, "register", leaseOf(record));
     for (const check of kept.checks.values()) check.expireLater();
     return true;
   }

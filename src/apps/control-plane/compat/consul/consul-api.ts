@@ -23,6 +23,7 @@ export function consulApi(options: ConsulApiOptions): RegistryApi {
   );
   return (request) => {
     const { path } = request;
+    options.registry.checkCaller(request.caller);
     const method = request.method === "HEAD" ? "GET" : request.method;
     const found = routeOf(routes, method, path);
     if (found !== undefined) return found.route(request, found.name);

@@ -18,7 +18,7 @@ import type { JournaledRegistry } from "../../registry/journaled-registry.ts";
 import { inputOf, LEASE_MS } from "./consul-instance.ts";
 import { KeptService, type Place } from "./kept-service.ts";
 import { isOfAnotherMachine } from "./machines.ts";
-import type { Registration } from "./registration.ts";
+import { callerOf, joinedFor, type Registration } from "./registration.ts";
 import { type Found, ServiceIndex } from "./service-index.ts";
 
 /** Two beats may be late. */
@@ -116,7 +116,7 @@ export class Keeper {
 
   /** Makes this replica the owner of a service, as it is. A refusal is logged. */
   takeOver(registration: Registration, place: Place): InstanceRecord | undefined {
-    const caller = { name: registration.caller, peer: "an earlier request" };
+    const caller = callerOf(registration);
     return this.#attempt(registration, () => this.keep(registration, place, caller, true));
   }
 
@@ -165,8 +165,11 @@ export class Keeper {
   #write(kept: KeptService): InstanceRecord {
     const { registry, clock } = this.#options;
     const { caller, place, registration } = kept;
-    const session = this.#sessions.get(caller.name) ?? registry.attach(caller, "consul", SINK);
-    this.#sessions.set(caller.name, session);
+    const key = sessionKey(caller);
+    const revoke = (): void => this.#judgeAgain(key);
+    const session =
+      this.#sessions.get(key) ?? registry.attach(caller, "consul", { ...SINK, revoke });
+    this.#sessions.set(key, session);
     const [result] = session.register([kept], () =>
       inputOf(registration, place, registry.replicaId),
     );
@@ -175,6 +178,16 @@ export class Keeper {
     kept.writtenAtMs = clock.nowMs();
     kept.hasNewOutput = false;
     return result;
+  }
+
+  /** A caller has lost a right: the services that it may no longer register are not renewed or probed. */
+  #judgeAgain(key: string): void {
+    this.#sessions.get(key)?.closed();
+    this.#sessions.delete(key);
+    for (const [record, kept] of [...this.#kept]) {
+      if (sessionKey(kept.caller) !== key) continue;
+      if (!this.#attempt(kept.registration, () => this.#write(kept))) this.#drop(record);
+    }
   }
 
   #attempt<T>({ definition }: Registration, write: () => T): T | undefined {
@@ -224,6 +237,10 @@ export class Keeper {
       .deregister(caller, place)
       .catch((err: unknown) => log.warn({ ...fields, err }, "could not be deregistered"));
   }
+}
+
+function sessionKey(caller: Principal): string {
+  return `${caller.name} ${joinedFor(caller) ?? ""}`;
 }
 
 /** The instance's id while another machine's service has the plain one. */

@@ -2,7 +2,7 @@ import type { InstanceId, RegistrationId, ServiceKey } from "../../../../core/mo
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import { MAX_CHECKS } from "./check-definition.ts";
-import type { Registration } from "./registration.ts";
+import { joinedFor, type Registration } from "./registration.ts";
 import { type CheckOptions, RunningCheck } from "./running-check.ts";
 
 /** Where a Consul client's service is in the mesh. */
@@ -44,7 +44,8 @@ export class KeptService {
   /** With the present results. */
   get registration(): Registration {
     const results = Array.from(this.checks, ([id, { result }]) => [id, result] as const);
-    return { ...this.#registration, caller: this.caller.name, results };
+    const callerServices = joinedFor(this.caller);
+    return { ...this.#registration, caller: this.caller.name, callerServices, results };
   }
 
   /** @param isTakenOver with many others, from an earlier run or another replica */

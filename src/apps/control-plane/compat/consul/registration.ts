@@ -1,5 +1,8 @@
 import { NATIVE_PREFIX } from "../../../../core/consul/consul-metadata.ts";
+import { joinHostPort } from "../../../../core/model/host-port.ts";
 import { MAX_NATIVE_LENGTH } from "../../../../core/model/instance.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { Principal } from "../../../../ports/authorizer.ts";
 import type { CheckResult } from "./running-check.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
@@ -17,6 +20,8 @@ export interface Registration {
   readonly definition: ServiceDefinition;
   /** The name of the caller that registered it. */
   readonly caller: string;
+  /** Its services, if it has joined for several. */
+  readonly callerServices?: readonly ServiceKey[] | undefined;
   /** The address that it was registered from; `""` when release 0.1 took it. */
   readonly machine: string;
   /** By the ids of its checks. */
@@ -27,6 +32,15 @@ export interface Registration {
   readonly nodeMaintenance?: string | undefined;
   /** Set when it was written into the catalog: no agent runs its checks. */
   readonly node?: CatalogNode | undefined;
+}
+
+export function joinedFor({ services = [] }: Principal): Registration["callerServices"] {
+  return services.length > 1 ? services : undefined;
+}
+
+/** The caller that registered it, for what this replica does in its name. */
+export function callerOf({ caller, callerServices = [], machine }: Registration): Principal {
+  return { name: caller, services: callerServices, peer: joinHostPort(machine, 0) };
 }
 
 /** Of a check's output, when all of them do not fit. */

@@ -11,6 +11,7 @@ export function eurekaApi(registry: RegistryService): RegistryApi {
   const read = readsOf(registry);
   return (request) => {
     const { method, path } = request;
+    registry.checkCaller(request.caller);
     const names = path.slice(prefixLength(path));
     const isRead = method === "GET" || method === "HEAD";
     const answer = isRead ? read(request, names) : changeOf(registry, request, names);

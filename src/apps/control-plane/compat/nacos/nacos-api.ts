@@ -19,6 +19,7 @@ export function nacosApi(registry: RegistryService, clock: Clock): NacosApi {
   const clients = new Map<string, NacosClient>();
   return {
     async request(caller, { type, body }) {
+      registry.checkCaller(atNacosPort(caller));
       if (type === "ServerCheckRequest") {
         const answer = { ...OK, connectionId: caller.peer, supportAbilityNegotiation: false };
         return { type: "ServerCheckResponse", body: answer };
@@ -38,7 +39,7 @@ export function nacosApi(registry: RegistryService, clock: Clock): NacosApi {
     },
     connect(caller, sink) {
       const { peer } = caller;
-      const { client, connection } = connect(registry, clock, caller, sink);
+      const { client, connection } = connect(registry, clock, atNacosPort(caller), sink);
       clients.set(peer, client);
       return {
         message: connection.message,
@@ -50,6 +51,13 @@ export function nacosApi(registry: RegistryService, clock: Clock): NacosApi {
       };
     },
   };
+}
+
+/** Nacos' clients cannot show a token. */
+export function atNacosPort(caller: Principal): Principal {
+  // No spread: `peer` may be a getter.
+  const { name, peer, holder, services } = caller;
+  return { name, peer, port: "nacos", ...(holder && { holder }), ...(services && { services }) };
 }
 
 function connect(

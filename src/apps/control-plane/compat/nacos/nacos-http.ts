@@ -10,6 +10,7 @@ import type { RegistryService } from "../../../../ports/registry-service.ts";
 import { viewsSince } from "../named-services.ts";
 import { serviceNames } from "./answers.ts";
 import { idOf, registrationOf, serviceInfoOf } from "./instances.ts";
+import { atNacosPort } from "./nacos-api.ts";
 import { candidatesOf, DEFAULT_GROUP, type NacosName, serviceOf } from "./names.ts";
 import { instanceRequest, listRequest, type NacosInstance, read } from "./requests.ts";
 
@@ -44,7 +45,9 @@ const ROUTES = new Map<string, (call: Call) => HttpAnswer | Promise<HttpAnswer>>
 
 /** Version 1 of Nacos' HTTP API for naming, which clients without gRPC use. Source: nacos.io/docs/v1/open-api. */
 export function nacosHttpApi(registry: RegistryService, clock: Clock): RegistryApi {
-  return ({ method, path, query, body, caller, signal }) => {
+  return ({ method, path, query, body, caller: sender, signal }) => {
+    const caller = atNacosPort(sender);
+    registry.checkCaller(caller);
     const route = ROUTES.get(`${method} ${path.join("/").replace(/^(nacos\/)?v1\/ns\//, "")}`);
     if (route === undefined)
       return {

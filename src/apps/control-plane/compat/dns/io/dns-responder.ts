@@ -100,7 +100,7 @@ export class DnsResponder {
 
   #endpointsOf(service: ServiceKey, peer: string): readonly DnsEndpoint[] {
     try {
-      const { view } = this.#registry.resolve({ name: "dns", peer }, service);
+      const { view } = this.#registry.resolve({ name: "dns", peer, port: "dns" }, service);
       const known = this.#listed.get(view);
       if (known?.version === view.version) return known.endpoints;
       const endpoints = dnsEndpoints(view.endpoints());

@@ -1,0 +1,36 @@
+import type { Command } from "commander";
+import { type ConnectionOptions, serviceOf, withApi, withConnection } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { EXIT } from "../exit-code.ts";
+import { printJson } from "../output.ts";
+import { printable } from "../table.ts";
+import type { Verdict } from "../verdict.ts";
+
+interface CanOptions extends ConnectionOptions {
+  readonly as?: string;
+}
+
+/** `weir can VERB [TARGET]`: ends with `denied` for a no. */
+export function defineCan(command: Command, context: CliContext, verdict: Verdict): void {
+  withConnection(command)
+    .argument(
+      "<verb>",
+      "watch, list, inspect, register, deregister, drain, policy, admin or identity",
+    )
+    .argument("[target]", "a service, NAMESPACE/SERVICE or NAMESPACE/*; all when left out")
+    .option("--as <identity>", "ask for another identity, such as service/shop/orders or reader/ci")
+    .action(async (verb: string, text: string | undefined, options: CanOptions) => {
+      const { namespace, service } = serviceOf(context, options, text ?? "*");
+      const isAll = (text ?? "*") === "*" && options.namespace === undefined;
+      const target = isAll ? "*" : `${namespace}/${service}`;
+      const question = { verb, target, identity: options.as ?? "" };
+      const answer = await withApi(context, options, (api) => api.rights.getVerdict(question));
+      const { allowed, identity, reason } = answer;
+      const line = allowed
+        ? `yes: ${identity} has the right ${verb} on ${target}, by ${reason}`
+        : `no: ${reason}`;
+      if (options.output === "json") printJson(context, { verb, target, ...answer });
+      else context.terminal.out(`${printable(line)}\n`);
+      if (!allowed) verdict.exitCode = EXIT.denied;
+    });
+}

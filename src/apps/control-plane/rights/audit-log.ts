@@ -1,0 +1,57 @@
+import type { Clock } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+
+/** Clients retry, and strangers choose what they ask for: refusals must not fill the disk. */
+const WINDOW_MS = 60_000;
+const MAX_REFUSALS_A_WINDOW = 200;
+
+/** Only names: no request's content reaches the log, so no secret does. */
+export interface AuditEntry {
+  readonly identity: string;
+  readonly holder: string | undefined;
+  readonly peer: string;
+  readonly verb: string;
+  readonly target: string;
+}
+
+/** Writes changes and refusals to the server's log, with the field `audit`. */
+export class AuditLog {
+  refusedCount = 0;
+  readonly #log: Log;
+  readonly #clock: Clock;
+  readonly #said = new Set<string>();
+  #windowAtMs = Number.NEGATIVE_INFINITY;
+  #unsaidCount = 0;
+
+  constructor(log: Log, clock: Clock) {
+    this.#log = log;
+    this.#clock = clock;
+  }
+
+  allowed(entry: AuditEntry, action: string, rule: string): void {
+    this.#log.info({ audit: "allowed", ...entry, action, rule }, "a change was allowed");
+  }
+
+  refused(entry: AuditEntry, reason: string): void {
+    this.refusedCount++;
+    this.flush();
+    const key = `${entry.verb} ${entry.target} ${entry.identity}`;
+    if (this.#said.has(key) || this.#said.size >= MAX_REFUSALS_A_WINDOW) {
+      this.#unsaidCount++;
+      return;
+    }
+    this.#said.add(key);
+    this.#log.warn({ audit: "refused", ...entry, reason }, "a call was refused");
+  }
+
+  /** Ends the window when it is due. */
+  flush(): void {
+    const nowMs = this.#clock.nowMs();
+    if (nowMs - this.#windowAtMs < WINDOW_MS) return;
+    const count = this.#unsaidCount;
+    if (count > 0) this.#log.warn({ audit: "refused", count }, "more calls were refused");
+    this.#windowAtMs = nowMs;
+    this.#unsaidCount = 0;
+    this.#said.clear();
+  }
+}

@@ -1,0 +1,33 @@
+import type { Rulebook, Wish } from "./rulebook.ts";
+import type { Subject } from "./subject.ts";
+
+/** As a grant writes it. */
+export function targetOf({ namespace, service }: Wish): string {
+  return namespace === "*" ? "*" : `${namespace}/${service}`;
+}
+
+export const NOT_INITIALISED =
+  "this cluster has no identities, so it has no tokens, CA or rights: run `weir init` first";
+
+/** Names the identity, the rule and the remedy. @param port that the caller came by, if its clients cannot authenticate */
+export function refusalText(book: Rulebook, subject: Subject, wish: Wish, port?: string): string {
+  if (wish.verb === "identity") {
+    return `${subject.id} may not change tokens, the CA or rights: only the role operator may; use an operator's identity`;
+  }
+  const what = `${subject.id} lacks the right ${wish.verb} on ${targetOf(wish)}`;
+  const grant = `add {to: [${subject.names[0]}], verbs: [${wish.verb}], on: ["${targetOf(wish)}"]} to the grants of a Rights resource`;
+  if (subject.role !== undefined) {
+    const role = book.describeRole(subject).join(" and ");
+    return `${what}: the role ${subject.role} allows ${role}, and no grant gives more; ${grant}`;
+  }
+  return `${what}: ${strangerText(port)}${port === undefined ? `, or ${grant}` : ""}`;
+}
+
+/** For a caller that has no right at all. */
+export function strangerText(port: string | undefined): string {
+  const remedy =
+    port === undefined
+      ? "join with a token of `weir token create`"
+      : `set ports.${port} in a Rights resource to the identity that this port acts as`;
+  return `in strict mode, callers without an identity of the mesh have no rights; ${remedy}`;
+}

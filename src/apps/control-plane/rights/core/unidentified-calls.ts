@@ -1,0 +1,38 @@
+/** Calls of one kind that only permissive mode allowed. */
+export interface UnidentifiedCall {
+  readonly caller: string;
+  readonly host: string;
+  /** `connect` for a call that needs any right. */
+  readonly verb: string;
+  readonly target: string;
+  readonly count: number;
+  readonly lastAtMs: number;
+}
+
+/** Enough to name the callers of a fleet that is half way; when it is full, the oldest entry goes. */
+const MAX_ENTRIES = 2_000;
+
+/** What strict mode would refuse. */
+export class UnidentifiedCalls {
+  /** The one that was seen last is the last. */
+  readonly #calls = new Map<string, UnidentifiedCall>();
+  total = 0;
+
+  /** @param count 0 for a stream that is still open */
+  add(call: Omit<UnidentifiedCall, "count">, count: number): void {
+    const key = `${call.verb} ${call.target} ${call.host} ${call.caller}`;
+    const before = this.#calls.get(key)?.count ?? 0;
+    this.#calls.delete(key);
+    this.#calls.set(key, { ...call, count: Math.max(1, before + count) });
+    this.total += count;
+    if (this.#calls.size > MAX_ENTRIES) this.#calls.delete(this.#calls.keys().next().value ?? "");
+  }
+
+  /** The newest first. */
+  since(sinceMs: number): UnidentifiedCall[] {
+    const recent = [...this.#calls.values()].filter(({ lastAtMs }) => lastAtMs >= sinceMs);
+    const origin = ({ host, caller }: UnidentifiedCall): string => `${host} ${caller}`;
+    const known = new Set(recent.filter(({ verb }) => verb !== "connect").map(origin));
+    return recent.filter((one) => one.verb !== "connect" || !known.has(origin(one))).reverse();
+  }
+}

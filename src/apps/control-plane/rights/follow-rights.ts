@@ -1,0 +1,16 @@
+import type { JournaledRegistry } from "../registry/journaled-registry.ts";
+import type { Delivery } from "../resources/delivery.ts";
+import { Rights, type RightsOptions } from "./rights.ts";
+import { RIGHTS } from "./rights-kind.ts";
+
+/** Rights that follow their resources, and the owners of instances. */
+export function followRights(
+  options: RightsOptions,
+  delivery: Delivery,
+  registry: JournaledRegistry,
+): Rights {
+  const rights = new Rights(options);
+  delivery.follow(RIGHTS, (name, spec) => rights.configure(name, spec));
+  registry.observe(rights.usage);
+  return rights;
+}

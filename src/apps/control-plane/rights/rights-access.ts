@@ -1,0 +1,93 @@
+import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
+import { isName } from "../../../core/model/names.ts";
+import { echo } from "../../../core/model/text.ts";
+import { invalidArgument } from "../../../core/model/violations.ts";
+import type { Principal } from "../../../ports/authorizer.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Guard } from "../access/guard.ts";
+import { GRANTED_VERBS, QUOTA_NAMES, type Wish } from "./core/rulebook.ts";
+import { idOf } from "./core/subject.ts";
+import type { RightsService } from "./ports/rights-service.ts";
+import type { Rights } from "./rights.ts";
+
+/** Consul's clients wait five minutes between their queries. */
+const DEFAULT_WITHIN_SECONDS = 600;
+
+const VERBS: readonly string[] = [...GRANTED_VERBS, "identity"];
+
+/** Explanations of rights. A caller may always ask about itself, or it could not learn why it is refused. */
+export function rightsAccess(
+  guard: Guard,
+  { rights, clock, replicaId }: { rights: Rights; clock: Clock; replicaId: string },
+): RightsService {
+  return {
+    caller: (caller) => describe(rights, caller),
+    verdict(caller, { verb, target, identity }) {
+      if (identity !== "") guard.allowAll(caller, "inspect");
+      const asked = identity === "" ? caller : { name: idIn(rights, identity), peer: "" };
+      const { isAllowed, why } = rights.judge(asked, wishOf(verb, target));
+      return { identity: asked.name, allowed: isAllowed, reason: why };
+    },
+    unidentified(caller, withinSeconds) {
+      guard.allowAll(caller, "inspect");
+      const calls = rights
+        .unidentified(1_000 * (withinSeconds || DEFAULT_WITHIN_SECONDS))
+        .map(({ lastAtMs, ...call }) => ({
+          ...call,
+          secondsAgo: Math.max(0, Math.floor((clock.wallMs() - lastAtMs) / 1_000)),
+        }));
+      return { calls, replicaId };
+    },
+  };
+}
+
+function describe(
+  { rules, usage }: Rights,
+  caller: Principal,
+): ReturnType<RightsService["caller"]> {
+  const known = { identity: caller.name, holder: caller.holder ?? "", mode: rules?.mode ?? "" };
+  const right = `${GRANTED_VERBS.join(", ")} on *`;
+  if (rules === undefined) {
+    const rights = [{ right, rule: "a cluster without identities" }];
+    return { ...known, role: "", rights, quotas: [], addresses: [] };
+  }
+  const profile = rules.profileOf(caller);
+  const tolerated = rules.isTolerated(profile) ? [{ right, rule: "permissive mode" }] : [];
+  const used = {
+    instances: usage.instancesOf(profile.id),
+    streams: usage.streamsOf(profile.id),
+    requestsPerSecond: undefined,
+  };
+  const quotas = QUOTA_NAMES.map((name) => ({
+    name,
+    limit: profile.quotas[name],
+    used: used[name],
+  }));
+  return {
+    ...known,
+    role: profile.role ?? "",
+    rights: [...rules.book.describe(profile), ...tolerated],
+    quotas: quotas.filter(({ limit }) => Number.isFinite(limit)),
+    addresses: profile.addresses?.patterns ?? [],
+  };
+}
+
+function idIn({ rules }: Rights, text: string): string {
+  const id = text.startsWith("spiffe://") ? text : idOf(rules?.trustDomain ?? "weir", text);
+  if (parseSpiffeId(id) !== undefined || /^caller\/[!-~]{1,256}$/.test(text)) return id;
+  const description = `${echo(text)} is not an identity; write service/NAMESPACE/NAME, reader/NAME, operator/NAME, caller/NAME or a SPIFFE ID`;
+  throw invalidArgument([{ field: "identity", description }]);
+}
+
+function wishOf(verb: string, target: string): Wish {
+  if (!VERBS.includes(verb)) {
+    const description = `${echo(verb)} is unknown; use one of ${VERBS.join(", ")}`;
+    throw invalidArgument([{ field: "verb", description }]);
+  }
+  if (target === "*") return { verb, namespace: "*", service: "*" };
+  const [namespace = "", service = "", ...rest] = target.split("/");
+  if (isName(namespace) && (service === "*" || isName(service)) && rest.length === 0)
+    return { verb, namespace, service };
+  const description = `${echo(target)} must be NAMESPACE/SERVICE, NAMESPACE/* or *`;
+  throw invalidArgument([{ field: "target", description }]);
+}

@@ -1,0 +1,317 @@
+import { serviceId } from "../../../core/identity/spiffe-id.ts";
+import type { Trust } from "../../../core/identity/trust.ts";
+import { hostOf } from "../../../core/model/host-port.ts";
+import type { Address } from "../../../core/model/instance.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import type { InstanceRecord } from "../../../core/registry/record.ts";
+import type { Principal, Verb } from "../../../ports/authorizer.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+import { repeat } from "../../../timing/repeat.ts";
+import { isOrdinaryHost } from "./addresses.ts";
+import { AuditLog } from "./audit-log.ts";
+import { NOT_INITIALISED, refusalText, strangerText, targetOf } from "./core/refusal-text.ts";
+import type { RightsSpec, Wish } from "./core/rulebook.ts";
+import { type UnidentifiedCall, UnidentifiedCalls } from "./core/unidentified-calls.ts";
+import { type Profile, RulesInForce } from "./rules-in-force.ts";
+import { overQuota, Usage } from "./usage.ts";
+
+/** How soon open streams are judged after a change of mode or rules. */
+const REVIEW_MS = 500;
+
+/** Allowed calls with these verbs are audited; registrations have the event log. */
+const AUDITED: readonly string[] = ["drain", "policy", "admin", "identity"];
+
+const CONNECT: Wish = { verb: "connect", namespace: "*", service: "*" };
+
+const PERMISSIVE = "permissive mode";
+
+export interface RightsOptions {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Gives `undefined` in a cluster that was never initialised: there, only `identity` is refused. */
+  readonly trust?: () => Trust | undefined;
+}
+
+/** An open stream, which outlives the decisions that were made for it. */
+export interface JudgedStream {
+  readonly caller: Principal;
+  /** Asks again for all that it uses. @returns false when an answer is another one now */
+  isUnchanged(): boolean;
+  /** @param error left out when the caller may come back */
+  end(error?: MeshError): void;
+}
+
+/** Decides what callers may do, by mode, role and `Rights` resources. Methods named `check` throw MeshError. */
+export class Rights {
+  readonly usage = new Usage();
+  readonly audit: AuditLog;
+  readonly #unidentified = new UnidentifiedCalls();
+  readonly #options: RightsOptions;
+  readonly #specs = new Map<string, RightsSpec>();
+  readonly #streams = new Set<JudgedStream>();
+  /** Each call and stream has a principal of its own, which is charged once. */
+  readonly #charged = new WeakSet<Principal>();
+  #rules: RulesInForce | undefined;
+  #reviewed: RulesInForce | undefined;
+  #isReviewing = false;
+
+  constructor(options: RightsOptions) {
+    this.#options = options;
+    this.audit = new AuditLog(options.log, options.clock);
+  }
+
+  get rules(): RulesInForce | undefined {
+    const trust = this.#options.trust?.();
+    if (trust === undefined) return undefined;
+    if (this.#rules?.mode !== trust.mode || this.#rules.trustDomain !== trust.trustDomain)
+      this.#rules = new RulesInForce(trust, this.#specs);
+    return this.#rules;
+  }
+
+  get unidentifiedCount(): number {
+    return this.#unidentified.total;
+  }
+
+  /** @param spec `undefined` when the resource was deleted */
+  configure(name: string, spec: RightsSpec | undefined): void {
+    if (spec === undefined) this.#specs.delete(name);
+    else this.#specs.set(name, spec);
+    this.#rules = undefined;
+  }
+
+  /** @returns how to stop */
+  start(): () => void {
+    if (this.#options.trust === undefined) return () => undefined;
+    return repeat(this.#options.clock, REVIEW_MS, () => {
+      this.audit.flush();
+      if (this.rules !== this.#reviewed) this.#review();
+    });
+  }
+
+  /** The verdict alone: nothing is counted or logged. */
+  judge(caller: Principal, wish: Wish): { readonly isAllowed: boolean; readonly why: string } {
+    const { rules } = this;
+    const isIdentity = wish.verb === "identity";
+    if (rules === undefined) {
+      const why = isIdentity ? NOT_INITIALISED : "a cluster without identities";
+      return { isAllowed: !isIdentity, why };
+    }
+    const profile = rules.profileOf(caller);
+    const rule = rules.book.ruleFor(profile, wish);
+    if (rule !== undefined) return { isAllowed: true, why: rule };
+    if (rules.isTolerated(profile) && !isIdentity) return { isAllowed: true, why: PERMISSIVE };
+    return { isAllowed: false, why: refusalText(rules.book, profile, wish, caller.port) };
+  }
+
+  /** @param action for the audit log */
+  check(caller: Principal, wish: Wish, action = wish.verb): void {
+    const { rules } = this;
+    if (rules === undefined && wish.verb !== "identity") return;
+    const { isAllowed, why } = this.judge(caller, wish);
+    if (!isAllowed) throw this.#refusal(caller, wish, why);
+    if (why === PERMISSIVE) this.#tolerate(caller, wish);
+    // Leaving frees resources, so it is never limited.
+    if (wish.verb !== "deregister") this.#chargeOnce(caller);
+    if (AUDITED.includes(wish.verb)) this.audit.allowed(this.#entry(caller, wish), action, why);
+  }
+
+  /** For what needs no particular right. */
+  checkKnown(caller: Principal): void {
+    const { rules } = this;
+    if (rules === undefined) return;
+    const profile = rules.profileOf(caller);
+    if (rules.book.knows(profile)) return;
+    if (rules.isTolerated(profile)) this.#tolerate(caller, CONNECT);
+    else
+      throw this.#refusal(
+        caller,
+        CONNECT,
+        `${profile.id} is refused: ${strangerText(caller.port)}`,
+      );
+  }
+
+  /** An instance is changed by the identity that registered it. Grants of `admin` and `drain` reach those of others. */
+  checkOwner(caller: Principal, verb: Verb, { instance, service }: InstanceRecord): void {
+    const { rules } = this;
+    const owner = instance.registeredBy;
+    if (rules === undefined || owner === undefined) return;
+    const profile = rules.profileOf(caller);
+    if (owner === profile.id || owner === this.#ownerName(rules, profile, service.key)) return;
+    const wish = { verb, ...splitServiceKey(service.key) };
+    if (rules.book.ruleFor(profile, { ...wish, verb: "admin" }) !== undefined) return;
+    if (verb === "drain" && rules.book.grantFor(profile, wish) !== undefined) return;
+    if (rules.isTolerated(profile)) {
+      this.#tolerate(caller, wish);
+      return;
+    }
+    const why = `${profile.id} may not ${verb} ${service.key}/${instance.id}: it belongs to ${owner}, which registered it; use another instance id, or have an operator evict it`;
+    throw this.#refusal(caller, wish, why);
+  }
+
+  /** @param probed the hosts that the control plane is to probe for the instance */
+  checkAddress(
+    caller: Principal,
+    key: ServiceKey,
+    { kind, value }: Address,
+    probed: readonly string[] = [],
+  ): void {
+    const { rules } = this;
+    if (rules === undefined) return;
+    const profile = rules.profileOf(caller);
+    const { addresses, role, id, names } = profile;
+    if (addresses === undefined && role === "operator") return;
+    const [own, peerHost] = [kind === "unix" ? "unix" : value, peerHostOf(caller)];
+    const isAllowed = (host: string): boolean =>
+      addresses?.allows(host, peerHost) ??
+      ((host === own || host === peerHost) && isOrdinaryHost(host, peerHost));
+    const refused = [own, ...probed].find((host) => !isAllowed(host));
+    if (refused === undefined) return;
+    const wish = { verb: "register", ...splitServiceKey(key) };
+    if (rules.isTolerated(profile)) {
+      this.#tolerate(caller, wish);
+      return;
+    }
+    const byDefault =
+      refused === own
+        ? "by default, link-local, metadata and multicast addresses are refused, and loopback from another machine"
+        : "by default, only the instance's and the caller's own address are probed";
+    const rule = addresses ? `its address rules allow ${addresses.patterns.join(", ")}` : byDefault;
+    const what = refused === own ? `register ${own}` : `have ${refused} probed`;
+    const remedy = `use another address, or add {for: [${names[0]}], allow: ["${refused}"]} to the addresses of a Rights resource`;
+    throw this.#refusal(caller, wish, `${id} may not ${what}: ${rule}; ${remedy}`);
+  }
+
+  /** Checks the quotas for a registration. @returns its owner; `undefined` for a caller without an identity */
+  claim(
+    caller: Principal,
+    key: ServiceKey,
+    present: InstanceRecord | undefined,
+  ): string | undefined {
+    const { rules } = this;
+    if (rules === undefined) return undefined;
+    const profile = rules.profileOf(caller);
+    if (rules.isTolerated(profile)) return undefined;
+    const owner = this.#ownerName(rules, profile, key);
+    const limit = profile.quotas.instances;
+    if (present?.instance.registeredBy !== owner && this.usage.instancesOf(owner) >= limit)
+      throw this.#limited(caller, overQuota(profile, "instances", limit));
+    return owner;
+  }
+
+  /** Counts one request against the caller's rate. */
+  charge(caller: Principal): void {
+    const profile = this.rules?.profileOf(caller);
+    if (profile === undefined || this.#isReviewing) return;
+    const limit = profile.quotas.requestsPerSecond;
+    const waitMs = this.usage.takeRequest(profile.id, limit, this.#options.clock.nowMs());
+    if (waitMs > 0)
+      throw this.#limited(caller, overQuota(profile, "requestsPerSecond", limit, waitMs));
+  }
+
+  /**
+   * Admits a stream, and judges it again after each change of mode or rules.
+   * @param isCounted false for one within this process
+   * @returns to be called when it has closed
+   */
+  hold(stream: JudgedStream, isCounted = true): () => void {
+    if (this.#options.trust === undefined) return () => undefined;
+    const { caller } = stream;
+    this.checkKnown(caller);
+    const profile = isCounted ? this.rules?.profileOf(caller) : undefined;
+    if (profile !== undefined) {
+      const limit = profile.quotas.streams;
+      if (this.usage.streamsOf(profile.id) >= limit)
+        throw this.#limited(caller, overQuota(profile, "streams", limit));
+      this.#chargeOnce(caller);
+      this.usage.countStream(profile.id, 1);
+    }
+    this.#streams.add(stream);
+    return () => {
+      if (this.#streams.delete(stream) && profile) this.usage.countStream(profile.id, -1);
+    };
+  }
+
+  /** What strict mode would refuse: open streams, and calls of the last `withinMs`. */
+  unidentified(withinMs: number): UnidentifiedCall[] {
+    const sinceMs = this.#options.clock.wallMs() - withinMs;
+    this.#review();
+    return this.#unidentified
+      .since(sinceMs)
+      .filter(({ caller, verb, target }) => !this.#isAllowedNow(caller, verb, target));
+  }
+
+  /** A grant, or an identity for a port, may have come since. */
+  #isAllowedNow(name: string, verb: string, target: string): boolean {
+    const { rules } = this;
+    if (rules === undefined) return true;
+    const port = name === "dns" || name === "nacos" ? name : undefined;
+    const profile = rules.profileOf({ name, peer: "", ...(port && { port }) });
+    const [namespace = "*", service = "*"] = target.split("/");
+    if (verb === CONNECT.verb) return rules.book.knows(profile);
+    return rules.book.ruleFor(profile, { verb, namespace, service }) !== undefined;
+  }
+
+  #review(): void {
+    this.#reviewed = this.rules;
+    for (const stream of [...this.#streams]) {
+      this.#isReviewing = true;
+      const verdict = this.#verdictOn(stream);
+      this.#isReviewing = false;
+      if (verdict !== true) stream.end(verdict || undefined);
+    }
+  }
+
+  #verdictOn(stream: JudgedStream): boolean | MeshError {
+    try {
+      this.checkKnown(stream.caller);
+      return stream.isUnchanged();
+    } catch (error) {
+      if (error instanceof MeshError) return error;
+      throw error;
+    }
+  }
+
+  /** An agent that joined for several services registers each as that service. */
+  #ownerName({ trustDomain }: RulesInForce, { id, services }: Profile, key: ServiceKey): string {
+    return services.includes(key) ? serviceId(trustDomain, key) : id;
+  }
+
+  #chargeOnce(caller: Principal): void {
+    if (this.#charged.has(caller)) return;
+    this.charge(caller);
+    this.#charged.add(caller);
+  }
+
+  #tolerate(caller: Principal, wish: Wish): void {
+    const call = { caller: caller.port ?? caller.name, host: peerHostOf(caller), verb: wish.verb };
+    const lastAtMs = this.#options.clock.wallMs();
+    this.#unidentified.add(
+      { ...call, target: targetOf(wish), lastAtMs },
+      this.#isReviewing ? 0 : 1,
+    );
+  }
+
+  #entry(caller: Principal, wish: Wish) {
+    const { name, holder, peer } = caller;
+    const identity = this.rules?.profileOf(caller).id ?? name;
+    return { identity, holder, peer, verb: wish.verb, target: targetOf(wish) };
+  }
+
+  #refusal(caller: Principal, wish: Wish, why: string): MeshError {
+    if (!this.#isReviewing) this.audit.refused(this.#entry(caller, wish), why);
+    return new MeshError("PERMISSION_DENIED", why, { info: { ...wish, principal: caller.name } });
+  }
+
+  #limited(caller: Principal, error: MeshError): MeshError {
+    this.audit.refused(this.#entry(caller, { ...CONNECT, verb: "quota" }), error.message);
+    return error;
+  }
+}
+
+function peerHostOf({ peer }: Principal): string {
+  // Sockets name an IPv6 peer without brackets.
+  const host = peer.startsWith("[") ? hostOf(peer) : peer.replace(/:\d+$/, "");
+  return host.replace(/^::ffff:(?=\d+\.)/, "");
+}

@@ -1,0 +1,50 @@
+import type { SecurityMode, Trust } from "../../../core/identity/trust.ts";
+import type { Principal } from "../../../ports/authorizer.ts";
+import { type HostTest, hostTestOf } from "./addresses.ts";
+import { type Quotas, type RightsSpec, Rulebook } from "./core/rulebook.ts";
+import { idOf, type Subject, subjectOf } from "./core/subject.ts";
+
+/** More identities than a replica has streams for. */
+const MAX_PROFILES = 50_000;
+
+/** A subject with the limits that apply to it. */
+export interface Profile extends Subject {
+  readonly quotas: Quotas;
+  /** `undefined` when no rule names it. */
+  readonly addresses: { readonly patterns: string[]; readonly allows: HostTest } | undefined;
+}
+
+/** One state of mode and rules. Callers are looked up once in it. */
+export class RulesInForce {
+  readonly book: Rulebook;
+  readonly mode: SecurityMode;
+  readonly trustDomain: string;
+  readonly #profiles = new Map<string, Profile>();
+
+  constructor({ mode, trustDomain }: Trust, specs: ReadonlyMap<string, RightsSpec>) {
+    this.book = new Rulebook(specs);
+    this.mode = mode;
+    this.trustDomain = trustDomain;
+  }
+
+  profileOf({ name, services, port }: Principal): Profile {
+    const isPlain = port === undefined && (services?.length ?? 0) < 2;
+    const key = isPlain ? name : JSON.stringify([name, services, port]);
+    const known = this.#profiles.get(key);
+    if (known !== undefined) return known;
+    const own = subjectOf(this.trustDomain, name, isPlain ? [] : services);
+    const actsAs = own.role === undefined && port ? this.book.nameOfPort(port) : undefined;
+    const subject = actsAs ? subjectOf(this.trustDomain, idOf(this.trustDomain, actsAs)) : own;
+    const patterns = this.book.addressesOf(subject);
+    const addresses = patterns && { patterns, allows: hostTestOf(patterns) };
+    const profile = { ...subject, quotas: this.book.quotasOf(subject), addresses };
+    if (this.#profiles.size >= MAX_PROFILES) this.#profiles.clear();
+    this.#profiles.set(key, profile);
+    return profile;
+  }
+
+  /** Whether it may do what it could before the cluster had identities. */
+  isTolerated({ role }: Subject): boolean {
+    return role === undefined && this.mode === "permissive";
+  }
+}

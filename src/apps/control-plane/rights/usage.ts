@@ -1,0 +1,79 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { TokenBucket } from "../../../core/model/token-bucket.ts";
+import type { InstanceRecord } from "../../../core/registry/record.ts";
+import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
+import type { Quotas } from "./core/rulebook.ts";
+import type { Subject } from "./core/subject.ts";
+
+/** A forgotten bucket starts full, which is harmless. */
+const MAX_BUCKETS = 50_000;
+
+/** A fleet that reconnects may use this many seconds of its rate at once. */
+const BURST_SECONDS = 2;
+
+/** What each identity uses: instances in the whole mesh, streams and requests at this replica. */
+export class Usage implements RegistryObserver {
+  readonly #owners = new Map<InstanceRecord, string>();
+  readonly #instances = new Map<string, number>();
+  readonly #streams = new Map<string, number>();
+  readonly #buckets = new Map<string, TokenBucket>();
+
+  upserted(record: InstanceRecord): void {
+    const owner = record.instance.registeredBy;
+    if (owner === this.#owners.get(record)) return;
+    this.removed(record);
+    if (owner === undefined) return;
+    this.#owners.set(record, owner);
+    add(this.#instances, owner, 1);
+  }
+
+  removed(record: InstanceRecord): void {
+    const owner = this.#owners.get(record);
+    if (owner !== undefined) add(this.#instances, owner, -1);
+    this.#owners.delete(record);
+  }
+
+  instancesOf(id: string): number {
+    return this.#instances.get(id) ?? 0;
+  }
+
+  streamsOf(id: string): number {
+    return this.#streams.get(id) ?? 0;
+  }
+
+  countStream(id: string, change: 1 | -1): void {
+    add(this.#streams, id, change);
+  }
+
+  /** @returns 0 when the request may go on, otherwise the milliseconds to wait */
+  takeRequest(id: string, perSecond: number, nowMs: number): number {
+    if (!Number.isFinite(perSecond)) return 0;
+    let bucket = this.#buckets.get(id);
+    if (bucket === undefined) {
+      if (this.#buckets.size >= MAX_BUCKETS) this.#buckets.clear();
+      bucket = new TokenBucket();
+      this.#buckets.set(id, bucket);
+    }
+    return bucket.take(perSecond, BURST_SECONDS * perSecond, nowMs);
+  }
+}
+
+export function overQuota(
+  { id, names }: Subject,
+  name: keyof Quotas,
+  limit: number,
+  retryAfterMs = 2_000,
+): MeshError {
+  const description = `${name}: ${limit}`;
+  const message = `${id} has reached its quota of ${description}; use less, or add {for: [${names[0]}], ${name}: ${2 * limit || 1}} to the quotas of a Rights resource`;
+  return new MeshError("LIMIT_REACHED", message, {
+    quota: { subject: id, description },
+    retryAfterMs,
+  });
+}
+
+function add(counts: Map<string, number>, id: string, change: number): void {
+  const count = (counts.get(id) ?? 0) + change;
+  if (count > 0) counts.set(id, count);
+  else counts.delete(id);
+}
