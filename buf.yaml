@@ -12,6 +12,7 @@ lint:
     - proto/grpc
     - proto/etcd
     - proto/nacos
+    - proto/spiffe
     - proto/xds
   rpc_allow_google_protobuf_empty_requests: false
   rpc_allow_google_protobuf_empty_responses: false
@@ -24,4 +25,5 @@ breaking:
     - proto/grpc
     - proto/etcd
     - proto/nacos
+    - proto/spiffe
     - proto/xds

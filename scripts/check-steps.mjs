@@ -47,7 +47,13 @@ async function generatedCode() {
     const image = join(fresh, "src/gen/weir.binpb");
     const steps = [
       ["generate", "-o", fresh],
-      ["build", "--exclude-path", "proto/nacos", "--as-file-descriptor-set", "-o", image],
+      [
+        "build",
+        ...["nacos", "spiffe"].flatMap((name) => ["--exclude-path", `proto/${name}`]),
+        "--as-file-descriptor-set",
+        "-o",
+        image,
+      ],
     ];
     for (const args of steps) {
       const { code, everything } = await runCommand("buf", args);

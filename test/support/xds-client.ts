@@ -37,6 +37,9 @@ interface XdsClientOptions {
   readonly id?: string;
   readonly peer?: string;
   readonly variant?: "state" | "delta";
+  /** Default: `anonymous`. */
+  readonly name?: string;
+  readonly hasIdentity?: boolean;
 }
 
 const NOTHING: ReadonlyMap<string, string> = new Map();
@@ -55,10 +58,12 @@ export class XdsTestClient implements XdsSink {
       id = "client",
       peer = "10.0.0.9:1",
       variant = "state",
+      name = "anonymous",
+      hasIdentity = false,
     } = options;
     this.#variant = variant;
-    const node = { id, userAgent, version: "1", locality: NO_LOCALITY };
-    this.#session = plane.access.xds.open({ name: "anonymous", peer }, node, variant, this);
+    const node = { id, userAgent, version: "1", locality: NO_LOCALITY, hasIdentity };
+    this.#session = plane.access.xds.open({ name, peer }, node, variant, this);
   }
 
   send(frame: Uint8Array): boolean {

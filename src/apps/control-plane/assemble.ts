@@ -114,7 +114,7 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   const told = (one: ServiceTraffic) => traffic.reported(one);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
   const watches = new WatchSessions({ ...streams, ...others });
-  const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover });
+  const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover, trust: options.trust });
   const { resources, delivery } = resourcesOf(options, discovery, cluster);
   followResources(delivery, weights);
   const peers = cluster?.calls ?? NO_PEERS;

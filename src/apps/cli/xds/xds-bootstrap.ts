@@ -1,4 +1,5 @@
 import { splitHostPort } from "../../../core/model/host-port.ts";
+import { IDENTITY_SOURCE, WORKLOAD_FILES } from "../../../core/xds/workload.ts";
 import type { ControlPlaneAccessSettings } from "../../../ports/control-plane-access.ts";
 
 /** What a client needs to reach control planes by xDS. */
@@ -27,6 +28,25 @@ export function grpcBootstrap({ servers, access, id }: XdsBootstrap): object {
     })),
     // Node's library fails every call when the locality is missing.
     node: { id, locality: {} },
+  };
+}
+
+/** How soon a library uses a renewed certificate, or a new root. */
+const REFRESH_INTERVAL = "5s";
+
+/** The same for a program with an identity. Node's library has no TLS to a control plane, so the agent relays xDS. */
+export function grpcIdentityBootstrap(folder: string, id: string): object {
+  const servers = [`unix://${folder}/${WORKLOAD_FILES.xds}`];
+  const config = {
+    certificate_file: `${folder}/${WORKLOAD_FILES.cert}`,
+    private_key_file: `${folder}/${WORKLOAD_FILES.key}`,
+    ca_certificate_file: `${folder}/${WORKLOAD_FILES.roots}`,
+    refresh_interval: REFRESH_INTERVAL,
+  };
+  return {
+    ...grpcBootstrap({ servers, access: {}, id }),
+    node: { id, cluster: IDENTITY_SOURCE, locality: {} },
+    certificate_providers: { [IDENTITY_SOURCE]: { plugin_name: "file_watcher", config } },
   };
 }
 
@@ -94,10 +114,30 @@ export function envoyBootstrap(options: EnvoyBootstrap): object {
   };
 }
 
+/** The same for an Envoy with an identity, which gets its certificates and xDS from an agent's sockets. */
+export function envoyIdentityBootstrap(folder: string, id: string, listeners?: string): object {
+  const atSocket = (name: string, file: string): object =>
+    grpcCluster(name, "STATIC", [{ pipe: { path: `${folder}/${file}` } }]);
+  return {
+    ...envoyBootstrap({ servers: [], access: {}, id, token: "", listeners }),
+    node: { id, cluster: IDENTITY_SOURCE },
+    static_resources: {
+      clusters: [atSocket(WEIR, WORKLOAD_FILES.xds), atSocket(IDENTITY_SOURCE, WORKLOAD_FILES.api)],
+    },
+  };
+}
+
 function controlPlanes(servers: readonly string[], access: ControlPlaneAccessSettings): object {
   return {
-    name: WEIR,
-    type: "STRICT_DNS",
+    ...grpcCluster(WEIR, "STRICT_DNS", servers.map(socketAddress)),
+    ...(access.ca !== undefined && { transport_socket: envoyTls(access, servers[0] ?? "") }),
+  };
+}
+
+function grpcCluster(name: string, type: string, addresses: readonly object[]): object {
+  return {
+    name,
+    type,
     connect_timeout: "5s",
     typed_extension_protocol_options: {
       "envoy.extensions.upstreams.http.v3.HttpProtocolOptions": {
@@ -108,14 +148,9 @@ function controlPlanes(servers: readonly string[], access: ControlPlaneAccessSet
       },
     },
     load_assignment: {
-      cluster_name: WEIR,
-      endpoints: [
-        {
-          lb_endpoints: servers.map((server) => ({ endpoint: { address: socketAddress(server) } })),
-        },
-      ],
+      cluster_name: name,
+      endpoints: [{ lb_endpoints: addresses.map((address) => ({ endpoint: { address } })) }],
     },
-    ...(access.ca !== undefined && { transport_socket: envoyTls(access, servers[0] ?? "") }),
   };
 }
 

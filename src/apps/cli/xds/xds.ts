@@ -1,5 +1,7 @@
+import { resolve } from "node:path";
 import type { Command } from "commander";
 import { MeshError } from "../../../core/model/mesh-error.ts";
+import { WORKLOAD_FILES } from "../../../core/xds/workload.ts";
 import { clusterOf } from "../cluster-of.ts";
 import {
   accessOf,
@@ -10,13 +12,20 @@ import {
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
-import { envoyBootstrap, grpcBootstrap, SYSTEM_CA } from "./xds-bootstrap.ts";
+import {
+  envoyBootstrap,
+  envoyIdentityBootstrap,
+  grpcBootstrap,
+  grpcIdentityBootstrap,
+  SYSTEM_CA,
+} from "./xds-bootstrap.ts";
 import { envoyListeners } from "./xds-listeners.ts";
 
 interface BootstrapOptions extends ConnectionOptions {
   readonly envoy?: boolean;
   readonly listeners?: string;
   readonly id?: string;
+  readonly workload?: string;
 }
 
 /** `weir xds ...`: for programs that reach the mesh by xDS. */
@@ -25,6 +34,7 @@ export function defineXds(xds: Command, context: CliContext): void {
     .description("print the file that tells gRPC programs (GRPC_XDS_BOOTSTRAP) where the mesh is")
     .option("--envoy", "print one for Envoy instead (envoy -c FILE)")
     .option("--listeners <file>", "where Envoy finds what `weir xds listeners` printed")
+    .option("--workload <dir>", "use mutual TLS: an identity's folder in an agent's --workload-dir")
     .option(
       "--id <name>",
       "names the program in lists and drains",
@@ -32,6 +42,8 @@ export function defineXds(xds: Command, context: CliContext): void {
     )
     .action(async (options: BootstrapOptions) => {
       const { id = "" } = options;
+      if (options.workload !== undefined)
+        return print(context, await withIdentity(context, resolve(options.workload), options));
       const access = accessOf(context, options);
       const bootstrap = { servers: await replicas(context, options), access, id };
       if (options.envoy === true) {
@@ -60,6 +72,19 @@ export function defineXds(xds: Command, context: CliContext): void {
       const { parseGateways } = await import("../../../config/gateway-document.ts");
       print(context, envoyListeners(parseGateways(file, await context.readText(file))));
     });
+}
+
+async function withIdentity(
+  context: CliContext,
+  folder: string,
+  { id = "", envoy, listeners }: BootstrapOptions,
+): Promise<object> {
+  await context.readText(`${folder}/${WORKLOAD_FILES.roots}`).catch(() => {
+    context.terminal.say(
+      `${folder} has no ${WORKLOAD_FILES.roots} yet: it must be NAMESPACE/SERVICE in the --workload-dir of an agent that has joined`,
+    );
+  });
+  return envoy ? envoyIdentityBootstrap(folder, id, listeners) : grpcIdentityBootstrap(folder, id);
 }
 
 /** Without the fields that other answers have: Envoy refuses a file with unknown ones. */

@@ -1,4 +1,5 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import type { Trust } from "../../../core/identity/trust.ts";
 import { hash64 } from "../../../core/model/hash.ts";
 import type { Address, Protocol } from "../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
@@ -17,6 +18,7 @@ import {
 import { balancingFor } from "./core/client-balancing.ts";
 import { isEnvoy, type XdsClientKind } from "./core/client-kind.ts";
 import { clusterProtocol } from "./core/cluster-protocol.ts";
+import { clusterTlsOf, reachableEndpoints } from "./core/cluster-tls.ts";
 import { collectionName, groupId, parseCollectionName } from "./core/collection-name.ts";
 import type { XdsContent, XdsResource, XdsType } from "./core/resource.ts";
 import type { DrainingSessions } from "./draining-sessions.ts";
@@ -33,6 +35,8 @@ export interface TopicsOptions {
   readonly hosts: HostAddresses;
   readonly sessions: DrainingSessions;
   readonly lists: SharedLists;
+  /** Left out in the topics of clients without an identity. */
+  readonly trust?: (() => Trust | undefined) | undefined;
 }
 
 /** Why a client may not watch a service; `undefined` when it may. */
@@ -110,10 +114,11 @@ export class Topics {
 
   #clusterOf(name: string, view: ServiceView, port: string | undefined): Topic<XdsSubscription> {
     const type = "cluster";
-    const settings = (): { protocol: Protocol; text: string; hasSpare: boolean } => {
-      const endpoints = view.endpoints();
+    const settings = () => {
+      const endpoints = reachableEndpoints(view, this.#options.trust?.());
       const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
-      return { protocol, text: policyTextOf(view), hasSpare: hasSpare(endpoints) };
+      const tls = clusterTlsOf(view, this.#options.trust?.());
+      return { protocol, text: policyTextOf(view), hasSpare: hasSpare(endpoints), tls };
     };
     const make = (client: XdsClientKind): TopicContent => {
       const { text, ...more } = settings();
@@ -214,7 +219,7 @@ export class Topics {
     client: XdsClientKind,
   ): Assignment & { readonly isProvisional: boolean } {
     const isProxy = isEnvoy(client);
-    const endpoints = view.endpoints();
+    const endpoints = reachableEndpoints(view, this.#options.trust?.());
     const names = endpoints.flatMap(({ address: { kind, value } }) =>
       kind === "hostname" ? [value] : [],
     );

@@ -1,5 +1,6 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { ServiceAgent } from "../../../core/drains/drain-barrier.ts";
+import type { Trust } from "../../../core/identity/trust.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { clusterName, parseResourceName } from "../../../core/xds/resource-name.ts";
@@ -7,6 +8,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";
 import type { NameResolver } from "../../../ports/name-resolver.ts";
 import type { AgentView } from "../../../ports/registry-service.ts";
+import { repeat } from "../../../timing/repeat.ts";
 import { inSlices } from "../in-slices.ts";
 import type { StreamTurnover } from "../stream-turnover.ts";
 import { clientViews } from "./client-views.ts";
@@ -32,12 +34,16 @@ import { XdsStream, type XdsStreamContext } from "./xds-stream.ts";
 /** Clients of three languages open one for each service that they call. */
 export const MAX_XDS_STREAMS = 20_000;
 
+/** How soon clients learn of another mode. */
+const MODE_CHECK_MS = 250;
+
 export interface XdsSessionsOptions {
   readonly clock: Clock;
   readonly discovery: FollowedServices;
   readonly encoder: XdsEncoder;
   readonly resolver: NameResolver;
   readonly turnover: StreamTurnover;
+  readonly trust?: (() => Trust | undefined) | undefined;
 }
 
 /** Clients that speak xDS: gRPC libraries and Envoy. */
@@ -45,6 +51,9 @@ export class XdsSessions implements Follower {
   readonly #clock: Clock;
   readonly #discovery: FollowedServices;
   readonly #context: XdsStreamContext;
+  /** Clients with an identity get other clusters and endpoints under the same names. */
+  readonly #contextWithIdentity: XdsStreamContext;
+  readonly #stopModeChecks: (() => void) | undefined;
   readonly #lists: SharedLists;
   readonly #loads = new LoadReports();
   readonly #lost = new LostClients();
@@ -57,15 +66,19 @@ export class XdsSessions implements Follower {
   #opened = 0;
   #isDraining = false;
 
-  constructor({ clock, discovery, encoder, resolver, turnover }: XdsSessionsOptions) {
+  constructor({ clock, discovery, encoder, resolver, turnover, trust }: XdsSessionsOptions) {
     this.#connections = new MovableConnections(turnover);
     this.#clock = clock;
     this.#discovery = discovery;
-    const hosts = new HostAddresses(clock, resolver, (service) => this.#refresh(service));
-    const sessions = new DrainingSessions(clock, (service) => this.#refresh(service));
     let answers = 0;
     this.#lists = new SharedLists(encoder, () => String(++answers));
     const progressed = (key: ServiceKey): void => this.#progress(key);
+    const refresh = (service: ServiceKey): void => this.#refresh(service);
+    const shared = () => ({
+      ...{ discovery, encoder, lists: this.#lists },
+      hosts: new HostAddresses(clock, resolver, refresh),
+      sessions: new DrainingSessions(clock, refresh),
+    });
     this.#context = {
       clock,
       discovery: {
@@ -75,7 +88,7 @@ export class XdsSessions implements Follower {
         progressed,
       },
       lists: this.#lists,
-      topics: new Topics({ discovery, encoder, hosts, sessions, lists: this.#lists }),
+      topics: new Topics(shared()),
       loads: this.#loads,
       lost: this.#lost,
       wildcards: this.#wildcards,
@@ -84,6 +97,8 @@ export class XdsSessions implements Follower {
         this.#streams.delete(stream);
       },
     };
+    this.#contextWithIdentity = { ...this.#context, topics: new Topics({ ...shared(), trust }) };
+    this.#stopModeChecks = trust && this.#followMode(trust);
     discovery.follow(this);
   }
 
@@ -111,7 +126,8 @@ export class XdsSessions implements Follower {
       });
     }
     const run = `${this.#discovery.epoch}-${++this.#opened}`;
-    const stream = new XdsStream(client, sink, this.#context, run);
+    const context = client.node.hasIdentity ? this.#contextWithIdentity : this.#context;
+    const stream = new XdsStream(client, sink, context, run);
     this.#streams.set(stream, this.#connections.add(client.peer, "discovery", stream));
     return stream;
   }
@@ -138,7 +154,7 @@ export class XdsSessions implements Follower {
 
   changed({ key, exists }: ServiceView): boolean {
     if (!exists) this.#loads.totals.delete(key);
-    if (this.#wildcards.size === 0 && this.#context.topics.of(key).length === 0) return false;
+    if (this.#wildcards.size === 0 && this.#topicsOf(key).length === 0) return false;
     const name = clusterName({ key, port: undefined });
     for (const clusters of this.#wildcards) {
       if (exists) clusters.appeared(name, key);
@@ -153,7 +169,7 @@ export class XdsSessions implements Follower {
   }
 
   *agentsOf(service: ServiceKey): Iterable<ServiceAgent> {
-    for (const { subscriptions } of this.#context.topics.of(service)) {
+    for (const { subscriptions } of this.#topicsOf(service)) {
       for (const subscription of subscriptions) if (subscription.mayCall) yield subscription;
     }
     yield* this.#lost.of(service, this.#clock.nowMs());
@@ -166,12 +182,27 @@ export class XdsSessions implements Follower {
   /** Ends all streams; their clients connect again, and keep what they have meanwhile. */
   end(): void {
     this.#isDraining = true;
+    this.#stopModeChecks?.();
     for (const stream of [...this.#streams.keys()]) stream.end();
+  }
+
+  #topicsOf(service: ServiceKey): Topic<XdsSubscription>[] {
+    return [...this.#context.topics.of(service), ...this.#contextWithIdentity.topics.of(service)];
+  }
+
+  #followMode(trust: () => Trust | undefined): () => void {
+    let known: string | undefined;
+    return repeat(this.#clock, MODE_CHECK_MS, () => {
+      const mode = trust()?.mode;
+      if (mode === known) return;
+      known = mode;
+      for (const { key } of this.#discovery.views()) this.#refresh(key);
+    });
   }
 
   /** Sends what changed of a service. All resources are made anew before one is sent: some belong together. */
   #refresh(service: ServiceKey): void {
-    const topics = this.#context.topics.of(service).filter((topic) => topic.changed());
+    const topics = this.#topicsOf(service).filter((topic) => topic.changed());
     if (topics.length > 0) this.#lists.clear();
     const progressed = new Set<ServiceKey>();
     this.#progressed = progressed;
@@ -190,7 +221,7 @@ export class XdsSessions implements Follower {
   #count(load: XdsLoad, mayWatch: (key: ServiceKey) => boolean): boolean {
     const parsed = parseResourceName(load.cluster);
     if (typeof parsed === "string" || !mayWatch(parsed.key)) return false;
-    const topics = this.#context.topics.of(parsed.key);
+    const topics = this.#topicsOf(parsed.key);
     if (!topics.some(({ view }) => view?.exists === true)) return false;
     this.#loads.count(parsed.key, load);
     return true;

@@ -6,6 +6,7 @@ import {
 } from "../../../../core/balancing/endpoint-class.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import type { Address, Locality } from "../../../../core/model/instance.ts";
+import { speaksMeshTls } from "../../../../core/model/mesh-tls.ts";
 import type { InstanceId, RegistrationId } from "../../../../core/model/names.ts";
 import { choosePort, type Traffic } from "../../../../core/routing/port-choice.ts";
 
@@ -29,6 +30,8 @@ export interface GroupMember {
   readonly weight: number;
   /** It gets only the requests of sessions that it has already. */
   readonly isForSessions?: boolean;
+  /** It takes mutual TLS. */
+  readonly isMarked?: boolean;
 }
 
 export interface AssignmentRules {
@@ -114,7 +117,13 @@ function memberOf(endpoint: Endpoint, rules: AssignmentRules): GroupMember | und
   const port = choosePort(endpoint.ports, rules.traffic, rules.port);
   const address = rules.addressOf(endpoint.address);
   if (port === undefined || address === undefined) return undefined;
-  return { id: endpoint.id, address, port: port.port, weight: Math.max(1, endpoint.weight) };
+  const member = {
+    id: endpoint.id,
+    address,
+    port: port.port,
+    weight: Math.max(1, endpoint.weight),
+  };
+  return speaksMeshTls(endpoint) ? { ...member, isMarked: true } : member;
 }
 
 /** Named by the registered priority and not by its place, so that clients keep their connections when another one is empty. */

@@ -3,6 +3,7 @@ import type { Protocol } from "../../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
 import type { EndpointGroup, GroupMember } from "./assignment.ts";
 import type { XdsClientKind } from "./client-kind.ts";
+import type { ClusterTls } from "./cluster-tls.ts";
 
 /**
  * `listener` names a route, `route` a cluster, and `cluster` its `endpoints`; these may name collections of one `member` for
@@ -42,6 +43,7 @@ export type XdsContent =
       /** Another endpoint can take the requests of one that is ejected. */
       readonly hasSpare: boolean;
       readonly client: XdsClientKind;
+      readonly tls?: ClusterTls;
     }
   | {
       readonly type: "endpoints";

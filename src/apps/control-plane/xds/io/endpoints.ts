@@ -6,6 +6,7 @@ import {
 } from "../../../../gen/envoy/config/endpoint/v3/endpoint.ts";
 import type { EndpointGroup, GroupMember } from "../core/assignment.ts";
 import { THIS_STREAM } from "./config-source.ts";
+import { MARKED } from "./transport-socket.ts";
 
 /**
  * `envoy.config.endpoint.v3.ClusterLoadAssignment`.
@@ -38,6 +39,7 @@ function memberToWire({
   port,
   weight,
   isForSessions,
+  isMarked,
 }: GroupMember): LbEndpoint {
   const address =
     kind === "unix"
@@ -49,6 +51,7 @@ function memberToWire({
   return {
     hostIdentifier: { $case: "endpoint", value: { address: { address } } },
     healthStatus: isForSessions ? HealthStatus.DRAINING : HealthStatus.UNKNOWN,
+    metadata: isMarked ? MARKED : undefined,
     loadBalancingWeight: weight,
   };
 }

@@ -1,5 +1,6 @@
 import { NO_LOCALITY } from "../../../../core/model/instance.ts";
 import type { MeshError } from "../../../../core/model/mesh-error.ts";
+import { IDENTITY_SOURCE } from "../../../../core/xds/workload.ts";
 import type { Node } from "../../../../gen/envoy/config/core/v3/base.ts";
 import type { ClusterStats } from "../../../../gen/envoy/config/endpoint/v3/load_report.ts";
 import {
@@ -181,6 +182,7 @@ function nodeFromWire(node: Node | undefined): XdsNode {
     userAgent: node.userAgentName.slice(0, MAX_NODE_TEXT),
     version: (node.userAgentVersion || built || "").slice(0, MAX_NODE_TEXT),
     locality: localityFromWire(node.locality),
+    hasIdentity: node.cluster === IDENTITY_SOURCE,
   };
 }
 

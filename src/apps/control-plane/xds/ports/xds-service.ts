@@ -16,6 +16,8 @@ export interface XdsNode {
   readonly userAgent: string;
   readonly version: string;
   readonly locality: Locality;
+  /** Its bootstrap names a source of certificates, so it can be told to use mutual TLS. */
+  readonly hasIdentity?: boolean;
 }
 
 /** One request on a stream. */

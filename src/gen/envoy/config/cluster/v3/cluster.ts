@@ -8,9 +8,10 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Any } from "../../../../google/protobuf/any.ts";
 import { Duration } from "../../../../google/protobuf/duration.ts";
+import { Struct } from "../../../../google/protobuf/struct.ts";
 import { UInt32Value } from "../../../../google/protobuf/wrappers.ts";
 import { Percent } from "../../../type/v3/percent.ts";
-import { RoutingPriority, RuntimeDouble, TypedExtensionConfig } from "../../core/v3/base.ts";
+import { RoutingPriority, RuntimeDouble, TransportSocket, TypedExtensionConfig } from "../../core/v3/base.ts";
 import { ConfigSource } from "../../core/v3/config_source.ts";
 import { HealthStatusSet } from "../../core/v3/health_check.ts";
 
@@ -66,11 +67,13 @@ export interface Cluster {
   lbPolicy: Cluster_LbPolicy;
   circuitBreakers: CircuitBreakers | undefined;
   outlierDetection: OutlierDetection | undefined;
+  transportSocket: TransportSocket | undefined;
   commonLbConfig: Cluster_CommonLbConfig | undefined;
   lbConfig: { $case: "leastRequestLbConfig"; value: Cluster_LeastRequestLbConfig } | undefined;
   typedExtensionProtocolOptions: Map<string, Any>;
   loadBalancingPolicy: LoadBalancingPolicy | undefined;
   lrsServer: ConfigSource | undefined;
+  transportSocketMatches: Cluster_TransportSocketMatch[];
 }
 
 export const Cluster_DiscoveryType = { STATIC: 0, EDS: 3, UNRECOGNIZED: -1 } as const;
@@ -99,6 +102,12 @@ export namespace Cluster_LbPolicy {
   export type RING_HASH = typeof Cluster_LbPolicy.RING_HASH;
   export type MAGLEV = typeof Cluster_LbPolicy.MAGLEV;
   export type UNRECOGNIZED = typeof Cluster_LbPolicy.UNRECOGNIZED;
+}
+
+export interface Cluster_TransportSocketMatch {
+  name: string;
+  match: { [key: string]: any } | undefined;
+  transportSocket: TransportSocket | undefined;
 }
 
 export interface Cluster_EdsClusterConfig {
@@ -581,11 +590,13 @@ function createBaseCluster(): Cluster {
     lbPolicy: 0,
     circuitBreakers: undefined,
     outlierDetection: undefined,
+    transportSocket: undefined,
     commonLbConfig: undefined,
     lbConfig: undefined,
     typedExtensionProtocolOptions: new Map(),
     loadBalancingPolicy: undefined,
     lrsServer: undefined,
+    transportSocketMatches: [],
   };
 }
 
@@ -614,6 +625,9 @@ export const Cluster: MessageFns<Cluster> = {
     if (message.outlierDetection !== undefined) {
       OutlierDetection.encode(message.outlierDetection, writer.uint32(154).fork()).join();
     }
+    if (message.transportSocket !== undefined) {
+      TransportSocket.encode(message.transportSocket, writer.uint32(194).fork()).join();
+    }
     if (message.commonLbConfig !== undefined) {
       Cluster_CommonLbConfig.encode(message.commonLbConfig, writer.uint32(218).fork()).join();
     }
@@ -630,6 +644,9 @@ export const Cluster: MessageFns<Cluster> = {
     }
     if (message.lrsServer !== undefined) {
       ConfigSource.encode(message.lrsServer, writer.uint32(338).fork()).join();
+    }
+    for (const v of message.transportSocketMatches) {
+      Cluster_TransportSocketMatch.encode(v!, writer.uint32(346).fork()).join();
     }
     return writer;
   },
@@ -703,6 +720,14 @@ export const Cluster: MessageFns<Cluster> = {
             message.outlierDetection = OutlierDetection.decode(reader, reader.uint32());
             continue;
           }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.transportSocket = TransportSocket.decode(reader, reader.uint32());
+            continue;
+          }
           case 27: {
             if (tag !== 218) {
               break;
@@ -747,6 +772,82 @@ export const Cluster: MessageFns<Cluster> = {
             }
 
             message.lrsServer = ConfigSource.decode(reader, reader.uint32());
+            continue;
+          }
+          case 43: {
+            if (tag !== 346) {
+              break;
+            }
+
+            message.transportSocketMatches.push(Cluster_TransportSocketMatch.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCluster_TransportSocketMatch(): Cluster_TransportSocketMatch {
+  return { name: "", match: undefined, transportSocket: undefined };
+}
+
+export const Cluster_TransportSocketMatch: MessageFns<Cluster_TransportSocketMatch> = {
+  encode(message: Cluster_TransportSocketMatch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.match !== undefined) {
+      Struct.encode(Struct.wrap(message.match), writer.uint32(18).fork()).join();
+    }
+    if (message.transportSocket !== undefined) {
+      TransportSocket.encode(message.transportSocket, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Cluster_TransportSocketMatch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCluster_TransportSocketMatch();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.match = Struct.unwrap(Struct.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.transportSocket = TransportSocket.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -23,6 +23,31 @@ export namespace ApiVersion {
   export type UNRECOGNIZED = typeof ApiVersion.UNRECOGNIZED;
 }
 
+export interface GrpcService {
+  envoyGrpc: GrpcService_EnvoyGrpc | undefined;
+}
+
+export interface GrpcService_EnvoyGrpc {
+  clusterName: string;
+}
+
+export interface ApiConfigSource {
+  apiType: ApiConfigSource_ApiType;
+  grpcServices: GrpcService[];
+  transportApiVersion: ApiVersion;
+}
+
+export const ApiConfigSource_ApiType = { DEPRECATED_AND_UNAVAILABLE_DO_NOT_USE: 0, GRPC: 2, UNRECOGNIZED: -1 } as const;
+
+export type ApiConfigSource_ApiType = typeof ApiConfigSource_ApiType[keyof typeof ApiConfigSource_ApiType];
+
+export namespace ApiConfigSource_ApiType {
+  export type DEPRECATED_AND_UNAVAILABLE_DO_NOT_USE =
+    typeof ApiConfigSource_ApiType.DEPRECATED_AND_UNAVAILABLE_DO_NOT_USE;
+  export type GRPC = typeof ApiConfigSource_ApiType.GRPC;
+  export type UNRECOGNIZED = typeof ApiConfigSource_ApiType.UNRECOGNIZED;
+}
+
 export interface AggregatedConfigSource {
 }
 
@@ -32,11 +57,172 @@ export interface SelfConfigSource {
 
 export interface ConfigSource {
   configSourceSpecifier:
+    | { $case: "apiConfigSource"; value: ApiConfigSource }
     | { $case: "ads"; value: AggregatedConfigSource }
     | { $case: "self"; value: SelfConfigSource }
     | undefined;
   resourceApiVersion: ApiVersion;
 }
+
+function createBaseGrpcService(): GrpcService {
+  return { envoyGrpc: undefined };
+}
+
+export const GrpcService: MessageFns<GrpcService> = {
+  encode(message: GrpcService, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.envoyGrpc !== undefined) {
+      GrpcService_EnvoyGrpc.encode(message.envoyGrpc, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GrpcService {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGrpcService();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.envoyGrpc = GrpcService_EnvoyGrpc.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGrpcService_EnvoyGrpc(): GrpcService_EnvoyGrpc {
+  return { clusterName: "" };
+}
+
+export const GrpcService_EnvoyGrpc: MessageFns<GrpcService_EnvoyGrpc> = {
+  encode(message: GrpcService_EnvoyGrpc, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.clusterName !== "") {
+      writer.uint32(10).string(message.clusterName);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GrpcService_EnvoyGrpc {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGrpcService_EnvoyGrpc();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.clusterName = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseApiConfigSource(): ApiConfigSource {
+  return { apiType: 0, grpcServices: [], transportApiVersion: 0 };
+}
+
+export const ApiConfigSource: MessageFns<ApiConfigSource> = {
+  encode(message: ApiConfigSource, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.apiType !== 0) {
+      writer.uint32(8).int32(message.apiType);
+    }
+    for (const v of message.grpcServices) {
+      GrpcService.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.transportApiVersion !== 0) {
+      writer.uint32(64).int32(message.transportApiVersion);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ApiConfigSource {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseApiConfigSource();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.apiType = reader.int32() as any;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.grpcServices.push(GrpcService.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.transportApiVersion = reader.int32() as any;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
 
 function createBaseAggregatedConfigSource(): AggregatedConfigSource {
   return {};
@@ -126,6 +312,9 @@ function createBaseConfigSource(): ConfigSource {
 export const ConfigSource: MessageFns<ConfigSource> = {
   encode(message: ConfigSource, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.configSourceSpecifier?.$case) {
+      case "apiConfigSource":
+        ApiConfigSource.encode(message.configSourceSpecifier.value, writer.uint32(18).fork()).join();
+        break;
       case "ads":
         AggregatedConfigSource.encode(message.configSourceSpecifier.value, writer.uint32(26).fork()).join();
         break;
@@ -152,6 +341,17 @@ export const ConfigSource: MessageFns<ConfigSource> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.configSourceSpecifier = {
+              $case: "apiConfigSource",
+              value: ApiConfigSource.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
           case 3: {
             if (tag !== 26) {
               break;

@@ -8,7 +8,7 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { UInt32Value } from "../../../../google/protobuf/wrappers.ts";
 import { Address } from "../../core/v3/address.ts";
-import { Locality } from "../../core/v3/base.ts";
+import { Locality, Metadata } from "../../core/v3/base.ts";
 import { ConfigSource } from "../../core/v3/config_source.ts";
 import { HealthStatus } from "../../core/v3/health_check.ts";
 
@@ -25,6 +25,7 @@ export interface Endpoint {
 export interface LbEndpoint {
   hostIdentifier: { $case: "endpoint"; value: Endpoint } | undefined;
   healthStatus: HealthStatus;
+  metadata: Metadata | undefined;
   loadBalancingWeight: number | undefined;
 }
 
@@ -93,7 +94,7 @@ export const Endpoint: MessageFns<Endpoint> = {
 };
 
 function createBaseLbEndpoint(): LbEndpoint {
-  return { hostIdentifier: undefined, healthStatus: 0, loadBalancingWeight: undefined };
+  return { hostIdentifier: undefined, healthStatus: 0, metadata: undefined, loadBalancingWeight: undefined };
 }
 
 export const LbEndpoint: MessageFns<LbEndpoint> = {
@@ -105,6 +106,9 @@ export const LbEndpoint: MessageFns<LbEndpoint> = {
     }
     if (message.healthStatus !== 0) {
       writer.uint32(16).int32(message.healthStatus);
+    }
+    if (message.metadata !== undefined) {
+      Metadata.encode(message.metadata, writer.uint32(26).fork()).join();
     }
     if (message.loadBalancingWeight !== undefined) {
       UInt32Value.encode({ value: message.loadBalancingWeight! }, writer.uint32(34).fork()).join();
@@ -139,6 +143,14 @@ export const LbEndpoint: MessageFns<LbEndpoint> = {
             }
 
             message.healthStatus = reader.int32() as any;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.metadata = Metadata.decode(reader, reader.uint32());
             continue;
           }
           case 4: {

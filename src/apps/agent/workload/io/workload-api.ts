@@ -1,0 +1,41 @@
+import { createPrivateKey } from "node:crypto";
+import { type ServerWritableStream, status } from "@grpc/grpc-js";
+import type { SpiffeWorkloadAPIServer } from "../../../../gen/spiffe/workload.ts";
+import { certificatesIn } from "../../../../io/identity/keys.ts";
+import type { WorkloadIdentity } from "./workload-identity.ts";
+
+/** Proves that the request was not relayed by mistake. Source: The SPIFFE Workload Endpoint, 3. */
+const SECURITY_HEADER = "workload.spiffe.io";
+
+/** The X.509 profile of the SPIFFE Workload API. Access to the socket is the caller's only proof. */
+export function workloadApi(identity: WorkloadIdentity): SpiffeWorkloadAPIServer {
+  const streaming =
+    <Response>(make: () => Response) =>
+    (call: ServerWritableStream<unknown, Response>): void => {
+      if (call.metadata.get(SECURITY_HEADER)[0] !== "true") {
+        const details = `the request lacks the header ${SECURITY_HEADER}: true`;
+        call.emit("error", { code: status.INVALID_ARGUMENT, details });
+        return;
+      }
+      const send = (): void => void call.write(make());
+      const unsubscribe = identity.onChange(send);
+      call.once("cancelled", unsubscribe).once("close", unsubscribe);
+      send();
+    };
+  return {
+    fetchX509Svid: streaming(() => {
+      const { id, cert, key } = identity.svid();
+      const x509SvidKey = createPrivateKey(key).export({ type: "pkcs8", format: "der" });
+      const bundle = derOf(identity.trust().roots);
+      return { svids: [{ spiffeId: id, x509Svid: derOf(cert), x509SvidKey, bundle }] };
+    }),
+    fetchX509Bundles: streaming(() => {
+      const { trustDomain, roots } = identity.trust();
+      return { bundles: new Map([[`spiffe://${trustDomain}`, derOf(roots)]]) };
+    }),
+  };
+}
+
+function derOf(pem: string): Buffer {
+  return Buffer.concat(certificatesIn(pem).map(({ raw }) => raw));
+}

@@ -1,0 +1,27 @@
+import type { Trust } from "../../../../core/identity/trust.ts";
+import type { MeshIdentity, Svid } from "../../../../ports/mesh-identity.ts";
+
+/** One of an agent's identities. */
+export interface WorkloadIdentity {
+  svid(): Svid;
+  trust(): Trust;
+  /** Calls `listener` after its certificate or the roots were replaced. @returns unsubscribes */
+  onChange(listener: () => void): () => void;
+}
+
+export function workloadIdentity(mesh: MeshIdentity, first: Svid): WorkloadIdentity {
+  const svid = (): Svid => mesh.svids().find(({ id }) => id === first.id) ?? first;
+  const content = (): string => svid().cert + mesh.trust().roots;
+  return {
+    svid,
+    trust: () => mesh.trust(),
+    onChange(listener) {
+      let known = content();
+      return mesh.onChange(() => {
+        if (content() === known) return;
+        known = content();
+        listener();
+      });
+    },
+  };
+}

@@ -1,0 +1,68 @@
+import { serviceId } from "../../../../core/identity/spiffe-id.ts";
+import type { Trust } from "../../../../core/identity/trust.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import type { Address } from "../../../../core/model/instance.ts";
+import { speaksMeshTls } from "../../../../core/model/mesh-tls.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { DeliveredResource } from "../../../../core/resources/resource.ts";
+
+/** TLS to endpoints outside the mesh. */
+export interface BackendTls {
+  /** The certificate must have one of them. */
+  readonly names: readonly string[];
+  /** PEM; `undefined` for the system's. */
+  readonly ca: string | undefined;
+}
+
+/** How clients connect to the endpoints of a cluster. */
+export interface ClusterTls {
+  /** The SPIFFE ID that marked endpoints must prove; `undefined` sends them plaintext. */
+  readonly serverId: string | undefined;
+  /** No endpoint gets anything but mutual TLS. */
+  readonly isMutualOnly: boolean;
+  /** For unmarked endpoints. */
+  readonly backend: BackendTls | undefined;
+}
+
+export interface SecuredService {
+  readonly key: ServiceKey;
+  readonly resources: readonly DeliveredResource[] | undefined;
+  endpoints(): readonly Endpoint[];
+}
+
+/** @param trust `undefined` for a client without an identity */
+export function clusterTlsOf(service: SecuredService, trust: Trust | undefined): ClusterTls {
+  const spec = specOf<{ serverName?: string; ca?: string }>(service, "BackendTls");
+  const unmarked = trust || spec ? service.endpoints().filter((one) => !speaksMeshTls(one)) : [];
+  const names = spec?.serverName ? [spec.serverName] : namesOf(unmarked.map((one) => one.address));
+  const backend = spec && { names, ca: spec.ca };
+  if (trust === undefined) return { serverId: undefined, isMutualOnly: false, backend };
+  const isMutualOnly = unmarked.length === 0 || needsMark(service, trust);
+  return { serverId: serviceId(trust.trustDomain, service.key), isMutualOnly, backend };
+}
+
+/** The endpoints that a client may be told of. */
+export function reachableEndpoints(
+  service: SecuredService,
+  trust: Trust | undefined,
+): readonly Endpoint[] {
+  const endpoints = service.endpoints();
+  return trust && needsMark(service, trust) ? endpoints.filter(speaksMeshTls) : endpoints;
+}
+
+/** In strict mode, a caller with an identity sends no plaintext. */
+function needsMark(service: SecuredService, trust: Trust): boolean {
+  const mode = specOf<{ mode?: string }>(service, "Access")?.mode ?? trust.mode;
+  return mode === "strict" && specOf(service, "BackendTls") === undefined;
+}
+
+function namesOf(addresses: readonly Address[]): string[] {
+  return [
+    ...new Set(addresses.flatMap(({ kind, value }) => (kind === "unix" ? [] : value))),
+  ].sort();
+}
+
+function specOf<Spec>({ resources }: SecuredService, kind: string): Spec | undefined {
+  const json = resources?.find((one) => one.kind === kind)?.spec;
+  return json === undefined ? undefined : JSON.parse(json);
+}

@@ -1,0 +1,172 @@
+import { isIP } from "node:net";
+import type { Protocol } from "../../../../core/model/instance.ts";
+import { MESH_TCP_PROTOCOL, MESH_TLS_MARK } from "../../../../core/model/mesh-tls.ts";
+import { IDENTITY_SOURCE, SECRET_NAMES } from "../../../../core/xds/workload.ts";
+import type { Cluster } from "../../../../gen/envoy/config/cluster/v3/cluster.ts";
+import type { Metadata, TransportSocket } from "../../../../gen/envoy/config/core/v3/base.ts";
+import {
+  ApiConfigSource_ApiType as ApiType,
+  ApiVersion,
+  type ConfigSource,
+} from "../../../../gen/envoy/config/core/v3/config_source.ts";
+import {
+  type CertificateValidationContext,
+  type CommonTlsContext,
+  SubjectAltNameMatcher_SanType as SanType,
+  TlsParameters_TlsProtocol as TlsProtocol,
+  UpstreamTlsContext,
+} from "../../../../gen/envoy/extensions/transport_sockets/tls/v3/tls.ts";
+import type { StringMatcher } from "../../../../gen/envoy/type/matcher/v3/string.ts";
+import type { BackendTls, ClusterTls } from "../core/cluster-tls.ts";
+import { any } from "./any.ts";
+
+type Sockets = Pick<Cluster, "transportSocket" | "transportSocketMatches">;
+
+const MARK = { [MESH_TLS_MARK.key]: MESH_TLS_MARK.value };
+
+/** Of an endpoint: selects the cluster's socket for mutual TLS. */
+export const MARKED: Metadata = {
+  filterMetadata: new Map([["envoy.transport_socket_match", MARK]]),
+};
+
+/** Where Envoy's own images have it: Envoy cannot ask the system. */
+const SYSTEM_CA_FILE = "/etc/ssl/certs/ca-certificates.crt";
+
+/** No certificate has it (RFC 6761). Without any name, Envoy would accept all. */
+const NO_NAME = "none.invalid";
+
+const NONE: Sockets = { transportSocket: undefined, transportSocketMatches: [] };
+
+const PLAINTEXT: TransportSocket = {
+  name: "envoy.transport_sockets.raw_buffer",
+  configType: {
+    $case: "typedConfig",
+    value: any("extensions.transport_sockets.raw_buffer.v3.RawBuffer"),
+  },
+};
+
+const AGENT: ConfigSource = {
+  configSourceSpecifier: {
+    $case: "apiConfigSource",
+    value: {
+      apiType: ApiType.GRPC,
+      grpcServices: [{ envoyGrpc: { clusterName: IDENTITY_SOURCE } }],
+      transportApiVersion: ApiVersion.V3,
+    },
+  },
+  resourceApiVersion: ApiVersion.V3,
+};
+
+const ANY_PEER: CertificateValidationContext = {
+  trustedCa: undefined,
+  matchSubjectAltNames: [],
+  caCertificateProviderInstance: undefined,
+  matchTypedSubjectAltNames: [],
+};
+
+const BARE: CommonTlsContext = {
+  tlsParams: undefined,
+  validationContextType: undefined,
+  alpnProtocols: [],
+  tlsCertificateSdsSecretConfigs: [],
+  tlsCertificateProviderInstance: undefined,
+};
+
+/** Older Envoys stop at TLS 1.2 unless told. */
+const UP_TO_1_3 = { tlsMaximumProtocolVersion: TlsProtocol.TLSv1_3 };
+
+/**
+ * gRPC's libraries have one kind of connection for a cluster, so they use mutual TLS once all endpoints take it. They
+ * reject `tls_params` and SDS, and ignore `match_typed_subject_alt_names`: with that alone, they would accept any service.
+ */
+export function grpcSockets(tls: ClusterTls | undefined): Sockets {
+  if (tls?.serverId === undefined || !tls.isMutualOnly) return NONE;
+  const provider = { instanceName: IDENTITY_SOURCE };
+  const value = {
+    ...ANY_PEER,
+    caCertificateProviderInstance: provider,
+    matchSubjectAltNames: [exactly(tls.serverId)],
+  };
+  const transportSocket = tlsSocket({
+    commonTlsContext: {
+      ...BARE,
+      tlsCertificateProviderInstance: provider,
+      validationContextType: { $case: "validationContext", value },
+    },
+  });
+  return { ...NONE, transportSocket };
+}
+
+/** Envoy chooses for each endpoint. */
+export function envoySockets(tls: ClusterTls | undefined, protocol: Protocol): Sockets {
+  if (tls === undefined || (tls.serverId ?? tls.backend) === undefined) return NONE;
+  const marked = tls.serverId === undefined ? PLAINTEXT : mutualSocket(tls.serverId, protocol);
+  return {
+    transportSocket: tls.backend && backendSocket(tls.backend, protocol),
+    transportSocketMatches: [{ name: "mesh", match: MARK, transportSocket: marked }],
+  };
+}
+
+function mutualSocket(serverId: string, protocol: Protocol): TransportSocket {
+  const value = {
+    defaultValidationContext: {
+      ...ANY_PEER,
+      matchTypedSubjectAltNames: [{ sanType: SanType.URI, matcher: exactly(serverId) }],
+    },
+    validationContextSdsSecretConfig: { name: SECRET_NAMES.roots, sdsConfig: AGENT },
+  };
+  return tlsSocket({
+    // A resumed session is not verified again.
+    maxSessionKeys: 0,
+    commonTlsContext: {
+      ...BARE,
+      tlsParams: UP_TO_1_3,
+      alpnProtocols: protocol === "tcp" ? [MESH_TCP_PROTOCOL] : alpnOf(protocol),
+      tlsCertificateSdsSecretConfigs: [{ name: SECRET_NAMES.cert, sdsConfig: AGENT }],
+      validationContextType: { $case: "combinedValidationContext", value },
+    },
+  });
+}
+
+function backendSocket({ names, ca }: BackendTls, protocol: Protocol): TransportSocket {
+  const [first = NO_NAME, ...others] = names;
+  const specifier =
+    ca === undefined
+      ? { $case: "filename" as const, value: SYSTEM_CA_FILE }
+      : { $case: "inlineString" as const, value: ca };
+  const value = {
+    ...ANY_PEER,
+    trustedCa: { specifier },
+    matchTypedSubjectAltNames: [first, ...others].map((name) => ({
+      sanType: isIP(name) === 0 ? SanType.DNS : SanType.IP_ADDRESS,
+      matcher: exactly(name),
+    })),
+  };
+  return tlsSocket({
+    sni: others.length === 0 && isIP(first) === 0 ? first : "",
+    commonTlsContext: {
+      ...BARE,
+      tlsParams: UP_TO_1_3,
+      alpnProtocols: alpnOf(protocol),
+      validationContextType: { $case: "validationContext", value },
+    },
+  });
+}
+
+function alpnOf(protocol: Protocol): string[] {
+  if (protocol === "tcp") return [];
+  return [protocol === "http1" ? "http/1.1" : "h2"];
+}
+
+function exactly(value: string): StringMatcher {
+  return { matchPattern: { $case: "exact", value } };
+}
+
+function tlsSocket(context: Partial<UpstreamTlsContext>): TransportSocket {
+  const whole = { commonTlsContext: undefined, sni: "", maxSessionKeys: undefined, ...context };
+  const value = any(
+    "extensions.transport_sockets.tls.v3.UpstreamTlsContext",
+    UpstreamTlsContext.encode(whole),
+  );
+  return { name: "envoy.transport_sockets.tls", configType: { $case: "typedConfig", value } };
+}

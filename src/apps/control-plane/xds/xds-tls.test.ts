@@ -1,0 +1,106 @@
+import { expect, test } from "vitest";
+import { aCaller, aSecuredPlane } from "../../../../test/support/rights.ts";
+import { registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
+import { withMeshTlsMark } from "../../../core/model/mesh-tls.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { Cluster } from "../../../gen/envoy/config/cluster/v3/cluster.ts";
+import type { TransportSocket } from "../../../gen/envoy/config/core/v3/base.ts";
+import { ClusterLoadAssignment } from "../../../gen/envoy/config/endpoint/v3/endpoint.ts";
+import { UpstreamTlsContext } from "../../../gen/envoy/extensions/transport_sockets/tls/v3/tls.ts";
+import type { ControlPlane } from "../start.ts";
+
+const ORDERS = "default/orders" as ServiceKey;
+const MARKED = { metadata: withMeshTlsMark(new Map()) };
+const IS_ORDERS = { matchPattern: { $case: "exact", value: aCaller(ORDERS).name } };
+
+function aClient(plane: ControlPlane, userAgent: string, hasIdentity = true) {
+  const options = { userAgent, hasIdentity, name: aCaller("default/web").name };
+  const client = new XdsTestClient(plane, options).ask("cluster", ORDERS).ack("cluster");
+  return client.ask("endpoints", ORDERS).ack("endpoints");
+}
+
+function last(client: XdsTestClient, wanted: string): Buffer {
+  return client.answers.findLast(({ type }) => type === wanted)?.resources[0] ?? Buffer.alloc(0);
+}
+
+const clusterOf = (client: XdsTestClient) => Cluster.decode(last(client, "cluster"));
+
+const tlsOf = (socket: TransportSocket | undefined) =>
+  socket?.configType && UpstreamTlsContext.decode(socket.configType.value.value);
+
+function withOrders(mode: "permissive" | "strict", ...instances: object[]) {
+  const secured = aSecuredPlane(mode);
+  for (const [i, more] of instances.entries()) registerOrders(secured.plane, i + 1, more);
+  secured.clock.advance(10);
+  return secured;
+}
+
+test("gRPC gets the server's name in the form that it checks, and nothing that it rejects", () => {
+  const { plane } = withOrders("permissive", MARKED);
+  const { commonTlsContext } = tlsOf(clusterOf(aClient(plane, "gRPC Go")).transportSocket) ?? {};
+  expect(commonTlsContext).toMatchObject({
+    tlsParams: undefined,
+    tlsCertificateSdsSecretConfigs: [],
+    tlsCertificateProviderInstance: { instanceName: "weir-identity" },
+    validationContextType: { value: { matchSubjectAltNames: [IS_ORDERS] } },
+  });
+});
+
+test.each(["gRPC Go", "envoy"])("%s without a source of certificates gets no TLS", (userAgent) => {
+  const { plane } = withOrders("strict", MARKED);
+  aClient(plane, userAgent);
+  expect(clusterOf(aClient(plane, userAgent, false))).toMatchObject({
+    transportSocket: undefined,
+    transportSocketMatches: [],
+  });
+});
+
+test("gRPC calls a partly marked service in plaintext, and in strict mode only its marked part", () => {
+  const { plane, setMode } = withOrders("permissive", MARKED, {});
+  const client = aClient(plane, "gRPC Go");
+  expect(clusterOf(client).transportSocket).toBeUndefined();
+  expect(client.endpoints).toBe("0 10.0.0.1:8080*100, 0 10.0.0.2:8080*100");
+  setMode("strict");
+  client.ack("cluster");
+  expect(clusterOf(client).transportSocket).toBeDefined();
+  expect(client.endpoints).toBe("0 10.0.0.1:8080*100");
+});
+
+test("Envoy chooses mutual TLS for each marked endpoint", () => {
+  const ports = [{ name: "db", port: 5432, protocol: "tcp" }];
+  const { plane } = withOrders("permissive", { ...MARKED, ports }, { ports });
+  const proxy = aClient(plane, "envoy");
+  const {
+    transportSocket,
+    transportSocketMatches: [mesh],
+  } = clusterOf(proxy);
+  expect(transportSocket).toBeUndefined();
+  expect(tlsOf(mesh?.transportSocket)?.commonTlsContext).toMatchObject({
+    alpnProtocols: ["weir-tcp"],
+    validationContextType: {
+      value: { defaultValidationContext: { matchTypedSubjectAltNames: [{ matcher: IS_ORDERS }] } },
+    },
+  });
+  const [group] = ClusterLoadAssignment.decode(last(proxy, "endpoints")).endpoints;
+  const marks = group?.lbEndpoints.map(({ metadata }) =>
+    metadata?.filterMetadata.get("envoy.transport_socket_match"),
+  );
+  expect(marks).toEqual([{ "weir-tls": "mesh" }, undefined]);
+  expect(mesh?.match).toEqual(marks?.[0]);
+});
+
+test("Envoy verifies an HTTPS backend by its name, also in strict mode", () => {
+  const { plane, clock } = withOrders("strict", {});
+  const spec = JSON.stringify({ serverName: "api.test", ca: "PEM" });
+  plane.discovery.attach(ORDERS, [{ kind: "BackendTls", spec, revision: 1 }]);
+  plane.discovery.commit();
+  clock.advance(10);
+  const proxy = aClient(plane, "envoy");
+  expect(proxy.endpoints).toBe("0 10.0.0.1:8080*100");
+  const tls = tlsOf(clusterOf(proxy).transportSocket);
+  expect(tls?.sni).toBe("api.test");
+  expect(tls?.commonTlsContext?.validationContextType?.value).toMatchObject({
+    trustedCa: { specifier: { value: "PEM" } },
+    matchTypedSubjectAltNames: [{ matcher: { matchPattern: { value: "api.test" } } }],
+  });
+});
