@@ -1,0 +1,185 @@
+import { expect, test } from "vitest";
+import { aLease } from "../../../../test/support/builders.ts";
+import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { aCaller, aSecuredPlane } from "../../../../test/support/rights.ts";
+import type { RegistrationId } from "../../../core/model/names.ts";
+import { decodeRecord, encodeRecord } from "../../../io/file/registry-records.ts";
+import { instanceFromWire, instanceToWire } from "../../../io/wire/instance.ts";
+import { entryFromWire, entryToWire } from "../../../io/wire/state-entry.ts";
+import { EVERYTHING } from "../page.ts";
+import type { ControlPlane } from "../start.ts";
+import { hostTestOf, isOrdinaryHost } from "./addresses.ts";
+
+const ORDERS = "spiffe://weir/ns/default/svc/orders";
+
+const verdict = (plane: ControlPlane, name: string, verb: string, target: string) =>
+  plane.access.rights.verdict(aCaller(name), { verb, target, identity: "" });
+
+const register = (plane: ControlPlane, name: string, more: Parameters<typeof anInput>[0] = {}) =>
+  plane.access.registry.register(aCaller(name), () => anInput(more));
+
+test.each([
+  ["default/orders", "register", "default/orders", true],
+  ["default/orders", "register", "default/cart", false],
+  ["default/orders", "register", "shop/orders", false],
+  ["default/orders,shop/cart", "drain", "shop/cart", true],
+  ["default/orders", "watch", "*", true],
+  ["default/orders", "list", "default/*", true],
+  ["default/orders", "list", "*", false],
+  ["default/orders", "policy", "default/orders", false],
+  ["default/orders", "inspect", "*", false],
+  ["reader/a", "inspect", "*", true],
+  ["reader/a", "drain", "default/orders", false],
+  ["replica/a", "admin", "*", false],
+  ["operator/a", "identity", "*", true],
+  ["anonymous", "watch", "default/orders", false],
+])("in strict mode, %s has the right %s on %s: %s", (name, verb, target, is) => {
+  expect(verdict(aSecuredPlane("strict").plane, name, verb, target).allowed).toBe(is);
+});
+
+test("an ID of another trust domain has no role", () => {
+  const { guard } = aSecuredPlane("strict").plane.access;
+  expect(guard.may({ name: "spiffe://other/operator/a", peer: "" }, "list")).toBe(false);
+});
+
+test("a refusal names identity, rule and a remedy that works", async () => {
+  const { plane, apply } = aSecuredPlane("strict");
+  expect(verdict(plane, "reader/ci", "drain", "shop/cart").reason).toBe(
+    'spiffe://weir/reader/ci lacks the right drain on shop/cart: the role reader allows watch, list, inspect on *, and no grant gives more; add {to: [reader/ci], verbs: [drain], on: ["shop/cart"]} to the grants of a Rights resource',
+  );
+  await apply({ grants: [{ to: ["reader/ci"], verbs: ["drain"], on: ["shop/cart"] }] });
+  expect(verdict(plane, "reader/ci", "drain", "shop/cart")).toMatchObject({
+    allowed: true,
+    reason: "grant 1 of Rights default/main",
+  });
+  expect(verdict(plane, "reader/ci", "drain", "shop/*").allowed).toBe(false);
+  expect(verdict(plane, "reader/ci2", "drain", "shop/cart").allowed).toBe(false);
+});
+
+test("only operators change rights, in any mode and with any grant", async () => {
+  const { apply } = aSecuredPlane("permissive");
+  await apply({ grants: [{ to: ["reader/*"], verbs: ["policy", "admin"], on: ["*"] }] });
+  for (const by of ["anonymous", "reader/a", "default/orders"])
+    await expect(apply({}, { by, kind: "rights" })).rejects.toThrow("only the role operator");
+  const grants = [{ to: ["reader/a"], verbs: ["identity"], on: ["*"] }];
+  await expect(apply({ grants })).rejects.toThrow("must be one of watch");
+  await expect(apply({ ports: { dns: "operator/a" } })).rejects.toThrow("must be reader/NAME");
+});
+
+test("a cluster without identities allows all but changes of rights, and records no owner", () => {
+  const plane = aControlPlane(new FakeClock());
+  expect(verdict(plane, "anonymous", "admin", "*").allowed).toBe(true);
+  expect(verdict(plane, "operator/a", "identity", "*").reason).toContain("weir init");
+  expect(register(plane, "default/orders").instance).not.toHaveProperty("registeredBy");
+});
+
+test("a service does not see the rights that are stored in its namespace", async () => {
+  const { plane, apply } = aSecuredPlane("strict");
+  await apply({});
+  const list = (name: string) =>
+    plane.access.resources.list(aCaller(name), "", "default", EVERYTHING);
+  expect(list("default/orders").items).toEqual([]);
+  expect(list("reader/a").items).toHaveLength(1);
+});
+
+test("an instance belongs to the identity that registered it", async () => {
+  const { plane, apply } = aSecuredPlane("strict");
+  const { registry } = plane.access;
+  await apply({ grants: [{ to: ["reader/m"], verbs: ["register", "deregister"], on: ["*"] }] });
+  expect(register(plane, "shop/cart,default/orders").instance.registeredBy).toBe(ORDERS);
+  const other = { registrationId: "r2" as RegistrationId };
+  const belongs = `it belongs to ${ORDERS}`;
+  expect(() => register(plane, "reader/m", other)).toThrow(belongs);
+  expect(() => registry.renew(aCaller("reader/m"), [aLease("a")])).toThrow(belongs);
+  await expect(registry.deregister(aCaller("reader/m"), aLease("a"))).rejects.toThrow(belongs);
+  register(plane, "reader/m", { id: "m" });
+  await expect(registry.undrain(aCaller("default/orders"), aLease("m"))).rejects.toThrow("belongs");
+  expect(register(plane, "default/orders", other).instance.registrationId).toBe("r2");
+  expect(await registry.deregister(aCaller("operator/a"), aLease("a"))).toBe("r2");
+});
+
+test("an instance that was registered without an identity is taken over by its service", () => {
+  const { plane } = aSecuredPlane("permissive");
+  expect(register(plane, "anonymous").instance.registeredBy).toBeUndefined();
+  expect(register(plane, "default/orders").instance.registeredBy).toBe(ORDERS);
+  expect(plane.rights.usage.instancesOf(ORDERS)).toBe(1);
+});
+
+test("the owner is saved and replicated, and a client cannot name one", () => {
+  const { instance, state, service, id } = register(
+    aSecuredPlane("strict").plane,
+    "default/orders",
+  );
+  const saved = { instance, firstRegisteredHlc: 1, operatorRevision: 0, isDraining: false };
+  expect(decodeRecord(encodeRecord(saved)).instance.registeredBy).toBe(ORDERS);
+  const entry = entryFromWire(entryToWire({ service: service.key, id, state }));
+  expect(entry.state[0]?.attachment?.instance.registeredBy).toBe(ORDERS);
+  expect(instanceFromWire(instanceToWire(instance), "")).not.toHaveProperty("registeredBy");
+});
+
+test.each([
+  ["10.1.2.3", "192.0.2.7", true],
+  ["orders-1", "192.0.2.7", true],
+  ["unix", "192.0.2.7", true],
+  ["127.0.0.1", "::1", true],
+  ["127.0.0.1", "192.0.2.7", false],
+  ["::ffff:7f00:1", "192.0.2.7", false],
+  ["LocalHost.", "192.0.2.7", false],
+  ["0x7f000001", "192.0.2.7", false],
+  ["169.254.0.1", "127.0.0.1", false],
+  ["fe80::1", "127.0.0.1", false],
+])("by default, %s may be registered from %s: %s", (host, peer, is) => {
+  expect(isOrdinaryHost(host, peer)).toBe(is);
+});
+
+test("address rules replace the default", async () => {
+  const allows = hostTestOf(["10.1.0.0/16", "*.db.test", "peer"]);
+  const hosts = ["10.1.0.9", "a.db.test", "192.0.2.7", "10.2.0.9", "adb.test", "unix"];
+  expect(hosts.filter((host) => allows(host, "192.0.2.7"))).toEqual(hosts.slice(0, 3));
+  const { plane, apply } = aSecuredPlane("strict");
+  await apply({ addresses: [{ for: ["service/default/*"], allow: ["10.1.0.0/16"] }] });
+  expect(() => register(plane, "default/orders")).toThrow(
+    "may not register 127.0.0.1: its address rules allow 10.1.0.0/16",
+  );
+  register(plane, "default/orders", { address: { kind: "ip", value: "10.1.0.9" } });
+});
+
+test("the quota of instances holds one identity back, and no other", async () => {
+  const { plane, apply } = aSecuredPlane("strict");
+  await apply({ quotas: [{ for: ["service/*"], instances: 1 }] });
+  register(plane, "default/orders");
+  register(plane, "default/orders", { weight: 5 });
+  expect(() => register(plane, "default/orders", { id: "b" })).toThrow("quota of instances: 1");
+  register(plane, "default/cart", { service: "cart" });
+  await plane.access.registry.deregister(aCaller("default/orders"), aLease("a"));
+  register(plane, "default/orders", { id: "b" });
+});
+
+test("the quota of requests allows a burst, and then its rate", async () => {
+  const { plane, apply, clock } = aSecuredPlane("strict");
+  await apply({ quotas: [{ for: ["reader/*"], requestsPerSecond: 2 }] });
+  const list = (name: string) => plane.access.registry.listServices(aCaller(name), "", EVERYTHING);
+  for (let i = 0; i < 4; i++) list("reader/a");
+  expect(() => list("reader/a")).toThrow("quota of requestsPerSecond: 2");
+  list("reader/b");
+  clock.advance(500);
+  list("reader/a");
+  expect(() => list("reader/a")).toThrow("quota");
+});
+
+test("the audit log has changes and refusals, without content or repetitions", async () => {
+  const { plane, apply, audit, clock } = aSecuredPlane("strict");
+  await apply({ grants: [{ to: ["caller/a-secret-name"], verbs: ["list"], on: ["*"] }] });
+  register(plane, "default/orders");
+  for (let i = 0; i < 3; i++) expect(() => register(plane, "default/cart")).toThrow();
+  await plane.access.registry.evict(aCaller("operator/a"), aLease("a"));
+  clock.advance(61_000);
+  expect(audit).toMatchObject([
+    { audit: "allowed", identity: "spiffe://weir/operator/a", action: "apply Rights default/main" },
+    { audit: "refused", verb: "register", target: "default/orders", holder: "token.key" },
+    { audit: "allowed", action: "evict a", rule: "the role operator", peer: "127.0.0.1:1" },
+    { audit: "refused", count: 2 },
+  ]);
+  expect(JSON.stringify(audit)).not.toContain("secret");
+});

@@ -1,0 +1,209 @@
+import { expect, test } from "vitest";
+import { TestConsul } from "../../../../test/support/consul-door.ts";
+import { anInput } from "../../../../test/support/control-plane.ts";
+import { aCaller, aSecuredPlane } from "../../../../test/support/rights.ts";
+import { XdsTestClient } from "../../../../test/support/xds-client.ts";
+import { NO_LOCALITY } from "../../../core/model/instance.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { newestVersion } from "../discovery/change-waits.ts";
+import type { ControlPlane } from "../start.ts";
+
+const ORDERS = "default/orders" as ServiceKey;
+
+/** An agent that notes how its stream ended, and what it was refused. */
+function watch(plane: ControlPlane, name: string, ...services: string[]) {
+  const seen = { end: undefined as string | undefined, refused: [] as string[] };
+  const hello = { agentId: "a", runId: "1", isDataPlane: true, locality: NO_LOCALITY };
+  const session = plane.access.watches.open(
+    aCaller(name),
+    { ...hello, softwareVersion: "" },
+    {
+      ...{ send: () => true, heartbeat() {}, drain() {} },
+      refuse: (requests) => seen.refused.push(...requests.map(({ service }) => service)),
+      end(error) {
+        seen.end = error?.code ?? "ok";
+        session.closed(false);
+      },
+    },
+  );
+  const parts = services.map((key) => key.split("/"));
+  session.subscribe(
+    parts.map(([namespace = "", service = ""]) => ({ namespace, service, resume: undefined })),
+  );
+  return Object.assign(seen, { session });
+}
+
+function attach(plane: ControlPlane, name: string) {
+  const seen = { hasEnded: false };
+  const end = () => {
+    seen.hasEnded = true;
+    session.closed();
+  };
+  const session = plane.access.registry.attach(aCaller(name), "c", {
+    notice() {},
+    drain() {},
+    end,
+  });
+  session.register([0], () => anInput({ id: name.replace("/", "-") }));
+  return seen;
+}
+
+const unidentified = (plane: ControlPlane) =>
+  plane.access.rights
+    .unidentified(aCaller("reader/a"), 10)
+    .calls.map(({ caller, host, verb, target }) => `${caller} ${host} ${verb} ${target}`);
+
+test("permissive mode lists recent calls and open streams that strict would refuse", async () => {
+  const { plane, clock, apply } = aSecuredPlane("permissive");
+  const agent = watch(plane, "anonymous", ORDERS);
+  watch(plane, "default/cart", ORDERS);
+  plane.access.admin.status(aCaller("prometheus", "192.0.2.7:1"));
+  plane.access.registry.catalog({ name: "dns", peer: "192.0.2.8:1", port: "dns" }, "default");
+  const stream = "anonymous 127.0.0.1 watch default/orders";
+  const scrape = "prometheus 192.0.2.7 inspect *";
+  expect(unidentified(plane)).toEqual([stream, "dns 192.0.2.8 watch default/*", scrape]);
+  await apply({ ports: { dns: "reader/dns" } });
+  expect(unidentified(plane)).toEqual([stream, scrape]);
+  clock.advance(11_000);
+  expect(unidentified(plane)).toEqual([stream]);
+  agent.session.closed(true);
+  clock.advance(11_000);
+  expect(unidentified(plane)).toEqual([]);
+});
+
+test("strict mode ends the streams of callers without an identity, and no others", () => {
+  const { plane, setMode } = aSecuredPlane("permissive");
+  const agents = [watch(plane, "anonymous", ORDERS), watch(plane, "default/cart", ORDERS)];
+  const sessions = [attach(plane, "anonymous"), attach(plane, ORDERS)];
+  const proxy = new XdsTestClient(plane).ask("endpoints", ORDERS);
+  setMode("strict");
+  expect(agents.map(({ end }) => end)).toEqual(["PERMISSION_DENIED", undefined]);
+  expect(sessions.map(({ hasEnded }) => hasEnded)).toEqual([true, false]);
+  // Refused as a whole, it keeps the endpoints that it has.
+  expect(proxy.endedWith).toMatchObject({ code: "PERMISSION_DENIED" });
+  expect(() => new XdsTestClient(plane)).toThrow("weir token create");
+});
+
+test("a stream ends when one of its rights ends or begins, and is refused single services", async () => {
+  const { plane, apply } = aSecuredPlane("strict");
+  const [near, far] = [watch(plane, "default/web", ORDERS), watch(plane, "shop/cart", ORDERS)];
+  await apply({ discovery: "namespace" });
+  expect([near.end, far.end]).toEqual([undefined, "ok"]);
+  const back = watch(plane, "shop/cart", ORDERS, "shop/pay");
+  expect(back).toMatchObject({ end: undefined, refused: ["orders"] });
+  const grants = [{ to: ["service/shop/*"], verbs: ["watch"], on: [ORDERS] }];
+  await apply({ discovery: "namespace", grants });
+  expect(back.end).toBe("ok");
+});
+
+test("a session ends with the grant or the address that it registered by", async () => {
+  const { plane, apply } = aSecuredPlane("strict");
+  await apply({ grants: [{ to: ["reader/m"], verbs: ["register"], on: ["*"] }] });
+  const [granted, own] = [attach(plane, "reader/m"), attach(plane, ORDERS)];
+  await apply({});
+  expect([granted.hasEnded, own.hasEnded]).toEqual([true, false]);
+  await apply({ addresses: [{ for: ["service/*"], allow: ["10.0.0.0/8"] }] });
+  expect(own.hasEnded).toBe(true);
+});
+
+test("a query that waits tells nothing after its right has ended", async () => {
+  const { plane, setMode, clock } = aSecuredPlane("permissive");
+  plane.replica.register(anInput());
+  clock.advance(10);
+  const known = newestVersion(plane.replica.resolve(ORDERS));
+  const { signal } = new AbortController();
+  const waiting = plane.access.registry.changedSince(aCaller("anonymous"), ORDERS, known, signal);
+  setMode("strict");
+  plane.replica.register(anInput({ id: "b" }));
+  clock.advance(10);
+  await expect(waiting).rejects.toThrow("lacks the right watch");
+});
+
+test("the quota of streams counts those of all protocols while they are open", async () => {
+  const { plane, apply } = aSecuredPlane("strict");
+  await apply({ quotas: [{ for: [`service/${ORDERS}`], streams: 2 }] });
+  attach(plane, ORDERS);
+  const proxy = new XdsTestClient(plane, { name: aCaller(ORDERS).name });
+  expect(() => watch(plane, ORDERS)).toThrow("quota of streams: 2");
+  proxy.close();
+  watch(plane, ORDERS);
+});
+
+test("another identity cannot stand in for a lost agent", () => {
+  const { plane, clock } = aSecuredPlane("strict");
+  plane.replica.register(anInput());
+  clock.advance(10);
+  const lostCount = () => plane.watches.agentStates().get("disconnected");
+  watch(plane, "default/web", ORDERS).session.closed(false);
+  watch(plane, "default/cart", ORDERS);
+  expect(lostCount()).toBe(1);
+  watch(plane, "default/web", ORDERS);
+  expect(lostCount()).toBe(0);
+});
+
+test("an agent reports traffic as its own service only", () => {
+  const { plane, clock } = aSecuredPlane("strict");
+  plane.replica.register(anInput());
+  clock.advance(10);
+  const sums: string[] = [];
+  plane.traffic.listen(({ source, isServed }) => sums.push(isServed ? "served" : source));
+  const report = {
+    namespace: "default",
+    service: "orders",
+    endpoints: [],
+    retries: 1,
+    unavailable: 1,
+  };
+  const agent = watch(plane, "default/web", ORDERS);
+  agent.session.reportTraffic([
+    { ...report, source: "default/cart" },
+    { ...report, source: "", isServed: true },
+  ]);
+  clock.advance(1_000);
+  expect(sums).toEqual(["default/web"]);
+  expect(agent.end).toBeUndefined();
+});
+
+const REGISTER = "/v1/agent/service/register";
+
+test("a client of Consul has its own address probed, and changes its own services", async () => {
+  const { plane, clock } = aSecuredPlane("strict");
+  const consul = new TestConsul(plane, clock);
+  const service = (host: string) => ({
+    ...{ ID: "a", Name: "orders", Address: "192.0.2.7", Port: 80 },
+    Check: { HTTP: `http://${host}/`, Interval: "10s" },
+  });
+  consul.caller = aCaller(ORDERS, "192.0.2.7:1");
+  expect((await consul.put(REGISTER, service("192.0.2.8"))).body).toContain(
+    "may not have 192.0.2.8 probed",
+  );
+  expect((await consul.put(REGISTER, service("192.0.2.7"))).status).toBe(200);
+  consul.caller = aCaller("default/cart", "192.0.2.7:1");
+  expect((await consul.put(REGISTER, { ...service("192.0.2.7"), Name: "cart" })).status).toBe(403);
+  expect((await consul.put("/v1/agent/service/deregister/a")).status).toBe(403);
+  consul.caller = aCaller("operator/a", "192.0.2.7:1");
+  expect((await consul.put("/v1/agent/service/maintenance/a?enable=true")).status).toBe(200);
+  expect(plane.access.registry.holderOf(ORDERS)?.instance.registeredBy).toBe(aCaller(ORDERS).name);
+  expect(plane.replica.registry.instanceCount).toBe(1);
+});
+
+test("strict mode stops keeping what a client of Consul registered without an identity", async () => {
+  const { plane, clock, setMode } = aSecuredPlane("permissive");
+  const consul = new TestConsul(plane, clock);
+  await consul.put(REGISTER, { ID: "old", Name: "orders", Port: 80 });
+  consul.caller = aCaller(`default/cart,${ORDERS}`);
+  await consul.put(REGISTER, { ID: "new", Name: "orders", Port: 81 });
+  clock.advance(11_000);
+  expect(unidentified(plane)).toEqual(["test 127.0.0.1 register default/orders"]);
+  setMode("strict");
+  for (let i = 0; i < 30; i++) {
+    clock.advance(1_000);
+    await null;
+  }
+  expect(
+    plane.replica
+      .resolve(ORDERS)
+      .endpoints()
+      .map(({ id }) => id),
+  ).toEqual(["new"]);
+});
