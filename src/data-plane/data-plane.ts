@@ -16,8 +16,10 @@ import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { StreamDependencies } from "../ports/client-dependencies.ts";
 import type { LastKnownGood } from "../ports/last-known-good.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
+import type { MeshIdentity } from "../ports/mesh-identity.ts";
 import type { Prober } from "../ports/prober.ts";
 import { repeat } from "../timing/repeat.ts";
+import { MeshSecurity } from "./mesh-security.ts";
 import { TrustedProxies } from "./request/client-address.ts";
 import { OutsideHosts } from "./request/outside-hosts.ts";
 import { RequestPath } from "./request/request-path.ts";
@@ -40,6 +42,8 @@ const TRAFFIC_MS = 1_000;
 export interface DataPlaneWorld extends StreamDependencies {
   /** Without it, addresses that settings leave open are 127.0.0.1. */
   readonly network?: LocalNetwork;
+  /** Default: the program has not joined, and speaks no mutual TLS. */
+  readonly identity?: MeshIdentity | undefined;
   readonly prober: Prober;
   readonly lastKnownGood: LastKnownGood;
   /** Makes the tokens of sessions. Default: there are no sessions. */
@@ -83,6 +87,8 @@ const NOT_STARTED = { isConnected: false, address: "", replicaId: "", problem: "
 export class DataPlane {
   readonly table: ServiceTable;
   readonly path: RequestPath;
+  /** `undefined` without an identity. */
+  readonly security: MeshSecurity | undefined;
   #options: DataPlaneOptions;
   /** Of the services in `subscribe`. */
   #configured: ReadonlySet<ServiceKey> = new Set();
@@ -116,6 +122,8 @@ export class DataPlane {
     this.#sessionDrains = world.signer && new SessionDrains(clock);
     this.#longConnections = new LongConnections(world);
     this.table = this.#newTable();
+    const { identity } = world;
+    this.security = identity && new MeshSecurity(this.table, { clock, log, identity });
     const content = () => ({ services: this.table.saved(), positions: this.#seen.list() });
     this.#saver = new StateSaver({ store: lastKnownGood, clock, log, content });
     this.#subscribe();
@@ -165,12 +173,14 @@ export class DataPlane {
       { services: this.table, requests: this.table, seen: this.#seen, onConnection },
     );
     this.#registrations = this.#client.registrations({ clientId: id(), onChange: onRegistration });
+    this.security?.start();
     this.#watch.start();
     this.#cancelTraffic = repeat(clock, TRAFFIC_MS, () => {
       // Taken also without a stream: later it could not be matched with what callers reported.
       const served = this.#options.takeServed?.() ?? [];
+      const callers = this.security?.secondPassed() ?? [];
       const sent = () => this.#traffic.take(this.table.upstreams(), this.#source());
-      this.#watch?.reportTraffic(() => [...sent(), ...served]);
+      this.#watch?.reportTraffic(() => [...sent(), ...served, ...callers]);
       this.table.forgetUnused();
     });
   }
@@ -236,6 +246,7 @@ export class DataPlane {
   /** Leaves the control plane and saves the known endpoints. Stop accepting requests first. */
   async stop(): Promise<void> {
     this.#cancelTraffic();
+    this.security?.stop();
     await this.#watch?.stop();
     this.#ejections.stop();
     this.#sessionDrains?.stop();
@@ -280,6 +291,7 @@ export class DataPlane {
       wantsAll: config.subscribeAll,
       settingsOf: (key) => settingsFor(this.#options.config, key, seed),
       sockets: this.#sockets,
+      modeOf: () => this.#world.identity?.trust().mode,
       sessionDrains: this.#sessionDrains,
       longConnections: this.#longConnections,
       isPolicyFixed: (key) => this.#options.config.services.get(key)?.policy !== undefined,

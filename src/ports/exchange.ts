@@ -1,5 +1,6 @@
 import type { LoadReport, ServedReport } from "../core/balancing/load-report.ts";
 import type { Address, Protocol } from "../core/model/instance.ts";
+import type { EndpointTls } from "../core/model/mesh-tls.ts";
 import type { AttemptEnd } from "../core/resilience/outcome.ts";
 import type { Traffic } from "../core/routing/port-choice.ts";
 
@@ -16,6 +17,16 @@ export interface AttemptTarget {
   readonly protocol: Protocol;
   /** Key of the connection pool: identifies one process of one endpoint. */
   readonly key: string;
+  /** Default: plaintext. */
+  readonly tls?: EndpointTls | undefined;
+}
+
+/** The owner of the certificate that a client showed to an inbound port. */
+export interface Caller {
+  /** Its verified SPIFFE ID; `""` when the certificate is invalid. */
+  readonly id: string;
+  /** Why it is refused now, whatever the rules say. */
+  readonly distrust: string | undefined;
 }
 
 /** A service's limits for one attempt. */
@@ -87,6 +98,8 @@ export type ReasonFlag =
   | "DC"
   /** The client did not send its request in time. */
   | "DT"
+  /** Access is denied. */
+  | "AD"
   /** The request is invalid. */
   | "BR";
 
@@ -111,6 +124,8 @@ export interface Exchange {
   readonly path: string;
   /** The peer's IP address; `""` on a unix socket. */
   readonly clientAddress: string;
+  /** Default: the client has no identity. */
+  readonly caller?: Caller | undefined;
   /** The client uses this agent as `http_proxy`, so the host may be outside the mesh. Defaults to `false`. */
   readonly isForAnyHost?: boolean;
   /** The client's own timeout, Infinity for none. Defaults to the service's timeout. */
@@ -155,6 +170,9 @@ export interface Exchange {
    * @param seenAs what another agent must see, which decides about retries as if it had connected to the endpoint itself.
    */
   reject(status: number, reason: ReasonFlag, message: string, seenAs?: SeenFailure): void;
+
+  /** Breaks off a request that is no longer allowed; its attempt ends as `client-gone`. Missing where no inbound port takes it. */
+  revoke?(message: string): void;
 }
 
 /** Handles the requests that a listener accepts. */

@@ -140,7 +140,7 @@ function endpointView(
 
 /** Why an endpoint is not picked. */
 function whyNot(load: EndpointLoad, upstream: UpstreamService, nowMs: number): string {
-  if (!upstream.allows(load.endpoint)) return whyForbidden(load.endpoint);
+  if (!upstream.allows(load.endpoint)) return whyForbidden(load.endpoint, upstream);
   return whyNoCandidate(load, upstream.candidates[0], nowMs).why;
 }
 

@@ -1,19 +1,16 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
 import { AUTO, LOOPBACK } from "../../client/own-address.ts";
 import type { SettingViolation } from "../../config/parse-settings.ts";
-import { splitHostPort, withoutPort } from "../../core/model/host-port.ts";
+import { withoutPort } from "../../core/model/host-port.ts";
+import { type InboundInstance, NO_INBOUND } from "../../data-plane/inbound-address.ts";
 import type { AgentInstanceSettings } from "./config-schema.ts";
 
-/** A local instance, and where the agent takes the requests for it. */
-export interface AgentInstance extends LocalInstance {
-  /** `10.0.0.7:18081`; port 0 lets the system choose, and `auto` the agent. `undefined`: others connect to the program itself. */
-  readonly inbound?: string | undefined;
-}
+export type AgentInstance = InboundInstance;
 
 /** Others reach the instance where the agent listens for it, unless its settings name another address. */
 export function advertised(entry: AgentInstanceSettings): AgentInstanceSettings {
   const { inbound, address = LOOPBACK } = entry;
-  if (inbound === undefined || inbound === AUTO) return entry;
+  if (inbound === undefined || inbound === AUTO || inbound === NO_INBOUND) return entry;
   const isOpen = address === LOOPBACK || (address === AUTO && !isAnyAddress(inbound));
   return isOpen ? { ...entry, address: withoutPort(inbound) } : entry;
 }
@@ -22,22 +19,12 @@ export function advertised(entry: AgentInstanceSettings): AgentInstanceSettings 
 export function behindInbound(local: LocalInstance, inbound: string | undefined): AgentInstance {
   const { probe } = local;
   if (inbound === undefined) return { ...local, inbound };
+  if (inbound === NO_INBOUND) return { ...local, inbound: undefined, isDirect: true };
   return {
     ...local,
     inbound,
     programHost: LOOPBACK,
     probe: probe && { ...probe, target: { ...probe.target, host: LOOPBACK } },
-  };
-}
-
-/** @param bound the address that the agent listens on for it; `undefined` without one */
-export function registeredAt(local: AgentInstance, bound: string | undefined): LocalInstance {
-  if (bound === undefined) return local;
-  const { instance } = local;
-  const { port } = splitHostPort(bound);
-  return {
-    ...local,
-    instance: { ...instance, ports: instance.ports.map((of) => ({ ...of, port })) },
   };
 }
 
@@ -51,16 +38,12 @@ export function inboundViolations(entries: readonly AgentInstanceSettings[]): Se
 
 function problemOf(entry: AgentInstanceSettings, inbound: string): string | undefined {
   const { address = LOOPBACK, ports = [] } = entry;
-  if (protocolOf(entry) === "tcp")
-    return "takes requests of HTTP and gRPC, and this port is tcp: leave inbound out";
-  if (ports.length > 1) return "takes requests for one port: register each port as an instance";
+  if (inbound === NO_INBOUND) return undefined;
+  if (ports.length > 1 && inbound !== AUTO && !inbound.endsWith(":0"))
+    return "takes requests for one port: write auto, or register each port as an instance";
   if (/^(?:unix:|\/)/.test(address)) return "takes requests for a port, and not for a unix socket";
   if (address !== LOOPBACK || !isAnyAddress(inbound)) return undefined;
   return `${inbound} is no address to connect to: add that of this machine, for example address: 10.0.0.7, or auto`;
-}
-
-function protocolOf({ ports, defaults }: AgentInstanceSettings) {
-  return ports?.[0]?.protocol ?? defaults?.protocol;
 }
 
 /** Accepts connections at all addresses of the machine. */

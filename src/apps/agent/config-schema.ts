@@ -5,6 +5,7 @@ import { logShape } from "../../config/log-fields.ts";
 import { filePath, securityShape } from "../../config/security-fields.ts";
 import { idField, oneOf, serviceField } from "../../config/word-fields.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../core/model/signals.ts";
+import { NO_INBOUND } from "../../data-plane/inbound-address.ts";
 import { isNetwork } from "../../data-plane/request/client-address.ts";
 import { dataPlaneShape, instanceSchema } from "../../data-plane/settings-schema.ts";
 import { ACCESS_LOG_MODES } from "../../data-plane/telemetry/access-log.ts";
@@ -21,9 +22,9 @@ const networks = words.pipe(
 
 export const inboundField = z
   .string()
-  .refine((text) => text === AUTO || address.safeParse(text).success, {
+  .refine((text) => text === AUTO || text === NO_INBOUND || address.safeParse(text).success, {
     error: ({ input }) =>
-      `${input} is not an address; write auto, or HOST:PORT like 10.0.0.7:18080`,
+      `${input} is not an address; write auto, none, or HOST:PORT like 10.0.0.7:18080`,
   });
 
 /** An entry of `instances`. */

@@ -1,9 +1,13 @@
 import { expect, test } from "vitest";
+import { quietLog } from "../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../test/support/fake-clock.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
+import { InboundPorts } from "../../data-plane/inbound-ports.ts";
 import { settingsFor } from "../../data-plane/settings.ts";
+import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
 import { agentConfigFrom } from "./config.ts";
-import { type AgentInstance, registeredAt } from "./config-inbound.ts";
+import type { AgentInstance } from "./config-inbound.ts";
 
 function fromFile(fileText: string) {
   return agentConfigFrom({ flags: {}, env: {}, fileText, filePath: "agent.yaml" });
@@ -306,7 +310,13 @@ test("an instance behind its agent is registered where the agent listens, and pr
     instance: { address: { kind: "ip", value: "10.0.0.7" } },
     probe: { target: { host: "127.0.0.1", port: 8081 } },
   });
-  expect(registeredAt(local as AgentInstance, "10.0.0.7:18081").instance.ports).toEqual([
+  const serving = {
+    clock: new FakeClock(),
+    accessLog: new AccessLog(quietLog),
+    connectTimeoutMs: 1,
+  };
+  const ports = new InboundPorts(local as AgentInstance, serving, undefined);
+  expect(ports.registered(["10.0.0.7:18081"]).instance.ports).toEqual([
     { name: "http", port: 18081, protocol: "http1" },
   ]);
   const [named] = fromFile(
@@ -317,7 +327,6 @@ test("an instance behind its agent is registered where the agent listens, and pr
 
 test.each([
   ["port: 8081, inbound: '0.0.0.0:18081'", "add that of this machine"],
-  ["port: 5432, inbound: '10.0.0.7:1', defaults: { protocol: tcp }", "leave inbound out"],
   ["address: /run/app.sock, inbound: '10.0.0.7:1'", "not for a unix socket"],
   [
     "ports: [{ name: a, port: 1 }, { name: b, port: 2 }], inbound: '10.0.0.7:1'",

@@ -51,8 +51,9 @@ export function ejectionView({ why, sinceMs, untilMs }: Ejection, nowMs: number)
 
 function objectionOf(endpoint: Endpoint, upstream: UpstreamService): Reason | undefined {
   if (!upstream.allows(endpoint)) {
-    const by = endpoint.address.kind === "unix" ? "unix-socket" : "loopback";
-    return { by, why: whyForbidden(endpoint) };
+    const place = endpoint.address.kind === "unix" ? "unix-socket" : "loopback";
+    const by = upstream.transport.refuses(endpoint) ? "strict-mode" : place;
+    return { by, why: whyForbidden(endpoint, upstream) };
   }
   if (upstream.targetOf(endpoint, "http") !== undefined) return undefined;
   const names = endpoint.ports.map(({ name }) => name).join(", ");

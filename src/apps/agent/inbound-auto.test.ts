@@ -41,5 +41,5 @@ test("errors name the cause and the fix", async () => {
   await expect(instanceOf({ controlPlane: "gone:7400" })).rejects.toThrow(
     /gone:7400: ENOTFOUND.*--address/,
   );
-  await expect(instanceOf({ inbound: "automatic" })).rejects.toThrow(/write auto, or HOST:PORT/);
+  await expect(instanceOf({ inbound: "automatic" })).rejects.toThrow(/auto, none, or HOST:PORT/);
 });

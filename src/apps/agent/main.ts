@@ -20,6 +20,7 @@ import { sessionSigner } from "../../io/tls/session-signer.ts";
 import { openOtlpSpanWriter } from "../../io/traces/otlp-span-writer.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { Log } from "../../ports/log.ts";
+import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import type { AgentConfig } from "./config.ts";
 import { withInboundAddresses } from "./inbound-auto.ts";
 import { type Agent, assembleAgent } from "./start.ts";
@@ -36,6 +37,8 @@ export interface StartedFor {
   readonly movable?: ReadonlySet<"listen" | "admin">;
   /** Whether it starts a program and serves as its `http_proxy`: then it also forwards requests of this machine to hosts outside the mesh. */
   readonly hasCommand?: boolean;
+  /** Turns mutual TLS on. Default: the agent has not joined. */
+  readonly identity?: MeshIdentity | undefined;
 }
 
 export interface RunningAgent {
@@ -71,7 +74,7 @@ export async function runAgent(
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, systemClock, log);
   try {
-    const resolved = await withInboundAddresses(config, systemNetwork);
+    const resolved = await withInboundAddresses(config, systemNetwork, !!startedFor.identity);
     return await startAgent(resolved, { ...startedFor, softwareVersion, log, security });
   } catch (error) {
     security.stop();
@@ -92,13 +95,14 @@ interface Start extends StartedFor {
 
 async function startAgent(
   config: AgentConfig,
-  { softwareVersion, movable = new Set(), hasCommand = false, log, security }: Start,
+  { softwareVersion, movable = new Set(), hasCommand = false, log, security, identity }: Start,
 ): Promise<RunningAgent> {
   const client = clientDependencies(accessOf(config), softwareVersion, log);
-  const pools = new EndpointPools();
+  const pools = new EndpointPools(identity);
   const agent = assembleAgent(config, hasCommand, {
     ...client,
     ...NETWORK,
+    identity,
     lastKnownGood: lastKnownGoodIn(config.stateDir, "--state-dir", systemClock, log),
     signer: sessionSigner(config.sessionKeyFile),
     processFigures,
@@ -107,7 +111,7 @@ async function startAgent(
   });
   const adminOptions = { takeOver: config.takeOver, mayMove: movable.has("admin"), security };
   const admin = await startAdmin(config.admin, agent.pages, adminOptions);
-  const shared = { handler: agent.handler, inbound: agent.inbound, pools, log, security };
+  const shared = { handler: agent.handler, inbound: agent.inbound, pools, log, security, identity };
   const opened = openAgentPorts({ ...config, ...shared, mayMove: movable.has("listen") });
   const bound = await opened.catch(async (error: unknown) => {
     await admin.stop();
@@ -131,7 +135,7 @@ async function startAgent(
     needsToken: config.tokenFile !== undefined,
     log,
     readiness: () => readinessOf(agent.pages),
-    reload: (wanted) => reload(agent, security, wanted),
+    reload: (wanted) => reload(agent, security, wanted, identity !== undefined),
     leave,
     async stop() {
       await leave();
@@ -148,8 +152,9 @@ async function reload(
   agent: Agent,
   security: OpenListenerSecurity,
   wanted: AgentConfig,
+  isJoined: boolean,
 ): Promise<Reloaded> {
-  const resolved = await withInboundAddresses(wanted, systemNetwork);
+  const resolved = await withInboundAddresses(wanted, systemNetwork, isJoined);
   security.reload();
   return agent.reload(resolved);
 }

@@ -5,15 +5,16 @@ import { withoutPort } from "../../core/model/host-port.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
 import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
+import { InboundPorts } from "../../data-plane/inbound-ports.ts";
 import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
 import { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
 import { Tracing } from "../../data-plane/telemetry/request-trace.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { ExchangeHandler } from "../../ports/exchange.ts";
+import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
 import type { SpanWriter } from "../../ports/span-writer.ts";
 import { adminPages } from "./admin.ts";
 import type { AgentConfig } from "./config.ts";
-import { type InboundPorts, inboundPorts } from "./inbound.ts";
 import { agentMetrics, type ProcessFigures } from "./metrics.ts";
 import { instanceChanges, planAgentReload } from "./reload.ts";
 
@@ -27,7 +28,7 @@ export interface AgentWorld extends DataPlaneWorld, DrainWorld {
 /** An agent without listeners; the program that starts it opens the ports. */
 export interface Agent {
   readonly handler: ExchangeHandler;
-  readonly inbound: InboundPorts["entrances"];
+  readonly inbound: readonly InboundEntrance[];
   readonly pages: PlainRoutes;
   /**
    * Connects to the control plane. Call it once the ports are open.
@@ -67,25 +68,29 @@ export function assembleAgent(
     passesOutside,
     tracing,
   };
-  const inbound = inboundPorts(config, { clock, accessLog, tracing });
-  const plane = new DataPlane({ ...options, takeServed: inbound.takeServed }, world);
+  const takeServed = () => inbound.flatMap((ports) => ports.takeServed());
+  const plane = new DataPlane({ ...options, takeServed }, world);
+  const serving = { clock, accessLog, tracing, connectTimeoutMs: config.timeouts.connect };
+  const inbound: InboundPorts[] = config.instances.map(
+    (local) => new InboundPorts(local, serving, plane.security),
+  );
+  const entrances = inbound.flatMap((ports) => ports.entrances);
   const pages = adminPages({
     ...figuresOf(plane, world),
     agentId: () => agentId,
     config: () => config.sources,
     tap,
-    inboundServices: inbound.services,
+    inboundServices: new Set(entrances.map(({ service }) => service)),
   });
   return {
     handler: plane.path,
-    inbound: inbound.entrances,
+    inbound: entrances,
     pages,
     start(id, bound) {
       agentId = id;
       metricsAddress = bound.admin;
       plane.start();
-      for (const instance of inbound.registered(bound.inbound))
-        plane.add(instance, inbound.located);
+      addInstances(plane, inbound, bound.inbound);
     },
     async reload(wanted) {
       if (isLeaving) throw new MeshError("DRAINING", "the agent is stopping");
@@ -104,6 +109,17 @@ export function assembleAgent(
     },
     stop: () => Promise.all([plane.stop(), world.spans?.stop()]).then(() => undefined),
   };
+}
+
+/** @param bound the addresses of all entrances, in their order */
+function addInstances(
+  plane: DataPlane,
+  inbound: readonly InboundPorts[],
+  bound: readonly string[],
+): void {
+  const rest = [...bound];
+  for (const ports of inbound)
+    plane.add(ports.registered(rest.splice(0, ports.entrances.length)), (at) => ports.located(at));
 }
 
 /** What the admin pages show of the data plane. */

@@ -35,7 +35,7 @@ export interface Explanation {
 }
 
 function isForbidding(objection: Reason | undefined): boolean {
-  return objection?.by === "unix-socket" || objection?.by === "loopback";
+  return ["unix-socket", "loopback", "strict-mode"].includes(objection?.by ?? "");
 }
 
 /**

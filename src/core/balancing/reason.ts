@@ -6,11 +6,12 @@ export interface Reason {
   /**
    * `unix-socket`: it is at one that the agent's settings do not allow. `port`: it lacks the port that they name; it is picked
    * all the same, and the request fails. `weight`: of 0. `subset`: the agent uses only some endpoints.
-   * `loopback`: it is at that of another machine. `errors`, `slow`: it gets requests, but less than its share.
+   * `loopback`: it is at that of another machine. `strict-mode`: it takes no TLS. `errors`, `slow`: it gets requests, but less than its share.
    */
   readonly by:
     | "unix-socket"
     | "loopback"
+    | "strict-mode"
     | "port"
     | "unhealthy"
     | "draining"

@@ -1,4 +1,5 @@
 import type { Metadata } from "./instance.ts";
+import type { ServiceKey } from "./names.ts";
 
 /**
  * Marks an instance whose ports take mutual TLS with the identity of its service. It is metadata, because replicas
@@ -19,3 +20,16 @@ export function speaksMeshTls({ metadata }: { readonly metadata: Metadata }): bo
 export function withMeshTlsMark(metadata: Metadata): Metadata {
   return new Map(metadata).set(MESH_TLS_MARK.key, MESH_TLS_MARK.value);
 }
+
+/** Plain TLS to endpoints outside the mesh. */
+export interface BackendTlsSpec {
+  /** The name that their certificates must have. Default: an endpoint's address. */
+  readonly serverName?: string | undefined;
+  /** PEM. Default: the system's CAs. */
+  readonly ca?: string | undefined;
+}
+
+/** How connections to an endpoint are secured. Equal settings are one object, so that pools can compare them. */
+export type EndpointTls =
+  | { readonly kind: "mesh"; readonly service: ServiceKey; readonly isTcp: boolean }
+  | ({ readonly kind: "backend" } & BackendTlsSpec);

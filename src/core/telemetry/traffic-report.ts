@@ -24,6 +24,18 @@ export interface EndpointTraffic extends TrafficCounts {
   readonly ejectedBy: number;
 }
 
+/** One caller of a service, as counted beside its instances. A TCP connection counts as one request. */
+export interface CallerTraffic {
+  /** Its SPIFFE ID; `""` without one. */
+  readonly id: string;
+  /** The IP address of a caller without an identity; `""` for further ones when there are too many. */
+  readonly address: string;
+  readonly allowed: number;
+  readonly refused: number;
+  /** Of those that were allowed, the ones that only audit mode let pass. */
+  readonly audited: number;
+}
+
 /** What one service got from another one. */
 export interface ServiceTraffic {
   readonly namespace: string;
@@ -36,4 +48,8 @@ export interface ServiceTraffic {
   readonly unavailable: number;
   /** Counted beside the instances, for all of their callers, some of which report the same requests. */
   readonly isServed?: boolean;
+  /** With `isServed`, from programs that have an identity. A row without counts has open connections. */
+  readonly callers?: readonly CallerTraffic[];
+  /** Whether the source reaches all endpoints by TLS. Default: `false`. */
+  readonly isEncrypted?: boolean;
 }

@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import type { LocalInstance } from "../../client/local-instance.ts";
 import { LOOPBACK } from "../../client/own-address.ts";
 import type { ServedReport } from "../../core/balancing/load-report.ts";
@@ -9,7 +10,7 @@ import {
   outcomeOfAttempt,
   outcomeOfStatus,
 } from "../../core/resilience/outcome.ts";
-import { spokenOn } from "../../core/routing/port-choice.ts";
+import { spokenOn, type Traffic } from "../../core/routing/port-choice.ts";
 import { ServedCounter } from "../../core/telemetry/served-counter.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type {
@@ -23,6 +24,7 @@ import type {
 } from "../../ports/exchange.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
+import type { AccessGate } from "./access-gate.ts";
 import { FAILURES } from "./proxied-request.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 
@@ -58,13 +60,18 @@ export class InboundPath implements ExchangeHandler {
   /** For the control plane. */
   readonly counter = new ServedCounter();
   readonly tracing: Tracing | undefined;
+  readonly #gate: AccessGate | undefined;
   #targets: ProgramTargets;
   #inFlight = 0;
 
-  /** @param program with one port: the one on which the program itself listens, on this machine */
-  constructor(program: LocalInstance, options: InboundPathOptions) {
+  /**
+   * @param program with one port: the one on which the program itself listens
+   * @param gate judges the callers. Default: all are allowed.
+   */
+  constructor(program: LocalInstance, options: InboundPathOptions, gate?: AccessGate) {
     const { clock, accessLog, connectTimeoutMs, tracing } = options;
     this.program = program;
+    this.#gate = gate;
     this.clock = clock;
     this.accessLog = accessLog;
     this.tracing = tracing;
@@ -74,27 +81,47 @@ export class InboundPath implements ExchangeHandler {
       idleTimeoutMs: IDLE_TIMEOUT_MS,
       maxConnectionsPerEndpoint: DEFAULT_MAX_IN_FLIGHT,
     };
-    this.#targets = targetsOf(program, LOOPBACK);
+    this.#targets = targetsOf(program, program.programHost ?? LOOPBACK);
   }
 
-  /** @param host the loopback address on which the program listens; 127.0.0.1 at first */
+  /** @param host the address on which the program listens */
   programIsAt(host: string): void {
     this.#targets = targetsOf(this.program, host);
   }
 
   handle(exchange: Exchange): void {
-    const { traffic, path } = exchange;
-    if (traffic === "tcp") {
+    const gate = this.#gate;
+    // Through a tunnel to a port of HTTP, a caller could claim any identity.
+    if (exchange.traffic === "tcp" && this.#targets.http.protocol !== "tcp")
       exchange.reject(405, "BR", `This is the port of ${this.program.key}, and no proxy.`);
+    else if (gate === undefined) this.#send(exchange, exchange.path);
+    else if (gate.isReady) this.#admit(exchange, gate);
+    else gate.whenReady(() => this.#admit(exchange, gate));
+  }
+
+  #admit(exchange: Exchange, gate: AccessGate): void {
+    if (!gate.isReady) {
+      const message = `503: the access rules of ${gate.service} are not known yet. Check that its agent reaches the control plane.`;
+      exchange.reject(503, "UH", message, "not-sent");
+      this.record(exchange, 503, "UH", 0);
       return;
     }
+    const admission = gate.admit(exchange);
+    if (typeof admission === "string") this.#send(exchange, admission);
+    else {
+      exchange.reject(403, "AD", `403: ${admission.refusal}.`);
+      this.record(exchange, 403, "AD", 0);
+    }
+  }
+
+  #send(exchange: Exchange, path: string): void {
     this.#inFlight += 1;
     const request = new InboundRequest(this, exchange);
     if (this.#inFlight > DEFAULT_MAX_IN_FLIGHT) {
       request.attemptEnded("pool-full", 0, `${DEFAULT_MAX_IN_FLIGHT} requests are in flight`);
       return;
     }
-    const target = this.#targets[traffic];
+    const target = this.#targets[exchange.traffic];
     const route = { path, strippedPrefix: "" };
     request.sentTo(target);
     exchange.attempt(target, this.limits, route, Number.POSITIVE_INFINITY, request);
@@ -105,8 +132,35 @@ export class InboundPath implements ExchangeHandler {
     return Promise.resolve(undefined);
   }
 
-  ended(): void {
+  ended(exchange: Exchange): void {
+    this.#gate?.ended(exchange);
     this.#inFlight -= 1;
+  }
+
+  record(
+    exchange: Exchange,
+    status: number,
+    reason: ReasonFlag | undefined,
+    durationMs: number,
+  ): void {
+    const { accessLog, program } = this;
+    if (!accessLog.wants(status, reason)) return;
+    const { method, host, path, bytesRelayed: bytes } = exchange;
+    const { namespace, service, id } = program.instance;
+    accessLog.record({
+      isInbound: true,
+      method,
+      host,
+      path,
+      service: serviceKey(namespace, service),
+      endpoint: id,
+      status,
+      bytes,
+      durationMs,
+      attempts: 1,
+      reason,
+      traceparent: exchange.header("traceparent"),
+    });
   }
 
   /** Shared by all requests. */
@@ -114,13 +168,13 @@ export class InboundPath implements ExchangeHandler {
     this.served.report(this.clock.nowMs(), outcomeOfStatus(status));
 }
 
-type ProgramTargets = Readonly<Record<"http" | "grpc", AttemptTarget>>;
+type ProgramTargets = Readonly<Record<Traffic, AttemptTarget>>;
 
 function targetsOf(program: LocalInstance, host: string): ProgramTargets {
   const [port] = program.instance.ports;
   invariant(port !== undefined, `${program.key} has a port`);
   const target = {
-    address: { kind: "ip", value: host },
+    address: { kind: isIP(host) === 0 ? "hostname" : "ip", value: host },
     port: port.port,
     // No namespace is empty, so this is no other endpoint's key.
     key: `/inbound/${program.key}/${host}`,
@@ -128,6 +182,7 @@ function targetsOf(program: LocalInstance, host: string): ProgramTargets {
   return {
     http: { ...target, protocol: spokenOn(port, "http") },
     grpc: { ...target, protocol: spokenOn(port, "grpc") },
+    tcp: { ...target, protocol: "tcp" },
   };
 }
 
@@ -174,7 +229,7 @@ class InboundRequest implements AttemptListener {
     const outcome = outcomeOfAttempt(end, status, timeoutMs, elapsedMs);
     served.end(this.#served, outcome, nowMs);
     counter.end(outcome, elapsedMs);
-    this.#path.ended();
+    this.#path.ended(this.#exchange);
     if (end === "responded") {
       this.#end(status, undefined, nowMs);
       return;
@@ -190,23 +245,6 @@ class InboundRequest implements AttemptListener {
 
   #end(status: number, reason: ReasonFlag | undefined, nowMs: number): void {
     this.#trace?.ended(status, reason, nowMs);
-    const { accessLog, program } = this.#path;
-    if (!accessLog.wants(status, reason)) return;
-    const { method, host, path, bytesRelayed: bytes } = this.#exchange;
-    const { namespace, service, id } = program.instance;
-    accessLog.record({
-      isInbound: true,
-      method,
-      host,
-      path,
-      service: serviceKey(namespace, service),
-      endpoint: id,
-      status,
-      bytes,
-      durationMs: nowMs - this.#served.startedAtMs,
-      attempts: 1,
-      reason,
-      traceparent: this.#exchange.header("traceparent"),
-    });
+    this.#path.record(this.#exchange, status, reason, nowMs - this.#served.startedAtMs);
   }
 }

@@ -2,6 +2,7 @@ import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import { choosePort, spokenOn, type Traffic } from "../../core/routing/port-choice.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
+import type { Transport } from "./transport.ts";
 
 /**
  * Key of the connection pool for one process of an endpoint. Retire it when the endpoint drains or leaves.
@@ -11,8 +12,10 @@ export function poolKey(service: ServiceKey, id: string, registrationId: string)
   return `${service}/${id}/${registrationId}`;
 }
 
-/** Cache of targets. An endpoint that changes is a new object, so entries never become stale. */
-const targets: Readonly<Record<Traffic, WeakMap<Endpoint, AttemptTarget>>> = {
+type CachedTarget = AttemptTarget & { readonly transportVersion: number };
+
+/** Cache of targets. An endpoint that changes is a new object, so only the TLS of an entry can become stale. */
+const targets: Readonly<Record<Traffic, WeakMap<Endpoint, CachedTarget>>> = {
   http: new WeakMap(),
   grpc: new WeakMap(),
   tcp: new WeakMap(),
@@ -27,14 +30,24 @@ export function targetOf(
   endpoint: Endpoint,
   portName: string | undefined,
   traffic: Traffic,
+  transport: Transport,
 ): AttemptTarget | undefined {
   const known = targets[traffic].get(endpoint);
-  if (known !== undefined) return known;
+  if (known?.transportVersion === transport.version) return known;
   const port = choosePort(endpoint.ports, traffic, portName);
   if (port === undefined) return undefined;
   const key = poolKey(service, endpoint.id, endpoint.registrationId);
   const protocol = spokenOn(port, traffic);
-  const target = { address: endpoint.address, port: port.port, protocol, key };
+  const tls = transport.tlsOf(endpoint, port);
+  const { address } = endpoint;
+  const target = {
+    address,
+    port: port.port,
+    protocol,
+    key,
+    tls,
+    transportVersion: transport.version,
+  };
   targets[traffic].set(endpoint, target);
   return target;
 }

@@ -44,9 +44,11 @@ export class LongConnections {
   /** Call it whenever the service's candidates were chosen anew. */
   review(service: UpstreamService): void {
     const { closeConnectionsOn = [] } = service.settings;
-    if (closeConnectionsOn.length === 0) return;
+    if (closeConnectionsOn.length === 0 && !service.transport.isStrict) return;
     for (const load of [...service.loads, ...service.retired]) {
-      const why = whyUnwanted(load, service, closeConnectionsOn);
+      const why = service.transport.refuses(load.endpoint)
+        ? "strict mode allows no plaintext"
+        : whyUnwanted(load, service, closeConnectionsOn);
       if (why === "") this.#unwanted.delete(load);
       else this.#cut(service, load, why);
     }

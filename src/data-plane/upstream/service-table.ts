@@ -4,6 +4,7 @@ import type { ApplyResult } from "../../core/discovery/apply-result.ts";
 import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
 import { MAX_SUBSCRIPTIONS } from "../../core/discovery/subscription.ts";
 import type { Update } from "../../core/discovery/update.ts";
+import type { SecurityMode } from "../../core/identity/trust.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { ServiceDefaults } from "../../core/model/instance.ts";
 import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../core/model/names.ts";
@@ -53,6 +54,8 @@ export interface ServiceTableOptions {
   readonly settingsOf: (key: ServiceKey) => ServiceSettings;
   /** The unix sockets that endpoints may be at. Default: none. */
   readonly sockets?: AllowedSockets;
+  /** The mode of the mesh. Default: this program has no identity. */
+  readonly modeOf?: () => SecurityMode | undefined;
   /** Keeps sessions at draining endpoints. Default: they leave at once. */
   readonly sessionDrains?: SessionDrains | undefined;
   /** Default: connections stay open whatever happens to their endpoints. */
@@ -155,7 +158,7 @@ export class ServiceTable implements WatchedServices, Requests {
   }
 
   /**
-   * Calls `listener` after a service's first answer and after every later change of its endpoints, before the
+   * Calls `listener` after a service's first answer and after every later change of its endpoints or resources, before the
    * update is acknowledged. @returns a function that stops it.
    */
   follow({ key }: ServiceEntry, listener: () => void): () => void {
@@ -188,6 +191,18 @@ export class ServiceTable implements WatchedServices, Requests {
     }
   }
 
+  /** Call it when `modeOf` may give another result. */
+  modeChanged(): void {
+    for (const entry of this.#entries.values()) if (this.#secure(entry)) this.#changed(entry.key);
+  }
+
+  /** @returns whether the service's endpoints are now connected to differently */
+  #secure({ upstream, resources }: ServiceEntry): boolean {
+    if (!upstream.transport.update(this.#options.modeOf?.(), resources)) return false;
+    upstream.selectAgain();
+    return true;
+  }
+
   /**
    * Restores services that an earlier run saved, except those that are known already.
    * @param savedAtMs by this run's monotonic clock, where it may be negative
@@ -199,6 +214,7 @@ export class ServiceTable implements WatchedServices, Requests {
       if (entry === undefined || entry.origin !== "waiting") continue;
       entry.set.restore(endpoints, resume);
       entry.resources = resources;
+      this.#secure(entry);
       if (defaults !== undefined) this.#setDefaults(entry, defaults);
       entry.upstream.update(entry.set.endpoints());
       entry.updatedAtMs = savedAtMs;
@@ -241,6 +257,8 @@ export class ServiceTable implements WatchedServices, Requests {
     if (update.type === "service") {
       entry.resources = update.resources;
       const fault = this.#setDefaults(entry, update.defaults);
+      this.#secure(entry);
+      if (entry.origin !== "waiting") this.#changed(entry.key);
       this.#options.onChange();
       return fault === "" ? undefined : refusedDefaults(fault);
     }
@@ -285,6 +303,7 @@ export class ServiceTable implements WatchedServices, Requests {
       isForbiddenReported: false,
     };
     this.#entries.set(key, entry);
+    this.#secure(entry);
     return entry;
   }
 
@@ -366,7 +385,7 @@ export class ServiceTable implements WatchedServices, Requests {
     const { forbidden } = entry.upstream;
     if (forbidden === undefined || entry.isForbiddenReported) return;
     entry.isForbiddenReported = true;
-    this.#options.log.warn({ service: entry.key }, whyForbidden(forbidden));
+    this.#options.log.warn({ service: entry.key }, whyForbidden(forbidden, entry.upstream));
   }
 
   #changed(key: ServiceKey): void {

@@ -26,6 +26,7 @@ import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
 import { targetOf } from "./attempt-target.ts";
 import { Outliers } from "./outliers.ts";
+import { Transport } from "./transport.ts";
 import { whyEmpty } from "./why-empty.ts";
 
 /** How requests to one service are handled. */
@@ -65,6 +66,8 @@ export class UpstreamService {
   readonly key: ServiceKey;
   readonly stats = new ServiceStats();
   readonly retryBudget: RetryBudget;
+  /** Call `selectAgain` after it has changed. */
+  readonly transport: Transport;
   /** Called whenever the candidates were chosen anew. */
   onSelected: (() => void) | undefined;
   #settings: ServiceSettings;
@@ -86,6 +89,7 @@ export class UpstreamService {
   /** @param sockets the unix sockets that its endpoints may be at; none when left out */
   constructor(key: ServiceKey, settings: ServiceSettings, sockets = new AllowedSockets()) {
     this.key = key;
+    this.transport = new Transport(key);
     this.#settings = settings;
     this.#sockets = sockets;
     this.#quickLimits = quickLimitsOf(settings);
@@ -129,13 +133,14 @@ export class UpstreamService {
     return this.#retired.values();
   }
 
-  /** An endpoint that gets no requests, because of a unix socket that the settings do not allow, or another machine's loopback. */
+  /** An endpoint that gets no requests, because of a unix socket that the settings do not allow, another machine's loopback, or strict mode. */
   get forbidden(): Endpoint | undefined {
     return this.#forbidden;
   }
 
   /** Whether requests may go to the address of an endpoint. */
   allows(endpoint: Endpoint): boolean {
+    if (this.transport.refuses(endpoint)) return false;
     return (
       this.#sockets.allows(endpoint.address) && !isForeignLoopback(endpoint, this.#sockets.machine)
     );
@@ -260,7 +265,7 @@ export class UpstreamService {
    */
   targetOf(endpoint: Endpoint, traffic: Traffic): AttemptTarget | undefined {
     if (!this.allows(endpoint)) return undefined;
-    return targetOf(this.key, endpoint, this.#settings.port, traffic);
+    return targetOf(this.key, endpoint, this.#settings.port, traffic, this.transport);
   }
 
   /** Counts an attempt as in flight. Call it before connecting; exactly one `end` must follow. */

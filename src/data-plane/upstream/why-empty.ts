@@ -2,9 +2,11 @@ import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { Endpoint, EndpointState } from "../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
+import { type Transport, whyNoPlaintext } from "./transport.ts";
 
 interface Service {
   readonly key: ServiceKey;
+  readonly transport: Transport;
   readonly settings: { readonly port?: string };
   readonly loads: Iterable<EndpointLoad>;
   readonly candidates: readonly EndpointLoad[];
@@ -21,7 +23,7 @@ export function whyEmpty(service: Service): string {
     const names = ports.map(({ name }) => name).join(", ");
     return `endpoint ${id} of ${key} has no port "${service.settings.port}", only: ${names}; correct the service's port in the settings`;
   }
-  if (forbidden !== undefined) return `${key}: ${whyForbidden(forbidden)}`;
+  if (forbidden !== undefined) return `${key}: ${whyForbidden(forbidden, service)}`;
   const counts = new Map<EndpointState, number>();
   for (const { endpoint } of service.loads) {
     counts.set(endpoint.state, (counts.get(endpoint.state) ?? 0) + 1);
@@ -33,8 +35,10 @@ export function whyEmpty(service: Service): string {
   return `no endpoint of ${key} can take requests (${states}): check why its instances fail their probes`;
 }
 
-/** Why an endpoint at a unix socket or at another machine's loopback gets no requests, and what to do. */
-export function whyForbidden({ id, address }: Endpoint): string {
+/** Why an endpoint that the service does not allow gets no requests, and what to do. */
+export function whyForbidden(endpoint: Endpoint, { key, transport }: Service): string {
+  const { id, address } = endpoint;
+  if (transport.refuses(endpoint)) return whyNoPlaintext(key, endpoint);
   if (address.kind !== "unix")
     return `endpoint ${id} is at ${address.value} of another machine, which cannot be reached from here; register it with an address of that machine (--address)`;
   return `endpoint ${id} is at the unix socket ${address.value}, which this agent may not use; if it should, add the path to unixSockets in its settings`;

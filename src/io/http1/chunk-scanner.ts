@@ -19,7 +19,7 @@ const FRAMING = /^(?:content-length|transfer-encoding)$/i;
 
 /** Trailers that would change the target of the request for such recipients, after it was routed. */
 const ROUTING =
-  /^(?:host|connection|te|upgrade|authorization|proxy-.*|cookie|x-forwarded-.*|x-weir-.*)$/i;
+  /^(?:host|connection|te|upgrade|authorization|proxy-.*|cookie|x-forwarded-.*|x[-_]weir[-_].*)$/i;
 
 /** Whether a field must not be a trailer. */
 export function isForbiddenTrailer(name: string, isRequest: boolean): boolean {

@@ -20,7 +20,12 @@ const NAMES = [
   "x-forwarded-host",
   "x-forwarded-prefix",
   "x-forwarded-proto",
+  "x-weir-caller",
   "x-weir-reason",
+  // CGI, WSGI and their kin cannot tell these from the caller's header.
+  "x-weir_caller",
+  "x_weir-caller",
+  "x_weir_caller",
 ] as const;
 
 export type KnownName = (typeof NAMES)[number];

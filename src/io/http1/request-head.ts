@@ -212,6 +212,10 @@ export class RequestHead {
       case "http2-settings":
       case "keep-alive":
       case "proxy-connection":
+      case "x-weir-caller":
+      case "x-weir_caller":
+      case "x_weir-caller":
+      case "x_weir_caller":
         return false;
       default:
         return this.#keepsForwarded(name);

@@ -5,6 +5,7 @@ import { type HostPort, joinHostPort, parseHostPort, portOf } from "../../core/m
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import { echo } from "../../core/model/text.ts";
 import type { ServerCertificates } from "../../ports/certificates.ts";
+import { keepClientChains } from "./client-chain.ts";
 import { handshakeOptions, serverContext } from "./tls-options.ts";
 import { detectTls, type TlsOrPlaintext } from "./tls-or-plaintext.ts";
 
@@ -129,6 +130,7 @@ function newServer(port: ListenOptions, accept: (socket: Socket) => void): Serve
     ...handshakeOptions(certificates),
   };
   const secure = createTlsServer({ ...options, ...context() }, accept);
+  if (tls.requestCert === true) keepClientChains(secure);
   // Node reports failed and slow handshakes, but leaves their sockets open.
   secure.on("tlsClientError", (_error, socket) => socket.destroy());
   const server = alsoPlaintext ? mixedServer(secure, alsoPlaintext, accept) : secure;

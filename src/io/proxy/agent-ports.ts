@@ -1,6 +1,8 @@
-import type { ExchangeHandler } from "../../ports/exchange.ts";
+import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
+import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import type { BindOptions } from "../listener/listen.ts";
+import { openInbound } from "./inbound-listener.ts";
 import { ProxyListener } from "./proxy-listener.ts";
 import { type TcpEntrance, TcpListener, type TcpListenerOptions } from "./tcp/tcp-listener.ts";
 
@@ -9,8 +11,9 @@ export interface AgentPortsOptions extends TcpListenerOptions, BindOptions {
   readonly listen: string;
   readonly security: ListenerSecurity;
   readonly tcp: readonly TcpEntrance[];
-  /** Each takes the requests for one local instance, in plaintext as the instance does. */
-  readonly inbound: readonly { readonly listen: string; readonly handler: ExchangeHandler }[];
+  readonly inbound: readonly InboundEntrance[];
+  /** Adds mutual TLS to the inbound ports. */
+  readonly identity?: MeshIdentity | undefined;
 }
 
 /**
@@ -19,7 +22,7 @@ export interface AgentPortsOptions extends TcpListenerOptions, BindOptions {
  * @throws MeshError when one cannot be bound; the others are closed again
  */
 export async function openAgentPorts(options: AgentPortsOptions) {
-  const { handler, pools, security, takeOver = false, mayMove = false } = options;
+  const { handler, pools, security, identity, takeOver = false, mayMove = false } = options;
   const open: { stop(graceMs: number, idleGraceMs?: number): Promise<void> }[] = [];
   const kept = <One extends (typeof open)[number]>(listener: One): One => {
     open.push(listener);
@@ -35,10 +38,8 @@ export async function openAgentPorts(options: AgentPortsOptions) {
     for (const port of options.tcp)
       tcpAddresses.push(await kept(new TcpListener(port, options)).listen(takeOver));
     const inboundAddresses: string[] = [];
-    for (const port of options.inbound) {
-      const listener = kept(new ProxyListener({ ...port, pools }));
-      inboundAddresses.push(await listener.listen(port.listen, { takeOver, flag: "--inbound" }));
-    }
+    for (const port of options.inbound)
+      inboundAddresses.push(kept(await openInbound(port, { pools, identity, takeOver })).address);
     return { listenAddress, tcpAddresses, inboundAddresses, stop };
   } catch (error) {
     await stop(0);

@@ -1,4 +1,7 @@
 import type { AttemptTarget } from "../../ports/exchange.ts";
+import type { MeshIdentity } from "../../ports/mesh-identity.ts";
+import { TlsDialer } from "../identity/endpoint-tls.ts";
+import type { PoolTls } from "./endpoint/endpoint-socket.ts";
 import { PoolsByProcess } from "./endpoint/pools-by-process.ts";
 import { Http1Pool, type RequestPool } from "./http1/connection-pool.ts";
 import { Http2Pool } from "./http2/connection-pool.ts";
@@ -12,11 +15,17 @@ export function speaksHttp2({ protocol }: AttemptTarget): boolean {
 
 /** The agent's connections to endpoints, by protocol. */
 export class EndpointPools {
-  readonly http1 = new PoolsByProcess((target) => new Http1Pool(target));
-  readonly http2 = new PoolsByProcess((target) => new Http2Pool(target));
+  readonly tls: PoolTls;
+  readonly http1 = new PoolsByProcess((target) => new Http1Pool(target, this.tls));
+  readonly http2 = new PoolsByProcess((target) => new Http2Pool(target, this.tls));
 
   /** Connections that belong to one client each. They are not shared, and stay open when their endpoint drains. */
   readonly tcp = new OpenConnections();
+
+  /** @param identity for mutual TLS */
+  constructor(identity?: MeshIdentity) {
+    this.tls = { dialer: new TlsDialer(identity), retire: (key) => this.retire(key) };
+  }
 
   /**
    * The pool for an HTTP/1.1 request, which is translated if the endpoint expects HTTP/2.

@@ -1,13 +1,8 @@
 import type { Socket } from "node:net";
 import type { ExchangeHandler } from "../../ports/exchange.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
-import {
-  type BindOptions,
-  type Listener,
-  type ListenOptions,
-  listen,
-  sweepEvery,
-} from "../listener/listen.ts";
+import type { MeshPort } from "../identity/mesh-port.ts";
+import { type Listener, type ListenOptions, listen, sweepEvery } from "../listener/listen.ts";
 import { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
 import { ClientConnection, KEEP_ALIVE_SECONDS } from "./http1/client-connection.ts";
@@ -22,6 +17,8 @@ export interface ProxyListenerOptions {
   readonly headTimeoutMs?: number;
   /** TLS and tokens. Default: plaintext, and no token is required. */
   readonly security?: ListenerSecurity;
+  /** Names the callers of an inbound port with mutual TLS. */
+  readonly mesh?: MeshPort | undefined;
 }
 
 const DEFAULT_HEAD_TIMEOUT_MS = 15_000;
@@ -40,13 +37,15 @@ export class ProxyListener {
   /** For connections inside tunnels, whose token was checked at the CONNECT. */
   readonly #tunnelContext: RelayContext;
   readonly #certificates: ListenerSecurity["certificates"];
+  readonly #mesh: MeshPort | undefined;
   readonly #headTimeoutMs: number;
   /** By socket. Connections get their relay after the TLS handshake. */
   readonly #relays = new Map<Socket, ClientRelay>();
   #listener: Listener | undefined;
   #stopSweep: (() => void) | undefined;
 
-  constructor({ handler, pools, headTimeoutMs, security = {} }: ProxyListenerOptions) {
+  constructor({ handler, pools, headTimeoutMs, security = {}, mesh }: ProxyListenerOptions) {
+    this.#mesh = mesh;
     const scheme = security.certificates === undefined ? "http" : "https";
     this.#context = {
       handler,
@@ -55,8 +54,8 @@ export class ProxyListener {
       tokens: security.tokens && new ClientTokens(security.tokens),
       isStopping: false,
       maxIdleMs: KEEP_ALIVE_SECONDS * 1_000,
-      speakHttp2: (socket, bytes) => {
-        this.#relays.set(socket, new Http2ClientConnection(this.#context, socket, bytes));
+      speakHttp2: (socket, bytes, caller) => {
+        this.#relays.set(socket, new Http2ClientConnection(this.#context, socket, bytes, caller));
       },
       openTunnel: (socket, host, bytes) => this.#openTunnel(socket, host, bytes),
     };
@@ -76,11 +75,8 @@ export class ProxyListener {
    * @returns the address with the port that was bound.
    * @throws MeshError when it cannot be bound.
    */
-  async listen(
-    address: string,
-    options: BindOptions & Partial<Pick<ListenOptions, "flag">> = {},
-  ): Promise<string> {
-    const port = { ...PORT, ...options, certificates: this.#certificates };
+  async listen(address: string, options: Partial<ListenOptions> = {}): Promise<string> {
+    const port = { ...PORT, certificates: this.#certificates, ...options };
     this.#listener = await listen(address, port, (socket) => this.#accept(socket));
     this.#stopSweep = sweepEvery(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));
     return this.#listener.bound;
@@ -111,7 +107,8 @@ export class ProxyListener {
 
   #accept(socket: Socket): void {
     socket.once("close", () => this.#relays.delete(socket));
-    this.#relays.set(socket, new ClientConnection(this.#context, socket));
+    const caller = this.#mesh?.accepted(socket, () => this.#relays.get(socket)?.drain());
+    this.#relays.set(socket, new ClientConnection(this.#context, socket, caller));
   }
 
   #openTunnel(socket: Socket, host: string, bytes: Buffer): void {

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { ExchangeHandler } from "../../ports/exchange.ts";
+import type { Caller, ExchangeHandler } from "../../ports/exchange.ts";
 import type { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
 
@@ -16,7 +16,7 @@ export interface RelayContext {
   /** How long a connection may wait for its next request. */
   maxIdleMs: number;
   /** Hands a connection over to the HTTP/2 relay. @param bytes received so far, starting with the preface. */
-  readonly speakHttp2: (socket: Socket, bytes: Buffer) => void;
+  readonly speakHttp2: (socket: Socket, bytes: Buffer, caller?: Caller) => void;
   /** Hands a connection over after an accepted CONNECT. @param bytes received after its head. */
   readonly openTunnel: (socket: Socket, host: string, bytes: Buffer) => void;
 }
@@ -25,6 +25,6 @@ export interface RelayContext {
 export interface ClientRelay {
   /** Called at intervals to check timeouts. @param elapsedMs since the last call. */
   waited(elapsedMs: number, headTimeoutMs: number): void;
-  /** The listener stops: finishes open requests, and makes the client connect elsewhere for new ones. */
+  /** Finishes open requests, and makes the client use another connection for new ones. */
   drain(): void;
 }

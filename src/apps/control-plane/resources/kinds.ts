@@ -1,7 +1,15 @@
 import { POLICY } from "../policies/policy-kind.ts";
 import { RIGHTS } from "../rights/rights-kind.ts";
+import { ACCESS } from "../service-access/access-kind.ts";
+import { BACKEND_TLS } from "../service-access/backend-tls-kind.ts";
 import { WEIGHTS } from "../weights/weights-kind.ts";
 import type { ResourceKind } from "./kind.ts";
 
 /** Every kind of resource. Store, wire and command line need no other list. */
-export const RESOURCE_KINDS: readonly ResourceKind[] = [POLICY, WEIGHTS, RIGHTS];
+export const RESOURCE_KINDS: readonly ResourceKind[] = [
+  POLICY,
+  WEIGHTS,
+  ACCESS,
+  BACKEND_TLS,
+  RIGHTS,
+];

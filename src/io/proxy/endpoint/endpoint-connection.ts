@@ -1,6 +1,7 @@
+import type { Socket } from "node:net";
 import type { AttemptTarget } from "../../../ports/exchange.ts";
-import { dialOptions } from "../../listener/dial.ts";
-import { EndpointSocket } from "./endpoint-socket.ts";
+import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
+import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
 import { isFull, MAX_TEXT_BYTES } from "./socket-writer.ts";
 
@@ -51,11 +52,8 @@ export interface ConnectionOwner {
   closed(connection: EndpointConnection, error: Error | undefined): void;
 }
 
-/** TCP keep-alive detects dead machines, because streams may be silent for hours. */
-export const KEEP_ALIVE_DELAY_MS = 30_000;
-
-/** Shared by all connections, because bytes are forwarded before the next read. Size: that of libuv's reads. */
-const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
+/** A handshake costs both sides a millisecond or two, and many may wait for one CPU. */
+const HANDSHAKE_FACTOR = 4;
 
 /** A connection to one process of an endpoint, for any protocol. */
 export class EndpointConnection implements RequestCarrier {
@@ -71,33 +69,33 @@ export class EndpointConnection implements RequestCarrier {
   /** Whether it carries another protocol than HTTP now, such as a WebSocket. */
   isUpgraded = false;
   /** For protocols that write frames directly. */
-  readonly socket: EndpointSocket;
+  readonly socket: Socket & { readonly isDeaf?: boolean };
   readonly #owner: ConnectionOwner;
-  readonly #connectTimer: NodeJS.Timeout;
+  #connectTimer: NodeJS.Timeout;
   #error: Error | undefined;
 
-  constructor({ address, port }: AttemptTarget, connectTimeoutMs: number, owner: ConnectionOwner) {
+  /**
+   * @param tls needed for targets with TLS
+   * @param isTunnel it carries one client's TCP connection
+   */
+  constructor(
+    target: AttemptTarget,
+    connectTimeoutMs: number,
+    owner: ConnectionOwner,
+    tls?: PoolTls,
+    isTunnel = false,
+  ) {
     this.#owner = owner;
-    const options = {
-      ...dialOptions(address, port),
-      keepAlive: true,
-      keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
-      allowHalfOpen: true,
-    };
-    const onread = { buffer: READ_BUFFER, callback: (length: number) => this.#received(length) };
-    this.socket = new EndpointSocket({ ...options, onread });
-    this.socket.connect(options);
-    this.#connectTimer = setTimeout(() => {
-      // After a pause of this process, a connection that is open already is only reported after the timers.
-      setImmediate(() => {
-        if (this.isConnected) return;
-        this.socket.destroy(new Error(`no connection within ${connectTimeoutMs} ms`));
-      });
-    }, connectTimeoutMs);
+    const received = (bytes: Buffer): boolean => this.#received(bytes);
+    this.socket = openEndpointSocket(target, { tls, isTunnel, received });
+    this.#connectTimer = this.#limit(connectTimeoutMs, "connection");
     this.socket.on("connect", () => {
       clearTimeout(this.#connectTimer);
-      this.isConnected = true;
-      owner.connected(this);
+      if (target.tls === undefined) this.#connected();
+      else this.#connectTimer = this.#limit(connectTimeoutMs * HANDSHAKE_FACTOR, "TLS handshake");
+    });
+    this.socket.on("secureConnect", () => {
+      if (!hasTunnelStatus(this.socket)) this.#connected();
     });
     this.socket.on("end", () => this.#ended());
     this.socket.on("drain", () => this.user?.drained());
@@ -165,13 +163,41 @@ export class EndpointConnection implements RequestCarrier {
     this.socket.destroy(why === undefined ? undefined : new Error(why));
   }
 
-  #received(length: number): boolean {
+  #limit(timeoutMs: number, what: string): NodeJS.Timeout {
+    const timer = setTimeout(() => {
+      // After a pause of this process, a connection that is open already is only reported after the timers.
+      setImmediate(() => {
+        if (this.isConnected || timer !== this.#connectTimer) return;
+        this.socket.destroy(new Error(`no ${what} within ${timeoutMs} ms`));
+      });
+    }, timeoutMs);
+    return timer;
+  }
+
+  #connected(): void {
+    clearTimeout(this.#connectTimer);
+    this.isConnected = true;
+    this.#owner.connected(this);
+  }
+
+  #statusReceived(bytes: Buffer): boolean {
+    const rest = readTunnelStatus(bytes);
+    if (rest instanceof Error) {
+      this.socket.destroy(rest);
+      return true;
+    }
+    this.#connected();
+    return rest.length === 0 || this.#received(rest);
+  }
+
+  #received(bytes: Buffer): boolean {
+    if (!this.isConnected && hasTunnelStatus(this.socket)) return this.#statusReceived(bytes);
     // Unexpected bytes belong to no request.
     if (this.user === undefined) {
       this.socket.destroy();
       return true;
     }
-    return this.user.received(READ_BUFFER.subarray(0, length));
+    return this.user.received(bytes);
   }
 
   #ended(): void {

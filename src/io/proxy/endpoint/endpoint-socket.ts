@@ -1,4 +1,60 @@
-import { Socket } from "node:net";
+import { connect, Socket } from "node:net";
+import { invariant } from "../../../core/model/invariant.ts";
+import type { AttemptTarget } from "../../../ports/exchange.ts";
+import type { TlsDialer } from "../../identity/endpoint-tls.ts";
+import { dialOptions } from "../../listener/dial.ts";
+import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
+
+/** TCP keep-alive detects dead machines, because streams may be silent for hours. */
+export const KEEP_ALIVE_DELAY_MS = 30_000;
+
+/** Shared by all connections, because bytes are forwarded before the next read. Size: that of libuv's reads. */
+const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
+
+/** What a pool needs for TLS. */
+export interface PoolTls {
+  readonly dialer: TlsDialer;
+  /** Has new requests to this process use new connections. */
+  retire(key: string): void;
+}
+
+interface SocketOptions {
+  readonly tls: PoolTls | undefined;
+  /** It carries one client's TCP connection. */
+  readonly isTunnel: boolean;
+  /** @param bytes may be overwritten after the call. @returns `false` to pause */
+  readonly received: (bytes: Buffer) => boolean;
+}
+
+/** Starts to connect. With TLS, `secureConnect` follows `connect` once the endpoint is verified. */
+export function openEndpointSocket(
+  { address, port, protocol, key, tls }: AttemptTarget,
+  { tls: pool, isTunnel, received }: SocketOptions,
+): Socket {
+  const options = {
+    ...dialOptions(address, port),
+    keepAlive: true,
+    keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
+    allowHalfOpen: true,
+  };
+  const callback = (length: number): boolean => received(READ_BUFFER.subarray(0, length));
+  const reading = { ...options, onread: { buffer: READ_BUFFER, callback } };
+  if (tls === undefined) return new EndpointSocket(reading).connect(options);
+  invariant(pool !== undefined, "a pool for a target with TLS can dial it");
+  const dial = { tls, address, replace: () => pool.retire(key) };
+  const isOpaque = tls.kind === "mesh" && tls.isTcp;
+  if (!isTunnel) {
+    const version = protocol === "http2" || protocol === "grpc" ? "h2" : "http/1.1";
+    const protocols = isOpaque ? [] : [version];
+    const socket = pool.dialer.connect({ ...dial, protocols, options: reading });
+    // Node's TLS sockets ignore these two options.
+    return socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
+  }
+  // On a socket of its own, which `resetSocket` needs.
+  const protocols = isOpaque ? [TUNNEL_STATUS_PROTOCOL] : [];
+  const socket = pool.dialer.connect({ ...dial, protocols, options: { socket: connect(options) } });
+  return socket.on("data", (bytes: Buffer) => received(bytes) || socket.pause());
+}
 
 /** How long to wait for a response after writing failed. It has arrived already, or never will. */
 const ANSWER_MS = 1_000;

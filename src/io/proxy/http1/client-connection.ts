@@ -1,6 +1,8 @@
 import type { Socket } from "node:net";
+import type { Caller } from "../../../ports/exchange.ts";
 import { type Refusal, refusalBytes } from "../../http1/refusal.ts";
 import { behindEmptyLines, headAt, MAX_HEAD_BYTES, RequestHead } from "../../http1/request-head.ts";
+import { resetSocket } from "../endpoint/reset-socket.ts";
 import { isFull, writeLent } from "../endpoint/socket-writer.ts";
 import { LazyTimer } from "../lazy-timer.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
@@ -46,6 +48,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
   readonly scheme: "http" | "https";
+  readonly caller: Caller | undefined;
   readonly timer = new LazyTimer(() => this.#exchange?.timePassed());
   idleTimeoutMs = DEFAULT_IDLE_TIMEOUT_MS;
   readonly #context: RelayContext;
@@ -66,8 +69,10 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   #hasEnded = false;
   /** Whether the connection closes after the current response. */
   #isLast = false;
+  #isDraining = false;
 
-  constructor(context: RelayContext, socket: Socket) {
+  constructor(context: RelayContext, socket: Socket, caller?: Caller) {
+    this.caller = caller;
     this.#context = context;
     this.#socket = socket;
     this.address = socket.remoteAddress ?? "";
@@ -100,8 +105,10 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     if (this.#silentMs >= LINGER_SILENCE_MS || this.#waitedMs >= MAX_LINGER_MS) this.cut();
   }
 
-  /** Nothing to do: responses ask the client to close the connection while the listener stops. */
-  drain(): void {}
+  /** The next response asks the client to close the connection. */
+  drain(): void {
+    this.#isDraining = true;
+  }
 
   write(text: string, part: Buffer = NOTHING): void {
     writeLent(this.#socket, text, part);
@@ -109,7 +116,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
 
   connectionLines(isLast: boolean): string {
     const isEnd = this.#hasEnded && this.#unread === undefined;
-    this.#isLast ||= isLast || isEnd || this.#context.isStopping;
+    this.#isLast ||= isLast || isEnd || this.#isDraining || this.#context.isStopping;
     return this.#isLast ? CLOSE_LINES : KEEP_LINES;
   }
 
@@ -170,8 +177,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   }
 
   cut(isUndelimited = false): void {
-    // TLS clients notice the missing close_notify instead.
-    if (isUndelimited && this.scheme === "http") this.#socket.resetAndDestroy();
+    if (isUndelimited) resetSocket(this.#socket);
     else this.#socket.destroy();
   }
 
@@ -229,7 +235,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
       return start;
     }
     if (text === HTTP2_PREFACE_HEAD && this.#answeredCount === 0) {
-      this.#context.speakHttp2(this.#leave(), bytes.subarray(start));
+      this.#context.speakHttp2(this.#leave(), bytes.subarray(start), this.caller);
       return bytes.length;
     }
     if (typeof text === "string") return this.#begin(text, bytes, start + text.length);

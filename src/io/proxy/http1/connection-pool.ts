@@ -4,6 +4,7 @@ import {
   EndpointConnection,
   type RequestCarrier,
 } from "../endpoint/endpoint-connection.ts";
+import type { PoolTls } from "../endpoint/endpoint-socket.ts";
 import type { ConnectionPool } from "../endpoint/pools-by-process.ts";
 import { ResponseHeads } from "./response-head.ts";
 
@@ -38,6 +39,12 @@ const MAX_KEEP_ALIVE_SECONDS = 60;
 /** How long connections are not reused after an endpoint has closed a returned one at once. */
 const DISTRUST_SWEEPS = 60;
 
+/**
+ * TLS handshakes under way at once. Each costs as much as dozens of requests, so a burst is served sooner by the
+ * connections that are open already.
+ */
+const MAX_HANDSHAKES = 16;
+
 /** HTTP/1.1 connections to one process of an endpoint. The most recently used one is reused first. */
 export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   readonly target: AttemptTarget;
@@ -55,7 +62,10 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   /** Limits of the latest request, because settings may change. */
   #limits: AttemptLimits | undefined;
 
-  constructor(target: AttemptTarget) {
+  readonly #tls: PoolTls | undefined;
+
+  constructor(target: AttemptTarget, tls?: PoolTls) {
+    this.#tls = tls;
     this.target = target;
   }
 
@@ -134,6 +144,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     this.#connecting--;
     connection.maxIdleSweeps = MAX_IDLE_SWEEPS;
     this.#offer(connection);
+    this.#connect();
   }
 
   upgraded(connection: EndpointConnection): void {
@@ -163,9 +174,10 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     const limits = this.#limits;
     if (limits === undefined || this.#connecting >= this.#waiting.size) return;
     if (this.#all.size - this.#upgraded.size >= limits.maxConnectionsPerEndpoint) return;
+    if (this.target.tls !== undefined && this.#connecting >= MAX_HANDSHAKES) return;
     this.#connecting++;
     const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
-    this.#all.add(new EndpointConnection(this.target, timeoutMs, this));
+    this.#all.add(new EndpointConnection(this.target, timeoutMs, this, this.#tls));
   }
 
   #offer(connection: EndpointConnection): void {

@@ -1,6 +1,7 @@
 import { REPORT_WISH } from "../../../core/balancing/orca-report.ts";
 import { formatAddress } from "../../../core/model/instance.ts";
-import type { AttemptTarget, RoutedPath } from "../../../ports/exchange.ts";
+import { CALLER_HEADER } from "../../../core/model/mesh-tls.ts";
+import type { AttemptTarget, Caller, RoutedPath } from "../../../ports/exchange.ts";
 import { joined } from "../../http1/connection-options.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 
@@ -12,6 +13,7 @@ export interface RequestOrigin {
   readonly address: string;
   /** What the client used to connect to this proxy. */
   readonly scheme: "http" | "https";
+  readonly caller?: Caller | undefined;
 }
 
 /**
@@ -47,7 +49,7 @@ export function withTraceparent(head: string, traceparent: string): string {
 
 function newEndpointHead(
   head: RequestHead,
-  { host, address, scheme }: RequestOrigin,
+  { host, address, scheme, caller }: RequestOrigin,
   { path, strippedPrefix }: RoutedPath,
   target: AttemptTarget,
 ): string {
@@ -62,6 +64,7 @@ function newEndpointHead(
   if (outerHost !== "") text += `x-forwarded-host: ${outerHost}\r\n`;
   const prefix = forwardedPrefix + strippedPrefix;
   if (prefix !== "") text += `x-forwarded-prefix: ${prefix}\r\n`;
+  if (caller?.id) text += `${CALLER_HEADER}: ${caller.id}\r\n`;
   if (head.acceptsTrailers) text += "te: trailers\r\n";
   return text;
 }

@@ -1,3 +1,4 @@
+import type { Caller } from "../../../ports/exchange.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import type { LazyTimer } from "../lazy-timer.ts";
 import type { AnswerSink } from "./response-relay.ts";
@@ -8,6 +9,7 @@ export interface ExchangeClient extends AnswerSink {
   readonly address: string;
   /** What the client used to connect to this proxy. */
   readonly scheme: "http" | "https";
+  readonly caller?: Caller | undefined;
   /** Timer of the current exchange. */
   readonly timer: LazyTimer;
   /** How long a client may leave the end of a response unread. */

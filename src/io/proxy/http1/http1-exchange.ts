@@ -3,6 +3,7 @@ import type {
   AttemptLimits,
   AttemptListener,
   AttemptTarget,
+  Caller,
   Exchange,
   ReasonFlag,
   RoutedPath,
@@ -66,6 +67,10 @@ export class Http1Exchange implements Exchange, AttemptContext {
     return this.client.address;
   }
 
+  get caller(): Caller | undefined {
+    return this.client.caller;
+  }
+
   get traceparent(): string {
     return this.head.traceparent;
   }
@@ -107,8 +112,8 @@ export class Http1Exchange implements Exchange, AttemptContext {
       listener.attemptEnded("client-invalid", 0, this.upload.fault);
       return;
     }
-    const { address, scheme } = client;
-    const origin = { host, address, scheme };
+    const { address, scheme, caller } = client;
+    const origin = { host, address, scheme, caller };
     const wish = reportWish(head.reportWish, listener);
     const ownText = endpointHead(head, origin, route, target, wish);
     const { traceparent } = listener;
@@ -138,6 +143,10 @@ export class Http1Exchange implements Exchange, AttemptContext {
     client.refuse({ status, reason, message, moreFields }, isLast, this.head.isHead);
     if (isLast) client.close();
     else client.answered();
+  }
+
+  revoke(): void {
+    this.client.cut(true);
   }
 
   /** Takes bytes from the client. @returns the position after those that belong to this exchange. */

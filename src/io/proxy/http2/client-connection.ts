@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
-import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-connection.ts";
+import type { Caller } from "../../../ports/exchange.ts";
+import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
 import { admit, badRequest } from "../http1/admission.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
 import { MAX_HEADER_BYTES } from "./block-builder.ts";
@@ -60,6 +61,7 @@ const EIGHT_BYTES = Buffer.alloc(8);
 export class Http2ClientConnection extends Http2Connection implements ClientRelay, TickUser {
   readonly answers = true;
   readonly address: string;
+  readonly caller: Caller | undefined;
   readonly budget = new WindowBudget(MAX_CLIENT_BUDGET, agentBudget);
   readonly keepalive = new ClientKeepalive();
   readonly #context: RelayContext;
@@ -78,12 +80,13 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   #isOver = false;
 
   /** @param bytes received so far, starting with the preface. */
-  constructor(context: RelayContext, socket: Socket, bytes: Buffer) {
+  constructor(context: RelayContext, socket: Socket, bytes: Buffer, caller?: Caller) {
     super(socket);
+    this.caller = caller;
     this.#context = context;
     this.#socket = socket;
     this.address = socket.remoteAddress ?? "";
-    const origin = new RequestOrigin(this.address, context.scheme);
+    const origin = new RequestOrigin(this.address, context.scheme, caller?.id);
     this.#blocks = new RepeatedBlocks(this.reader, origin);
     // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
     socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);

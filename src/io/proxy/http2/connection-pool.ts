@@ -1,5 +1,6 @@
 import type { AttemptLimits, AttemptTarget } from "../../../ports/exchange.ts";
 import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-connection.ts";
+import type { PoolTls } from "../endpoint/endpoint-socket.ts";
 import type { ConnectionPool } from "../endpoint/pools-by-process.ts";
 import { type Http2ConnectionOwner, Http2EndpointConnection } from "./endpoint-connection.ts";
 
@@ -23,7 +24,10 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
   /** Limits of the latest request, because settings may change. */
   #limits: AttemptLimits | undefined;
 
-  constructor(target: AttemptTarget) {
+  readonly #tls: PoolTls | undefined;
+
+  constructor(target: AttemptTarget, tls?: PoolTls) {
+    this.#tls = tls;
     this.target = target;
   }
 
@@ -118,6 +122,6 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     if (this.#all.size >= limits.maxConnectionsPerEndpoint) return;
     for (const { isShut } of this.#open.values()) if (isShut) return;
     const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
-    this.#all.add(new EndpointConnection(this.target, timeoutMs, this));
+    this.#all.add(new EndpointConnection(this.target, timeoutMs, this, this.#tls));
   }
 }

@@ -1,3 +1,5 @@
+import { CALLER_HEADER } from "../../../core/model/mesh-tls.ts";
+
 /** How the relay handles a field. All others are copied unread. */
 export type FieldKind =
   | ":authority"
@@ -23,6 +25,8 @@ export type FieldKind =
   | "x-forwarded-prefix"
   | "x-forwarded-proto"
   | "x-weir-reason"
+  /** The header that names the caller, in any spelling that servers take for it. */
+  | "caller"
   /** Applies to a client and its next proxy only. */
   | "proxy"
   /** Applies to HTTP/1.1 connections only. Source: RFC 9113, 8.2.2. */
@@ -85,6 +89,7 @@ function kindOf(text: string): FieldKind {
   if (isRead(text)) return text;
   if (!NAME.test(text)) return "invalid";
   if (HOP.has(text)) return "hop";
+  if (text.replaceAll("_", "-") === CALLER_HEADER) return "caller";
   if (PROXY.has(text)) return "proxy";
   return text.startsWith(":") ? ":unknown" : "other";
 }

@@ -5,6 +5,7 @@ import type {
   AttemptLimits,
   AttemptListener,
   AttemptTarget,
+  Caller,
   Exchange,
   ReasonFlag,
   RoutedPath,
@@ -85,6 +86,10 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     return this.client.address;
   }
 
+  get caller(): Caller | undefined {
+    return this.client.caller;
+  }
+
   get elapsedMs(): number {
     return this.#arrivedAtMs === 0 ? 0 : performance.now() - this.#arrivedAtMs;
   }
@@ -138,6 +143,13 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     // A reset would make a call INTERNAL, while a broken connection makes it UNAVAILABLE.
     else if (seenAs === "broken" && !this.request.isGrpc) this.stream.reset(INTERNAL_ERROR);
     else refuseStream(this.stream, this.request, { status, reason, message });
+  }
+
+  revoke(message: string): void {
+    // Trailers need a head before them.
+    if (this.bytesRelayed > 0) this.breakOff(403, message, CANCEL);
+    this.stream.reset(CANCEL);
+    this.#attempt?.clientLeft(message);
   }
 
   breakOff(status: number, message: string, code: number): void {

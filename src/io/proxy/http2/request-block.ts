@@ -182,6 +182,8 @@ export class RequestBlock implements AdmittedHead {
       case "proxy-authorization":
         this.proxyAuthorization = reader.value;
         return false;
+      case "caller":
+        return false;
       case "invalid":
         this.#refuse(INVALID_NAME);
         return false;

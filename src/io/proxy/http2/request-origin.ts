@@ -1,3 +1,4 @@
+import { CALLER_HEADER } from "../../../core/model/mesh-tls.ts";
 import { literalField } from "./block-builder.ts";
 
 const NOTHING = Buffer.alloc(0);
@@ -9,16 +10,18 @@ export interface Forwarded {
   readonly host: string;
 }
 
-/** Builds the X-Forwarded headers for the requests of one connection. */
+/** Builds the X-Forwarded headers and the caller's for the requests of one connection. */
 export class RequestOrigin {
   readonly #address: string;
   readonly #scheme: "http" | "https";
+  readonly #callerField: Buffer;
   /** The latest host, whose headers are cached because most connections use one host. */
   #host: string | undefined;
   #fields: Buffer = NOTHING;
 
   /** @param address the client's IP address; `""` on a unix socket. @param scheme of the client's connection. */
-  constructor(address: string, scheme: "http" | "https") {
+  constructor(address: string, scheme: "http" | "https", callerId = "") {
+    this.#callerField = callerId === "" ? NOTHING : literalField(CALLER_HEADER, callerId);
     this.#address = address;
     this.#scheme = scheme;
   }
@@ -40,6 +43,7 @@ export class RequestOrigin {
       clients === "" ? NOTHING : literalField("x-forwarded-for", clients),
       literalField("x-forwarded-proto", last.proto || this.#scheme),
       outerHost === "" ? NOTHING : literalField("x-forwarded-host", outerHost),
+      this.#callerField,
     ]);
   }
 }

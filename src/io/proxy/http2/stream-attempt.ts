@@ -1,5 +1,5 @@
 import type { Traffic } from "../../../core/routing/port-choice.ts";
-import type { AddedHeader } from "../../../ports/exchange.ts";
+import type { AddedHeader, Caller } from "../../../ports/exchange.ts";
 import type { UploadPace } from "../upload-pace.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import type { ClientKeepalive } from "./liveness.ts";
@@ -10,6 +10,7 @@ import type { WindowBudget } from "./window-budget.ts";
 export interface StreamClient {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
+  readonly caller?: Caller | undefined;
   readonly budget: WindowBudget;
   readonly keepalive: ClientKeepalive;
 }

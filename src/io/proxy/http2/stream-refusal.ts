@@ -21,6 +21,7 @@ const MAX_MESSAGE_LENGTH = 1_000;
 export function grpcCodeOf(status: number): number {
   if (status === 504) return GRPC_DEADLINE_EXCEEDED;
   if (status === 401 || status === 407) return GRPC_UNAUTHENTICATED;
+  if (status === 403) return GRPC_PERMISSION_DENIED;
   return status === 400 || status === 431 ? GRPC_INVALID_ARGUMENT : GRPC_UNAVAILABLE;
 }
 

@@ -1,11 +1,8 @@
 import type { Socket } from "node:net";
 import type { AttemptEnd } from "../../../core/resilience/outcome.ts";
 import { errorText } from "../../error-text.ts";
-import {
-  type ConnectionUser,
-  type EndpointConnection,
-  KEEP_ALIVE_DELAY_MS,
-} from "../endpoint/endpoint-connection.ts";
+import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-connection.ts";
+import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
 import { isFull, writeLent } from "../endpoint/socket-writer.ts";
 

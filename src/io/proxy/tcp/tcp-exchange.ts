@@ -3,6 +3,7 @@ import type {
   AttemptLimits,
   AttemptListener,
   AttemptTarget,
+  Caller,
   Exchange,
   ReasonFlag,
   RoutedPath,
@@ -10,6 +11,8 @@ import type {
 import { errorText } from "../../error-text.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-connection.ts";
+import { resetSocket } from "../endpoint/reset-socket.ts";
+import type { EndpointPools } from "../endpoint-pools.ts";
 import { ByteRelay } from "./byte-relay.ts";
 import type { OpenConnections } from "./open-connections.ts";
 
@@ -19,6 +22,7 @@ export interface TcpClient {
   readonly socket: Socket;
   /** The client's IP address, possibly reported by another proxy; `""` if unknown. */
   readonly address: string;
+  readonly caller?: Caller | undefined;
   /** Sent to the endpoint before the client's bytes. */
   readonly preamble: Buffer;
   /** Status in the access log after success: that of the CONNECT for tunnels, 0 for plain TCP. */
@@ -40,20 +44,26 @@ export class TcpExchange implements Exchange, ConnectionOwner {
   readonly host: string;
   readonly #client: TcpClient;
   readonly #open: OpenConnections;
+  readonly #tls: EndpointPools["tls"];
   #target: AttemptTarget | undefined;
   #listener: AttemptListener | undefined;
   #connection: EndpointConnection | undefined;
   #relay: ByteRelay | undefined;
 
-  constructor(host: string, client: TcpClient, open: OpenConnections) {
+  constructor(host: string, client: TcpClient, pools: EndpointPools) {
     this.host = host;
     this.#client = client;
-    this.#open = open;
+    this.#open = pools.tcp;
+    this.#tls = pools.tls;
     client.socket.once("close", () => this.#clientClosed());
   }
 
   get clientAddress(): string {
     return this.#client.address;
+  }
+
+  get caller(): Caller | undefined {
+    return this.#client.caller;
   }
 
   get bytesRelayed(): number {
@@ -84,12 +94,16 @@ export class TcpExchange implements Exchange, ConnectionOwner {
     this.#target = target;
     this.#listener = listener;
     const allowedMs = Math.min(handshakeTimeoutMs ?? connectTimeoutMs, timeoutMs);
-    this.#connection = new EndpointConnection(target, allowedMs, this);
+    this.#connection = new EndpointConnection(target, allowedMs, this, this.#tls, true);
     this.#open.add(target.key, this.#connection);
   }
 
   reject(status: number, reason: ReasonFlag, message: string): void {
     if (!this.#client.socket.destroyed) this.#client.refuse({ status, reason, message });
+  }
+
+  revoke(): void {
+    resetSocket(this.#client.socket);
   }
 
   connected(connection: EndpointConnection): void {

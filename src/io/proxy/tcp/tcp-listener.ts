@@ -86,7 +86,7 @@ export class TcpListener {
       connected: () => {},
       refuse: ({ message }: { readonly message: string }) => this.#refuse(socket, message),
     };
-    handler.handle(new TcpExchange(host, client, pools.tcp));
+    handler.handle(new TcpExchange(host, client, pools));
   }
 
   #refuse(socket: Socket, why: string): void {

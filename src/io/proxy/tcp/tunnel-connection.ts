@@ -124,7 +124,7 @@ export class TunnelConnection implements ClientRelay {
         else this.#refuse(refusal);
       },
     };
-    handler.handle(new TcpExchange(this.#host, client, pools.tcp));
+    handler.handle(new TcpExchange(this.#host, client, pools));
   }
 
   #refuse(refusal: Refusal): void {

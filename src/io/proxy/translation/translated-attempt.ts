@@ -3,6 +3,7 @@ import type {
   AttemptLimits,
   AttemptListener,
   AttemptTarget,
+  Caller,
   RoutedPath,
 } from "../../../ports/exchange.ts";
 import { RequestHead } from "../../http1/request-head.ts";
@@ -47,6 +48,10 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
       write: (part) => this.#send(this.#isChunked ? chunkOf(part) : part),
       credit: (byteCount) => exchange.uploaded(byteCount),
     });
+  }
+
+  get caller(): Caller | undefined {
+    return this.#exchange.client.caller;
   }
 
   get isSending(): boolean {

@@ -12,6 +12,7 @@ const CODES: Readonly<Record<ReasonFlag, MeshErrorCode>> = {
   UO: "LIMIT_REACHED",
   DC: "INTERNAL",
   DT: "TIMEOUT",
+  AD: "PERMISSION_DENIED",
   BR: "INVALID_ARGUMENT",
 };
 

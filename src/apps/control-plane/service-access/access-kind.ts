@@ -1,0 +1,72 @@
+import { z } from "zod";
+import {
+  ACCESS_KIND,
+  type AccessSpec,
+  isCallerPattern,
+} from "../../../core/identity/access-rules.ts";
+import { normalPath } from "../../../core/identity/normal-path.ts";
+import { SECURITY_MODES } from "../../../core/identity/trust.ts";
+import type { ResourceKind } from "../resources/kind.ts";
+
+/** Of each list: a request is compared with all entries of its caller's rules. */
+const MAX_ENTRIES = 1_000;
+
+const listOf = <Item extends z.ZodType>(item: Item, description: string) =>
+  z
+    .array(item)
+    .min(1, { error: "is empty, so the rule matches nothing: leave the list out" })
+    .max(MAX_ENTRIES, { error: `has more than the limit of ${MAX_ENTRIES} entries` })
+    .meta({ description })
+    .optional();
+
+const caller = z.string().refine(isCallerPattern, {
+  error: 'is not a caller: write web, shop/cart, "shop/*", "*" or a SPIFFE ID of the mesh',
+});
+
+const method = z.string().regex(/^[A-Z][A-Z-]{0,31}$/, {
+  error: "is not a method in capitals, like GET; leave methods out for all of them",
+});
+
+const path = z.string().superRefine((pattern, context) => {
+  const fixed = pattern.replace(/\*$/, "");
+  const normal = normalPath(fixed);
+  if (!/^\/[!-~]*$/.test(fixed) || /[*?#]/.test(fixed))
+    context.addIssue("is not a path in ASCII without a query, like /orders or /orders/*");
+  else if (normal === undefined) context.addIssue("is ambiguous, so no request matches it");
+  else if (normal !== fixed)
+    context.addIssue(`is not normalised, so no request matches it: write ${normal}`);
+});
+
+const rule = z
+  .strictObject({
+    callers: listOf(caller, "Services as `web` or `shop/cart`, `shop/*`, `*`, or SPIFFE IDs."),
+    anonymous: z
+      .boolean()
+      .meta({ description: "Also matches callers without an identity, unless the mode is strict." })
+      .optional(),
+    methods: listOf(method, "Default: all. gRPC calls are POST."),
+    paths: listOf(path, "Exact, or a prefix that ends in `*`. Default: all."),
+  })
+  .refine(({ callers, anonymous }) => callers !== undefined || anonymous === true, {
+    error: 'names no caller: add callers: [NAME], callers: ["*"] or anonymous: true',
+  });
+
+const schema = z.strictObject({
+  mode: z.enum(SECURITY_MODES).meta({ description: "Overrides the mode of the mesh." }).optional(),
+  audit: z
+    .boolean()
+    .meta({ description: "Counts and logs what `allow` would refuse, and lets it pass." })
+    .optional(),
+  allow: z
+    .array(rule)
+    .max(MAX_ENTRIES, { error: `has more than the limit of ${MAX_ENTRIES} rules` })
+    .meta({ description: "A request must match one rule. Without the list, all are allowed." })
+    .optional(),
+});
+
+export const ACCESS: ResourceKind<AccessSpec> = {
+  name: ACCESS_KIND,
+  description: "The callers that a service accepts.",
+  schema,
+  isForAgents: true,
+};

@@ -1,0 +1,38 @@
+import { X509Certificate } from "node:crypto";
+import { z } from "zod";
+import { BACKEND_TLS_KIND } from "../../../core/identity/access-rules.ts";
+import type { BackendTlsSpec } from "../../../core/model/mesh-tls.ts";
+import type { ResourceKind } from "../resources/kind.ts";
+
+const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+function isCertificates(text: string): boolean {
+  try {
+    return (text.match(PEM) ?? []).map((one) => new X509Certificate(one)).length > 0;
+  } catch {
+    return false;
+  }
+}
+
+const schema = z.strictObject({
+  serverName: z
+    .string()
+    .regex(/^[A-Za-z0-9_:][-A-Za-z0-9_.:]{0,252}$/, {
+      error: "is not a host name, like api.example.com",
+    })
+    .meta({ description: "The name in the endpoints' certificates. Default: their address." })
+    .optional(),
+  ca: z
+    .string()
+    .refine(isCertificates, { error: "must be the text of PEM certificates, not a file's name" })
+    .refine((text) => !text.includes("PRIVATE KEY"), { error: "contains a private key: remove it" })
+    .meta({ description: "PEM certificates of the CAs to trust. Default: those of the system." })
+    .optional(),
+});
+
+export const BACKEND_TLS: ResourceKind<BackendTlsSpec> = {
+  name: BACKEND_TLS_KIND,
+  description: "Plain TLS to those endpoints of a service that are outside the mesh.",
+  schema,
+  isForAgents: true,
+};

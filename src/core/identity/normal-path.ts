@@ -1,0 +1,32 @@
+/** Escapes of these characters mean the characters themselves. Source: RFC 3986, 2.3. */
+const UNRESERVED = /[A-Za-z0-9._~-]/;
+
+const NEEDS_WORK = /[%\\]|\/[./]/;
+
+/** Dot segments that only some servers see: beside an escaped slash or a backslash, with parameters, or escaped twice. */
+const HIDDEN_DOTS =
+  /(?:\/|\\|%(?:25)*(?:2F|5C))(?:\.|%(?:25)+2E){1,2}(?:$|[/\\;]|%(?:25)*(?:2F|5C|3B|3F|23|20|09|00))/i;
+
+/**
+ * Decodes needless escapes, merges slashes and resolves dot segments.
+ *
+ * @param path without a query
+ * @returns `undefined` for a path that servers resolve differently, which therefore matches no pattern
+ */
+export function normalPath(path: string): string | undefined {
+  if (!path.startsWith("/")) return undefined;
+  if (!NEEDS_WORK.test(path)) return path;
+  if (/%(?![0-9A-F]{2})|%00/i.test(path)) return undefined;
+  const decoded = path.replace(/%([0-9A-F]{2})/gi, (escaped, hex: string) => {
+    const character = String.fromCharCode(Number.parseInt(hex, 16));
+    return UNRESERVED.test(character) ? character : escaped.toUpperCase();
+  });
+  const segments: string[] = [];
+  for (const segment of decoded.split("/")) {
+    if (segment === "..") segments.pop();
+    else if (segment !== "" && segment !== ".") segments.push(segment);
+  }
+  const isFolder = segments.length > 0 && /\/\.{0,2}$/.test(decoded);
+  const normal = `/${segments.join("/")}${isFolder ? "/" : ""}`;
+  return HIDDEN_DOTS.test(normal) ? undefined : normal;
+}

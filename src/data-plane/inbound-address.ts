@@ -1,0 +1,93 @@
+import type { LocalInstance } from "../client/local-instance.ts";
+import { AUTO, LOOPBACK, ownAddress } from "../client/own-address.ts";
+import type { Address } from "../core/model/instance.ts";
+import { isThisMachine } from "../core/model/loopback.ts";
+import { speaksMeshTls, withMeshTlsMark } from "../core/model/mesh-tls.ts";
+import type { LocalNetwork } from "../ports/local-network.ts";
+
+/** The value of `inbound` that lets callers connect to the program itself, also in a program that has joined. */
+export const NO_INBOUND = "none";
+
+/** A local instance, and where the requests for it are taken. */
+export interface InboundInstance extends LocalInstance {
+  /** `10.0.0.7:18081`; port 0 lets the system choose, and `auto` the agent. `undefined`: others connect to the program itself. */
+  readonly inbound?: string | undefined;
+  /** Its settings say `inbound: none`. */
+  readonly isDirect?: boolean;
+}
+
+export interface InboundSurroundings {
+  readonly controlPlanes: readonly string[];
+  readonly network: LocalNetwork;
+  /** Whether this program has an identity. */
+  readonly isJoined: boolean;
+}
+
+/**
+ * Replaces `inbound: auto` by a free port at the address by which other machines reach this one. With an identity
+ * that is the default, and the instance is marked as taking mutual TLS.
+ *
+ * @throws MeshError INVALID_ARGUMENT for `auto` when no address is given, and no route leads to a control plane.
+ */
+export async function withInboundAddress(
+  local: InboundInstance,
+  around: InboundSurroundings,
+): Promise<InboundInstance> {
+  const { inbound, isDirect, instance } = local;
+  // A program with the mark in its own metadata takes mutual TLS itself.
+  const staysDirect = isDirect || instance.address.kind === "unix" || speaksMeshTls(instance);
+  let placed = local;
+  if (inbound === AUTO) placed = await atOwnAddress(local, "auto", around);
+  else if (inbound === undefined && around.isJoined && !staysDirect)
+    placed = await byDefault(local, around);
+  if (!around.isJoined || placed.inbound === undefined) return placed;
+  const metadata = withMeshTlsMark(instance.metadata);
+  return { ...placed, instance: { ...placed.instance, metadata } };
+}
+
+/** The program stays where its settings say, which may be another host. */
+async function byDefault(
+  local: InboundInstance,
+  around: InboundSurroundings,
+): Promise<InboundInstance> {
+  const { address } = local.instance;
+  const isElsewhere = local.addressChoice === undefined && !isOwn(address, around.network);
+  const behind: InboundInstance = {
+    ...local,
+    programHost: local.addressChoice === undefined ? address.value : LOOPBACK,
+    ...(isElsewhere && { addressChoice: "default" }),
+  };
+  // Without a route the address is chosen later, as for an instance without an inbound port.
+  return atOwnAddress(behind, behind.addressChoice ?? "default", around).catch(() => ({
+    ...behind,
+    inbound: "0.0.0.0:0",
+  }));
+}
+
+async function atOwnAddress(
+  local: InboundInstance,
+  choice: NonNullable<LocalInstance["addressChoice"]>,
+  { controlPlanes, network }: InboundSurroundings,
+): Promise<InboundInstance> {
+  const { addressChoice, ...given } = local;
+  if (addressChoice === undefined)
+    return { ...local, inbound: `${listenHost(local.instance.address, network)}:0` };
+  const address = { kind: "ip", value: await ownAddress(choice, controlPlanes, network) } as const;
+  return {
+    ...given,
+    instance: { ...local.instance, address },
+    machine: isThisMachine(address.value) ? network.machine : "",
+    inbound: `${listenHost(address, network)}:0`,
+  };
+}
+
+function isOwn({ kind, value }: Address, network: LocalNetwork): boolean {
+  return isThisMachine(value) || (kind === "ip" && network.has(value));
+}
+
+/** A host name may resolve differently here, and an address behind NAT cannot be bound: then all interfaces listen. */
+function listenHost(address: Address, network: LocalNetwork): string {
+  const { value } = address;
+  if (value.includes(":")) return isOwn(address, network) ? `[${value}]` : "[::]";
+  return isOwn(address, network) ? value : "0.0.0.0";
+}

@@ -1,0 +1,63 @@
+import type { LocalInstance } from "../client/local-instance.ts";
+import { splitHostPort } from "../core/model/host-port.ts";
+import { serviceKey } from "../core/model/names.ts";
+import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
+import type { InboundEntrance } from "../ports/inbound-entrance.ts";
+import type { InboundInstance } from "./inbound-address.ts";
+import type { MeshSecurity } from "./mesh-security.ts";
+import { InboundPath, type InboundPathOptions } from "./request/inbound-path.ts";
+import { servedTraffic } from "./telemetry/traffic-reporter.ts";
+
+/** The ports by which callers reach one local instance: one for each port of its program, or none without `inbound`. */
+export class InboundPorts {
+  readonly entrances: readonly (InboundEntrance & { readonly handler: InboundPath })[];
+  readonly #local: InboundInstance;
+
+  /** @param security `undefined` without an identity */
+  constructor(
+    local: InboundInstance,
+    options: InboundPathOptions,
+    security: MeshSecurity | undefined,
+  ) {
+    const { inbound: listen, instance } = local;
+    const service = serviceKey(instance.namespace, instance.service);
+    this.#local = local;
+    if (listen === undefined) {
+      this.entrances = [];
+      return;
+    }
+    const gate = security?.gateOf(service);
+    this.entrances = instance.ports.map((port) => ({
+      listen,
+      service,
+      isTcp: port.protocol === "tcp",
+      isStrict: () => gate?.isStrict === true,
+      handler: new InboundPath(
+        { ...local, instance: { ...instance, ports: [port] } },
+        options,
+        gate,
+      ),
+    }));
+  }
+
+  /** The instance as others reach it. @param addresses that were bound, in the order of `entrances` */
+  registered(addresses: readonly string[]): LocalInstance {
+    const { instance } = this.#local;
+    const ports = instance.ports.map((port, i) => {
+      const bound = addresses[i];
+      return bound === undefined ? port : { ...port, port: splitHostPort(bound).port };
+    });
+    return { ...this.#local, instance: { ...instance, ports } };
+  }
+
+  /** Sends the requests to where the program was found. */
+  located({ programHost }: LocalInstance): void {
+    if (programHost === undefined) return;
+    for (const { handler } of this.entrances) handler.programIsAt(programHost);
+  }
+
+  /** What the instance served since the last call. */
+  takeServed(): ServiceTraffic[] {
+    return this.entrances.flatMap(({ handler }) => servedTraffic(handler.program, handler.counter));
+  }
+}

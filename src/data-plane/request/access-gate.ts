@@ -1,0 +1,201 @@
+import {
+  type RefusedRequest,
+  whyRulesRefuse,
+  whyStrictRefuses,
+} from "../../core/identity/access-refusals.ts";
+import {
+  ACCESS_KIND,
+  type AccessRule,
+  type AccessSpec,
+  allowedTarget,
+  readAccessSpec,
+  rulesFor,
+} from "../../core/identity/access-rules.ts";
+import { type ServiceKey, splitServiceKey } from "../../core/model/names.ts";
+import type { CallerTraffic, ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Exchange } from "../../ports/exchange.ts";
+import type { Log } from "../../ports/log.ts";
+import type { MeshIdentity } from "../../ports/mesh-identity.ts";
+import { REQUEST_GRACE_MS } from "../upstream/long-connections.ts";
+import type { ServiceEntry } from "../upstream/service-table.ts";
+import { SERVICE_WAIT_MS } from "./request-path.ts";
+
+/** Callers that are counted one by one between two reports. Further ones without an identity share a row. */
+const MAX_CALLERS = 1_000;
+
+/** Requests that wait for the rules. Each of them holds a caller's connection or stream. */
+const MAX_WAITING = 10_000;
+
+/** A caller of TCP sees little of its refusal, and one in audit mode nothing, so they are logged, once in this time. */
+const WARNING_INTERVAL_MS = 10_000;
+
+export interface AccessGateWorld {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly identity: MeshIdentity;
+}
+
+/** The target for the program, or why the request is refused. */
+export type Admission = string | { readonly refusal: string };
+
+interface CallerRow extends CallerTraffic {
+  allowed: number;
+  refused: number;
+  audited: number;
+  /** The rules that name this caller; `undefined` after a change. */
+  rules: readonly AccessRule[] | undefined;
+}
+
+/** Judges the requests for the local instances of one service, when they arrive and for as long as they are open. */
+export class AccessGate {
+  readonly service: ServiceKey;
+  readonly #world: AccessGateWorld;
+  /** `undefined` until the service's record is known: no request passes before that. */
+  #spec: AccessSpec | undefined;
+  #json: string | undefined;
+  /** By identity, or by address without one. */
+  #rows = new Map<string, CallerRow>();
+  readonly #open = new Set<Exchange>();
+  /** When open requests were first found to be refused. */
+  readonly #refusedAtMs = new WeakMap<Exchange, number>();
+  readonly #waiting = new Set<() => void>();
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(service: ServiceKey, world: AccessGateWorld) {
+    this.service = service;
+    this.#world = world;
+  }
+
+  get isReady(): boolean {
+    return this.#spec !== undefined;
+  }
+
+  get isStrict(): boolean {
+    return (this.#spec?.mode ?? this.#world.identity.trust().mode) === "strict";
+  }
+
+  /** Takes the rules from the service's record. A service without instances has no record, and keeps the last ones. */
+  update({ resources, set }: ServiceEntry): void {
+    if (set.endpoints().length === 0) return;
+    const json = resources?.find(({ kind }) => kind === ACCESS_KIND)?.spec ?? "{}";
+    if (json === this.#json) return;
+    this.#json = json;
+    const spec = readAccessSpec(json);
+    if (spec === undefined) {
+      const message = "this release cannot read the service's Access, and keeps the rules before";
+      this.#world.log.error({ service: this.service }, message);
+      return;
+    }
+    this.#spec = spec;
+    for (const row of this.#rows.values()) row.rules = undefined;
+    this.review();
+    for (const resume of [...this.#waiting]) resume();
+  }
+
+  /** Calls `resume` once, when the rules are known or have not come in time. */
+  whenReady(resume: () => void): void {
+    if (this.#waiting.size >= MAX_WAITING) {
+      resume();
+      return;
+    }
+    const once = (): void => {
+      cancel();
+      this.#waiting.delete(once);
+      resume();
+    };
+    const cancel = this.#world.clock.after(SERVICE_WAIT_MS, once);
+    this.#waiting.add(once);
+  }
+
+  /** Call it when `isReady`, and `ended` after a request that was admitted. */
+  admit(exchange: Exchange): Admission {
+    const row = this.#rowOf(exchange);
+    const target = this.#judge(exchange, row);
+    if (typeof target !== "string") {
+      const fields = { service: this.service, why: target.refusal };
+      if (!target.isAudit) {
+        row.refused += 1;
+        this.#warn(fields, "a caller was refused");
+        return target;
+      }
+      row.audited += 1;
+      this.#warn(fields, "a caller would be refused without audit mode");
+    }
+    row.allowed += 1;
+    this.#open.add(exchange);
+    return typeof target === "string" ? target : exchange.path;
+  }
+
+  ended(exchange: Exchange): void {
+    this.#open.delete(exchange);
+  }
+
+  /**
+   * Breaks off what is not allowed any more: tunnels at once, and requests that still run after a grace period.
+   * Call it when trust changes, and each second.
+   */
+  review(): void {
+    const nowMs = this.#world.clock.nowMs();
+    for (const exchange of [...this.#open]) {
+      const verdict = this.#judge(exchange, this.#rowOf(exchange));
+      if (typeof verdict === "string" || verdict.isAudit) {
+        this.#refusedAtMs.delete(exchange);
+        continue;
+      }
+      const sinceMs = this.#refusedAtMs.get(exchange) ?? nowMs;
+      this.#refusedAtMs.set(exchange, sinceMs);
+      const isTunnel = exchange.traffic === "tcp" || exchange.header("upgrade") !== "";
+      if (!isTunnel && nowMs - sinceMs < REQUEST_GRACE_MS) continue;
+      this.#warn({ service: this.service, why: verdict.refusal }, "an open connection was ended");
+      exchange.revoke?.(`403: ${verdict.refusal}.`);
+    }
+  }
+
+  /** The callers since the last call, and those with open requests. Call `review` first, which notes the latter. */
+  take(): ServiceTraffic[] {
+    const callers = Array.from(this.#rows.values(), ({ rules: _, ...counts }) => counts);
+    if (callers.length === 0) return [];
+    this.#rows = new Map();
+    const rest = { source: "", endpoints: [], retries: 0, unavailable: 0, isServed: true };
+    return [{ ...splitServiceKey(this.service), ...rest, callers }];
+  }
+
+  #judge(
+    exchange: Exchange,
+    row: CallerRow,
+  ): string | { readonly refusal: string; readonly isAudit?: boolean } {
+    const distrust = exchange.caller?.distrust;
+    if (distrust !== undefined) return { refusal: `${this.service} refuses a caller: ${distrust}` };
+    const { mode, audit: isAudit = false, allow } = this.#spec ?? { allow: [] };
+    if (row.id === "" && this.isStrict)
+      return { refusal: whyStrictRefuses(this.#described(exchange), mode !== undefined) };
+    if (allow === undefined) return exchange.path;
+    row.rules ??= rulesFor(allow, row.id, this.service);
+    const target = allowedTarget(row.rules, exchange.method, exchange.path);
+    if (target !== undefined) return target;
+    return { refusal: whyRulesRefuse(this.#described(exchange), allow, row.rules), isAudit };
+  }
+
+  #described({ caller, clientAddress: address, method, path: target }: Exchange): RefusedRequest {
+    return { service: this.service, id: caller?.id ?? "", address, method, target };
+  }
+
+  #rowOf({ caller, clientAddress }: Exchange): CallerRow {
+    const id = caller?.id ?? "";
+    const known = this.#rows.get(id || clientAddress);
+    if (known !== undefined) return known;
+    const address = id !== "" || this.#rows.size >= MAX_CALLERS ? "" : clientAddress;
+    const fresh = { id, address, allowed: 0, refused: 0, audited: 0, rules: undefined };
+    const row = this.#rows.get(id || address) ?? fresh;
+    this.#rows.set(id || address, row);
+    return row;
+  }
+
+  #warn(fields: { readonly service: string; readonly why: string }, message: string): void {
+    const nowMs = this.#world.clock.nowMs();
+    if (nowMs - this.#warnedAtMs < WARNING_INTERVAL_MS) return;
+    this.#warnedAtMs = nowMs;
+    this.#world.log.warn(fields, message);
+  }
+}

@@ -1,0 +1,83 @@
+import type { Socket } from "node:net";
+import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
+import type { VerifiedPeer } from "./verified-peer.ts";
+
+const SWEEP_MS = 1_000;
+
+/** A connection is replaced this long before a certificate of it expires; after three quarters of a shorter time. */
+const EXPIRY_MARGIN_MS = 60_000;
+
+/** How long the requests on a connection may take once its peer is refused. Longer than an access gate allows them. */
+const CUT_AFTER_MS = 7_000;
+
+/** A connection with mutual TLS. */
+export interface MeshConnection {
+  readonly socket: Socket;
+  /** The certificate that this side presented. */
+  readonly own: Svid;
+  /** `undefined` for a peer that was refused from the start. */
+  readonly peer: VerifiedPeer | undefined;
+  /** Has new requests use another connection. Called at most once. */
+  replace(): void;
+}
+
+interface Lifetime {
+  readonly replaceAtMs: number;
+  isReplaced: boolean;
+  cutAtMs: number;
+}
+
+/** Keeps connections from outliving their certificates: TLS itself checks them only at the handshake. */
+export class ConnectionLifetimes {
+  readonly #identity: MeshIdentity;
+  readonly #open = new Map<MeshConnection, Lifetime>();
+  #stop: (() => void) | undefined;
+
+  constructor(identity: MeshIdentity) {
+    this.#identity = identity;
+  }
+
+  add(connection: MeshConnection): void {
+    const { socket, own, peer } = connection;
+    if (socket.destroyed) return;
+    const endMs = Math.min(own.expiresAtMs, peer?.identity.expiresAtMs ?? 0);
+    const replaceAtMs = endMs - Math.min(EXPIRY_MARGIN_MS, (endMs - Date.now()) / 4);
+    this.#open.set(connection, { replaceAtMs, isReplaced: false, cutAtMs: Infinity });
+    this.#stop ??= this.#start();
+    socket.once("close", () => {
+      this.#open.delete(connection);
+      if (this.#open.size > 0) return;
+      this.#stop?.();
+      this.#stop = undefined;
+    });
+  }
+
+  #start(): () => void {
+    const timer = setInterval(() => this.#sweep(), SWEEP_MS).unref();
+    const unsubscribe = this.#identity.onChange(() => this.#sweep());
+    return () => {
+      clearInterval(timer);
+      unsubscribe();
+    };
+  }
+
+  #sweep(): void {
+    const nowMs = Date.now();
+    const trust = this.#identity.trust();
+    const svids = this.#identity.svids();
+    for (const [connection, lifetime] of this.#open) {
+      const { socket, own, peer } = connection;
+      const why = peer === undefined ? "it is not trusted" : peer.whyDistrusted(trust, nowMs);
+      // A renewal replaces connections at once, because the root of the former certificate may be removed next.
+      const isDue = why !== undefined || nowMs >= lifetime.replaceAtMs || !svids.includes(own);
+      if (isDue && !lifetime.isReplaced) {
+        lifetime.isReplaced = true;
+        connection.replace();
+      }
+      lifetime.cutAtMs =
+        why === undefined ? Infinity : Math.min(lifetime.cutAtMs, nowMs + CUT_AFTER_MS);
+      // A program that took an upgraded socket over may not listen for errors.
+      if (nowMs >= lifetime.cutAtMs) socket.on("error", () => undefined).destroy(new Error(why));
+    }
+  }
+}

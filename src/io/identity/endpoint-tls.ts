@@ -1,0 +1,98 @@
+import {
+  type ConnectionOptions,
+  checkServerIdentity,
+  connect,
+  createSecureContext,
+  type PeerCertificate,
+  type SecureContext,
+  type TLSSocket,
+} from "node:tls";
+import { serviceId } from "../../core/identity/spiffe-id.ts";
+import { invariant } from "../../core/model/invariant.ts";
+import { type EndpointTls, MESH_TCP_PROTOCOL } from "../../core/model/mesh-tls.ts";
+import type { AttemptTarget } from "../../ports/exchange.ts";
+import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
+import { clientContext, MESH_TLS, serverIdentity } from "../listener/tls-options.ts";
+import { ConnectionLifetimes } from "./connection-lifetimes.ts";
+import { VerifiedPeer } from "./verified-peer.ts";
+
+/** One connection to open. */
+export interface TlsDial {
+  readonly tls: EndpointTls;
+  readonly address: AttemptTarget["address"];
+  /** For ALPN. */
+  readonly protocols: readonly string[];
+  /** Where to connect, or a socket that is connected. */
+  readonly options: ConnectionOptions;
+  /** Called when new requests should use another connection, because a certificate ends. */
+  readonly replace: () => void;
+}
+
+/** Opens TLS connections to endpoints, and verifies them before `secureConnect`. Sessions are never resumed. */
+export class TlsDialer {
+  readonly #identity: MeshIdentity | undefined;
+  readonly #lifetimes: ConnectionLifetimes | undefined;
+  /** A shared context saves a quarter of a handshake. */
+  #mesh:
+    | { readonly own: Svid; readonly roots: string; readonly context: SecureContext }
+    | undefined;
+  readonly #backends = new WeakMap<EndpointTls, SecureContext>();
+
+  /** @param identity without it only endpoints outside the mesh can be dialled */
+  constructor(identity?: MeshIdentity) {
+    this.#identity = identity;
+    this.#lifetimes = identity && new ConnectionLifetimes(identity);
+  }
+
+  connect({ tls, address, protocols, options, replace }: TlsDial): TLSSocket {
+    if (tls.kind === "backend") {
+      const name = tls.serverName ?? (address.kind === "unix" ? "localhost" : address.value);
+      return connect({
+        ...options,
+        ...(protocols.length > 0 && { ALPNProtocols: [...protocols] }),
+        secureContext: this.#backendContext(tls),
+        rejectUnauthorized: true,
+        servername: serverIdentity(name).servername ?? "",
+        checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
+      });
+    }
+    const identity = this.#identity;
+    invariant(identity !== undefined, "mutual TLS is chosen only with an identity");
+    const { own, context } = this.#meshContext(identity);
+    const socket: TLSSocket = connect({
+      ...options,
+      ALPNProtocols: tls.isTcp ? [...protocols, MESH_TCP_PROTOCOL] : [...protocols],
+      secureContext: context,
+      rejectUnauthorized: true,
+      checkServerIdentity: (_, certificate: PeerCertificate) => {
+        const trust = identity.trust();
+        const wanted = serviceId(trust.trustDomain, tls.service);
+        const peer = VerifiedPeer.of(certificate);
+        const why =
+          peer?.identity.id === wanted
+            ? peer.whyDistrusted(trust, Date.now())
+            : `it is ${peer?.identity.id ?? "no member of the mesh"}, and not ${wanted}; its agent must join with a token for that service`;
+        if (why !== undefined) return new Error(why);
+        this.#lifetimes?.add({ socket, own, peer, replace });
+        return undefined;
+      },
+    });
+    return socket;
+  }
+
+  #meshContext(identity: MeshIdentity): { readonly own: Svid; readonly context: SecureContext } {
+    const [own] = identity.svids();
+    const { roots } = identity.trust();
+    if (this.#mesh?.own !== own || this.#mesh.roots !== roots) {
+      const context = createSecureContext({ ...MESH_TLS, cert: own.cert, key: own.key, ca: roots });
+      this.#mesh = { own, roots, context };
+    }
+    return this.#mesh;
+  }
+
+  #backendContext(tls: EndpointTls & { kind: "backend" }): SecureContext {
+    const context = this.#backends.get(tls) ?? createSecureContext(clientContext({ ca: tls.ca }));
+    this.#backends.set(tls, context);
+    return context;
+  }
+}

@@ -1,0 +1,91 @@
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { serviceId } from "../../core/identity/spiffe-id.ts";
+import { MeshError } from "../../core/model/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../../core/model/names.ts";
+import type { ServerCertificates } from "../../ports/certificates.ts";
+import type { Caller } from "../../ports/exchange.ts";
+import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
+import { takeClientChain } from "../listener/client-chain.ts";
+import { ConnectionLifetimes } from "./connection-lifetimes.ts";
+import { identityIn } from "./peer-identity.ts";
+import { VerifiedPeer } from "./verified-peer.ts";
+
+/** The server's side of mutual TLS for one service: its certificate, and the callers of its connections. */
+export class MeshPort {
+  readonly certificates: ServerCertificates;
+  readonly #identity: MeshIdentity;
+  readonly #lifetimes: ConnectionLifetimes;
+  readonly #service: ServiceKey;
+  #own: Svid;
+
+  /** @throws MeshError PERMISSION_DENIED when the program did not join for that service */
+  constructor(identity: MeshIdentity, service: ServiceKey) {
+    this.#identity = identity;
+    this.#service = service;
+    this.#lifetimes = new ConnectionLifetimes(identity);
+    const own = this.#current();
+    if (own === undefined) throw notJoinedFor(identity, service);
+    this.#own = own;
+    this.certificates = {
+      current: () => {
+        this.#own = this.#current() ?? this.#own;
+        return { ...this.#own, clientCa: identity.trust().roots };
+      },
+      onChange: (listener) => identity.onChange(listener),
+    };
+  }
+
+  /**
+   * Call it once for each connection, after its handshake.
+   * @param replace has the caller use another connection for new requests
+   * @returns `undefined` for a caller without a certificate
+   */
+  accepted(socket: Socket | TLSSocket, replace: () => void): Caller | undefined {
+    if (!("encrypted" in socket)) return undefined;
+    socket.disableRenegotiation();
+    const leaf = takeClientChain(socket);
+    if (leaf === undefined) return undefined;
+    const peer = socket.authorized ? VerifiedPeer.of(leaf) : undefined;
+    this.#lifetimes.add({ socket, own: this.#own, peer, replace });
+    if (peer !== undefined) return new VerifiedCaller(peer, this.#identity);
+    const fault = socket.authorized ? "it names no identity" : String(socket.authorizationError);
+    const name = identityIn(leaf)?.id;
+    const remedy =
+      fault === "CERT_HAS_EXPIRED"
+        ? "its agent renews it once it reaches the control plane"
+        : "join this cluster with a token of it";
+    const whose = name === undefined ? "its certificate" : `its certificate for ${name}`;
+    return { id: "", distrust: `${whose} is not valid in this mesh (${fault}); ${remedy}` };
+  }
+
+  #current(): Svid | undefined {
+    const wanted = serviceId(this.#identity.trust().trustDomain, this.#service);
+    return this.#identity.svids().find(({ id }) => id === wanted);
+  }
+}
+
+class VerifiedCaller implements Caller {
+  readonly id: string;
+  readonly #peer: VerifiedPeer;
+  readonly #identity: MeshIdentity;
+
+  constructor(peer: VerifiedPeer, identity: MeshIdentity) {
+    this.id = peer.identity.id;
+    this.#peer = peer;
+    this.#identity = identity;
+  }
+
+  get distrust(): string | undefined {
+    return this.#peer.whyDistrusted(this.#identity.trust(), Date.now());
+  }
+}
+
+function notJoinedFor(identity: MeshIdentity, key: ServiceKey): MeshError {
+  const ids = identity.svids().map(({ id }) => id);
+  const { namespace, service } = splitServiceKey(key);
+  return new MeshError(
+    "PERMISSION_DENIED",
+    `there is no certificate for ${key}, only for ${ids.join(", ")}: join with a token for it (weir token create --service ${namespace}/${service})`,
+  );
+}

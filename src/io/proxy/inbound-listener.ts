@@ -1,0 +1,97 @@
+import type { Socket } from "node:net";
+import { MESH_TCP_PROTOCOL } from "../../core/model/mesh-tls.ts";
+import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
+import type { MeshIdentity } from "../../ports/mesh-identity.ts";
+import { MeshPort } from "../identity/mesh-port.ts";
+import { type BindOptions, type ListenOptions, listen } from "../listener/listen.ts";
+import { MESH_SERVER_TLS } from "../listener/tls-options.ts";
+import type { TlsOrPlaintext } from "../listener/tls-or-plaintext.ts";
+import { resetSocket } from "./endpoint/reset-socket.ts";
+import type { EndpointPools } from "./endpoint-pools.ts";
+import { ProxyListener } from "./proxy-listener.ts";
+import { TcpExchange } from "./tcp/tcp-exchange.ts";
+import {
+  CONNECTED_LINE,
+  hasTunnelStatus,
+  refusalLine,
+  TUNNEL_STATUS_PROTOCOL,
+} from "./tcp/tunnel-status.ts";
+
+/**
+ * How long a client of a TCP port may be silent before it counts as one that waits for the server's greeting in plaintext.
+ * A handshake that comes later fails, and is retried. In strict mode such a client is refused, so nothing is lost by waiting.
+ */
+const SILENCE_MS = { permissive: 500, strict: 5_000 };
+
+/** How long a refused caller may take to read why. */
+const MAX_LINGER_MS = 5_000;
+
+const NOTHING = Buffer.alloc(0);
+
+export interface InboundListenerOptions extends BindOptions {
+  readonly pools: EndpointPools;
+  /** Adds mutual TLS to the port. */
+  readonly identity?: MeshIdentity | undefined;
+}
+
+export interface InboundListener {
+  /** `host:port` as bound. */
+  readonly address: string;
+  /** See `ProxyListener`. */
+  stop(graceMs: number, idleGraceMs?: number): Promise<void>;
+}
+
+/** Opens the port by which callers reach one port of a local program. @throws MeshError */
+export async function openInbound(
+  entrance: InboundEntrance,
+  { pools, identity, takeOver = false, mayMove = false }: InboundListenerOptions,
+): Promise<InboundListener> {
+  const { service, handler } = entrance;
+  const mesh = identity && new MeshPort(identity, service);
+  const port = { takeOver, mayMove, name: service, flag: "--inbound" };
+  if (!entrance.isTcp) {
+    const listener = new ProxyListener({ handler, pools, mesh });
+    const address = await listener.listen(entrance.listen, { ...port, ...secured(mesh, {}) });
+    return { address, stop: (...times) => listener.stop(...times) };
+  }
+  const options = {
+    ...port,
+    ...secured(mesh, {
+      requiredProtocol: MESH_TCP_PROTOCOL,
+      silenceMs: () => SILENCE_MS[entrance.isStrict() ? "strict" : "permissive"],
+    }),
+    errorCode: "INVALID_ARGUMENT",
+    protocols: [TUNNEL_STATUS_PROTOCOL, MESH_TCP_PROTOCOL],
+  } as const;
+  const listener = await listen(entrance.listen, options, (socket) => {
+    handler.handle(new TcpExchange(service, tunnelClient(socket, mesh), pools));
+  });
+  return { address: listener.bound, stop: (graceMs) => listener.stop(graceMs) };
+}
+
+function secured(
+  mesh: MeshPort | undefined,
+  alsoPlaintext: TlsOrPlaintext,
+): Partial<ListenOptions> {
+  return mesh ? { certificates: mesh.certificates, tls: MESH_SERVER_TLS, alsoPlaintext } : {};
+}
+
+function tunnelClient(socket: Socket, mesh: MeshPort | undefined) {
+  const hasStatus = hasTunnelStatus(socket);
+  return {
+    socket,
+    address: socket.remoteAddress ?? "",
+    // A tunnel cannot be replaced: it lasts until its certificate ends.
+    caller: mesh?.accepted(socket, () => undefined),
+    preamble: NOTHING,
+    status: 0,
+    connected: () => void (hasStatus && socket.write(CONNECTED_LINE)),
+    refuse({ message }: { readonly message: string }): void {
+      if (!hasStatus) resetSocket(socket);
+      else {
+        socket.resume().end(refusalLine(message));
+        setTimeout(() => socket.destroy(), MAX_LINGER_MS).unref();
+      }
+    },
+  };
+}

@@ -1,0 +1,14 @@
+import type { ServiceKey } from "../core/model/names.ts";
+import type { ExchangeHandler } from "./exchange.ts";
+
+/** A port by which callers reach one port of a local program. */
+export interface InboundEntrance {
+  /** `10.0.0.7:18081`; port 0 lets the system choose. */
+  readonly listen: string;
+  readonly service: ServiceKey;
+  /** Whether it relays connections, and not requests. */
+  readonly isTcp: boolean;
+  readonly handler: ExchangeHandler;
+  /** Whether callers without an identity are refused now. */
+  isStrict(): boolean;
+}

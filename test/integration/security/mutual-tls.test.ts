@@ -1,0 +1,239 @@
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
+import { type AddressInfo, connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { connect as connectTls } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import { EchoClient } from "../../support/echo-client.ts";
+import { echoServers } from "../../support/echo-server.ts";
+import { freePort } from "../../support/free-port.ts";
+import { ask, echo } from "../../support/http-client.ts";
+import {
+  AS_TCP,
+  aJoinedMesh,
+  clientSocket,
+  idOf,
+  TCP_ENTRANCE,
+  WITHIN_MS,
+} from "../../support/joined-mesh.ts";
+import { aServer, registered } from "../../support/mesh.ts";
+import { allOf, echo as echoBytes, tcpService, textOf } from "../../support/tcp-service.ts";
+import { testAuthority } from "../../support/test-identity.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { echoOnce, webSocketInstance } from "../../support/web-sockets.ts";
+
+const ca = await testAuthority();
+const CALLER = "x-weir-caller";
+const FORGED = { [CALLER]: idOf("admin"), x_weir_caller: idOf("admin") };
+
+/** `web` calls `orders`, whose program is at `port`. */
+async function aPair(port: number, more = "") {
+  const mesh = await aJoinedMesh();
+  const identities = { web: await ca.identity("web"), orders: await ca.identity("orders") };
+  const orders = await mesh.beside(identities.orders, port, more);
+  const web = await mesh.agent(identities.web, TCP_ENTRANCE);
+  const [inbound = 0] = await web.sees();
+  return { mesh, identities, orders, web, inbound };
+}
+
+async function http2Program(): Promise<number> {
+  const server = createHttp2Server(({ headers }, response) =>
+    response.end(JSON.stringify({ headers })),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+async function askHttp2(port: number, headers: Record<string, string>) {
+  const session = connectHttp2(`http://127.0.0.1:${port}`);
+  onTestFinished(() => session.destroy());
+  return { body: await text(session.request({ ":authority": "orders.weir", ...headers }).end()) };
+}
+
+const callersIn = ({ body }: { body: string }) =>
+  Object.entries(JSON.parse(body).headers).filter(([name]) => name.includes("caller"));
+
+test.each(["http1", "http2"])(
+  "a program of %s learns its caller, which no client can claim",
+  async (protocol) => {
+    const port = protocol === "http1" ? (await aServer(echo)).port : await http2Program();
+    const { web, inbound, identities } = await aPair(port, `defaults: { protocol: ${protocol} }`);
+    expect(inbound).not.toBe(port);
+    const named = [[CALLER, idOf("web")]];
+    expect(callersIn(await web.ask({ headers: FORGED }))).toEqual(named);
+    expect(callersIn(await web.ask({ headers: { connection: CALLER } }))).toEqual(named);
+    expect(callersIn(await askHttp2(web.port, FORGED))).toEqual(named);
+    identities.orders.change({ mode: "permissive" });
+    expect(callersIn(await ask({ port: inbound }, { headers: FORGED }))).toEqual([]);
+    expect(callersIn(await askHttp2(inbound, FORGED))).toEqual([]);
+  },
+);
+
+test("large bodies arrive whole in both directions", async () => {
+  const { port } = await aServer((request, response) => request.pipe(response));
+  const { web } = await aPair(port);
+  const bodies = [20_000, 70_000, 3_000_000].map((size) => randomBytes(size / 2).toString("hex"));
+  const answers = await Promise.all(bodies.map((body) => web.ask({ method: "POST", body })));
+  expect(answers.map(({ body }, i) => body === bodies[i])).toEqual([true, true, true]);
+});
+
+test("gRPC calls and streams pass", async () => {
+  const [server] = await echoServers("a");
+  const { web } = await aPair(server.port, "defaults: { protocol: grpc }");
+  const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
+  expect(await client.say()).toBe("a");
+  expect(await client.clientStream(["1", "2"])).toBe("a got 2");
+});
+
+test("WebSockets pass", async () => {
+  const { web } = await aPair(await webSocketInstance("http1"));
+  expect(await echoOnce(web as never, "hello")).toContain("hello");
+});
+
+test("TCP passes with its half-close, and a server may speak first, in TLS and in plaintext", async () => {
+  const { port } = await tcpService((socket) => {
+    socket.write("hello ");
+    echoBytes(socket);
+  });
+  const { web, inbound, identities } = await aPair(port, AS_TCP);
+  const bytes = randomBytes(1_000_000);
+  const answer = await allOf(web.connect().end(bytes));
+  expect(answer.equals(Buffer.concat([Buffer.from("hello "), bytes]))).toBe(true);
+  expect(await textOf(web.connect(), "hello")).toBe("hello ");
+  const direct = () => clientSocket(connect(inbound, "127.0.0.1"));
+  await expect(allOf(direct().end("x"))).rejects.toThrow();
+  identities.orders.change({ mode: "permissive" });
+  expect(await textOf(direct(), "hello")).toBe("hello ");
+});
+
+test("a reset of a TCP program reaches its client as a failure", async () => {
+  const { port } = await tcpService((socket) =>
+    socket.once("data", () => socket.resetAndDestroy()),
+  );
+  const socket = (await aPair(port, AS_TCP)).web.connect();
+  socket.write("x");
+  await expect(allOf(socket)).rejects.toThrow("ECONNRESET");
+});
+
+test("a TCP connection goes to another instance when a program is down behind its agent", async () => {
+  const { mesh, web } = await aPair(await freePort(), AS_TCP);
+  await mesh.beside(await ca.identity("orders"), (await tcpService(echoBytes)).port, AS_TCP);
+  await web.sees(2);
+  for (let i = 0; i < 6; i++) expect(String(await allOf(web.connect().end("x")))).toBe("x");
+});
+
+test("each port of an instance gets an inbound port", async () => {
+  const mesh = await aJoinedMesh();
+  const [http, tcp] = [await aServer(echo), await tcpService(echoBytes)];
+  const ports = `[{ name: a, port: ${http.port} }, { name: b, port: ${tcp.port}, protocol: tcp }]`;
+  await mesh.agent(
+    await ca.identity("orders"),
+    `instances: [{ service: orders, id: o, ports: ${ports}, probe: { none: true } }]`,
+  );
+  const web = await mesh.agent(await ca.identity("web"), TCP_ENTRANCE);
+  await web.sees();
+  expect(callersIn(await web.ask())).toEqual([[CALLER, idOf("web")]]);
+  expect(String(await allOf(web.connect().end("x")))).toBe("x");
+});
+
+test("a caller refuses an endpoint with another service's certificate, and sends it nothing", async () => {
+  let requestCount = 0;
+  const { port } = await aServer((_, response) => response.end(String(++requestCount)));
+  const mesh = await aJoinedMesh();
+  const inbound = await freePort();
+  const entry = `{ service: carts, id: c, port: ${port}, inbound: "127.0.0.1:${inbound}", probe: { none: true } }`;
+  await mesh.agent(await ca.identity("carts"), `instances: [${entry}]`);
+  await mesh.beside(undefined, inbound, "metadata: { weir-tls: mesh }");
+  const web = await mesh.agent(await ca.identity("web"));
+  await web.sees();
+  const { status, body } = await web.ask();
+  expect([status, requestCount]).toEqual([502, 0]);
+  expect(body).toContain(`it is ${idOf("carts")}, and not ${idOf("orders")}`);
+});
+
+test("a caller refuses an endpoint of another CA", async () => {
+  const mesh = await aJoinedMesh();
+  await mesh.beside(await (await testAuthority()).identity("orders"), (await aServer(echo)).port);
+  const web = await mesh.agent(await ca.identity("web"));
+  await web.sees();
+  expect(await web.ask()).toMatchObject({
+    status: 502,
+    body: expect.stringContaining("certificate"),
+  });
+});
+
+test("a refused caller is told why, and the program sees nothing", async () => {
+  let requestCount = 0;
+  const { port } = await aServer((_, response) => response.end(String(++requestCount)));
+  const { inbound, identities } = await aPair(port);
+  identities.orders.change({ revoked: ["lost"] });
+  const askWith = (svid = {}) => {
+    const socket = connectTls({
+      host: "127.0.0.1",
+      port: inbound,
+      rejectUnauthorized: false,
+      ...svid,
+    });
+    socket.write("GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n");
+    return text(socket);
+  };
+  const [expired] = await ca.svids("web", { lifeMs: -5_000 });
+  const [revoked] = await ca.svids("web", { holder: "lost.1" });
+  const [foreign] = await (await testAuthority()).svids("web");
+  expect(await askWith(expired)).toMatch(/403.*svc\/web.*CERT_HAS_EXPIRED.*renews/s);
+  expect(await askWith(revoked)).toMatch(/403.*svc\/web.*revoked.*new token/s);
+  expect(await askWith(foreign)).toMatch(/403.*not valid in this mesh.*join this cluster/s);
+  expect(await askWith()).toMatch(/403.*no identity.*the mesh is strict.*--join/s);
+  expect(await ask({ port: inbound })).toMatchObject({
+    status: 403,
+    headers: { "x-weir-reason": "AD" },
+  });
+  expect(requestCount).toBe(0);
+  expect(await askWith((await ca.svids("web"))[0])).toContain("200 OK");
+});
+
+test("in strict mode no plaintext is sent, unless the service's Access says so", async () => {
+  const mesh = await aJoinedMesh();
+  await registered(mesh.address, "old", (await aServer(echo)).port);
+  const identity = await ca.identity("web");
+  const web = await mesh.agent(identity);
+  await web.sees();
+  expect(await web.ask()).toMatchObject({
+    status: 503,
+    body: expect.stringContaining("endpoint old takes no mutual TLS"),
+  });
+  identity.change({ mode: "permissive" });
+  expect((await web.ask()).status).toBe(200);
+  identity.change({ mode: "strict" });
+  expect((await web.ask()).status).toBe(503);
+  await mesh.apply("Access", { mode: "permissive" });
+  expect((await web.ask()).status).toBe(200);
+});
+
+test("probes go to the program itself, so they pass in strict mode", async () => {
+  let isHealthy = true;
+  const { port } = await aServer((_, response) => response.writeHead(isHealthy ? 200 : 500).end());
+  const mesh = await aJoinedMesh();
+  const probe = "{ http: /healthz, interval: 100ms, timeout: 100ms, rise: 1, fall: 1 }";
+  await mesh.agent(
+    await ca.identity("orders"),
+    `instances: [{ service: orders, id: o, port: ${port}, probe: ${probe} }]`,
+  );
+  const web = await mesh.agent(await ca.identity("web"));
+  await waitUntil("it is healthy", WITHIN_MS, async () => (await web.ask()).status === 200);
+  isHealthy = false;
+  await waitUntil("it is unhealthy", WITHIN_MS, async () =>
+    (await (await fetch(`http://${web.adminAddress}/endpoints`)).text()).includes('"unhealthy"'),
+  );
+});
+
+test("an agent does not start for a service that it did not join for, unless the instance has no inbound port", async () => {
+  const mesh = await aJoinedMesh();
+  const identity = await ca.identity("web");
+  await expect(mesh.beside(identity, 8080)).rejects.toThrow(
+    "weir token create --service default/orders",
+  );
+  expect(await (await mesh.beside(identity, 8080, "inbound: none")).sees()).toEqual([8080]);
+});
