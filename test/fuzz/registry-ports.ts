@@ -5,7 +5,7 @@ import { fromPayload } from "../../src/apps/control-plane/compat/nacos/io/nacos-
 import { nacosApi } from "../../src/apps/control-plane/compat/nacos/nacos-api.ts";
 import { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { Random } from "../../src/core/model/random.ts";
-import { linearRegExp } from "../../src/io/linear-regexp.ts";
+import { linearRegExp } from "../../src/config/linear-regexp.ts";
 import type { RegistryApi } from "../../src/ports/registry-http.ts";
 import { aControlPlane, quietLog } from "../support/control-plane.ts";
 import { FakeClock } from "../support/fake-clock.ts";

@@ -6,7 +6,7 @@ import type { StateFiles } from "../../../io/file/state-files.ts";
 import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
 import { startGrpcServer } from "../../../io/grpc/server/server.ts";
 import { startRegistryHttp } from "../../../io/http/registry/registry-listener.ts";
-import { linearRegExp } from "../../../io/linear-regexp.ts";
+import { linearRegExp } from "../../../config/linear-regexp.ts";
 import { httpProber } from "../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../io/probe/tcp-prober.ts";
 import { systemClock } from "../../../io/system-clock.ts";

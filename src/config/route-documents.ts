@@ -1,0 +1,37 @@
+import { z } from "zod";
+import type { ServiceKey } from "../core/model/names.ts";
+import type { DeliveredResource } from "../core/resources/resource.ts";
+import { ROLLOUT_KIND, ROUTE_KIND } from "../core/routing/route-spec.ts";
+import { compileRules, type ServiceRules } from "../core/routing/service-rules.ts";
+import { rolloutTrafficShape, routeSchema, SPEC_READERS } from "./route-schema.ts";
+
+/** The rest of a rollout is the control plane's own. */
+const rolloutTraffic = z.object(rolloutTrafficShape);
+
+/** The resources among a service's that route its requests. */
+export function routingResources(all: readonly DeliveredResource[] = []): DeliveredResource[] {
+  return all.filter(({ kind }) => kind === ROUTE_KIND || kind === ROLLOUT_KIND);
+}
+
+/** @returns `undefined` for a service without rules, and the reason for resources that this release cannot apply */
+export function readRules(
+  service: ServiceKey,
+  resources: readonly Pick<DeliveredResource, "kind" | "spec">[],
+): ServiceRules | string | undefined {
+  const specOf = <Spec>(kind: string, schema: z.ZodType<Spec>): Spec | undefined => {
+    const json = resources.find((one) => one.kind === kind)?.spec;
+    if (json === undefined) return undefined;
+    const { data, error } = schema.safeParse(JSON.parse(json));
+    const { path = [], message } = error?.issues[0] ?? {};
+    if (error !== undefined) throw new Error(`${kind}: ${["spec", ...path].join(".")}: ${message}`);
+    return data;
+  };
+  try {
+    const route = specOf(ROUTE_KIND, routeSchema);
+    const rollout = specOf(ROLLOUT_KIND, rolloutTraffic);
+    if (route === undefined && rollout === undefined) return undefined;
+    return compileRules(service, route ?? {}, rollout, SPEC_READERS);
+  } catch (error) {
+    return (error instanceof Error ? error.message : String(error)).slice(0, 300);
+  }
+}

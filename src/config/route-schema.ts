@@ -1,0 +1,253 @@
+import { z } from "zod";
+import { isHashOn } from "../core/balancing/balancing.ts";
+import { checkMetadata } from "../core/model/validate-metadata.ts";
+import {
+  DEFAULT_RULE,
+  type RouteSpec,
+  type RuleSpec,
+  ruleName,
+  type SpecReaders,
+} from "../core/routing/route-spec.ts";
+import { duration, durationText } from "./fields.ts";
+import { linearRegExp } from "./linear-regexp.ts";
+import { serviceField } from "./word-fields.ts";
+
+/** The schema of a `Route`. It fills in no defaults, so that a thousand rules fit into one resource. */
+
+const MAX_BACKENDS = 16;
+const MAX_CONDITIONS = 16;
+const MAX_REGEX_LENGTH = 512;
+
+const DURATION = duration({ minMs: 1, maxMs: 86_400_000 });
+
+export const SPEC_READERS: SpecReaders = {
+  regExp: (source) => linearRegExp(`^(?:${source})$`),
+  durationMs: (text) => DURATION.parse(text),
+};
+
+/** `90s` is stored as it is written, `0.5s` as `500ms`. */
+export const durationField = DURATION.transform(durationText);
+
+function whole(min: number, max: number) {
+  const error = `must be a whole number of ${min}..${max}`;
+  return z.int({ error }).min(min, { error }).max(max, { error });
+}
+
+const NO_PERCENT = { error: "must be a number of 0..100" };
+export const percentField = z.number(NO_PERCENT).min(0, NO_PERCENT).max(100, NO_PERCENT);
+
+const text = z.string({ error: "must be text: put it in quotes" });
+
+export const labelsField = z.record(z.string(), text).superRefine((pairs, context) => {
+  const labels = new Map(Object.entries(pairs));
+  if (labels.size === 0) context.addIssue("needs at least one label");
+  for (const { description } of checkMetadata(undefined, "", labels) ?? [])
+    context.addIssue(description);
+});
+
+export const stickyField = z
+  .string()
+  .refine(isHashOn, { error: "must be ip, path, header:NAME or cookie:NAME" })
+  .meta({ description: "Requests with the same value of this go to the same backend." });
+
+const regex = text.max(MAX_REGEX_LENGTH).superRefine((source, context) => {
+  try {
+    // Alone first, because `a)(b` would be valid inside the anchors. Proxies and gRPC have no lookaround.
+    linearRegExp(source);
+    if (/\(\?<?[=!]/.test(source.replace(/\\./g, ""))) throw new SyntaxError("it looks around");
+  } catch (error) {
+    const why = String(error).split(": ").at(-1)?.toLowerCase();
+    context.addIssue(
+      `is not a regular expression that runs in linear time (${why}); backreferences, lookaround and counts above 16 are not`,
+    );
+  }
+});
+
+function exactlyOne<Shape extends z.ZodRawShape>(shape: Shape) {
+  const error = `needs exactly one of ${Object.keys(shape).join(", ")}`;
+  return z
+    .strictObject(shape, { error: ({ code }) => (code === "invalid_type" ? error : undefined) })
+    .partial()
+    .refine((value) => Object.keys(value).length === 1, { error });
+}
+
+const path = text.max(1_024).regex(/^\/[!"$->@-~]*$/, {
+  error: "must start with a slash, and have no query, space or character beyond ASCII",
+});
+
+const NO_HOST = { error: "must be a host name without a port, like shop.example.com" };
+const host = text.max(253).regex(/^[a-z0-9_]([a-z0-9._-]*[a-z0-9])?$/i, NO_HOST);
+const hostPattern = text.max(253).regex(/^(\*\.)?[a-z0-9_]([a-z0-9._-]*[a-z0-9])?$/i, NO_HOST);
+
+const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]{1,256}$/;
+
+const value = text.min(1, { error: "is empty; for an absent value write { present: false }" });
+const valueMatch = z.union(
+  [value, exactlyOne({ exact: value, prefix: value, regex, present: z.boolean() })],
+  { error: "must be text in quotes, or have exactly one of exact, prefix, regex, present" },
+);
+
+function named<Value extends z.ZodType>(values: Value, faultOf: (name: string) => string) {
+  return z.record(z.string(), values).superRefine((record, context) => {
+    const names = Object.keys(record);
+    if (names.length > MAX_CONDITIONS) context.addIssue(`has more than ${MAX_CONDITIONS} entries`);
+    for (const name of names.filter(faultOf))
+      context.addIssue({ code: "custom", path: [name], message: faultOf(name) });
+  });
+}
+
+function nameFault(name: string): string {
+  if (name.toLowerCase() === "host") return "is not an ordinary header; use the field `host`";
+  return TOKEN.test(name) ? "" : "is not the name of a header";
+}
+
+/** These frame a message, belong to one connection, or are the mesh's own word. */
+const PROTECTED =
+  /^(content-length|transfer-encoding|connection|keep-alive|upgrade|te|trailer|expect|http2-settings|grpc-(timeout|status|message)|x-forwarded-client-cert|(proxy|x-weir|endpoint-load)-.*)$/i;
+
+function changeFault(name: string): string {
+  return nameFault(name) || (PROTECTED.test(name) ? "is a header that no rule may change" : "");
+}
+
+const grpcName = text.regex(/^[A-Za-z_][\w.]*$/, { error: "must be a name like shop.v1.Orders" });
+
+const match = z
+  .strictObject({
+    host: hostPattern,
+    path: exactlyOne({ exact: path, prefix: path, regex }),
+    grpc: z.strictObject({ service: grpcName, method: grpcName.optional() }),
+    method: text.regex(/^[A-Z][A-Z-]*$/, { error: "must be a method in capitals, like GET" }),
+    headers: named(valueMatch, nameFault),
+    query: named(valueMatch, (name) => (name === "" ? "is not the name of a parameter" : "")),
+    caller: serviceField,
+  })
+  .partial()
+  .refine((one) => one.path === undefined || one.grpc === undefined, {
+    error: "has both path and grpc, which is a path too",
+  });
+
+const headerValue = text.max(4_096).regex(/^[!-~]([ -~]*[!-~])?$/, {
+  error: "must be printable ASCII, without spaces at its ends",
+});
+
+const headers = z
+  .strictObject({
+    set: named(headerValue, changeFault),
+    add: named(headerValue, changeFault),
+    remove: z.array(
+      text.refine((name) => !changeFault(name), { error: ({ input }) => changeFault(`${input}`) }),
+    ),
+  })
+  .partial();
+
+const ownBackend = z.strictObject({ subset: labelsField, weight: whole(0, 1_000_000).optional() });
+
+const backend = ownBackend.extend({ service: serviceField }).partial();
+
+function backends<Backend extends z.ZodType<{ weight?: number | undefined }>>(one: Backend) {
+  return z
+    .array(one)
+    .max(MAX_BACKENDS, { error: `has more than the limit of ${MAX_BACKENDS} backends` })
+    .refine((all) => all.some(({ weight }) => weight !== 0), {
+      error: "needs a backend with a weight above 0",
+    });
+}
+
+const whenEmpty = z.enum(["redistribute", "fail"]).meta({
+  description: "What happens to the share of a backend without healthy instances.",
+});
+
+const status = whole(400, 599);
+
+const rule = z
+  .strictObject({
+    name: text.regex(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/, {
+      error: "must be 1 to 63 of a-z, 0-9 and hyphens",
+    }),
+    matches: z.array(match).min(1, { error: "is empty; leave it out to match every request" }),
+    backends: backends(backend),
+    sticky: stickyField,
+    whenEmpty,
+    timeout: durationField,
+    attemptTimeout: durationField,
+    retries: z.strictObject({ attempts: whole(0, 10), on: z.array(status).optional() }),
+    requestHeaders: headers,
+    responseHeaders: headers,
+    rewrite: z.strictObject({ host, path, prefix: path }).partial(),
+    redirect: z
+      .strictObject({
+        scheme: z.enum(["http", "https"]),
+        host,
+        port: whole(1, 65_535),
+        path,
+        prefix: path,
+        status: z.literal([301, 302, 303, 307, 308]),
+      })
+      .partial(),
+    mirror: z
+      .strictObject({ service: serviceField, subset: labelsField, percent: percentField })
+      .partial(),
+    fault: z
+      .strictObject({
+        delay: z.strictObject({ duration: durationField, percent: percentField.optional() }),
+        abort: z.strictObject({ status, percent: percentField.optional() }),
+      })
+      .partial(),
+  })
+  .partial()
+  .superRefine((spec, context) => {
+    for (const [field, message] of conflictsOf(spec))
+      context.addIssue({ code: "custom", path: [field], message });
+  });
+
+const WITH_REDIRECT = ["name", "matches", "redirect", "responseHeaders"];
+
+function* conflictsOf(spec: RuleSpec): Generator<[field: string, message: string]> {
+  const { matches = [], redirect, mirror } = spec;
+  const hasOnlyPrefixes = matches.every(
+    (one) => (one.path?.exact ?? one.path?.regex ?? one.grpc?.method) === undefined,
+  );
+  for (const field of ["rewrite", "redirect"] as const) {
+    const { path: full, prefix } = spec[field] ?? {};
+    if (prefix !== undefined && full !== undefined) yield [field, "has both path and prefix"];
+    else if (prefix !== undefined && !hasOnlyPrefixes)
+      yield [field, "replaces a prefix, so every match of the rule must be by prefix"];
+  }
+  if (mirror !== undefined && (mirror.service ?? mirror.subset) === undefined)
+    yield ["mirror", "needs a service or a subset"];
+  if (redirect === undefined) return;
+  if (Object.keys(redirect).every((key) => key === "status"))
+    yield ["redirect", "leads to the same URL; give a scheme, host, port, path or prefix"];
+  for (const field of Object.keys(spec).filter((key) => !WITH_REDIRECT.includes(key)))
+    yield [field, "has no effect in a rule with a redirect"];
+}
+
+/** A list of rules, also for other documents than a `Route`. */
+export const rulesField = z.array(rule).superRefine((rules, context) => {
+  const names = new Set([DEFAULT_RULE]);
+  for (const [i, spec] of rules.entries()) {
+    const name = ruleName(spec, i);
+    const message = `"${name}" is taken; give the rule another name`;
+    if (names.has(name)) context.addIssue({ code: "custom", path: [i, "name"], message });
+    names.add(name);
+  }
+});
+
+export const routeSchema: z.ZodType<RouteSpec> = z
+  .strictObject({
+    backends: backends(ownBackend).meta({
+      description: "Divides the service's requests between subsets, unless a rule names backends.",
+    }),
+    sticky: stickyField,
+    whenEmpty,
+    rules: rulesField.meta({ description: "The most specific rule that matches counts." }),
+  })
+  .partial();
+
+/** The fields of a `Rollout` that route requests. */
+export const rolloutTrafficShape = {
+  to: labelsField.meta({ description: "The labels of the new version." }),
+  percent: percentField.optional(),
+  retired: z.array(labelsField).optional(),
+  sticky: stickyField.optional(),
+};

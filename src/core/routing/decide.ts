@@ -1,0 +1,130 @@
+import { hash32 } from "../model/hash.ts";
+import type { ServiceKey } from "../model/names.ts";
+import type { Random } from "../model/random.ts";
+import {
+  bothChanges,
+  type MessageChanges,
+  redirectLocation,
+  rewrittenPath,
+} from "./message-changes.ts";
+import type { RouteRequest } from "./request-match.ts";
+import type { Handling, Rule, ServiceRules } from "./service-rules.ts";
+import { type Backend, chooseBackend } from "./split.ts";
+
+/** What a decision needs to know beyond the rules and the request. */
+export interface RoutingFacts<Request> {
+  readonly random: Random;
+  /** The calling service as `NAMESPACE/SERVICE`; `""` when it is not known. */
+  readonly caller: () => string;
+  /** @returns `undefined` for a service without rules */
+  rulesOf(service: ServiceKey): ServiceRules | undefined;
+  /** Whether a backend has a healthy instance. */
+  canServe(backend: Backend): boolean;
+  /** @param field as in `sticky`. @returns `""` when the request has no such key */
+  stickyKey(request: Request, field: string): string;
+}
+
+/** A path with its query, and the prefix that earlier routes removed from it. */
+export interface RoutedTarget {
+  readonly path: string;
+  readonly strippedPrefix: string;
+}
+
+/** Where a request goes, and how. Its `path` is the one to send. */
+export interface Decision extends RoutedTarget {
+  readonly rules: ServiceRules;
+  readonly rule: Rule;
+  readonly backend: Backend;
+  /** That of `rule`, completed by that of `earlier`. */
+  readonly handling: Handling;
+  /** `handling.changes`. */
+  readonly changes: MessageChanges | undefined;
+  /** The request is answered with this, and not sent. */
+  readonly redirect: { readonly status: number; readonly location: string } | undefined;
+  /** The decision of the service that was called, if that passed the request on to this one. */
+  readonly earlier: Decision | undefined;
+}
+
+/**
+ * Routes a request by a service's rules. A backend that is another whole service applies its own rules in turn, but only
+ * once, so that rules cannot form a loop.
+ *
+ * @param target `undefined` for a connection, to which only the document's own backends apply
+ */
+export function decide<Request extends RouteRequest>(
+  rules: ServiceRules,
+  request: Request,
+  target: RoutedTarget | undefined,
+  facts: RoutingFacts<Request>,
+): Decision {
+  let decision = decideOne(rules, request, target, facts, undefined);
+  for (let hop = 1; hop <= 2 && decision.redirect === undefined; hop++) {
+    const { service, subset } = decision.backend;
+    const isPassedOn = service !== decision.rules.service && subset === undefined;
+    const next = isPassedOn ? facts.rulesOf(service) : undefined;
+    if (next === undefined) break;
+    decision = decideOne(next, request, hop === 1 ? decision : undefined, facts, decision);
+  }
+  return decision;
+}
+
+const NO_TARGET: RoutedTarget = { path: "", strippedPrefix: "" };
+
+function decideOne<Request extends RouteRequest>(
+  rules: ServiceRules,
+  request: Request,
+  target: RoutedTarget | undefined,
+  facts: RoutingFacts<Request>,
+  earlier: Decision | undefined,
+): Decision {
+  const match = target && rules.index.find(request, target.path, facts.caller);
+  const rule = match?.target ?? rules.fallback;
+  let { path, strippedPrefix } = target ?? earlier ?? NO_TARGET;
+  const { rewrite, redirect: wanted } = rule.spec;
+  const prefix = match?.path ?? "";
+  let redirect: Decision["redirect"];
+  if (wanted !== undefined) {
+    const scheme = request.header("x-forwarded-proto") === "https" ? "https" : "http";
+    const own = strippedPrefix + rewrittenPath(path, prefix, wanted);
+    const location = redirectLocation(wanted, { scheme, host: request.host, path: own });
+    redirect = { status: wanted.status ?? 302, location };
+  } else if (rewrite !== undefined) {
+    path = rewrittenPath(path, prefix, rewrite);
+    if (rewrite.prefix === "/") strippedPrefix += prefix;
+  }
+  const backend = backendOf(rules, rule, request, facts);
+  const handling = earlier === undefined ? rule.handling : joined(earlier.handling, rule.handling);
+  const { changes } = handling;
+  return { path, strippedPrefix, changes, rules, rule, backend, handling, redirect, earlier };
+}
+
+function backendOf<Request>(
+  { fallback, whole, service }: ServiceRules,
+  { split }: Rule,
+  request: Request,
+  facts: RoutingFacts<Request>,
+): Backend {
+  const { backends, sticky, failsWhenEmpty } = split;
+  const { random } = facts;
+  const text = sticky === undefined ? "" : facts.stickyKey(request, sticky);
+  const key = text === "" ? undefined : hash32(text);
+  const first = chooseBackend(backends, key, random) ?? backends[0];
+  if (facts.canServe(first)) return first;
+  const isEligible = (one: Backend): boolean =>
+    (!failsWhenEmpty || one.origin === first.origin) && facts.canServe(one);
+  const other = chooseBackend(backends, key, random, isEligible);
+  if (other !== undefined || failsWhenEmpty || first.service !== service) return other ?? first;
+  return chooseBackend(fallback.split.backends, key, random, isEligible) ?? whole;
+}
+
+/** The later rule is nearer to the instances, so its settings count. */
+function joined(first: Handling, second: Handling): Handling {
+  return {
+    timeoutMs: second.timeoutMs ?? first.timeoutMs,
+    attemptTimeoutMs: second.attemptTimeoutMs ?? first.attemptTimeoutMs,
+    retries: second.retries ?? first.retries,
+    changes: bothChanges(first.changes, second.changes),
+    mirror: second.mirror ?? first.mirror,
+    fault: second.fault ?? first.fault,
+  };
+}

@@ -1,0 +1,139 @@
+import {
+  type Field,
+  hostName,
+  inPrecedence,
+  type Match,
+  type RouteRequest,
+  valueOf,
+} from "./request-match.ts";
+import { withoutQuery } from "./request-target.ts";
+
+/** Finds the first match by precedence, in a time that does not grow with their number, except for regular expressions. */
+export class MatchIndex<Target> {
+  /** In the order of precedence. */
+  readonly matches: readonly Match<Target>[];
+  readonly #anyHost: PathIndex<Target> | undefined;
+  /** By name, or by `.example.com` for `*.example.com`. */
+  readonly #byHost = new Map<string, PathIndex<Target>>();
+
+  constructor(matches: readonly Match<Target>[]) {
+    this.matches = inPrecedence(matches);
+    for (const [host, those] of Map.groupBy(this.matches, (match) => match.host)) {
+      if (host === "*") this.#anyHost = new PathIndex(those);
+      else this.#byHost.set(host.replace("*", ""), new PathIndex(those));
+    }
+  }
+
+  /** @param path with its query. @param caller gives the calling service, if a match asks for it */
+  find(request: RouteRequest, path: string, caller: () => string): Match<Target> | undefined {
+    if (this.#byHost.size > 0) {
+      const host = hostName(request.host);
+      for (let at = 0; at !== -1; at = host.indexOf(".", at + 1)) {
+        const found = this.#byHost.get(host.slice(at))?.find(request, path, caller);
+        if (found !== undefined) return found;
+      }
+    }
+    return this.#anyHost?.find(request, path, caller);
+  }
+}
+
+class PathIndex<Target> {
+  readonly #exact = new Map<string, SamePath<Target>>();
+  readonly #patterns: readonly Match<Target>[];
+  readonly #prefixes = new Map<string, SamePath<Target>>();
+  /** The lengths of the prefixes, the longest first. */
+  readonly #lengths: readonly number[];
+
+  constructor(matches: readonly Match<Target>[]) {
+    const { exact = [], regex = [], prefix = [] } = Object.groupBy(matches, (one) => one.pathKind);
+    for (const [path, those] of Map.groupBy(exact, (one) => one.path))
+      this.#exact.set(path, new SamePath(those));
+    for (const [path, those] of Map.groupBy(prefix, (one) => one.path))
+      this.#prefixes.set(path, new SamePath(those));
+    this.#patterns = regex;
+    this.#lengths = [...new Set(prefix.map(({ path }) => path.length))];
+  }
+
+  find(request: RouteRequest, target: string, caller: () => string): Match<Target> | undefined {
+    const path = withoutQuery(target);
+    const exact = this.#exact.size > 0 && this.#exact.get(path)?.find(request, target, caller);
+    if (exact) return exact;
+    for (const match of this.#patterns) {
+      if (match.pattern?.test(path) && holds(match, request, target, caller)) return match;
+    }
+    for (const length of this.#lengths) {
+      if (length !== path.length && path[length] !== "/") continue;
+      const found = this.#prefixes.get(path.slice(0, length))?.find(request, target, caller);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+}
+
+/** So many matches are quicker tried than looked up. */
+const MAX_SCANNED = 4;
+
+/** Matches of one host and path. Many of them mostly differ in one field, such as a tenant's header, and are indexed by it. */
+class SamePath<Target> {
+  readonly #field: Field | undefined;
+  readonly #byValue = new Map<string, Match<Target>[]>();
+  /** Those that want no particular value of the field. */
+  readonly #others: Match<Target>[] = [];
+  readonly #ranks: ReadonlyMap<Match<Target>, number> | undefined;
+
+  constructor(matches: readonly Match<Target>[]) {
+    const field = matches.length > MAX_SCANNED ? mostTellingField(matches) : undefined;
+    this.#field = field;
+    this.#ranks = field && new Map(matches.map((match, rank) => [match, rank]));
+    for (const match of matches) {
+      const value = match.conditions.find(
+        ({ source, name }) => source === field?.source && name === field.name,
+      )?.text.exact;
+      if (value === undefined) this.#others.push(match);
+      else if (this.#byValue.get(value)?.push(match) === undefined)
+        this.#byValue.set(value, [match]);
+    }
+  }
+
+  find(request: RouteRequest, path: string, caller: () => string): Match<Target> | undefined {
+    const other = firstOf(this.#others, request, path, caller);
+    if (this.#field === undefined) return other;
+    const indexed = this.#byValue.get(valueOf(this.#field, request, path, caller));
+    const found = indexed && firstOf(indexed, request, path, caller);
+    if (found === undefined || other === undefined) return found ?? other;
+    return (this.#ranks?.get(found) ?? 0) < (this.#ranks?.get(other) ?? 0) ? found : other;
+  }
+}
+
+/** The field with the most different exact values. */
+function mostTellingField(matches: readonly Match<unknown>[]): Field | undefined {
+  const exact = matches.flatMap(({ conditions }) => conditions.filter(({ text }) => text.exact));
+  const groups = [...Map.groupBy(exact, ({ source, name }) => `${source} ${name}`).values()];
+  const counted = groups.map((group) => ({
+    field: group[0],
+    count: new Set(group.map(({ text }) => text.exact)).size,
+  }));
+  return counted.sort((a, b) => b.count - a.count)[0]?.field;
+}
+
+function firstOf<Target>(
+  matches: readonly Match<Target>[],
+  request: RouteRequest,
+  path: string,
+  caller: () => string,
+): Match<Target> | undefined {
+  for (const match of matches) if (holds(match, request, path, caller)) return match;
+  return undefined;
+}
+
+function holds(
+  { conditions }: Match<unknown>,
+  request: RouteRequest,
+  path: string,
+  caller: () => string,
+): boolean {
+  for (const condition of conditions) {
+    if (!condition.holds(valueOf(condition, request, path, caller))) return false;
+  }
+  return true;
+}

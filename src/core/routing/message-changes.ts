@@ -1,0 +1,79 @@
+import { hostName } from "./request-match.ts";
+import { withoutQuery } from "./request-target.ts";
+import type { HeaderSpec, RedirectSpec, RewriteSpec } from "./route-spec.ts";
+
+/** Changes of a message's headers. Names are in lower case. */
+export interface HeaderChanges {
+  readonly removed: ReadonlySet<string>;
+  /** After the removal. */
+  readonly added: readonly (readonly [name: string, value: string])[];
+  /** `added` as lines of HTTP/1.1, made once. */
+  readonly lines: string;
+}
+
+/** What a rule changes in a request and its response, apart from the path. */
+export interface MessageChanges {
+  readonly host: string | undefined;
+  readonly request: HeaderChanges | undefined;
+  readonly response: HeaderChanges | undefined;
+}
+
+export function headerChanges(spec: HeaderSpec | undefined): HeaderChanges | undefined {
+  if (spec === undefined) return undefined;
+  const { set = {}, add = {}, remove = [] } = spec;
+  const added = [...Object.entries(set), ...Object.entries(add)];
+  return changesOf(
+    [...remove, ...Object.keys(set)].map((name) => name.toLowerCase()),
+    added.map(([name, value]) => [name.toLowerCase(), value]),
+  );
+}
+
+/** The changes of two rules that a request passes in this order. Its response passes them in the other. */
+export function bothChanges(
+  first: MessageChanges | undefined,
+  second: MessageChanges | undefined,
+): MessageChanges | undefined {
+  if (first === undefined || second === undefined) return first ?? second;
+  return {
+    host: second.host ?? first.host,
+    request: inTurn(first.request, second.request),
+    response: inTurn(second.response, first.response),
+  };
+}
+
+function inTurn(
+  first: HeaderChanges | undefined,
+  second: HeaderChanges | undefined,
+): HeaderChanges | undefined {
+  if (first === undefined || second === undefined) return first ?? second;
+  const kept = first.added.filter(([name]) => !second.removed.has(name));
+  return changesOf([...first.removed, ...second.removed], [...kept, ...second.added]);
+}
+
+function changesOf(removed: readonly string[], added: HeaderChanges["added"]): HeaderChanges {
+  const lines = added.map(([name, value]) => `${name}: ${value}\r\n`).join("");
+  return { removed: new Set(removed), added, lines };
+}
+
+/** @param target a path with its query, which stays. @param prefix that matched, without a slash at its end */
+export function rewrittenPath(target: string, prefix: string, rewrite: RewriteSpec): string {
+  if (rewrite.path !== undefined) return rewrite.path + target.slice(withoutQuery(target).length);
+  if (rewrite.prefix === undefined) return target;
+  const path = rewrite.prefix.replace(/\/+$/, "") + target.slice(prefix.length);
+  return path.startsWith("/") ? path : `/${path}`;
+}
+
+const DEFAULT_PORTS: Readonly<Record<string, string>> = { http: ":80", https: ":443" };
+
+/** The value of Location. Source: Gateway API, HTTPRequestRedirectFilter. @param from the request's own */
+export function redirectLocation(
+  redirect: RedirectSpec,
+  from: { readonly scheme: string; readonly host: string; readonly path: string },
+): string {
+  const { scheme = from.scheme, host = hostName(from.host) } = redirect;
+  const ownPort = redirect.scheme === undefined ? (/:\d+$/.exec(from.host)?.[0] ?? "") : "";
+  const port = redirect.port === undefined ? ownPort : `:${redirect.port}`;
+  // Without a host, a path that begins with two slashes would name one.
+  if (host === "") return from.path.replace(/^[/\\]+/, "/");
+  return `${scheme}://${host}${port === DEFAULT_PORTS[scheme] ? "" : port}${from.path}`;
+}

@@ -1,0 +1,139 @@
+import type { ServiceKey } from "../model/names.ts";
+import type { MatchSpec, SpecReaders, TextSpec } from "./route-spec.ts";
+import { serviceNamed } from "./split.ts";
+
+/** What rules see of a request, besides its path. */
+export interface RouteRequest {
+  readonly method: string;
+  /** As the client sent it, with its port. */
+  readonly host: string;
+  /** @param name in lower case. @returns `""` when it is absent */
+  header(name: string): string;
+}
+
+/** A part of a request. The names of headers are in lower case. */
+export interface Field {
+  readonly source: "method" | "header" | "query" | "caller";
+  readonly name: string;
+}
+
+export interface Condition extends Field {
+  readonly text: TextSpec;
+  readonly holds: (value: string) => boolean;
+}
+
+/** One way in which a request selects `target`. */
+export interface Match<Target> {
+  readonly target: Target;
+  /** In lower case: a name, `*.example.com`, or `*`. */
+  readonly host: string;
+  readonly pathKind: "exact" | "regex" | "prefix";
+  /** A prefix has no slash at its end, so that `""` matches every path. */
+  readonly path: string;
+  readonly pattern: RegExp | undefined;
+  readonly conditions: readonly Condition[];
+}
+
+/** @param own the service of the document, whose namespace is that of a caller without one */
+export function compileMatch<Target>(
+  spec: MatchSpec,
+  target: Target,
+  own: ServiceKey,
+  regExp: SpecReaders["regExp"],
+): Match<Target> {
+  const { method, headers = {}, query = {}, caller } = spec;
+  const condition = (source: Field["source"], name: string, given: string | TextSpec) => {
+    const text = typeof given === "string" ? { exact: given } : given;
+    return { source, name, text, holds: predicateOf(text, regExp) };
+  };
+  const conditions = [
+    ...(method === undefined ? [] : [condition("method", "", method)]),
+    ...Object.entries(headers).map(([name, text]) => condition("header", name.toLowerCase(), text)),
+    ...Object.entries(query).map(([name, text]) => condition("query", name, text)),
+    ...(caller === undefined ? [] : [condition("caller", "", serviceNamed(caller, own))]),
+  ];
+  const { exact, regex, prefix = "" } = pathOf(spec);
+  return {
+    target,
+    host: spec.host?.toLowerCase() ?? "*",
+    pathKind: exact !== undefined ? "exact" : regex !== undefined ? "regex" : "prefix",
+    path: exact ?? regex ?? prefix.replace(/\/+$/, ""),
+    pattern: regex === undefined ? undefined : regExp(regex),
+    conditions,
+  };
+}
+
+function pathOf({ path = {}, grpc }: MatchSpec): TextSpec {
+  if (grpc === undefined) return path;
+  const { service, method } = grpc;
+  return method === undefined ? { prefix: `/${service}` } : { exact: `/${service}/${method}` };
+}
+
+/** An empty value counts as absent, and only `present: false` matches that. */
+function predicateOf(text: TextSpec, regExp: SpecReaders["regExp"]): Condition["holds"] {
+  const { exact, prefix, regex, present } = text;
+  if (exact !== undefined) return (value) => value === exact;
+  if (prefix !== undefined) return (value) => value.startsWith(prefix);
+  if (regex === undefined) return (value) => (value !== "") === present;
+  const pattern = regExp(regex);
+  return (value) => value !== "" && pattern.test(value);
+}
+
+const PATH_KINDS = ["exact", "regex", "prefix"];
+
+/**
+ * The order in which matches are tried: host, path, method, most headers, most query parameters, caller; then as given.
+ * Source: Gateway API, HTTPRouteRule.matches. It leaves the place of regular expressions open.
+ */
+export function inPrecedence<Target>(matches: readonly Match<Target>[]): Match<Target>[] {
+  const keyed = matches.map((match) => {
+    const { host, pathKind, path, conditions } = match;
+    const counts = ["method", "header", "query", "caller"].map(
+      (wanted) => -conditions.filter(({ source }) => source === wanted).length,
+    );
+    const ofHost = host.startsWith("*") ? [1, -host.length] : [0, 0];
+    const length = pathKind === "prefix" ? -path.length : 0;
+    return { match, key: [...ofHost, PATH_KINDS.indexOf(pathKind), length, ...counts] };
+  });
+  keyed.sort((a, b) => a.key.reduce((order, part, i) => order || part - (b.key[i] ?? 0), 0));
+  return keyed.map(({ match }) => match);
+}
+
+/** @param path with its query. @param caller the calling service; `""` when it is not known */
+export function valueOf(
+  { source, name }: Field,
+  request: RouteRequest,
+  path: string,
+  caller: () => string,
+): string {
+  if (source === "header") return request.header(name);
+  if (source === "method") return request.method;
+  return source === "caller" ? caller() : queryValue(path, name);
+}
+
+/** The first value of a parameter, decoded. */
+function queryValue(path: string, name: string): string {
+  const start = path.indexOf("?");
+  if (start === -1) return "";
+  for (const pair of path.slice(start + 1).split("&")) {
+    const equals = pair.indexOf("=");
+    if (equals > 0 && decoded(pair.slice(0, equals)) === name)
+      return decoded(pair.slice(equals + 1));
+  }
+  return "";
+}
+
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text.replaceAll("+", " "));
+  } catch {
+    return text;
+  }
+}
+
+/** Lower case, without port and trailing dot. */
+export function hostName(host: string): string {
+  const colon = host.indexOf(":", host.lastIndexOf("]") + 1);
+  const name = (colon === -1 ? host : host.slice(0, colon)).toLowerCase();
+  return name.endsWith(".") ? name.slice(0, -1) : name;
+}

@@ -1,0 +1,124 @@
+import type { ServiceKey } from "../model/names.ts";
+import { MatchIndex } from "./match-index.ts";
+import { headerChanges, type MessageChanges } from "./message-changes.ts";
+import { compileMatch } from "./request-match.ts";
+import {
+  DEFAULT_RULE,
+  type RetrySpec,
+  type RolloutTraffic,
+  type RouteSpec,
+  type RuleSpec,
+  ruleName,
+  type SpecReaders,
+  type SplitSpec,
+} from "./route-spec.ts";
+import { type Backend, BackendBuilder, type Split } from "./split.ts";
+
+/** Injected before each attempt. Shares are 0 to 1. */
+export interface Fault {
+  readonly delayMs: number;
+  readonly delayShare: number;
+  readonly abortStatus: number;
+  readonly abortShare: number;
+}
+
+/** How a rule's requests are sent. What is `undefined` is left to the caller's own settings. */
+export interface Handling {
+  readonly timeoutMs: number | undefined;
+  readonly attemptTimeoutMs: number | undefined;
+  readonly retries: RetrySpec | undefined;
+  readonly changes: MessageChanges | undefined;
+  readonly mirror: { readonly backend: Backend; readonly share: number } | undefined;
+  readonly fault: Fault | undefined;
+}
+
+export interface Rule {
+  readonly name: string;
+  readonly spec: RuleSpec;
+  readonly split: Split;
+  readonly handling: Handling;
+}
+
+/** The documents of one service, prepared for requests. */
+export interface ServiceRules {
+  readonly service: ServiceKey;
+  /** In the order of the document. */
+  readonly rules: readonly Rule[];
+  readonly index: MatchIndex<Rule>;
+  /** For requests that no rule matches, and for connections. */
+  readonly fallback: Rule;
+  /** The last resort of a request whose backends are all empty. */
+  readonly whole: Backend;
+  /** The other services that get requests or copies. */
+  readonly others: readonly ServiceKey[];
+}
+
+/** @param route valid, as is `rollout` */
+export function compileRules(
+  service: ServiceKey,
+  route: RouteSpec,
+  rollout: RolloutTraffic | undefined,
+  readers: SpecReaders,
+): ServiceRules {
+  const builder = new BackendBuilder(service, rollout);
+  const whole = builder.plain({});
+  const splits = new Map<string, Split>();
+  const splitOf = (name: string, spec: SplitSpec): Split => {
+    const { backends: given = [{}], whenEmpty = route.whenEmpty } = spec;
+    const sticky = spec.sticky ?? route.sticky ?? rollout?.sticky;
+    const key = JSON.stringify([given, sticky, whenEmpty]);
+    const known = splits.get(key);
+    if (known !== undefined) return known;
+    // The document's own backends stay apart, so that each of them can fail its share.
+    const [first = whole, ...more] =
+      spec.backends === undefined
+        ? builder.build(route.backends ?? given)
+        : builder.build(given, route.backends);
+    const backends = [first, ...more] as const;
+    const split = { name, backends, sticky, failsWhenEmpty: whenEmpty === "fail" };
+    splits.set(key, split);
+    return split;
+  };
+  const ruleOf = (name: string, spec: RuleSpec): Rule => ({
+    name,
+    spec,
+    split: splitOf(name, spec),
+    handling: handlingOf(spec, builder, readers),
+  });
+  const fallback = ruleOf(DEFAULT_RULE, {});
+  const rules = (route.rules ?? []).map((spec, i) => ruleOf(ruleName(spec, i), spec));
+  const matches = rules.flatMap((rule) =>
+    (rule.spec.matches ?? [{}]).map((match) => compileMatch(match, rule, service, readers.regExp)),
+  );
+  const named = rules.flatMap(({ split, handling }) => [
+    ...split.backends,
+    handling.mirror?.backend ?? whole,
+  ]);
+  const others = [...new Set(named.map((one) => one.service))].filter((key) => key !== service);
+  return { service, rules, index: new MatchIndex(matches), fallback, whole, others };
+}
+
+function handlingOf(spec: RuleSpec, builder: BackendBuilder, readers: SpecReaders): Handling {
+  const { mirror, fault, retries, rewrite } = spec;
+  const ms = (text: string | undefined) => (text === undefined ? text : readers.durationMs(text));
+  const request = headerChanges(spec.requestHeaders);
+  const response = headerChanges(spec.responseHeaders);
+  const hasChanges = (request ?? response ?? rewrite?.host) !== undefined;
+  return {
+    timeoutMs: ms(spec.timeout),
+    attemptTimeoutMs: ms(spec.attemptTimeout),
+    retries,
+    changes: hasChanges ? { host: rewrite?.host, request, response } : undefined,
+    mirror: mirror && { backend: builder.plain(mirror), share: shareOf(mirror) },
+    fault: fault && {
+      delayMs: ms(fault.delay?.duration) ?? 0,
+      delayShare: shareOf(fault.delay),
+      abortStatus: fault.abort?.status ?? 0,
+      abortShare: shareOf(fault.abort),
+    },
+  };
+}
+
+function shareOf(part: { readonly percent?: number | undefined } | undefined): number {
+  return part === undefined ? 0 : (part.percent ?? 100) / 100;
+}

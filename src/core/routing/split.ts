@@ -1,0 +1,128 @@
+import { hash32, mix32 } from "../model/hash.ts";
+import { type ServiceKey, serviceKey } from "../model/names.ts";
+import type { Random } from "../model/random.ts";
+import { type LabelSubset, labelsText, sharesKey } from "./label-subset.ts";
+import type { BackendSpec, Labels, RolloutTraffic } from "./route-spec.ts";
+
+/** Instances that get a share of a rule's requests. */
+export interface Backend {
+  readonly service: ServiceKey;
+  /** `undefined` for all instances. */
+  readonly subset: LabelSubset | undefined;
+  /** For people and metrics: `version=v2`, `not version=v2`, `shop/carts`, `all`. */
+  readonly name: string;
+  /** Above 0. */
+  readonly weight: number;
+  /** Index of the document's backend. A rollout divides one of those in two. */
+  readonly origin: number;
+  /** Identifies it in sticky splits, whatever its weight and position. */
+  readonly seed: number;
+}
+
+/** How requests are divided. */
+export interface Split {
+  /** Of the first rule that has it. */
+  readonly name: string;
+  readonly backends: readonly [Backend, ...Backend[]];
+  readonly sticky: string | undefined;
+  /** A backend without healthy instances fails its share. */
+  readonly failsWhenEmpty: boolean;
+}
+
+/** `orders` or `shop/orders`, as a document of `own` means it. */
+export function serviceNamed(text: string | undefined, own: ServiceKey): ServiceKey {
+  if (text === undefined) return own;
+  return text.includes("/") ? (text as ServiceKey) : serviceKey(own.split("/")[0] ?? "", text);
+}
+
+/** Turns the backends of one service's documents into those that get requests. Equal subsets become one object. */
+export class BackendBuilder {
+  readonly #own: ServiceKey;
+  readonly #rollout: RolloutTraffic | undefined;
+  readonly #subsets = new Map<string, LabelSubset>();
+
+  constructor(own: ServiceKey, rollout: RolloutTraffic | undefined) {
+    this.#own = own;
+    this.#rollout = rollout;
+  }
+
+  /** @param whole what a backend stands for that is the service itself, without a subset */
+  build(specs: readonly BackendSpec[], whole: readonly BackendSpec[] = [{}]): Backend[] {
+    const wholeWeight = whole.reduce((sum, { weight = 1 }) => sum + weight, 0);
+    return specs
+      .flatMap(({ service: name, subset, weight = 1 }, origin) => {
+        const service = serviceNamed(name, this.#own);
+        if (service !== this.#own) return [this.#backend(service, subset ?? {}, weight, origin)];
+        if (subset !== undefined) return this.#divided(subset, weight, origin);
+        return whole.flatMap((part) =>
+          this.#divided(part.subset ?? {}, (weight * (part.weight ?? 1)) / wholeWeight, origin),
+        );
+      })
+      .filter(({ weight }) => weight > 0);
+  }
+
+  /** A backend that no rollout divides. */
+  plain({ service, subset = {} }: BackendSpec): Backend {
+    return this.#backend(serviceNamed(service, this.#own), subset, 1, 0);
+  }
+
+  /** A subset that names the label of the rollout has chosen its version itself. */
+  #divided(labels: Labels, weight: number, origin: number): Backend[] {
+    const { to = {}, percent, retired = [] } = this.#rollout ?? {};
+    const without = retired.filter((other) => !sharesKey(other, labels));
+    if (percent === undefined || sharesKey(to, labels)) {
+      return [this.#backend(this.#own, labels, weight, origin, without)];
+    }
+    const oldWeight = (weight * (100 - percent)) / 100;
+    return [
+      this.#backend(this.#own, labels, oldWeight, origin, [...without, to]),
+      this.#backend(this.#own, { ...labels, ...to }, (weight * percent) / 100, origin),
+    ];
+  }
+
+  #backend(
+    service: ServiceKey,
+    labels: Labels,
+    weight: number,
+    origin: number,
+    without: readonly Labels[] = [],
+  ): Backend {
+    const own = labelsText(labels);
+    const text = [own, ...without.map((other) => `not ${labelsText(other)}`)].join(" ").trim();
+    const key = JSON.stringify([labels, without]);
+    const subset = text === "" ? undefined : (this.#subsets.get(key) ?? { labels, without });
+    if (subset !== undefined) this.#subsets.set(key, subset);
+    const name = `${service === this.#own ? "" : service} ${text}`.trim() || "all";
+    return { service, subset, name, weight, origin, seed: hash32(`${service} ${own}`) };
+  }
+}
+
+/**
+ * Chooses by weight among the backends that `isEligible` accepts.
+ *
+ * With a key, the choice is weighted rendezvous hashing: a key leaves a backend only for one whose weight has grown in
+ * relation to it. Source: Schindelhauer and Schomaker, "Weighted Distributed Hash Tables", 2005.
+ *
+ * @param key hash of the request's sticky key; `undefined` for a random choice
+ */
+export function chooseBackend(
+  backends: readonly Backend[],
+  key: number | undefined,
+  random: Random,
+  isEligible?: (backend: Backend) => boolean,
+): Backend | undefined {
+  let best: Backend | undefined;
+  let score = 0;
+  for (const backend of backends) {
+    if (isEligible?.(backend) === false) continue;
+    if (key === undefined) {
+      score += backend.weight;
+      if (best === undefined || random() * score < backend.weight) best = backend;
+      continue;
+    }
+    const draw = (mix32(key ^ backend.seed) + 0.5) / 2 ** 32;
+    const own = backend.weight / -Math.log(draw);
+    if (own > score) [best, score] = [backend, own];
+  }
+  return best;
+}
