@@ -10,7 +10,7 @@ import {
 } from "../core/routing/route-spec.ts";
 import { duration, durationText } from "./fields.ts";
 import { linearRegExp } from "./linear-regexp.ts";
-import { serviceField } from "./word-fields.ts";
+import { serviceField, wholeNumber } from "./word-fields.ts";
 
 /** The schema of a `Route`. It fills in no defaults, so that a thousand rules fit into one resource. */
 
@@ -27,11 +27,6 @@ export const SPEC_READERS: SpecReaders = {
 
 /** `90s` is stored as it is written, `0.5s` as `500ms`. */
 export const durationField = DURATION.transform(durationText);
-
-function whole(min: number, max: number) {
-  const error = `must be a whole number of ${min}..${max}`;
-  return z.int({ error }).min(min, { error }).max(max, { error });
-}
 
 const NO_PERCENT = { error: "must be a number of 0..100" };
 export const percentField = z.number(NO_PERCENT).min(0, NO_PERCENT).max(100, NO_PERCENT);
@@ -140,7 +135,7 @@ const headers = z
   })
   .partial();
 
-const ownBackend = z.strictObject({ subset: labelsField, weight: whole(0, 1_000_000).optional() });
+const ownBackend = z.strictObject({ subset: labelsField, weight: wholeNumber(0, 1_000_000).optional() });
 
 const backend = ownBackend.extend({ service: serviceField }).partial();
 
@@ -157,7 +152,7 @@ const whenEmpty = z.enum(["redistribute", "fail"]).meta({
   description: "What happens to the share of a backend without healthy instances.",
 });
 
-const status = whole(400, 599);
+const status = wholeNumber(400, 599);
 
 const rule = z
   .strictObject({
@@ -170,7 +165,7 @@ const rule = z
     whenEmpty,
     timeout: durationField,
     attemptTimeout: durationField,
-    retries: z.strictObject({ attempts: whole(0, 10), on: z.array(status).optional() }),
+    retries: z.strictObject({ attempts: wholeNumber(0, 10), on: z.array(status).optional() }),
     requestHeaders: headers,
     responseHeaders: headers,
     rewrite: z.strictObject({ host, path, prefix: path }).partial(),
@@ -178,7 +173,7 @@ const rule = z
       .strictObject({
         scheme: z.enum(["http", "https"]),
         host,
-        port: whole(1, 65_535),
+        port: wholeNumber(1, 65_535),
         path,
         prefix: path,
         status: z.literal([301, 302, 303, 307, 308]),

@@ -8,6 +8,7 @@ import { type InstanceLabels, withLabelsOf } from "../client/local-instance.ts";
 import type { RegistrationView } from "../client/local-registration.ts";
 import type { RegistrationClient } from "../client/registration-client.ts";
 import { StateSaver } from "../client/state-saver.ts";
+import { parseSpiffeId } from "../core/identity/spiffe-id.ts";
 import type { Health } from "../core/model/instance.ts";
 import { type ServiceKey, serviceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
@@ -109,6 +110,17 @@ export class DataPlane {
   readonly #traffic = new TrafficReporter();
   #cancelTraffic: () => void = () => undefined;
 
+  /** Cached, because rules may ask for it with every request. */
+  #caller: string | undefined;
+
+  /** The service that this process calls others as, `NAMESPACE/SERVICE`; `""` when it is not known. */
+  readonly caller = (): string => {
+    const id = this.#caller === undefined ? this.#world.identity?.svids()[0].id : undefined;
+    const own = id === undefined ? undefined : parseSpiffeId(id);
+    this.#caller ??= own?.role === "service" ? own.name : this.#source();
+    return this.#caller;
+  };
+
   constructor(options: DataPlaneOptions, world: DataPlaneWorld) {
     const { clock, random, log, prober, lastKnownGood, retirePool } = world;
     const { config, routes, routeHosts, trustForwardedFor = [], passesOutside } = options;
@@ -134,6 +146,7 @@ export class DataPlane {
       random,
       table: this.table,
       routes: routeTable(config.namespace, routes, routeHosts),
+      caller: this.caller,
       accessLog,
       ejections: this.#ejections,
       trustedProxies: new TrustedProxies(trustForwardedFor),
@@ -172,7 +185,13 @@ export class DataPlane {
       { agentId: id(), runId: newId(), isDataPlane: true, ...about },
       { services: this.table, requests: this.table, seen: this.#seen, onConnection },
     );
-    this.#registrations = this.#client.registrations({ clientId: id(), onChange: onRegistration });
+    this.#registrations = this.#client.registrations({
+      clientId: id(),
+      onChange: (instance) => {
+        this.#caller = undefined;
+        onRegistration?.(instance);
+      },
+    });
     this.security?.start();
     this.#watch.start();
     this.#cancelTraffic = repeat(clock, TRAFFIC_MS, () => {
@@ -182,6 +201,7 @@ export class DataPlane {
       const sent = () => this.#traffic.take(this.table.upstreams(), this.#source());
       this.#watch?.reportTraffic(() => [...sent(), ...served, ...callers]);
       this.table.forgetUnused();
+      this.#caller = undefined;
     });
   }
 

@@ -2,6 +2,8 @@ import type { LoadReport } from "../core/balancing/load-report.ts";
 import type { Address } from "../core/model/instance.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 import type { Outcome } from "../core/model/outcome.ts";
+import type { Decision } from "../core/routing/decide.ts";
+import type { RouteRequest } from "../core/routing/request-match.ts";
 
 /**
  * Balancing for clients that keep a connection to each endpoint: the mesh lists the endpoints and picks
@@ -41,6 +43,26 @@ export interface ChannelEndpoint {
   end(outcome: Outcome, beganAtMs: number, respondedAtMs: number | undefined): void;
 }
 
+/** What a service's rules say of one call, with all of its attempts. */
+export interface CallRoute {
+  readonly decision: Decision;
+  /** The call is for another service, whose endpoints are not known yet. */
+  readonly isWaiting: boolean;
+
+  /** As `ChannelService.pick`. @param mayLeave a backend whose endpoints are all unreachable counts as empty */
+  pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined;
+  whyEmpty(): string;
+
+  /** The fault of one attempt: see `drawFault`. */
+  drawFault(): { readonly delayMs: number; readonly status: number } | undefined;
+  /** Counts an attempt that a fault ended. */
+  injected(outcome: Outcome, delayMs: number): void;
+
+  /** In place of the endpoint's own methods. */
+  reported(endpoint: ChannelEndpoint, report: LoadReport): void;
+  end(endpoint: ChannelEndpoint, outcome: Outcome, beganAtMs: number, respondedAtMs?: number): void;
+}
+
 /**
  * Whether the endpoints are known. `waiting`: not yet. `overdue`: not within the time that callers should
  * wait.
@@ -52,7 +74,7 @@ export interface ChannelService {
   readonly key: ServiceKey;
   readonly state: ChannelServiceState;
 
-  /** All registered endpoints, whatever their state. */
+  /** All registered endpoints, whatever their state; also those of the services that its rules name. */
   endpoints(): Iterable<ChannelEndpoint>;
 
   /** Calls `listener` synchronously when `state` or the endpoints changed. @returns a function that unsubscribes. */
@@ -65,6 +87,9 @@ export interface ChannelService {
    * @returns `undefined` when no endpoint can take the call; see `whyEmpty`.
    */
   pick(unreachable: readonly ChannelEndpoint[]): ChannelEndpoint | undefined;
+
+  /** @returns `undefined` for a service without rules, whose calls `pick` takes */
+  route(request: RouteRequest, path: string): CallRoute | undefined;
 
   /** Why no endpoint can take a call, and what to do; for people. */
   whyEmpty(): string;

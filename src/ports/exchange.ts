@@ -2,6 +2,7 @@ import type { LoadReport, ServedReport } from "../core/balancing/load-report.ts"
 import type { Address, Protocol } from "../core/model/instance.ts";
 import type { EndpointTls } from "../core/model/mesh-tls.ts";
 import type { AttemptEnd } from "../core/resilience/outcome.ts";
+import type { MessageChanges } from "../core/routing/message-changes.ts";
 import type { Traffic } from "../core/routing/port-choice.ts";
 
 /**
@@ -70,6 +71,12 @@ export interface AttemptListener {
   headReceived?(): void;
 
   /**
+   * Asked at the head of the final response, before the client gets any of it. If the answer is `true`, the response is dropped
+   * for a retry, and the attempt ends as `refused`.
+   */
+  dropsResponse?(status: number): boolean;
+
+  /**
    * Called exactly once for each attempt.
    *
    * @param status of the response; 0 without one.
@@ -100,6 +107,10 @@ export type ReasonFlag =
   | "DT"
   /** Access is denied. */
   | "AD"
+  /** A rule injected this fault. */
+  | "FI"
+  /** A rule redirects the request. */
+  | "RD"
   /** The request is invalid. */
   | "BR";
 
@@ -112,7 +123,21 @@ export interface RoutedPath {
   readonly path: string;
   /** The prefix that a route removed; `""` when it removed none. */
   readonly strippedPrefix: string;
+  /** What a rule changes in the request and its response; the same object for the same changes. */
+  readonly changes?: MessageChanges | undefined;
 }
+
+/** A response that a rule gives in place of an endpoint. */
+export interface OwnResponse {
+  readonly status: number;
+  readonly reason: ReasonFlag;
+  readonly message: string;
+  /** Names in lower case. */
+  readonly headers: readonly (readonly [name: string, value: string])[];
+}
+
+/** A copy of a request, whose response is dropped. */
+export type RequestCopy = Pick<Exchange, "attempt">;
 
 /** One request, gRPC call or connection of a client. Ends with a relayed response or with `reject`, never both. */
 export interface Exchange {
@@ -173,6 +198,14 @@ export interface Exchange {
 
   /** Breaks off a request that is no longer allowed; its attempt ends as `client-gone`. Missing where no inbound port takes it. */
   revoke?(message: string): void;
+  /** Ends the exchange with a response that the client takes as a service's own. Missing for connections. */
+  respond?(response: OwnResponse): void;
+
+  /**
+   * Calls `use` once the body is complete; never for a body that is too long to keep, or for an upgrade. Call it before the
+   * first attempt.
+   */
+  copy?(use: (copy: RequestCopy) => void): void;
 }
 
 /** Handles the requests that a listener accepts. */

@@ -120,8 +120,8 @@ function meshWorld(config: MeshConfig, log: Log): MeshWorld<MeshFetch> {
         cut: () => dispatcher.cut(),
       };
     },
-    openGrpc: (name, table, namespace) => {
-      const services = new ChannelBalancer({ table, clock: systemClock, random, namespace });
+    openGrpc: (name, table, namespace, caller) => {
+      const services = new ChannelBalancer({ table, clock: systemClock, random, namespace, caller });
       return registerGrpcMesh(name, services, config.grpc);
     },
   };

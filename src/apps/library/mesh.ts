@@ -41,7 +41,7 @@ export interface MeshWorld<Fetch> extends DataPlaneWorld, DrainWorld {
   readonly stopSignal: () => Promise<unknown>;
   readonly openHttp: (handler: ExchangeHandler, identity: string) => HttpClients<Fetch>;
   /** Resolves `weir:` targets of gRPC clients through this mesh. @returns a function that ends this. */
-  readonly openGrpc: (name: string, table: ServiceTable, namespace: string) => () => void;
+  readonly openGrpc: (name: string, table: ServiceTable, namespace: string, caller: () => string) => () => void;
 }
 
 /** The events of a mesh. */
@@ -88,13 +88,13 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
       },
       world,
     );
-    const { table, path } = this.#plane;
-    this.#picker = new Picker(table, world.clock, world.random, id);
+    const { table, path, caller } = this.#plane;
+    this.#picker = new Picker(table, world.clock, world.random, id, caller);
     this.#registrations = new Registrations(this.#plane, world);
     this.#http = world.openHttp(path, id);
     this.dispatcher = this.#http.dispatcher;
     this.fetch = this.#http.fetch;
-    this.#closeGrpc = world.openGrpc(config.name, table, config.namespace);
+    this.#closeGrpc = world.openGrpc(config.name, table, config.namespace, caller);
   }
 
   /** Resolves when the endpoints of every service in `subscribe` are known. */

@@ -1,6 +1,8 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { formatAddress, type Metadata } from "../../core/model/instance.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
+import type { RequestRouting } from "../../data-plane/request/request-routing.ts";
+import type { OwnRequest } from "../../data-plane/request/router.ts";
 import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
@@ -24,9 +26,11 @@ export class Pick {
   readonly #service: UpstreamService;
   readonly #clock: Clock;
   readonly #startedAtMs: number;
+  readonly #routing: RequestRouting<OwnRequest> | undefined;
   #isEnded = false;
 
-  constructor(service: UpstreamService, load: EndpointLoad, target: AttemptTarget, clock: Clock) {
+  constructor(service: UpstreamService, load: EndpointLoad, target: AttemptTarget, clock: Clock, routing?: RequestRouting<OwnRequest>) {
+    this.#routing = routing;
     this.id = load.endpoint.id;
     this.address = target.address.value;
     this.port = target.port;
@@ -46,7 +50,10 @@ export class Pick {
   end(outcome: Outcome): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    this.#service.end(this.load, outcome, this.#startedAtMs, this.#clock.nowMs());
+    const nowMs = this.#clock.nowMs();
+    const choice = this.#service.choiceOf(this.#routing?.decision.backend.subset);
+    this.#service.end(this.load, outcome, this.#startedAtMs, nowMs, nowMs, nowMs, choice);
+    this.#routing?.count(outcome, nowMs - this.#startedAtMs);
   }
 
   /** Ends a `using` block without a call of `end`. */

@@ -3,6 +3,10 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
 import type { ServiceTable } from "../../data-plane/upstream/service-table.ts";
+import { RequestRouting } from "../../data-plane/request/request-routing.ts";
+import { type OwnRequest, ownRouter, type Router } from "../../data-plane/request/router.ts";
+import { RoutedEntries } from "../../data-plane/upstream/routed-entries.ts";
+import { whyNoEndpoint } from "../../data-plane/upstream/why-empty.ts";
 import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { Pick } from "./pick.ts";
@@ -12,8 +16,18 @@ import { abortable } from "./waiting.ts";
 const DEFAULT_TIMEOUT_MS = 2_000;
 
 export interface PickOptions {
-  /** For the policy `source_hash`: the same key gets the same endpoint. The mesh's id when left out. */
+  /**
+   * For the policy `source_hash`: the same key gets the same endpoint. The mesh's id when left out. In a sticky split it also
+   * gets the same backend.
+   */
   readonly key?: string;
+  /** What the service's rules match; `GET /` when left out. They only choose the endpoint: the program sends the request. */
+  readonly request?: {
+    readonly method?: string;
+    /** With its query. */
+    readonly path?: string;
+    readonly headers?: Readonly<Record<string, string>>;
+  };
   /** How long to wait for a usable endpoint, in milliseconds. 2 s when left out. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
@@ -27,8 +41,10 @@ export class Picker {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #identity: string;
+  readonly #router: Router<OwnRequest>;
 
-  constructor(table: ServiceTable, clock: Clock, random: Random, identity: string) {
+  constructor(table: ServiceTable, clock: Clock, random: Random, identity: string, caller: () => string) {
+    this.#router = ownRouter({ table, random, caller }, identity);
     this.#table = table;
     this.#clock = clock;
     this.#random = random;
@@ -43,27 +59,44 @@ export class Picker {
     return now ?? abortable(this.#later(namespace, name, options), options.signal, release);
   }
 
-  #now(service: UpstreamService, { key, tried = [] }: PickOptions): Pick | undefined {
+  #now(called: UpstreamService, options: PickOptions): Pick | undefined {
+    const { key, tried = [] } = options;
+    const nowMs = this.#clock.nowMs();
     const affinity = hash32(key ?? this.#identity);
     const loads = tried.map(({ load }) => load);
-    const load = service.pick(this.#clock.nowMs(), this.#random, affinity, loads);
+    const routing = this.#route(called, options, nowMs);
+    let service = routing === undefined ? called : routing.service;
+    if (service === undefined) return undefined;
+    if (loads.length > 0) service = routing?.again(service, loads, nowMs) ?? service;
+    const choice = service.choiceOf(routing?.decision.backend.subset);
+    const load = service.pick(nowMs, this.#random, affinity, loads, choice);
     const target = load && service.targetOf(load.endpoint, "http");
-    return target && new Pick(service, load, target, this.#clock);
+    return target && new Pick(service, load, target, this.#clock, routing);
+  }
+
+  #route(called: UpstreamService, { key, request = {} }: PickOptions, nowMs: number) {
+    if (called.rules === undefined) return undefined;
+    const { method = "GET", path = "/", headers = {} } = request;
+    const header = (name: string): string =>
+      Object.entries(headers).find(([own]) => own.toLowerCase() === name)?.[1] ?? "";
+    const own = { method, host: header("host"), path, header, key };
+    const target = { path, strippedPrefix: "" };
+    return new RequestRouting(this.#router, called, called.rules, own, target, nowMs);
   }
 
   #later(namespace: string, name: string, options: PickOptions): Promise<Pick> {
     const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
     const entry = this.#table.subscribe(namespace, name);
-    if (entry === undefined) return Promise.reject(this.#whyNot(namespace, name, 0));
+    if (entry === undefined) return Promise.reject(this.#whyNot(namespace, name, options, 0));
     const { promise, resolve, reject } = Promise.withResolvers<Pick>();
     const stop = () => {
       cancel();
-      unfollow();
+      entries.stop();
       signal?.removeEventListener("abort", stop);
     };
     const cancel = this.#clock.after(timeoutMs, () => {
       stop();
-      reject(this.#whyNot(namespace, name, timeoutMs));
+      reject(this.#whyNot(namespace, name, options, timeoutMs));
     });
     const look = () => {
       const service = this.#table.lookup(namespace, name);
@@ -72,17 +105,19 @@ export class Picker {
       stop();
       resolve(pick);
     };
-    const unfollow = this.#table.follow(entry, look);
+    const entries = new RoutedEntries(this.#table, entry, look);
     signal?.addEventListener("abort", stop);
     return promise;
   }
 
-  #whyNot(namespace: string, name: string, timeoutMs: number): MeshError {
+  #whyNot(namespace: string, name: string, options: PickOptions, timeoutMs: number): MeshError {
     const key = serviceKey(namespace, name);
     const service = this.#table.lookup(namespace, name);
     const exists = this.#table.entry(key)?.exists === true;
     if (service !== undefined && exists) {
-      return new MeshError("NO_ENDPOINT", `${service.whyEmpty()} (waited ${timeoutMs} ms)`);
+      const routing = this.#route(service, options, this.#clock.nowMs());
+      const why = whyNoEndpoint(routing?.service ?? service, routing?.decision);
+      return new MeshError("NO_ENDPOINT", `${why} (waited ${timeoutMs} ms)`);
     }
     return new MeshError(
       "SERVICE_NOT_FOUND",

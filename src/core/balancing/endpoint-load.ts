@@ -15,9 +15,6 @@ export interface Ejection {
   readonly untilMs?: number;
 }
 
-/** While an endpoint gets no requests. */
-export const NO_LEVEL = -1;
-
 /**
  * An endpoint and the load that this agent measured on it. Kept per (id, registrationId) across
  * updates, so that a new process starts clean. Mutable on purpose: the request path counts here
@@ -64,8 +61,6 @@ export class EndpointLoad {
   reportedCost = 1;
   /** Whether a pick went by that report: each informs one. */
   isReportUsed = false;
-  /** Index of the level in which it gets requests, or `NO_LEVEL`. */
-  level = NO_LEVEL;
   /** Set while this agent cannot connect to it, or its requests fail. */
   ejection: Ejection | undefined;
   /** While it drains, its sessions may stay for a time that the service's policy says; `undefined` when they may not. */

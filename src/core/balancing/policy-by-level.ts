@@ -2,7 +2,7 @@ import { mix32 } from "../model/hash.ts";
 import type { Outcome } from "../model/outcome.ts";
 import type { Random } from "../model/random.ts";
 import type { Level } from "./candidates.ts";
-import { type EndpointLoad, NO_LEVEL } from "./endpoint-load.ts";
+import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
 import { newPolicy, type PolicyContext } from "./new-policy.ts";
 import type { Policy, PolicyName } from "./policy.ts";
@@ -19,6 +19,8 @@ export class PolicyByLevel implements Picker {
   readonly #context: PolicyContext;
   #levels: readonly Level[] = [];
   #policies: Policy[] = [];
+  /** Not kept with the load, because the subsets of a service share their endpoints with it. */
+  #policyOf = new Map<EndpointLoad, Policy>();
 
   constructor(name: PolicyName, context: PolicyContext = {}) {
     this.#name = name;
@@ -33,12 +35,12 @@ export class PolicyByLevel implements Picker {
   /** @returns what picks from now on: a single level's policy itself, so that a pick costs no more */
   update(levels: readonly Level[]): Picker {
     const former = new Map(this.#levels.map(({ priority }, i) => [priority, this.#policies[i]]));
-    for (const { loads } of this.#levels) for (const load of loads) load.level = NO_LEVEL;
+    this.#policyOf = new Map();
     this.#levels = levels;
-    this.#policies = levels.map(({ priority, loads }, i) => {
-      for (const load of loads) load.level = i;
+    this.#policies = levels.map(({ priority, loads }) => {
       const policy = former.get(priority) ?? newPolicy(this.#name, this.#context);
       policy.update(loads);
+      for (const load of loads) this.#policyOf.set(load, policy);
       return policy;
     });
     const [first] = this.#policies;
@@ -58,12 +60,11 @@ export class PolicyByLevel implements Picker {
 
   /** See `Policy.ended`. */
   ended(load: EndpointLoad, outcome: Outcome, startedAtMs: number, responseMs: number): void {
-    if (load.level === NO_LEVEL) return;
-    this.#policies[load.level]?.ended?.(outcome, startedAtMs, responseMs);
+    this.#policyOf.get(load)?.ended?.(outcome, startedAtMs, responseMs);
   }
 
   /** Late reports of endpoints that get no more requests are ignored: a policy would pick them again. */
   reported(load: EndpointLoad, report: LoadReport, nowMs: number): void {
-    if (load.level !== NO_LEVEL) this.#policies[load.level]?.reported?.(load, report, nowMs);
+    this.#policyOf.get(load)?.reported?.(load, report, nowMs);
   }
 }

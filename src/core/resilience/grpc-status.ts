@@ -64,6 +64,12 @@ export function httpStatusOf(grpcCode: number): number {
   return HTTP_STATUSES[grpcCode] ?? 500;
 }
 
+/** The code that `httpStatusOf` turns into this status; INTERNAL for 500, and UNAVAILABLE where there is none. */
+export function grpcCodeOfStatus(httpStatus: number): number {
+  const code = httpStatus === 500 ? GRPC_INTERNAL : HTTP_STATUSES.indexOf(httpStatus);
+  return code === -1 ? GRPC_UNAVAILABLE : code;
+}
+
 /**
  * The gRPC status of an HTTP response without `grpc-status`, as sent by servers and proxies that speak HTTP
  * only. Source: grpc/doc/http-grpc-status-mapping.md.

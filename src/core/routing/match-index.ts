@@ -4,7 +4,7 @@ import {
   inPrecedence,
   type Match,
   type RouteRequest,
-  valueOf,
+  readField,
 } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 
@@ -98,7 +98,7 @@ class SamePath<Target> {
   find(request: RouteRequest, path: string, caller: () => string): Match<Target> | undefined {
     const other = firstOf(this.#others, request, path, caller);
     if (this.#field === undefined) return other;
-    const indexed = this.#byValue.get(valueOf(this.#field, request, path, caller));
+    const indexed = this.#byValue.get(readField(this.#field, request, path, caller));
     const found = indexed && firstOf(indexed, request, path, caller);
     if (found === undefined || other === undefined) return found ?? other;
     return (this.#ranks?.get(found) ?? 0) < (this.#ranks?.get(other) ?? 0) ? found : other;
@@ -133,7 +133,7 @@ function holds(
   caller: () => string,
 ): boolean {
   for (const condition of conditions) {
-    if (!condition.holds(valueOf(condition, request, path, caller))) return false;
+    if (!condition.holds(readField(condition, request, path, caller))) return false;
   }
   return true;
 }

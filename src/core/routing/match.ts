@@ -1,4 +1,7 @@
 import { isName } from "../model/names.ts";
+import { MatchIndex } from "./match-index.ts";
+import { rewrittenPath } from "./message-changes.ts";
+import { hostName, prefixMatch, type RouteRequest } from "./request-match.ts";
 
 /**
  * Maps a request's host and path to a service. A host name under `.weir` names its service directly;
@@ -29,8 +32,7 @@ export interface RouteMatch {
 export interface RouteTable {
   /** Used for hosts without a namespace, such as `orders.weir`. */
   readonly namespace: string;
-  /** Longest prefix first. */
-  readonly paths: readonly PathRoute[];
+  readonly paths: MatchIndex<PathRoute>;
   /** Names under which the path routes answer, besides addresses, `localhost` and names of the mesh. */
   readonly names: ReadonlySet<string>;
   /** Recently matched hosts and their services: a cache. */
@@ -62,9 +64,7 @@ export function routeTable(
   routes: readonly PathRoute[],
   names: readonly string[] = [],
 ): RouteTable {
-  const paths = routes
-    .map((route) => ({ ...route, pathPrefix: withoutTrailingSlash(route.pathPrefix) }))
-    .sort((a, b) => b.pathPrefix.length - a.pathPrefix.length);
+  const paths = new MatchIndex(routes.map((route) => prefixMatch(route, route.pathPrefix)));
   const known = new Set(names.map((name) => name.toLowerCase()));
   return { namespace, paths, names: known, hosts: new Map() };
 }
@@ -123,36 +123,15 @@ function serviceOf(table: RouteTable, host: string): NamedService | undefined {
   return isName(service) && isName(namespace) ? { namespace, service } : undefined;
 }
 
-/** Lower case, without port and trailing dot. */
-function hostName(host: string): string {
-  const colon = host.indexOf(":");
-  const name = (colon === -1 ? host : host.slice(0, colon)).toLowerCase();
-  return name.endsWith(".") ? name.slice(0, -1) : name;
-}
+/** These routes match by path alone. */
+const ANY_REQUEST: RouteRequest = { method: "", host: "", header: () => "" };
+const NO_CALLER = (): string => "";
 
 function matchPath(table: RouteTable, path: string): RouteMatch | undefined {
-  for (const route of table.paths) {
-    if (!startsWithSegments(path, route.pathPrefix)) continue;
-    const { namespace, service, stripPrefix, pathPrefix } = route;
-    if (!stripPrefix) return { namespace, service, path, strippedPrefix: "" };
-    const rest = stripped(path, pathPrefix.length);
-    return { namespace, service, path: rest, strippedPrefix: pathPrefix };
-  }
-  return undefined;
-}
-
-function startsWithSegments(path: string, prefix: string): boolean {
-  if (!path.startsWith(prefix)) return false;
-  const next = path[prefix.length];
-  return next === undefined || next === "/" || next === "?" || next === "#";
-}
-
-function stripped(path: string, length: number): string {
-  const rest = path.slice(length);
-  return rest.startsWith("/") ? rest : `/${rest}`;
-}
-
-/** `/` becomes the empty prefix, which matches every path. */
-function withoutTrailingSlash(prefix: string): string {
-  return prefix.replace(/\/+$/, "");
+  const match = table.paths.find(ANY_REQUEST, path, NO_CALLER);
+  if (match === undefined) return undefined;
+  const { namespace, service, stripPrefix } = match.target;
+  if (!stripPrefix) return { namespace, service, path, strippedPrefix: "" };
+  const rest = rewrittenPath(path, match.path, { prefix: "/" });
+  return { namespace, service, path: rest, strippedPrefix: match.path };
 }

@@ -63,6 +63,12 @@ export function compileMatch<Target>(
   };
 }
 
+/** A match by host and path prefix alone, as the routes of an agent's settings and of gateway files are. */
+export function prefixMatch<Target>(target: Target, prefix: string, host = "*"): Match<Target> {
+  const path = prefix.replace(/\/+$/, "");
+  return { target, host, pathKind: "prefix", path, pattern: undefined, conditions: [] };
+}
+
 function pathOf({ path = {}, grpc }: MatchSpec): TextSpec {
   if (grpc === undefined) return path;
   const { service, method } = grpc;
@@ -100,7 +106,7 @@ export function inPrecedence<Target>(matches: readonly Match<Target>[]): Match<T
 }
 
 /** @param path with its query. @param caller the calling service; `""` when it is not known */
-export function valueOf(
+export function readField(
   { source, name }: Field,
   request: RouteRequest,
   path: string,

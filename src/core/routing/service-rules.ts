@@ -1,4 +1,5 @@
 import type { ServiceKey } from "../model/names.ts";
+import type { Fault } from "./fault.ts";
 import { MatchIndex } from "./match-index.ts";
 import { headerChanges, type MessageChanges } from "./message-changes.ts";
 import { compileMatch } from "./request-match.ts";
@@ -13,14 +14,6 @@ import {
   type SplitSpec,
 } from "./route-spec.ts";
 import { type Backend, BackendBuilder, type Split } from "./split.ts";
-
-/** Injected before each attempt. Shares are 0 to 1. */
-export interface Fault {
-  readonly delayMs: number;
-  readonly delayShare: number;
-  readonly abortStatus: number;
-  readonly abortShare: number;
-}
 
 /** How a rule's requests are sent. What is `undefined` is left to the caller's own settings. */
 export interface Handling {

@@ -36,6 +36,15 @@ export interface CallerTraffic {
   readonly audited: number;
 }
 
+/** The ended attempts of one rule of a service's routes, at one of its backends. */
+export interface RouteTraffic {
+  readonly rule: string;
+  readonly backend: string;
+  readonly succeeded: number;
+  readonly failed: number;
+  readonly latencySumMs: number;
+}
+
 /** What one service got from another one. */
 export interface ServiceTraffic {
   readonly namespace: string;

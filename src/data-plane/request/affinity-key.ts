@@ -15,7 +15,7 @@ export function affinityKey(
 }
 
 /** @param field `header:NAME` or `cookie:NAME`. @returns its value; `""` when the request has none. */
-export function fieldOf(exchange: Exchange, field: string): string {
+export function fieldOf(exchange: Pick<Exchange, "header">, field: string): string {
   const name = field.slice(field.indexOf(":") + 1);
   if (field.startsWith("header:")) return exchange.header(name.toLowerCase());
   return field.startsWith("cookie:") ? cookieValue(exchange.header("cookie"), name) : "";

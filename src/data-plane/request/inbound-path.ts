@@ -25,7 +25,7 @@ import type {
 import type { AccessLog } from "../telemetry/access-log.ts";
 import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
 import type { AccessGate } from "./access-gate.ts";
-import { FAILURES } from "./proxied-request.ts";
+import { FAILURES } from "./failures.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 
 export interface InboundPathOptions {

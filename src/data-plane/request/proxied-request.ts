@@ -5,16 +5,22 @@ import { formatAddress } from "../../core/model/instance.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
 import type { Random } from "../../core/model/random.ts";
-import { type AttemptEnd, outcomeOfAttempt } from "../../core/resilience/outcome.ts";
+import { type AttemptEnd, outcomeOfAttempt, outcomeOfStatus } from "../../core/resilience/outcome.ts";
 import type { RouteMatch } from "../../core/routing/match.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { AttemptListener, Exchange, ReasonFlag } from "../../ports/exchange.ts";
+import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
 import type { Ejections, Suspect } from "../upstream/ejections.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { affinityKey } from "./affinity-key.ts";
 import type { TrustedProxies } from "./client-address.ts";
+import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
+import { FAILURES, type FailedEnd, IDEMPOTENT, MAX_CONNECT_ATTEMPTS, MAYBE_DEAD, NOT_PROCESSED } from "./failures.ts";
+import type { RequestRouting } from "./request-routing.ts";
+import type { Handling } from "../../core/routing/service-rules.ts";
+import { drawFault, type Fault, LATE } from "../../core/routing/fault.ts";
+import { whyNoEndpoint } from "../upstream/why-empty.ts";
 import type { Sessions } from "./sessions.ts";
 
 /** Shared by all requests of an agent. */
@@ -36,33 +42,6 @@ export interface ProxiedRequestContext {
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
 /**
- * Attempts of one request whose connects all fail. Each of them ejects an endpoint, so that later requests skip it; after ten
- * in a row the service is down rather than some of its machines.
- */
-const MAX_CONNECT_ATTEMPTS = 10;
-
-/** Methods that are safe to repeat. Source: RFC 9110, 9.2.2. */
-const IDEMPOTENT: ReadonlySet<string> = new Set([
-  "GET",
-  "HEAD",
-  "OPTIONS",
-  "TRACE",
-  "PUT",
-  "DELETE",
-]);
-
-/** Ends that guarantee that the endpoint has not started to process the request. */
-const NOT_PROCESSED: ReadonlySet<AttemptEnd> = new Set(["connect-failed", "pool-full", "refused"]);
-
-/** Ends after which the endpoint's machine may be gone, or only slower than the client's patience. */
-const MAYBE_DEAD: ReadonlySet<AttemptEnd> = new Set([
-  "connect-failed",
-  "pool-full",
-  "timed-out",
-  "client-gone",
-]);
-
-/**
  * An endpoint that has requests and answers none for this long may be gone: on open connections, nothing else shows it
  * before the first request times out.
  */
@@ -79,7 +58,13 @@ export class ProxiedRequest implements AttemptListener {
   readonly #route: RouteMatch | undefined;
   readonly #trace: RequestTrace | undefined;
   #service: UpstreamService | undefined;
+  #routing: RequestRouting<Exchange> | undefined;
+  /** Among which endpoints the attempt's was picked; `undefined` for all. */
+  #choice: EndpointChoice | undefined;
+  /** Of the response that was dropped for a retry; 0 otherwise. */
+  #droppedStatus = 0;
   #deadlineAtMs = 0;
+  #attemptEndsAtMs = 0;
   #affinity = 0;
   /** The endpoint of the client's session. */
   #home: EndpointLoad | undefined;
@@ -109,10 +94,13 @@ export class ProxiedRequest implements AttemptListener {
   }
 
   /** Starts the first attempt. @param nowMs saves reading the clock, which costs more than a pick. */
-  start(service: UpstreamService, nowMs: number): void {
+  start(service: UpstreamService, nowMs: number, routing?: RequestRouting<Exchange>): void {
     this.#service = service;
+    this.#routing = routing;
+    const ofRule = this.#handling?.timeoutMs;
+    const { timeoutMs = ofRule ?? service.settings.requestTimeoutMs } = this.#exchange;
     // The deadline covers all attempts.
-    this.#deadlineAtMs = nowMs + (this.#exchange.timeoutMs ?? service.settings.requestTimeoutMs);
+    this.#deadlineAtMs = nowMs + Math.min(timeoutMs, ofRule ?? timeoutMs);
     // Only requests add to the retry budget; retries do not.
     service.retryBudget.deposit(nowMs);
     if (service.isHashing) {
@@ -121,9 +109,10 @@ export class ProxiedRequest implements AttemptListener {
     }
     const { session } = service.settings;
     if (session !== undefined) {
-      this.#home = this.#context.sessions?.endpointOf(this.#exchange, service, session);
+      const home = this.#context.sessions?.endpointOf(this.#exchange, service, session);
+      if (home !== undefined && routing?.keeps(home) !== false) this.#home = home;
     }
-    this.#send(service, nowMs);
+    this.#begin(service, nowMs);
   }
 
   get wantsReport(): boolean {
@@ -136,7 +125,7 @@ export class ProxiedRequest implements AttemptListener {
 
   reported(report: LoadReport): void {
     if (this.#load === undefined) return;
-    this.#service?.reported(this.#load, report, this.#context.clock.nowMs());
+    this.#service?.reported(this.#load, report, this.#context.clock.nowMs(), this.#choice);
   }
 
   responseBegan(): void {
@@ -151,7 +140,17 @@ export class ProxiedRequest implements AttemptListener {
     this.#load.unanswered = 0;
   }
 
-  attemptEnded(end: AttemptEnd, status: number, detail: string): void {
+  dropsResponse(status: number): boolean {
+    if (this.#routing === undefined || !this.#retriesStatus(status)) return false;
+    this.#droppedStatus = status;
+    return true;
+  }
+
+  attemptEnded(given: AttemptEnd, givenStatus: number, detail: string): void {
+    const dropped = this.#droppedStatus;
+    this.#droppedStatus = 0;
+    const end = dropped === 0 ? given : "responded";
+    const status = dropped || givenStatus;
     const service = this.#service;
     const load = this.#load;
     if (service === undefined || load === undefined) return;
@@ -160,7 +159,15 @@ export class ProxiedRequest implements AttemptListener {
     // Recorded before a retry, so that its pick takes it into account.
     const { traffic, timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
     const outcome = outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
-    service.end(load, outcome, this.#attemptAtMs, nowMs, this.#respondedAtMs, this.#firstByteAtMs);
+    const respondedAtMs = this.#respondedAtMs ?? nowMs;
+    const beganAtMs = this.#attemptAtMs;
+    service.end(load, outcome, beganAtMs, nowMs, respondedAtMs, this.#firstByteAtMs, this.#choice);
+    this.#routing?.count(outcome, respondedAtMs - beganAtMs);
+    if (dropped !== 0) {
+      this.#note(load, service, `status ${status}`);
+      this.#begin(service, nowMs);
+      return;
+    }
     if (end === "responded") {
       if (load.ejection !== undefined) {
         this.#context.ejections.answered({ service, load, traffic }, this.#attemptAtMs);
@@ -170,7 +177,7 @@ export class ProxiedRequest implements AttemptListener {
     }
     this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
     this.#note(load, service, detail);
-    if (this.#retries(end, service, nowMs)) this.#send(service, nowMs);
+    if (this.#retries(end, service, nowMs)) this.#begin(service, nowMs);
     else this.#giveUp(end, status, nowMs);
   }
 
@@ -180,17 +187,63 @@ export class ProxiedRequest implements AttemptListener {
     this.#finish(status, reason, this.#context.clock.nowMs());
   }
 
+  /** Ends the request with the response of a rule. */
+  respond(response: OwnResponse): void {
+    const { status, reason, message } = response;
+    if (this.#exchange.respond === undefined) this.#exchange.reject(status, reason, message);
+    else this.#exchange.respond(response);
+    this.#finish(status, status < 400 ? undefined : reason, this.#context.clock.nowMs());
+  }
+
+  get #handling(): Handling | undefined {
+    return this.#routing?.decision.handling;
+  }
+
+  /** Begins an attempt. Faults are injected into each, so that they meet its timeout and its retries. */
+  #begin(former: UpstreamService, nowMs: number): void {
+    const service = (this.#tried && this.#routing?.again(former, this.#tried, nowMs)) ?? former;
+    const handling = this.#handling;
+    this.#service = service;
+    this.#attempts += 1;
+    this.#attemptEndsAtMs = this.#deadlineAtMs;
+    if (handling?.attemptTimeoutMs !== undefined)
+      this.#attemptEndsAtMs = Math.min(this.#deadlineAtMs, nowMs + handling.attemptTimeoutMs);
+    if (handling?.fault === undefined) this.#send(service, nowMs);
+    else this.#inject(handling.fault, service, nowMs);
+  }
+
+  #inject(fault: Fault, service: UpstreamService, beganAtMs: number): void {
+    const { clock, random } = this.#context;
+    const { delayMs, status } = drawFault(fault, this.#attemptEndsAtMs - beganAtMs, random);
+    const proceed = (): void => {
+      const nowMs = clock.nowMs();
+      if (status === 0) return void this.#send(service, nowMs);
+      this.#routing?.count(status === LATE ? "failure" : outcomeOfStatus(status), delayMs);
+      const isRetried =
+        status === LATE ? this.#retries("timed-out", service, nowMs) : this.#retriesStatus(status);
+      const by = `the rule ${this.#routing?.decision.rule.name}`;
+      if (isRetried) this.#begin(service, nowMs);
+      else if (status === LATE) this.fail(504, "UT", `504: ${by} delays it beyond its timeout.`);
+      else this.respond({ status, reason: "FI", message: `${by} injects this fault`, headers: [] });
+    };
+    if (delayMs === 0) proceed();
+    else clock.after(delayMs, proceed);
+  }
+
   #send(service: UpstreamService, nowMs: number): void {
+    const decision = this.#routing?.decision;
+    this.#choice = decision && service.choiceOf(decision.backend.subset);
     const load = this.#choose(service, nowMs);
     const target = load && service.targetOf(load.endpoint, this.#exchange.traffic);
     if (load === undefined || target === undefined) {
       service.stats.unavailable += 1;
-      this.fail(503, "UH", `503: ${service.whyEmpty()}.`);
+      this.#attempts -= 1;
+      this.#routing?.count("failure", 0);
+      this.fail(503, "UH", `503: ${whyNoEndpoint(service, decision)}.`);
       return;
     }
     // Counted before connecting, so that concurrent picks see it.
     this.#load = load;
-    this.#attempts += 1;
     this.#attemptAtMs = nowMs;
     this.#respondedAtMs = undefined;
     this.#firstByteAtMs = undefined;
@@ -201,8 +254,8 @@ export class ProxiedRequest implements AttemptListener {
     if (nowMs - load.heardAtMs > MAX_SILENCE_MS && traffic !== "tcp") {
       this.#context.ejections.suspected({ service, load, traffic });
     }
-    const timeoutMs = this.#deadlineAtMs - nowMs;
-    const route = this.#route ?? { path: this.#exchange.path, strippedPrefix: "" };
+    const timeoutMs = this.#attemptEndsAtMs - nowMs;
+    const route = decision ?? this.#route ?? { path: this.#exchange.path, strippedPrefix: "" };
     this.#exchange.attempt(target, service.limitsFor(load), route, timeoutMs, this);
   }
 
@@ -210,7 +263,8 @@ export class ProxiedRequest implements AttemptListener {
   #choose(service: UpstreamService, nowMs: number): EndpointLoad | undefined {
     if (this.#home !== undefined && this.#tried === undefined) return this.#home;
     const { random, sessions } = this.#context;
-    const load = service.pick(nowMs, random, this.#affinity, this.#tried ?? NOTHING_TRIED);
+    const tried = this.#tried ?? NOTHING_TRIED;
+    const load = service.pick(nowMs, random, this.#affinity, tried, this.#choice);
     const { session } = service.settings;
     if (session !== undefined && load !== undefined) {
       sessions?.begin(this.#exchange, service, session, load);
@@ -220,8 +274,17 @@ export class ProxiedRequest implements AttemptListener {
 
   /** Whether to retry: the method, the body, the deadline and the budget must allow it. */
   #retries(end: FailedEnd, service: UpstreamService, nowMs: number): boolean {
-    if (!this.#isSafeAfter(end) || !this.#exchange.canReplay) return false;
-    if (nowMs >= this.#deadlineAtMs) return false;
+    return this.#isSafeAfter(end) && this.#takesRetry(end, service, nowMs);
+  }
+
+  /** A rule that names a status asks for retries whatever the method. */
+  #retriesStatus(status: number): boolean {
+    if (this.#handling?.retries?.on?.includes(status) !== true || !this.#service) return false;
+    return this.#takesRetry("responded", this.#service, this.#context.clock.nowMs());
+  }
+
+  #takesRetry(end: AttemptEnd, service: UpstreamService, nowMs: number): boolean {
+    if (!this.#exchange.canReplay || nowMs >= this.#deadlineAtMs) return false;
     if (!this.#hasAttempts(end, service)) return false;
     // Unprocessed requests cost no budget, because their retries add no load: one dead instance of three would
     // use it up.
@@ -236,14 +299,14 @@ export class ProxiedRequest implements AttemptListener {
   /** Reports an attempt that may have failed because the endpoint's machine is gone. */
   #judge(suspect: Suspect, end: FailedEnd, outcome: Outcome, detail: string, nowMs: number): void {
     const { ejections } = this.#context;
-    const hadTime = nowMs + TIMER_JITTER_MS < this.#deadlineAtMs;
+    const hadTime = nowMs + TIMER_JITTER_MS < this.#attemptEndsAtMs;
     if (end === "connect-failed" && hadTime) ejections.connectFailed(suspect, detail);
     else if (outcome === "failure" && MAYBE_DEAD.has(end)) ejections.suspected(suspect);
   }
 
   /** An endpoint that cannot be connected uses up no attempt while others are left. */
-  #hasAttempts(end: FailedEnd, service: UpstreamService): boolean {
-    const { retryAttempts } = service.settings;
+  #hasAttempts(end: AttemptEnd, service: UpstreamService): boolean {
+    const retryAttempts = this.#handling?.retries?.attempts ?? service.settings.retryAttempts;
     if (this.#attempts <= retryAttempts) return true;
     if (end !== "connect-failed" || retryAttempts === 0) return false;
     return this.#attempts < MAX_CONNECT_ATTEMPTS && service.hasUntried(this.#tried ?? []);
@@ -251,7 +314,10 @@ export class ProxiedRequest implements AttemptListener {
 
   #isSafeAfter(end: FailedEnd): boolean {
     if (NOT_PROCESSED.has(end)) return true;
-    return end === "reset" && IDEMPOTENT.has(this.#exchange.method);
+    const isIdempotent = IDEMPOTENT.has(this.#exchange.method);
+    if (end !== "timed-out" || this.#attemptEndsAtMs === this.#deadlineAtMs)
+      return end === "reset" && isIdempotent;
+    return isIdempotent || this.#handling?.retries?.on?.includes(504) === true;
   }
 
   #note(load: EndpointLoad, service: UpstreamService, detail: string): void {
@@ -300,74 +366,3 @@ export class ProxiedRequest implements AttemptListener {
     return serviceKey(this.#route.namespace, this.#route.service);
   }
 }
-
-/** Every end without a complete response. */
-type FailedEnd = Exclude<AttemptEnd, "responded">;
-
-interface Failure {
-  /** Status of the error response; 0 when the client has left or already got a response. */
-  readonly status: number;
-  readonly reason: ReasonFlag;
-  readonly what: string;
-  readonly advice: string;
-}
-
-/** Error responses by the end of the last attempt. */
-export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
-  "connect-failed": {
-    status: 502,
-    reason: "UF",
-    what: "no connection to an endpoint",
-    advice: "Check that the instance runs and listens on its registered port.",
-  },
-  "pool-full": {
-    status: 503,
-    reason: "UO",
-    what: "no connection to an endpoint is free",
-    advice: "Raise pool.maxConnectionsPerEndpoint, or start more instances.",
-  },
-  refused: {
-    status: 503,
-    reason: "UR",
-    what: "the endpoint accepted no more requests",
-    advice: "Start more instances, or retry.",
-  },
-  reset: {
-    status: 502,
-    reason: "UR",
-    what: "the endpoint closed the connection without a response",
-    advice: "The request may have been carried out; see the instance's log.",
-  },
-  "timed-out": {
-    status: 504,
-    reason: "UT",
-    what: "the endpoint did not answer in time",
-    advice: "Look at the instance, or raise the service's timeout.",
-  },
-  "protocol-error": {
-    status: 502,
-    reason: "UP",
-    what: "the endpoint's response is not valid",
-    advice: "Check that the instance speaks on this port what it was registered with.",
-  },
-  "client-slow": {
-    status: 408,
-    reason: "DT",
-    what: "the request's body did not arrive in time",
-    advice: "Send it faster, or raise the service's timeout.",
-  },
-  "client-invalid": {
-    status: 400,
-    reason: "BR",
-    what: "the request's body is not valid",
-    advice: "Look at the program that sent it, and at the proxies before this one.",
-  },
-  "too-large": {
-    status: 431,
-    reason: "BR",
-    what: "the request's headers are too large for the endpoint",
-    advice: "Send less metadata, or raise the limit of the instance's server.",
-  },
-  truncated: { status: 0, reason: "UR", what: "", advice: "" },
-  "client-gone": { status: 0, reason: "DC", what: "", advice: "" },
-};

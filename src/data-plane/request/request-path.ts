@@ -1,6 +1,7 @@
+import type { HashOn } from "../../core/balancing/balancing.ts";
 import { withoutPort } from "../../core/model/host-port.ts";
 import type { Protocol } from "../../core/model/instance.ts";
-import { serviceKey } from "../../core/model/names.ts";
+import { serviceKey, splitServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
 import {
   isRefusedHost,
@@ -18,12 +19,14 @@ import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { TrustedProxies } from "./client-address.ts";
 import type { OutsideHosts } from "./outside-hosts.ts";
 import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
+import { affinityKey, fieldOf } from "./affinity-key.ts";
+import { RequestRouting } from "./request-routing.ts";
+import { type RoutedServices, Router } from "./router.ts";
+import { ShadowCopies } from "./shadow-copies.ts";
 import type { Sessions } from "./sessions.ts";
 
 /** Finds services by name. */
-export interface ServiceLookup {
-  /** @returns `undefined` until the service's endpoints are known. */
-  lookup(namespace: string, service: string): UpstreamService | undefined;
+export interface ServiceLookup extends RoutedServices {
   /** Subscribes if needed. Resolves with `undefined` when no answer comes in time. */
   waitFor(
     namespace: string,
@@ -45,6 +48,8 @@ export interface RequestPathOptions {
   readonly routes: RouteTable;
   readonly accessLog: AccessLog;
   readonly ejections: Ejections;
+  /** The service that this process calls others as, for rules that match by caller. Default: none. */
+  readonly caller?: () => string;
   /** Limit for the whole agent, including requests that wait. Default: 10,000. */
   readonly maxInFlight?: number;
   /** Proxies whose X-Forwarded-For is trusted. Default: none. */
@@ -73,6 +78,8 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
   readonly sessions: Sessions | undefined;
   readonly tracing: Tracing | undefined;
   readonly #table: ServiceLookup;
+  readonly #router: Router<Exchange>;
+  readonly #copies: ShadowCopies;
   #routes: RouteTable;
   readonly #maxInFlight: number;
   readonly #outside: OutsideHosts | undefined;
@@ -89,6 +96,14 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     this.sessions = options.sessions;
     this.tracing = options.tracing;
     this.#table = options.table;
+    const { table, random, caller = () => "" } = options;
+    // Not the client's address in place of a missing key: behind a sidecar, all clients have the same one.
+    const stickyKey = (exchange: Exchange, field: string): string =>
+      field.includes(":")
+        ? fieldOf(exchange, field)
+        : affinityKey(exchange, field as HashOn, this.trustedProxies);
+    this.#router = new Router({ table, random, caller, stickyKey });
+    this.#copies = new ShadowCopies(this.#router, this.clock);
     this.#routes = options.routes;
     this.#outside = options.outside;
     this.#maxInFlight = options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT;
@@ -134,8 +149,47 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       return;
     }
 
-    if (service === undefined) this.#wait(request, route);
-    else request.start(service, nowMs);
+    if (service !== undefined) this.#start(request, exchange, route, service, nowMs);
+    else {
+      this.#wait(request, route, (found) =>
+        this.#start(request, exchange, route, found, this.clock.nowMs()),
+      );
+    }
+  }
+
+  /** Applies the rules of the service that is called, if it has any. */
+  #start(
+    request: ProxiedRequest,
+    exchange: Exchange,
+    route: RouteMatch,
+    called: UpstreamService,
+    nowMs: number,
+  ): void {
+    const { rules } = called;
+    if (rules === undefined) {
+      request.start(called, nowMs);
+      return;
+    }
+    const target = exchange.traffic === "tcp" ? undefined : route;
+    const routing = new RequestRouting(this.#router, called, rules, exchange, target, nowMs);
+    const { decision, service } = routing;
+    if (decision.redirect !== undefined) {
+      const { status, location } = decision.redirect;
+      const headers = [["location", location] as const, ...(decision.changes?.response?.added ?? [])];
+      routing.count("success", 0);
+      request.respond({ status, reason: "RD", message: `Moved to ${location}`, headers });
+    } else if (service === undefined) {
+      // It may have rules of its own, so the decision is made again.
+      this.#wait(request, splitServiceKey(decision.backend.service), () =>
+        this.#start(request, exchange, route, called, this.clock.nowMs()),
+      );
+    } else if (service !== called && !this.#hasRoom(service.stats.inFlight)) {
+      const message = tooMany(splitServiceKey(service.key), service.stats.inFlight, this.#maxInFlight);
+      request.fail(503, "UO", message);
+    } else {
+      this.#copies.offer(exchange, decision);
+      request.start(service, nowMs, routing);
+    }
   }
 
   async protocolOf(host: string): Promise<Protocol | undefined> {
@@ -177,7 +231,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     return ownInFlight <= this.#maxInFlight - this.#inFlight;
   }
 
-  #wait(request: ProxiedRequest, route: RouteMatch): void {
+  #wait(request: ProxiedRequest, route: Named, start: (service: UpstreamService) => void): void {
     this.#waiting += 1;
     const found = this.#table.waitFor(route.namespace, route.service, SERVICE_WAIT_MS);
     found
@@ -187,15 +241,17 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       .then(
         (service) => {
           if (service === undefined) request.fail(404, "NR", unknownService(route));
-          else request.start(service, this.clock.nowMs());
+          else start(service);
         },
         (error: unknown) => request.fail(503, "UH", `The service cannot be looked up: ${error}.`),
       );
   }
 }
 
+type Named = Pick<RouteMatch, "namespace" | "service">;
+
 function tooMany(
-  { namespace, service }: RouteMatch,
+  { namespace, service }: Named,
   ownInFlight: number,
   maxInFlight: number,
 ): string {
@@ -230,7 +286,7 @@ function outsideMesh(host: string): string {
   );
 }
 
-function unknownService({ namespace, service }: RouteMatch): string {
+function unknownService({ namespace, service }: Named): string {
   const key = serviceKey(namespace, service);
   return (
     `Service ${key} is not known: no answer about it within ${SERVICE_WAIT_MS} ms. ` +

@@ -1,6 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
 import { LatencyHistogram } from "../../core/telemetry/latency-histogram.ts";
+import { RouteStats } from "./route-stats.ts";
 
 /** What happened to the attempts that went to one endpoint, or to any of a service. */
 export class AttemptStats {
@@ -44,6 +45,7 @@ export class ServiceStats extends AttemptStats {
   unavailable = 0;
   /** How often an endpoint was ejected because connecting to it failed. */
   ejections = 0;
+  readonly routes = new RouteStats();
   readonly #byEndpoint = new WeakMap<EndpointLoad, AttemptStats>();
 
   /** Attempts to one endpoint; forgotten with its load. */

@@ -3,6 +3,7 @@ import type { ServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
 import { isSamePlace } from "../../core/routing/same-place.ts";
 import type {
+  CallRoute,
   ChannelEndpoint,
   ChannelService,
   ChannelServiceState,
@@ -10,6 +11,11 @@ import type {
 } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { BalancedEndpoint } from "./channel-endpoint.ts";
+import type { RouteRequest } from "../../core/routing/request-match.ts";
+import { RequestRouting } from "../request/request-routing.ts";
+import { type OwnRequest, ownRouter, type Router } from "../request/router.ts";
+import { type CalledService, RoutedCall } from "./routed-call.ts";
+import { RoutedEntries } from "./routed-entries.ts";
 import type { ServiceEntry, ServiceTable } from "./service-table.ts";
 
 /** A running control plane answers within milliseconds, a starting one within seconds. */
@@ -21,6 +27,8 @@ export interface ChannelBalancerOptions {
   readonly random: Random;
   /** Default for services named without a namespace. */
   readonly namespace: string;
+  /** The service that this process calls others as. Default: none. */
+  readonly caller?: () => string;
 }
 
 /** Balances the calls of channels over the services of a table. */
@@ -48,14 +56,15 @@ export class ChannelBalancer implements ChannelServices {
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
 /** A service as one channel sees it. Load and policy are shared by the whole process. */
-class BalancedService implements ChannelService {
+class BalancedService implements ChannelService, CalledService {
   readonly key: ServiceKey;
   readonly #entry: ServiceEntry;
-  readonly #clock: Clock;
-  readonly #random: Random;
-  readonly #clientKey: number;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly clientKey: number;
+  readonly #router: Router<OwnRequest>;
   readonly #listeners = new Set<() => void>();
-  readonly #unfollow: () => void;
+  readonly #entries: RoutedEntries;
   readonly #cancelTimer: () => void;
   #isOverdue = false;
   #byLoad = new Map<EndpointLoad, BalancedEndpoint>();
@@ -63,11 +72,13 @@ class BalancedService implements ChannelService {
   constructor(entry: ServiceEntry, options: ChannelBalancerOptions, clientKey: number) {
     this.key = entry.key;
     this.#entry = entry;
-    this.#clock = options.clock;
-    this.#random = options.random;
-    this.#clientKey = clientKey;
-    this.#unfollow = options.table.follow(entry, () => this.#changed());
-    this.#cancelTimer = this.#clock.after(FIRST_ANSWER_MS, () => this.#overdue());
+    const { table, clock, random, caller = () => "" } = options;
+    this.clock = clock;
+    this.random = random;
+    this.clientKey = clientKey;
+    this.#router = ownRouter({ table, random, caller }, String(clientKey));
+    this.#entries = new RoutedEntries(table, entry, () => this.#changed());
+    this.#cancelTimer = clock.after(FIRST_ANSWER_MS, () => this.#overdue());
     if (this.state === "known") this.#cancelTimer();
     this.#refresh();
   }
@@ -89,8 +100,24 @@ class BalancedService implements ChannelService {
   pick(unreachable: readonly ChannelEndpoint[]): ChannelEndpoint | undefined {
     const tried = unreachable.length === 0 ? NOTHING_TRIED : this.#loadsOf(unreachable);
     const { upstream } = this.#entry;
-    const load = upstream.pick(this.#clock.nowMs(), this.#random, this.#clientKey, tried);
+    const load = upstream.pick(this.clock.nowMs(), this.random, this.clientKey, tried);
     return load === undefined ? undefined : this.#byLoad.get(load);
+  }
+
+  route(request: RouteRequest, path: string): CallRoute | undefined {
+    const { upstream } = this.#entry;
+    const { rules } = upstream;
+    if (rules === undefined) return undefined;
+    const own = { ...request, path };
+    const target = { path, strippedPrefix: "" };
+    return new RoutedCall(
+      () => new RequestRouting(this.#router, upstream, rules, own, target, this.clock.nowMs()),
+      this,
+    );
+  }
+
+  endpointOf(load: EndpointLoad): BalancedEndpoint | undefined {
+    return this.#byLoad.get(load);
   }
 
   whyEmpty(): string {
@@ -98,11 +125,11 @@ class BalancedService implements ChannelService {
   }
 
   nowMs(): number {
-    return this.#clock.nowMs();
+    return this.clock.nowMs();
   }
 
   close(): void {
-    this.#unfollow();
+    this.#entries.stop();
     this.#cancelTimer();
     this.#listeners.clear();
   }
@@ -127,16 +154,17 @@ class BalancedService implements ChannelService {
 
   /** Reuses the object of every endpoint that has not moved, because the channel's connection is tied to it. */
   #refresh(): void {
-    const { upstream } = this.#entry;
     const former = this.#byLoad;
     this.#byLoad = new Map();
-    for (const load of upstream.loads) {
-      const target = upstream.targetOf(load.endpoint, "grpc");
-      if (target === undefined) continue;
-      const known = former.get(load);
-      const stays = known !== undefined && isSamePlace(known, target);
-      const endpoint = stays ? known : new BalancedEndpoint(load, target, upstream, this.#clock);
-      this.#byLoad.set(load, endpoint);
+    for (const { upstream } of this.#entries.entries()) {
+      for (const load of upstream.loads) {
+        const target = upstream.targetOf(load.endpoint, "grpc");
+        if (target === undefined) continue;
+        const known = former.get(load);
+        const stays = known !== undefined && isSamePlace(known, target);
+        const endpoint = stays ? known : new BalancedEndpoint(load, target, upstream, this.clock);
+        this.#byLoad.set(load, endpoint);
+      }
     }
     for (const [load, endpoint] of former) {
       if (this.#byLoad.get(load) !== endpoint) endpoint.hasLeft = true;

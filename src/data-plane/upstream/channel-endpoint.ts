@@ -2,6 +2,7 @@ import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../../core/balancing/load-report.ts";
 import type { Address } from "../../core/model/instance.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
+import type { LabelSubset } from "../../core/routing/label-subset.ts";
 import type { ChannelEndpoint } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
@@ -57,11 +58,14 @@ export class BalancedEndpoint implements ChannelEndpoint {
     return () => this.load.calls?.delete(breakOff);
   }
 
-  reported(report: LoadReport): void {
-    this.#upstream.reported(this.load, report, this.#clock.nowMs());
+  reported(report: LoadReport, subset?: LabelSubset): void {
+    const choice = this.#upstream.choiceOf(subset);
+    this.#upstream.reported(this.load, report, this.#clock.nowMs(), choice);
   }
 
-  end(outcome: Outcome, beganAtMs: number, respondedAtMs: number | undefined): void {
-    this.#upstream.end(this.load, outcome, beganAtMs, this.#clock.nowMs(), respondedAtMs);
+  end(outcome: Outcome, beganAtMs: number, respondedAtMs: number | undefined, subset?: LabelSubset): void {
+    const nowMs = this.#clock.nowMs();
+    const choice = this.#upstream.choiceOf(subset);
+    this.#upstream.end(this.load, outcome, beganAtMs, nowMs, respondedAtMs, undefined, choice);
   }
 }

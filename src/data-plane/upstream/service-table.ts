@@ -1,5 +1,4 @@
 import type { Requests, WatchedServices } from "../../client/endpoint-watch.ts";
-import { readBalancing } from "../../core/balancing/balancing.ts";
 import type { ApplyResult } from "../../core/discovery/apply-result.ts";
 import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
 import { MAX_SUBSCRIPTIONS } from "../../core/discovery/subscription.ts";
@@ -8,12 +7,12 @@ import type { SecurityMode } from "../../core/identity/trust.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { ServiceDefaults } from "../../core/model/instance.ts";
 import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../core/model/names.ts";
-import type { DeliveredResource } from "../../core/resources/resource.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { SavedService } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
 import type { LongConnections } from "./long-connections.ts";
+import { followDefaults, followResources, refusedRecord, type ServiceRecord } from "./service-record.ts";
 import type { SessionDrains } from "./session-drains.ts";
 import { UnusedServices } from "./unused-services.ts";
 import { type ServiceSettings, UpstreamService } from "./upstream-service.ts";
@@ -26,22 +25,14 @@ export const MAX_SERVICES = MAX_SUBSCRIPTIONS;
 const MAX_WAITERS_A_SERVICE = 1_000;
 
 /** A service in the table. */
-export interface ServiceEntry {
-  readonly key: ServiceKey;
-  readonly upstream: UpstreamService;
+export interface ServiceEntry extends ServiceRecord {
   readonly set: EndpointSet;
-  /** Defaults that its instances registered; `undefined` when unknown. */
-  defaults: ServiceDefaults | undefined;
-  /** What operators configured for the service. */
-  resources: readonly DeliveredResource[] | undefined;
   /** Source of its endpoints: `saved` on disk, or `live` from a server. `waiting` before the first answer. */
   origin: "waiting" | "saved" | "live";
   /** `false` when the server has never seen an instance of it, or has forgotten it. */
   exists: boolean;
   /** Monotonic time of the last update, or of saving it; `undefined` when neither is known. */
   updatedAtMs: number | undefined;
-  /** The policy that the service asks for, if this agent does not know it; `""` otherwise. */
-  unknownPolicy: string;
   /** The log has named an endpoint at a unix socket that may not be used. */
   isForbiddenReported: boolean;
 }
@@ -213,7 +204,7 @@ export class ServiceTable implements WatchedServices, Requests {
         this.#entries.get(serviceKey(namespace, service)) ?? this.#add(namespace, service);
       if (entry === undefined || entry.origin !== "waiting") continue;
       entry.set.restore(endpoints, resume);
-      entry.resources = resources;
+      this.#setResources(entry, resources);
       this.#secure(entry);
       if (defaults !== undefined) this.#setDefaults(entry, defaults);
       entry.upstream.update(entry.set.endpoints());
@@ -227,9 +218,10 @@ export class ServiceTable implements WatchedServices, Requests {
   /** The services to save for the next run. */
   saved(): SavedService[] {
     const saved: SavedService[] = [];
-    for (const { key, set, defaults, resources, origin } of this.#entries.values()) {
+    for (const { key, set, defaults, resources, origin, upstream } of this.#entries.values()) {
       const resume = set.resumeToken();
-      if (origin === "waiting" || resume === undefined || set.endpoints().length === 0) continue;
+      const isEmpty = set.endpoints().length === 0 && upstream.rules === undefined;
+      if (origin === "waiting" || resume === undefined || isEmpty) continue;
       const service = { ...splitServiceKey(key), endpoints: set.endpoints(), resume };
       saved.push({
         ...service,
@@ -255,12 +247,13 @@ export class ServiceTable implements WatchedServices, Requests {
     const entry = known ?? (this.wantsAll ? this.#add(namespace, service) : undefined);
     if (entry === undefined) return undefined;
     if (update.type === "service") {
-      entry.resources = update.resources;
+      const refusal = this.#setResources(entry, update.resources);
       const fault = this.#setDefaults(entry, update.defaults);
       this.#secure(entry);
       if (entry.origin !== "waiting") this.#changed(entry.key);
       this.#options.onChange();
-      return fault === "" ? undefined : refusedDefaults(fault);
+      if (refusal !== "") return refusedRecord("routes", refusal);
+      return fault === "" ? undefined : refusedRecord("policy", fault);
     }
     const result = entry.set.apply(update, epoch);
     const wasWaiting = entry.origin === "waiting";
@@ -356,28 +349,20 @@ export class ServiceTable implements WatchedServices, Requests {
   /** @returns why this agent cannot balance as they say; `""` when it can. */
   #setDefaults(entry: ServiceEntry, defaults: ServiceDefaults | undefined): string {
     entry.defaults = defaults;
-    if (this.#options.isPolicyFixed(entry.key)) return "";
-    const wanted = defaults?.policy ?? "";
-    const own = this.#options.settingsOf(entry.key);
-    const balancing = wanted === "" ? own : readBalancing(wanted);
-    const former = entry.unknownPolicy;
-    if ("policy" in balancing) {
-      entry.unknownPolicy = "";
-      entry.upstream.setSettings({ ...own, ...balancing });
-      return "";
+    const { isPolicyFixed, settingsOf, log } = this.#options;
+    return isPolicyFixed(entry.key) ? "" : followDefaults(entry, settingsOf(entry.key), log);
+  }
+
+  /** @returns why this agent cannot route as they say; `""` when it can. */
+  #setResources(entry: ServiceEntry, resources: ServiceRecord["resources"]): string {
+    const former = entry.upstream.rules;
+    const refusal = followResources(entry, resources, this.#options.log);
+    if (entry.upstream.rules === former) return refusal;
+    for (const other of entry.upstream.rules?.others ?? []) {
+      const { namespace, service } = splitServiceKey(other);
+      this.subscribe(namespace, service);
     }
-    entry.unknownPolicy = wanted;
-    entry.upstream.setSettings(own);
-    const { parameter, description } = balancing;
-    const reason = parameter === "" ? description : `${parameter} ${description}`;
-    if (former !== wanted) {
-      const fields = { service: entry.key, policy: wanted, used: own.policy, reason };
-      this.#options.log.warn(
-        fields,
-        "this agent does not know the service's policy and uses its own default",
-      );
-    }
-    return reason;
+    return refusal;
   }
 
   /** Once for each service: registrations can cause any number of these. */
@@ -401,17 +386,4 @@ export class ServiceTable implements WatchedServices, Requests {
     this.#waiters.delete(entry.key);
     for (const answer of waiters) answer(entry.upstream);
   }
-}
-
-function refusedDefaults(reason: string): ApplyResult {
-  return {
-    outcome: "kept",
-    changed: false,
-    urgent: true,
-    rejected: [{ id: "policy", reason }],
-    digestMismatch: false,
-    held: false,
-    draining: [],
-    evicted: [],
-  };
 }

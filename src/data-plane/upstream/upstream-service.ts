@@ -1,62 +1,34 @@
-import type { Balancing } from "../../core/balancing/balancing.ts";
-import { selectLevels } from "../../core/balancing/candidates.ts";
 import {
   type Ejection,
   EndpointLoad,
   LONGEST_RESPONSE_MS,
 } from "../../core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../../core/balancing/load-report.ts";
-import { type Picker, PolicyByLevel } from "../../core/balancing/policy-by-level.ts";
+import { PolicyByLevel } from "../../core/balancing/policy-by-level.ts";
 import { Scorekeeper } from "../../core/balancing/scorekeeper.ts";
-import { type Subset, withSubsets } from "../../core/balancing/subset.ts";
-import { pickUntried, usableOf } from "../../core/balancing/untried.ts";
-import type { CloseOccasion } from "../../core/balancing/unwanted-connections.ts";
+import type { Subset } from "../../core/balancing/subset.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
-import { mix32 } from "../../core/model/hash.ts";
-import type { Locality, Protocol } from "../../core/model/instance.ts";
+import type { Protocol } from "../../core/model/instance.ts";
 import { invariant } from "../../core/model/invariant.ts";
 import { isForeignLoopback } from "../../core/model/machine-tag.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
 import type { Random } from "../../core/model/random.ts";
-import { RetryBudget, type RetryBudgetOptions } from "../../core/resilience/retry-budget.ts";
+import { RetryBudget } from "../../core/resilience/retry-budget.ts";
 import type { Traffic } from "../../core/routing/port-choice.ts";
 import type { AttemptLimits, AttemptTarget } from "../../ports/exchange.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
 import { targetOf } from "./attempt-target.ts";
+import { isInSubset, type LabelSubset } from "../../core/routing/label-subset.ts";
+import type { ServiceRules } from "../../core/routing/service-rules.ts";
+import { EndpointChoice } from "./endpoint-choice.ts";
 import { Outliers } from "./outliers.ts";
 import { Transport } from "./transport.ts";
+import { quickLimitsOf, type ServiceSettings } from "./service-settings.ts";
 import { whyEmpty } from "./why-empty.ts";
 
-/** How requests to one service are handled. */
-export interface ServiceSettings extends Balancing {
-  readonly connectTimeoutMs: number;
-  readonly requestTimeoutMs: number;
-  readonly idleTimeoutMs: number;
-  /** Attempts beyond the first; 0 switches retries off. */
-  readonly retryAttempts: number;
-  /** Default: 20 % of requests, and 10 per second. */
-  readonly retryBudget?: RetryBudgetOptions;
-  readonly maxConnectionsPerEndpoint: number;
-  /** Where this agent is. Default: unknown. */
-  readonly locality?: Locality;
-  /** Default: all endpoints. */
-  readonly subset?: Subset;
-  /** Name of the port to use. Default: the one that fits the protocol of the request best. */
-  readonly port?: string;
-  /** Default: connections stay open, unless their instance is evicted. */
-  readonly closeConnectionsOn?: readonly CloseOccasion[];
-}
-
-/**
- * The share of the connect timeout that an endpoint gets while another one can be tried: 250 ms by default. Within a
- * data centre connecting takes a millisecond, and across an ocean less than this.
- */
-const QUICK_CONNECT_SHARE = 0.25;
-
-/** How often the policy may pick a tried endpoint before an untried one is searched. Enough unless most were tried. */
-const MAX_REDRAWS = 4;
+export type { ServiceSettings };
 
 /**
  * The endpoints of one service, with their load and statistics. Load is kept per (id, registrationId) across
@@ -70,12 +42,13 @@ export class UpstreamService {
   readonly transport: Transport;
   /** Called whenever the candidates were chosen anew. */
   onSelected: (() => void) | undefined;
+  /** `undefined` for a service without a `Route` or a `Rollout`. */
+  rules: ServiceRules | undefined;
   #settings: ServiceSettings;
   /** The settings with a shorter time to connect. */
   #quickLimits: ReturnType<typeof quickLimitsOf>;
-  #policies: PolicyByLevel;
-  /** Of `#policies`. */
-  #picker: Picker;
+  #whole: EndpointChoice;
+  #subsets = new WeakMap<LabelSubset, EndpointChoice>();
   #byId = new Map<string, EndpointLoad>();
   /** Endpoints that left with requests in flight, by id and registrationId. */
   readonly #retired = new Map<string, EndpointLoad>();
@@ -83,7 +56,6 @@ export class UpstreamService {
   readonly #outliers = new Outliers(this);
   readonly #scores = new Scorekeeper();
   #forbidden: Endpoint | undefined;
-  #candidates: readonly EndpointLoad[] = [];
   readonly #idleListeners: ((endpoint: Endpoint) => void)[] = [];
 
   /** @param sockets the unix sockets that its endpoints may be at; none when left out */
@@ -93,8 +65,7 @@ export class UpstreamService {
     this.#settings = settings;
     this.#sockets = sockets;
     this.#quickLimits = quickLimitsOf(settings);
-    this.#policies = this.#newPolicies();
-    this.#picker = this.#policies;
+    this.#whole = this.#newChoice();
     this.retryBudget = new RetryBudget(settings.retryBudget);
   }
 
@@ -119,12 +90,12 @@ export class UpstreamService {
 
   /** Endpoints that new requests may go to. */
   get candidates(): readonly EndpointLoad[] {
-    return this.#candidates;
+    return this.#whole.candidates;
   }
 
   /** The protocol of the port that takes HTTP requests; `undefined` while there are no candidates. */
   get protocol(): Protocol | undefined {
-    const first = this.#candidates[0];
+    const first = this.candidates[0];
     return first && this.targetOf(first.endpoint, "http")?.protocol;
   }
 
@@ -172,13 +143,28 @@ export class UpstreamService {
     for (const { endpoint } of this.#byId.values()) {
       if (!this.allows(endpoint)) this.#forbidden ??= endpoint;
     }
-    const { subset } = this;
-    const all = selectLevels(this.#allowed());
-    const levels = subset === undefined ? all : withSubsets(all, subset);
-    this.#candidates = levels.flatMap(({ loads }) => loads);
-    this.#scores.update(this.#candidates);
-    this.#picker = this.#policies.update(levels);
+    this.#whole.select(this.#allowed(), this.subset);
+    this.#whole.version += 1;
+    this.#scores.update(this.candidates);
     this.onSelected?.();
+  }
+
+  /** The balancing within a subset of a route; `undefined` stands for all endpoints. */
+  choiceOf(subset: LabelSubset | undefined): EndpointChoice {
+    if (subset === undefined) return this.#whole;
+    const known = this.#subsets.get(subset);
+    if (known?.version === this.#whole.version) return known;
+    const choice = known ?? this.#newChoice();
+    const loads = this.#allowed().filter(({ endpoint }) => isInSubset(endpoint.metadata, subset));
+    choice.select(loads, this.subset);
+    choice.version = this.#whole.version;
+    this.#subsets.set(subset, choice);
+    return choice;
+  }
+
+  /** Ends the ejections of outliers whose time is over. */
+  restoreDue(nowMs: number): void {
+    if (nowMs >= this.#outliers.nextReturnMs) this.#outliers.restoreDue(nowMs);
   }
 
   /** Picks an endpoint only when no other one can take requests. */
@@ -202,7 +188,7 @@ export class UpstreamService {
 
   /** Whether an endpoint that can be connected, as far as this agent knows, is not among `tried`. */
   hasUntried(tried: readonly EndpointLoad[]): boolean {
-    return this.#candidates.some((load) => load.ejection === undefined && !tried.includes(load));
+    return this.candidates.some((load) => load.ejection === undefined && !tried.includes(load));
   }
 
   /** Connecting takes longer than this only to distant and dead machines, in milliseconds. */
@@ -212,7 +198,7 @@ export class UpstreamService {
 
   /** The limits of an attempt. An endpoint that cannot be replaced gets the whole time to connect. */
   limitsFor(load: EndpointLoad): AttemptLimits {
-    const isOnly = this.#candidates.length < 2 || this.#settings.retryAttempts === 0;
+    const isOnly = this.candidates.length < 2 || this.#settings.retryAttempts === 0;
     const needsTime = isOnly || load.isFar || load.ejection !== undefined;
     return needsTime ? this.#settings : this.#quickLimits;
   }
@@ -224,7 +210,8 @@ export class UpstreamService {
     this.#quickLimits = quickLimitsOf(settings);
     if (settings.retryBudget !== undefined) this.retryBudget.setOptions(settings.retryBudget);
     if (policy === settings.policy && maxLoad === settings.maxLoad) return;
-    this.#policies = this.#newPolicies();
+    this.#whole = this.#newChoice();
+    this.#subsets = new WeakMap();
     this.selectAgain();
   }
 
@@ -240,23 +227,12 @@ export class UpstreamService {
     random: Random,
     key: number,
     tried: readonly EndpointLoad[],
+    choice = this.#whole,
   ): EndpointLoad | undefined {
-    if (nowMs >= this.#outliers.nextReturnMs) this.#outliers.restoreDue(nowMs);
-    if (tried.length === 0) {
-      const load = this.#picker.pick(nowMs, random, key);
-      if (load !== undefined && this.isHashing) this.#outliers.pickedFor(load, key);
-      return load;
-    }
-    for (let draw = 1; draw <= MAX_REDRAWS; draw++) {
-      // A hashing policy picks another endpoint only for another key.
-      const load = this.#picker.pick(nowMs, random, mix32(key + tried.length * MAX_REDRAWS + draw));
-      if (load === undefined || !tried.includes(load)) return load;
-    }
-    return (
-      pickUntried(this.#candidates, tried, random) ??
-      pickUntried(usableOf(this.#allowed()), tried, random) ??
-      this.#picker.pick(nowMs, random, key)
-    );
+    this.restoreDue(nowMs);
+    const load = choice.pick(nowMs, random, key, tried);
+    if (this.isHashing && load && tried.length === 0) this.#outliers.pickedFor(load, key);
+    return load;
   }
 
   /**
@@ -290,6 +266,7 @@ export class UpstreamService {
     nowMs: number,
     respondedAtMs = nowMs,
     firstByteAtMs = respondedAtMs,
+    choice = this.#whole,
   ): void {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;
@@ -297,7 +274,7 @@ export class UpstreamService {
     if (outcome === "success" || outcome === "refused") load.heardAtMs = nowMs;
     const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
     this.#scores.ended(load, outcome, firstByteMs, nowMs);
-    this.#policies.ended(load, outcome, startedAtMs, firstByteMs);
+    choice.policies.ended(load, outcome, startedAtMs, firstByteMs);
     if (outcome === "failure") this.#outliers.failed(load, nowMs);
     const responseMs = Math.max(0, respondedAtMs - startedAtMs);
     // The latency of a silent stream says nothing about its endpoint.
@@ -310,12 +287,12 @@ export class UpstreamService {
 
   /** Whether the policy uses what endpoints report. */
   get readsReports(): boolean {
-    return this.#policies.readsReports;
+    return this.#whole.policies.readsReports;
   }
 
   /** An endpoint told its load with a response. Call it before `end`. */
-  reported(load: EndpointLoad, report: LoadReport, nowMs: number): void {
-    this.#policies.reported(load, report, nowMs);
+  reported(load: EndpointLoad, report: LoadReport, nowMs: number, choice = this.#whole): void {
+    choice.policies.reported(load, report, nowMs);
   }
 
   /** @returns `undefined` when the service has no such endpoint. */
@@ -355,17 +332,17 @@ export class UpstreamService {
     return whyEmpty(this);
   }
 
-  #newPolicies(): PolicyByLevel {
+  #newChoice(): EndpointChoice {
     const { policy, locality, maxLoad } = this.#settings;
     const bound =
       maxLoad === undefined ? undefined : { maxLoad, inFlight: () => this.stats.inFlight };
-    return new PolicyByLevel(policy, { locality, bound });
+    return new EndpointChoice(new PolicyByLevel(policy, { locality, bound }));
   }
 
-  #allowed(): Iterable<EndpointLoad> {
-    const loads = this.#byId.values();
+  #allowed(): EndpointLoad[] {
+    const loads = [...this.#byId.values()];
     if (this.#forbidden === undefined) return loads;
-    return [...loads].filter(({ endpoint }) => this.allows(endpoint));
+    return loads.filter(({ endpoint }) => this.allows(endpoint));
   }
 
   #loadFor(endpoint: Endpoint, former: EndpointLoad | undefined): EndpointLoad {
@@ -395,13 +372,6 @@ export class UpstreamService {
 }
 
 /** Unambiguous, because ids contain no slash. */
-function quickLimitsOf(settings: ServiceSettings) {
-  return {
-    ...settings,
-    handshakeTimeoutMs: Math.ceil(settings.connectTimeoutMs * QUICK_CONNECT_SHARE),
-  };
-}
-
 function loadKey(id: string, registrationId: string): string {
   return `${id}/${registrationId}`;
 }

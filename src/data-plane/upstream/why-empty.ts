@@ -1,6 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { Endpoint, EndpointState } from "../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
+import type { Decision } from "../../core/routing/decide.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
 import { type Transport, whyNoPlaintext } from "./transport.ts";
 
@@ -33,6 +34,14 @@ export function whyEmpty(service: Service): string {
   }
   const states = [...counts].map(([state, count]) => `${count} ${state}`).join(", ");
   return `no endpoint of ${key} can take requests (${states}): check why its instances fail their probes`;
+}
+
+/** The same for a request that a rule may have sent to a subset. */
+export function whyNoEndpoint(service: Service, decision: Decision | undefined): string {
+  if (decision?.backend.subset === undefined || service.candidates.length === 0)
+    return whyEmpty(service);
+  const { backend, rule, rules } = decision;
+  return `the rule ${rule.name} of ${rules.service} sends the request to ${backend.name}, where no instance can take it; start one, or change the route`;
 }
 
 /** Why an endpoint that the service does not allow gets no requests, and what to do. */

@@ -1,3 +1,4 @@
+import type { HeaderChanges } from "../../core/routing/message-changes.ts";
 import { HeadFields, withoutSpaces } from "./head-fields.ts";
 
 /** Parsed Connection header. Source: RFC 9110, 7.6.1. */
@@ -49,6 +50,23 @@ export function withoutFields(lines: string, names: ReadonlySet<string>): string
       kept += lines.slice(reader.lineStart, reader.lineEnd);
   }
   return kept;
+}
+
+/** @param lines complete header lines. @returns them as a rule changes them. */
+export function changedFields(lines: string, { removed, lines: added }: HeaderChanges): string {
+  let kept = "";
+  let runStart = 0;
+  for (let at = 0; removed.size > 0 && at < lines.length; ) {
+    const end = lines.indexOf("\n", at) + 1 || lines.length;
+    for (const name of removed) {
+      const isNamed = lines[at + name.length] === ":";
+      if (!isNamed || lines.slice(at, at + name.length).toLowerCase() !== name) continue;
+      kept += lines.slice(runStart, at);
+      runStart = end;
+    }
+    at = end;
+  }
+  return kept + lines.slice(runStart) + added;
 }
 
 /** @returns the value of a field in a head, joined by commas when it is repeated; `""` without one. */

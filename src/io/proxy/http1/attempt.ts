@@ -71,6 +71,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     const addedLines = (status: number) =>
       context.addedLines + (ownReport ? reportLine(ownReport(status)) : "");
     this.response = new ResponseRelay(request, client, pool.heads, addedLines);
+    this.response.listener = listener;
     this.#context = context;
     this.#pool = pool;
     this.#limits = limits;
@@ -244,6 +245,9 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
         return;
       case "not-sent":
         this.fail("connect-failed", NOT_SENT_DETAIL);
+        return;
+      case "dropped":
+        this.fail("refused", "a rule retries its status");
         return;
       case "invalid":
         this.fail("protocol-error", fault);

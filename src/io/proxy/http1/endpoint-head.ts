@@ -2,7 +2,7 @@ import { REPORT_WISH } from "../../../core/balancing/orca-report.ts";
 import { formatAddress } from "../../../core/model/instance.ts";
 import { CALLER_HEADER } from "../../../core/model/mesh-tls.ts";
 import type { AttemptTarget, Caller, RoutedPath } from "../../../ports/exchange.ts";
-import { joined } from "../../http1/connection-options.ts";
+import { changedFields, joined } from "../../http1/connection-options.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 
 /** Where a request came from, as the proxy reports it to the endpoint. */
@@ -30,11 +30,12 @@ export function endpointHead(
   wish: string,
 ): string {
   const known = head.passedOn;
-  const isKnown = known?.path === route.path && known.strippedPrefix === route.strippedPrefix;
-  if (isKnown && head.passesHost && known.wish === wish) return known.text;
+  const { path, strippedPrefix, changes } = route;
+  const isKnown = known?.path === path && known.strippedPrefix === strippedPrefix;
+  if (isKnown && known.changes === changes && head.passesHost && known.wish === wish) return known.text;
   const wishLine = wish === "" ? "" : `${REPORT_WISH.name}: ${wish}\r\n`;
   const text = newEndpointHead(head, origin, route, target) + wishLine + connectionLines(head);
-  head.passedOn = { path: route.path, strippedPrefix: route.strippedPrefix, text, wish };
+  head.passedOn = { path, strippedPrefix, changes, text, wish };
   return text;
 }
 
@@ -50,11 +51,11 @@ export function withTraceparent(head: string, traceparent: string): string {
 function newEndpointHead(
   head: RequestHead,
   { host, address, scheme, caller }: RequestOrigin,
-  { path, strippedPrefix }: RoutedPath,
+  { path, strippedPrefix, changes }: RoutedPath,
   target: AttemptTarget,
 ): string {
   const { method, lines, forwardedFor, forwardedProto, forwardedHost, forwardedPrefix } = head;
-  let text = `${method} ${path} HTTP/1.1\r\n`;
+  let text = "";
   if (!head.passesHost) text += `host: ${host === "" ? authorityOf(target) : host}\r\n`;
   text += lines;
   const clients = joined(forwardedFor, address);
@@ -66,8 +67,12 @@ function newEndpointHead(
   if (prefix !== "") text += `x-forwarded-prefix: ${prefix}\r\n`;
   if (caller?.id) text += `${CALLER_HEADER}: ${caller.id}\r\n`;
   if (head.acceptsTrailers) text += "te: trailers\r\n";
-  return text;
+  if (changes?.host !== undefined) text = `host: ${changes.host}\r\n${changedFields(text, NO_HOST)}`;
+  if (changes?.request !== undefined) text = changedFields(text, changes.request);
+  return `${method} ${path} HTTP/1.1\r\n${text}`;
 }
+
+const NO_HOST = { removed: new Set(["host"]), added: [], lines: "" };
 
 function connectionLines({ upgrade, acceptsTrailers }: RequestHead): string {
   if (upgrade !== "") return `connection: upgrade\r\nupgrade: ${upgrade}\r\n\r\n`;

@@ -5,7 +5,9 @@ import type {
   AttemptTarget,
   Caller,
   Exchange,
+  OwnResponse,
   ReasonFlag,
+  RequestCopy,
   RoutedPath,
   SeenFailure,
 } from "../../../ports/exchange.ts";
@@ -19,6 +21,8 @@ import { Attempt, type AttemptContext } from "./attempt.ts";
 import { endpointHead, withTraceparent } from "./endpoint-head.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 import { RequestUpload } from "./request-upload.ts";
+import type { Refusal } from "../../http1/refusal.ts";
+import { ShadowCopy } from "./shadow-copy.ts";
 import { Tunnel } from "./tunnel.ts";
 
 /**
@@ -123,12 +127,13 @@ export class Http1Exchange implements Exchange, AttemptContext {
     // The client's own agent has waited already.
     if (listener.ownReport !== undefined) this.#halfCloseGraceMs = 0;
     this.#attempt = new Attempt(this, pool, limits, headText, timeoutMs, listener);
+    this.#attempt.response.changes = route.changes?.response;
     this.#attempt.start();
   }
 
   reject(status: number, reason: ReasonFlag, message: string, seenAs?: SeenFailure): void {
     clearTimeout(this.#halfClose);
-    const { client, upload } = this;
+    const { client } = this;
     if (client.isGone || this.#attempt?.response.isRelayed === true) return;
     // The endpoint closed a reused connection just when the request arrived. Without the agent the client would
     // have seen the same, and most clients repeat the request then. Source: HAProxy.
@@ -137,10 +142,27 @@ export class Http1Exchange implements Exchange, AttemptContext {
       client.close(false);
       return;
     }
-    // Closes the connection rather than read the rest of the body.
-    const isLast = !upload.isComplete;
     const moreFields = seenAs === "not-sent" ? NOT_SENT_FIELD : "";
-    client.refuse({ status, reason, message, moreFields }, isLast, this.head.isHead);
+    this.#refuse({ status, reason, message, moreFields });
+  }
+
+  respond({ headers, ...response }: OwnResponse): void {
+    clearTimeout(this.#halfClose);
+    const moreFields = headers.map(([name, value]) => `${name}: ${value}\r\n`).join("");
+    if (!this.client.isGone) this.#refuse({ ...response, moreFields });
+  }
+
+  copy(use: (copy: RequestCopy) => void): void {
+    if (this.head.upgrade !== "") return;
+    const open = (client: ExchangeClient) => new Http1Exchange(this.#pools, client, this.head, this);
+    this.upload.whenWhole((body) => use(new ShadowCopy(this.client, open, body)));
+  }
+
+  #refuse(refusal: Refusal): void {
+    const { client } = this;
+    // Closes the connection rather than read the rest of the body.
+    const isLast = !this.upload.isComplete;
+    client.refuse(refusal, isLast, this.head.isHead);
     if (isLast) client.close();
     else client.answered();
   }

@@ -20,6 +20,8 @@ export class RequestUpload {
   /** Whether bytes wait because the endpoint does not read. */
   isHeldBack = false;
   readonly pace = new UploadPace();
+  /** Called with a complete body that is short enough to be kept. */
+  #onWhole: ((body: Buffer) => void) | undefined;
   readonly #framing: BodyFraming;
   #connection: RequestCarrier | undefined;
   #kept: Buffer[] = [];
@@ -63,7 +65,15 @@ export class RequestUpload {
     this.pace.bytes += part.length;
     this.#keep(part);
     if (this.#connection?.write("", part) === false) this.isHeldBack = true;
+    if (this.#onWhole !== undefined && this.isComplete) this.whenWhole(this.#onWhole);
     return end;
+  }
+
+  /** Calls `use` with the body as it was framed, once it is complete, unless it is no longer kept. */
+  whenWhole(use: (body: Buffer) => void): void {
+    this.#onWhole = this.isComplete ? undefined : use;
+    if (this.isComplete && this.canReplay && this.#keptBytes <= MAX_REPLAYED_BYTES)
+      use(Buffer.concat(this.#kept));
   }
 
   /** Sends the head and the received part of the body. Later parts follow as they arrive. */

@@ -1,4 +1,7 @@
 import { type BodyFraming, NO_BODY } from "../../http1/body-framing.ts";
+import { changedFields } from "../../http1/connection-options.ts";
+import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
+import type { AttemptListener } from "../../../ports/exchange.ts";
 import { headAt } from "../../http1/request-head.ts";
 import type { AnsweredRequest, ResponseHead, ResponseHeads } from "./response-head.ts";
 
@@ -43,6 +46,7 @@ export interface RelayedRequest extends AnsweredRequest {
  * - `relaying`, `complete`: the client has received a part, or everything.
  * - `switched`: both sides continue in another protocol.
  * - `not-sent`: an agent beside the endpoint could not connect to it; the client has received nothing.
+ * - `dropped`: a rule retries its status; the client has received nothing.
  * - `invalid`: the response cannot be forwarded, and the client has received nothing; `fault` says why.
  * - `broken`: the same, after the client has received a part.
  */
@@ -53,11 +57,12 @@ export type RelayState =
   | "complete"
   | "switched"
   | "not-sent"
+  | "dropped"
   | "invalid"
   | "broken";
 
 /** While the client has received nothing. */
-const UNSEEN: ReadonlySet<RelayState> = new Set(["awaited", "held", "not-sent", "invalid"]);
+const UNSEEN: ReadonlySet<RelayState> = new Set(["awaited", "held", "not-sent", "dropped", "invalid"]);
 
 /** Forwards one response from an endpoint to the client as it arrives. */
 export class ResponseRelay {
@@ -77,6 +82,10 @@ export class ResponseRelay {
   isRequestOpen = false;
   /** Whether the client recognises the end of the response only by the end of the connection. */
   isUndelimited = false;
+  /** What a rule changes in the response's headers. */
+  changes: HeaderChanges | undefined;
+  /** May drop the response. */
+  listener: AttemptListener | undefined;
   readonly #request: RelayedRequest;
   readonly #sink: AnswerSink;
   readonly #heads: ResponseHeads;
@@ -163,9 +172,10 @@ export class ResponseRelay {
     return this.#request.upgrade === "" ? SPEAKS_HTTP2 : NO_UPGRADES;
   }
 
-  #accepts({ fault, isNotSent }: ResponseHead): boolean {
+  #accepts({ fault, isNotSent, status }: ResponseHead): boolean {
     if (fault !== "") this.#refuse(fault);
     else if (isNotSent) this.state = "not-sent";
+    else if (status >= 400 && this.listener?.dropsResponse?.(status)) this.state = "dropped";
     else return true;
     return false;
   }
@@ -216,12 +226,17 @@ export class ResponseRelay {
     const wish =
       status === 426 && upgrade !== "" ? `connection: upgrade\r\nupgrade: ${upgrade}\r\n` : "";
     return (
-      lines +
+      this.#changed(lines) +
       coding +
       wish +
       this.#addedLines(status) +
       this.#sink.connectionLines(this.isUndelimited || isUnread)
     );
+  }
+
+  /** @param lines the status line, which is no field of any name, and the fields */
+  #changed(lines: string): string {
+    return this.changes === undefined ? lines : changedFields(lines, this.changes);
   }
 
   #switch(head: ResponseHead, rest: Buffer): void {
@@ -231,7 +246,7 @@ export class ResponseRelay {
     }
     this.state = "switched";
     const wish = `connection: upgrade\r\nupgrade: ${head.upgrade}\r\n\r\n`;
-    this.#sink.write(head.lines + this.#addedLines(head.status) + wish, rest);
+    this.#sink.write(this.#changed(head.lines) + this.#addedLines(head.status) + wish, rest);
   }
 
   /** Writes what belongs to the body, behind `head`. */

@@ -1,3 +1,4 @@
+import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
 import { literalField } from "./block-builder.ts";
 import { HeaderReader } from "./header-reader.ts";
 
@@ -18,6 +19,23 @@ export function listBytes(block: Buffer): number {
     bytes += name.length + value.length + FIELD_OVERHEAD_BYTES;
   return bytes;
 }
+
+/** @returns a self-contained block as a rule changes it. */
+export function changedBlock(block: Buffer, { removed, added }: HeaderChanges): Buffer {
+  const parts: Buffer[] = [];
+  let runStart = 0;
+  changeReader.begin(block, 0, removed.size === 0 ? 0 : block.length);
+  while (changeReader.next()) {
+    if (!removed.has(changeReader.name.text)) continue;
+    parts.push(block.subarray(runStart, changeReader.fieldStart));
+    runStart = changeReader.fieldEnd;
+  }
+  parts.push(block.subarray(runStart));
+  for (const [name, value] of added) parts.push(literalField(name, value));
+  return Buffer.concat(parts);
+}
+
+const changeReader = new HeaderReader();
 
 /** @returns a self-contained block in which the fields of this name have another value. */
 export function withValue(block: Buffer, name: string, value: string): Buffer {

@@ -8,7 +8,8 @@ import { type AttemptEnd, isDeadlineOver } from "../../../core/resilience/outcom
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
 import { errorText } from "../../error-text.ts";
 import { AnswerOrder } from "./answer-order.ts";
-import { withValue } from "./block-fields.ts";
+import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
+import { changedBlock, withValue } from "./block-fields.ts";
 import type { Http2Pool, StreamWaiter } from "./connection-pool.ts";
 import type { AnswerUser, Http2EndpointConnection } from "./endpoint-connection.ts";
 import {
@@ -35,6 +36,8 @@ type Phase = "connecting" | "asked" | "relaying" | "over";
 
 /** One attempt to get a response over HTTP/2 from one endpoint. */
 export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
+  /** What a rule changes in the response's headers. */
+  changes: HeaderChanges | undefined;
   readonly #exchange: StreamExchange;
   readonly #pool: Http2Pool;
   readonly #limits: AttemptLimits;
@@ -137,15 +140,26 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
       return;
     }
     const isHead = this.#phase === "asked" && this.#order.hasHead;
+    if (isHead && this.#isDropped(block)) {
+      this.#end("refused", 0, "a rule retries its status");
+      return;
+    }
     if (isHead) this.#begin(block.status, isEnd);
     this.#grpcStatus = block.grpcStatus ?? this.#grpcStatus;
     if (block.loadReport !== "" || block.grpcReport !== "") this.#readReport(block);
     let bytes = withReport(block, isEnd, this.#resultStatus, request, this.#listener);
+    if (isHead && this.changes !== undefined) bytes = changedBlock(bytes, this.changes);
     if (isHead && added !== undefined) {
       for (const value of added.values) bytes = withField(bytes, added.name, value);
     }
     stream.headers(bytes, isEnd);
     if (isEnd) this.#finish();
+  }
+
+  /** A gRPC call has its status in the head only if it fails before its first message. */
+  #isDropped({ status, grpcStatus }: ResponseBlock): boolean {
+    const result = grpcStatus === undefined ? status : httpStatusOf(grpcStatus);
+    return result >= 400 && this.#listener.dropsResponse?.(result) === true;
   }
 
   #readReport(block: ResponseBlock): void {

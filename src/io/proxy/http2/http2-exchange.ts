@@ -1,3 +1,4 @@
+import { grpcCodeOfStatus } from "../../../core/resilience/grpc-status.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 import type { RequestTarget } from "../../../core/routing/request-target.ts";
 import type {
@@ -7,13 +8,15 @@ import type {
   AttemptTarget,
   Caller,
   Exchange,
+  OwnResponse,
   ReasonFlag,
+  RequestCopy,
   RoutedPath,
   SeenFailure,
 } from "../../../ports/exchange.ts";
 import { type EndpointPools, speaksHttp2 } from "../endpoint-pools.ts";
 import { reportWish } from "../report-wish.ts";
-import { TranslatedAttempt } from "../translation/translated-attempt.ts";
+import { copyOfStream, TranslatedAttempt } from "../translation/translated-attempt.ts";
 import { UploadPace } from "../upload-pace.ts";
 import { isMismatch } from "./body-length.ts";
 import { CANCEL, errorName, INTERNAL_ERROR, PROTOCOL_ERROR, REFUSED_STREAM } from "./frames.ts";
@@ -52,6 +55,8 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   readonly pace = new UploadPace();
   /** The received part of the body, while it may be needed for a retry. */
   readonly #kept = new HeldBytes();
+  /** Waits for the end of the body. */
+  #useCopy: ((copy: RequestCopy) => void) | undefined;
   #trailers: Buffer | undefined;
   /** gRPC servers take trailers of a request for a protocol error, and some close the connection. */
   #passesTrailers = false;
@@ -122,6 +127,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     if (speaksHttp2(target)) {
       const attempt = new Http2Attempt(this, this.#pools.http2.poolFor(target), limits, listener);
       this.#attempt = attempt;
+      attempt.changes = route.changes?.response;
       const wish = this.#wishFor(listener);
       attempt.start(this.request.forRoute(route, wish, listener.traceparent), timeoutMs);
     } else {
@@ -150,6 +156,24 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     if (this.bytesRelayed > 0) this.breakOff(403, message, CANCEL);
     this.stream.reset(CANCEL);
     this.#attempt?.clientLeft(message);
+  }
+
+  respond(response: OwnResponse): void {
+    this.grpcStatus = grpcCodeOfStatus(response.status);
+    if (!this.stream.isClosed)
+      refuseStream(this.stream, this.request, response, response.headers, this.grpcStatus);
+  }
+
+  copy(use: (copy: RequestCopy) => void): void {
+    if (this.isUploaded) this.#copyNow(use);
+    else this.#useCopy = use;
+  }
+
+  #copyNow(use: (copy: RequestCopy) => void): void {
+    this.#useCopy = undefined;
+    if (!this.canReplay || this.#kept.length > MAX_REPLAYED_BYTES) return;
+    const copy = copyOfStream(this, this.#pools, Buffer.concat([...this.#kept.pieces()]));
+    if (copy !== undefined) use(copy);
   }
 
   breakOff(status: number, message: string, code: number): void {
@@ -201,6 +225,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
       return;
     }
     if (this.canReplay && to > from) this.#kept.add(bytes, from, to);
+    if (isEnd && this.#useCopy !== undefined) this.#copyNow(this.#useCopy);
     attempt?.upload(bytes, from, to, isEnd);
     this.#forgetLong();
   }

@@ -5,7 +5,7 @@ import type { Refusal } from "../../http1/refusal.ts";
 import type { HeadFault } from "../../http1/request-head.ts";
 import type { AdmittedHead } from "../http1/admission.ts";
 import { builder, literalField, TOO_LARGE } from "./block-builder.ts";
-import { fieldsIn } from "./block-fields.ts";
+import { changedBlock, fieldsIn, withValue } from "./block-fields.ts";
 import { contentLength, UNKNOWN_LENGTH, WRONG_LENGTH } from "./body-length.ts";
 import { INVALID_NAME } from "./field-names.ts";
 import { grpcTimeoutMs } from "./grpc-timeout.ts";
@@ -119,7 +119,16 @@ export class RequestBlock implements AdmittedHead {
    * @param wish see `reportWish`.
    * @param traceparent takes the place of the client's.
    */
-  forRoute({ path, strippedPrefix }: RoutedPath, wish = "", traceparent?: string): Buffer {
+  forRoute(route: RoutedPath, wish = "", traceparent?: string): Buffer {
+    let bytes = this.#withPath(route, wish, traceparent);
+    const { changes } = route;
+    if (changes === undefined) return bytes;
+    const hostField = this.#said.includes(":authority") ? ":authority" : "host";
+    if (changes.host !== undefined) bytes = withValue(bytes, hostField, changes.host);
+    return changes.request === undefined ? bytes : changedBlock(bytes, changes.request);
+  }
+
+  #withPath({ path, strippedPrefix }: RoutedPath, wish: string, traceparent?: string): Buffer {
     const prefix = this.#forwardedPrefix + strippedPrefix;
     const untraced = wish === "" ? this.bytes : this.#askingFor(wish);
     const bytes = traceparent === undefined ? untraced : this.#traced(untraced, traceparent);

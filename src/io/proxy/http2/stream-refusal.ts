@@ -8,7 +8,7 @@ import {
   GRPC_UNAUTHENTICATED,
   GRPC_UNAVAILABLE,
 } from "../../../core/resilience/grpc-status.ts";
-import type { ReasonFlag } from "../../../ports/exchange.ts";
+import type { OwnResponse, ReasonFlag } from "../../../ports/exchange.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import { CANCEL, ENHANCE_YOUR_CALM, INADEQUATE_SECURITY } from "./frames.ts";
 import type { Http2Stream } from "./http2-stream.ts";
@@ -56,11 +56,18 @@ interface Asked {
   readonly isGrpc: boolean;
 }
 
-/** Sends an error response from the agent itself. */
-export function refuseStream(stream: Http2Stream, asked: Asked, refusal: Refusal): void {
+/** Sends a response from the agent itself. */
+export function refuseStream(
+  stream: Http2Stream,
+  asked: Asked,
+  refusal: Refusal,
+  headers: OwnResponse["headers"] = [],
+  grpcCode = grpcCodeOf(refusal.status),
+): void {
   const { status, reason, message } = refusal;
   if (asked.isGrpc) {
-    stream.headers(trailersOnly(grpcCodeOf(status), reason, message), true);
+    const trailers = trailersOnly(grpcCode, reason, message);
+    stream.headers(Buffer.concat([trailers, responseBlock(headers)]), true);
     return;
   }
   const body = Buffer.from(`${message.slice(0, MAX_MESSAGE_LENGTH)}\n`);
@@ -72,6 +79,7 @@ export function refuseStream(stream: Http2Stream, asked: Asked, refusal: Refusal
     ["cache-control", "no-store"],
     ["x-weir-reason", reason],
     ["content-length", String(body.length)],
+    ...headers,
   ]);
   const isHead = asked.method === "HEAD";
   stream.headers(head, isHead);

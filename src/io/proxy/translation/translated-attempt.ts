@@ -4,12 +4,14 @@ import type {
   AttemptListener,
   AttemptTarget,
   Caller,
+  RequestCopy,
   RoutedPath,
 } from "../../../ports/exchange.ts";
 import { RequestHead } from "../../http1/request-head.ts";
 import type { EndpointPools } from "../endpoint-pools.ts";
 import type { ExchangeClient } from "../http1/exchange-client.ts";
 import { Http1Exchange } from "../http1/http1-exchange.ts";
+import { ShadowCopy } from "../http1/shadow-copy.ts";
 import { INTERNAL_ERROR } from "../http2/frames.ts";
 import type { StreamAttempt, StreamExchange } from "../http2/stream-attempt.ts";
 import { LazyTimer } from "../lazy-timer.ts";
@@ -87,6 +89,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
       traceparent: listener.traceparent,
       responseBegan: () => listener.responseBegan(),
       headReceived: () => listener.headReceived?.(),
+      dropsResponse: (status) => listener.dropsResponse?.(status) === true,
       attemptEnded: (end, status, detail) => {
         // A running timer would keep the request in memory.
         this.timer.end();
@@ -98,6 +101,8 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
   }
 
   upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void {
+    // The next attempt may not have begun yet.
+    if (this.#inner === undefined) return;
     this.#backlog.add(bytes, from, to);
     if (isEnd) this.#endUpload(undefined);
   }
@@ -166,6 +171,20 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
     this.#inner?.take(bytes, 0);
     return this.#inner?.isFull !== true;
   }
+}
+
+/** A copy of a stream's request, with its complete body. The HTTP/1.1 relay sends it, in either version. */
+export function copyOfStream(
+  exchange: StreamExchange,
+  pools: EndpointPools,
+  body: Buffer,
+): RequestCopy | undefined {
+  const head = RequestHead.read(headText(exchange));
+  if (!(head instanceof RequestHead)) return undefined;
+  const chunks = body.length === 0 ? [] : [chunkOf(body)];
+  const framed = head.isChunked ? Buffer.concat([...chunks, lastChunk(undefined)]) : body;
+  const open = (client: ExchangeClient) => new Http1Exchange(pools, client, head, exchange);
+  return new ShadowCopy({ address: "", scheme: "http" }, open, framed);
 }
 
 /** The head of the request as an HTTP/1.1 client would send it. */

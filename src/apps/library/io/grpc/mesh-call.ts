@@ -7,8 +7,9 @@ import {
 import type { Outcome } from "../../../../core/model/outcome.ts";
 import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
 import { decodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
-import type { ChannelEndpoint, ChannelService } from "../../../../ports/channel-balancing.ts";
+import type { CallRoute, ChannelEndpoint, ChannelService } from "../../../../ports/channel-balancing.ts";
 import { AnswerHold, type CallListener } from "./mesh-answer.ts";
+import { RuledAttempt } from "./mesh-rule.ts";
 
 type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
 type RealSubchannel = ReturnType<Subchannel["getRealSubchannel"]>;
@@ -47,6 +48,8 @@ export class MeshCall implements experimental.PickResult {
   #beganAtMs: number | undefined;
   #respondedAtMs: number | undefined;
   readonly #retries: boolean;
+  readonly #route: CallRoute | undefined;
+  readonly #ruled: RuledAttempt | undefined;
   #isStarted = false;
   #untrack: (() => void) | undefined;
 
@@ -56,18 +59,22 @@ export class MeshCall implements experimental.PickResult {
     endpoint: ChannelEndpoint,
     subchannel: Subchannel,
     retries: boolean,
+    route?: CallRoute,
   ) {
     this.#service = service;
-    this.#retries = retries;
+    this.#retries = retries || route?.decision.handling.retries?.on !== undefined;
+    this.#route = route;
+    this.#ruled = route && new RuledAttempt(route);
     this.#endpoint = endpoint;
     this.subchannel = this.#overseen(subchannel);
+    if (this.#ruled?.isSent === false) return;
     this.#beganAtMs = endpoint.begin();
     if (picked.push(this) === 1) setImmediate(endTurn);
   }
 
   readonly onCallStarted = (): void => {
     this.#isStarted = true;
-    this.#beganAtMs ??= this.#endpoint.begin();
+    if (this.#ruled?.isSent !== false) this.#beganAtMs ??= this.#endpoint.begin();
   };
 
   /** gRPC calls it without `this`. */
@@ -82,7 +89,8 @@ export class MeshCall implements experimental.PickResult {
     const beganAtMs = this.#beganAtMs;
     if (beganAtMs === undefined) return;
     this.#beganAtMs = undefined;
-    this.#endpoint.end(outcome, beganAtMs, this.#respondedAtMs);
+    if (this.#route === undefined) this.#endpoint.end(outcome, beganAtMs, this.#respondedAtMs);
+    else this.#route.end(this.#endpoint, outcome, beganAtMs, this.#respondedAtMs);
   }
 
   /**
@@ -94,14 +102,20 @@ export class MeshCall implements experimental.PickResult {
     overseen.getConnectivityState = () =>
       this.#endpoint.isLeaving ? State.IDLE : subchannel.getConnectivityState();
     overseen.getRealSubchannel = () => this.#observed(subchannel.getRealSubchannel());
+    const ruled = this.#ruled;
+    if (ruled) overseen.getCallCredentials = () => ruled.delayed(subchannel.getCallCredentials());
     return overseen;
   }
 
   #observed(subchannel: RealSubchannel): RealSubchannel {
     const observed: RealSubchannel = Object.create(subchannel);
     observed.createCall = (metadata, host, method, listener, callNumber) => {
-      const listening = this.#listening(method, listener);
-      const call = subchannel.createCall(metadata, host, method, listening, callNumber);
+      const ruled = this.#ruled;
+      if (ruled?.isSent === false) return ruled.abort(listener, callNumber);
+      const given = [metadata, host, method, this.#listening(method, listener), callNumber] as const;
+      const call =
+        ruled?.start((...changed) => subchannel.createCall(...changed), ...given) ??
+        subchannel.createCall(...given);
       this.#untrack = this.#endpoint.track((why) => call.cancelWithStatus(Code.UNAVAILABLE, why));
       return call;
     };
@@ -111,7 +125,9 @@ export class MeshCall implements experimental.PickResult {
   #readReport(trailers: Metadata): void {
     const [report] = trailers.get(GRPC_REPORT);
     const read = report instanceof Buffer ? decodeOrcaReport(report) : undefined;
-    if (read !== undefined) this.#endpoint.reported(read);
+    if (read === undefined) return;
+    if (this.#route === undefined) this.#endpoint.reported(read);
+    else this.#route.reported(this.#endpoint, read);
   }
 
   #listening(method: string, caller: CallListener): CallListener {

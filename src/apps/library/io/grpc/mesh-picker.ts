@@ -1,6 +1,7 @@
 import { status as Code, experimental, Metadata, connectivityState as State } from "@grpc/grpc-js";
-import type { ChannelEndpoint, ChannelService } from "../../../../ports/channel-balancing.ts";
+import type { CallRoute, ChannelEndpoint, ChannelService } from "../../../../ports/channel-balancing.ts";
 import { MeshCall } from "./mesh-call.ts";
+import { routeOfPick } from "./mesh-selector.ts";
 import type { NoMesh } from "./mesh-registry.ts";
 
 /** A connection to one endpoint. */
@@ -43,9 +44,27 @@ export class MeshPicker implements experimental.Picker {
   }
 
   pick(args: experimental.PickArgs): experimental.PickResult {
+    const route = routeOfPick(args);
+    if (route !== undefined) return this.#pickByRule(route, args);
     const first = this.#service.pick(NOTHING_TRIED);
     if (first === undefined) return refusal(this.#service.whyEmpty(), false);
     return this.#call(first, args) ?? this.#pickAmongReady(args) ?? this.#noneReady();
+  }
+
+  /** A call waits for its backend's first connection, and leaves the backend only when it has none to wait for. */
+  #pickByRule(route: CallRoute, args: experimental.PickArgs): experimental.PickResult {
+    const { redirect } = route.decision;
+    if (redirect !== undefined) return refusal(`Moved to ${redirect.location}`, true);
+    if (route.isWaiting) return QUEUED;
+    const { leaves, unready } = this.#connections;
+    const call = (endpoint: ChannelEndpoint | undefined) =>
+      endpoint && this.#call(endpoint, args, route);
+    const first = route.pick(NOTHING_TRIED, true);
+    if (first === undefined) return refusal(route.whyEmpty(), false);
+    const ready = call(first) ?? call(route.pick(unready, false));
+    if (ready !== undefined) return ready;
+    if (leaves.get(first)?.getConnectivityState() === State.CONNECTING) return QUEUED;
+    return call(route.pick(unready, true)) ?? this.#noneReady();
   }
 
   #pickAmongReady(args: experimental.PickArgs): experimental.PickResult | undefined {
@@ -59,13 +78,14 @@ export class MeshPicker implements experimental.Picker {
   #call(
     endpoint: ChannelEndpoint,
     args: experimental.PickArgs,
+    route?: CallRoute,
   ): experimental.PickResult | undefined {
     const leaf = this.#connections.leaves.get(endpoint);
     if (leaf?.getConnectivityState() !== State.READY) return undefined;
     const { subchannel } = leaf.getPicker().pick(args);
     return subchannel === null
       ? undefined
-      : new MeshCall(this.#service, endpoint, subchannel, this.#retries);
+      : new MeshCall(this.#service, endpoint, subchannel, this.#retries, route);
   }
 
   #noneReady(): experimental.PickResult {

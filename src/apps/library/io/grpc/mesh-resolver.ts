@@ -2,6 +2,7 @@ import { type ChannelOptions, experimental } from "@grpc/grpc-js";
 import type { ChannelService } from "../../../../ports/channel-balancing.ts";
 import type { MeshPlan } from "./mesh-plan.ts";
 import type { MeshRegistry, RegisteredMesh } from "./mesh-registry.ts";
+import { meshSelector } from "./mesh-selector.ts";
 import { meshServiceConfig } from "./mesh-service-config.ts";
 import { authorityOf, type MeshTarget, parseMeshTarget } from "./mesh-target.ts";
 
@@ -89,8 +90,11 @@ class MeshResolver implements experimental.Resolver {
 
   #answer(plan: MeshPlan): void {
     const config = meshServiceConfig(plan, this.#options);
-    const { statusOrFromValue } = experimental;
-    this.#listener(statusOrFromValue([]), {}, statusOrFromValue(config), "");
+    const { statusOrFromValue, CHANNEL_ARGS_CONFIG_SELECTOR_KEY: SELECTOR } = experimental;
+    const host = this.#options["grpc.default_authority"] ?? authorityOf(this.#target);
+    const attributes =
+      "service" in plan ? { [SELECTOR]: meshSelector(plan.service, host, config.methodConfig) } : {};
+    this.#listener(statusOrFromValue([]), attributes, statusOrFromValue(config), "");
   }
 
   #leave(): void {

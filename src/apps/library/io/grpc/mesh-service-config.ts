@@ -16,15 +16,15 @@ const MAX_ATTEMPTS = 3;
  */
 const RETRY_THROTTLING = { maxTokens: 100, tokenRatio: 0.2 };
 
+/** Another endpoint takes the call: there is nothing to wait for but the news that one is gone. */
+export const RETRY_AT_ONCE = { initialBackoff: "0.01s", maxBackoff: "0.1s", backoffMultiplier: 2 };
+
 /** Applies to every method that the user's configuration does not name. */
 const RETRY_UNAVAILABLE: MethodConfig = {
   name: [{}],
   retryPolicy: {
     maxAttempts: MAX_ATTEMPTS,
-    // Another endpoint takes it: there is nothing to wait for but the news that one is gone.
-    initialBackoff: "0.01s",
-    maxBackoff: "0.1s",
-    backoffMultiplier: 2,
+    ...RETRY_AT_ONCE,
     retryableStatusCodes: [Code.UNAVAILABLE],
   },
 };

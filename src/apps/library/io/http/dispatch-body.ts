@@ -21,6 +21,7 @@ export class ProgramBody {
   #isComplete = false;
   #kept: (string | Uint8Array)[] = [];
   #keptBytes = 0;
+  #onWhole: ((body: unknown) => void) | undefined;
 
   constructor(body: unknown) {
     this.#body = sendable(body);
@@ -42,6 +43,12 @@ export class ProgramBody {
     return this.#isOnce ? this.#read() : this.#body;
   }
 
+  /** Calls `use` with a body that can be sent a second time, once there is one. */
+  whenWhole(use: (body: unknown) => void): void {
+    if (this.#isOnce) this.#onWhole = use;
+    else use(this.#body);
+  }
+
   /** Destroys the stream of a request that failed before the stream was read. */
   discard(): void {
     if (!this.#isOnce || this.#isConsumed) return;
@@ -61,6 +68,7 @@ export class ProgramBody {
       }
       this.isAwaited = false;
       this.#isComplete = true;
+      if (this.canReplay) this.#onWhole?.(Buffer.concat(this.#kept.map((part) => Buffer.from(part))));
     } catch (error) {
       this.fault = error instanceof Error ? error : new Error(String(error));
       throw this.fault;

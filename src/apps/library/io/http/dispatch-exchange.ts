@@ -7,7 +7,7 @@ import {
   REPORT_WISH,
   readOrcaReport,
 } from "../../../../core/balancing/orca-report.ts";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { MessageChanges } from "../../../../core/routing/message-changes.ts";
 import type { AttemptEnd } from "../../../../core/resilience/outcome.ts";
 import type {
   AddedHeader,
@@ -15,14 +15,17 @@ import type {
   AttemptListener,
   AttemptTarget,
   Exchange,
+  OwnResponse,
   ReasonFlag,
+  RequestCopy,
   RoutedPath,
 } from "../../../../ports/exchange.ts";
-import { attemptFailure, isNotSent, isProgramFault, UNSENT } from "./attempt-error.ts";
+import { attemptFailure, isNotSent, UNSENT } from "./attempt-error.ts";
 import { ProgramBody } from "./dispatch-body.ts";
-import { failureOf } from "./dispatch-failure.ts";
-import { addTo, headerValue, withHeader, withoutHeader, withRawAdded } from "./dispatch-headers.ts";
+import { cutError, failureOf, faultOf, truncated } from "./dispatch-failure.ts";
+import { addTo, changedHeaders, changedRaw, changeParsed, headerValue, withHeader, withoutHeader, withRawAdded } from "./dispatch-headers.ts";
 import { Http2Attempt } from "./http2-attempt.ts";
+import { deliverOwn } from "./own-response.ts";
 import type { UpstreamPools } from "./upstream-pools.ts";
 
 /** What all exchanges of a program share. */
@@ -75,6 +78,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   #bytesSeen = 0;
   #failure: Error | undefined;
   #added: AddedHeader | undefined;
+  #changes: MessageChanges | undefined;
   /** The program has heard the last word. */
   #isOver = false;
 
@@ -117,7 +121,8 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     if (!Array.isArray(headers)) return headers;
     const isWanted = this.header(REPORT_WISH.name) !== "";
     const shown = isWanted ? headers : withoutHeader<string | Buffer>(headers, REPORT_HEADER);
-    return (this.#status === 0 ? shown : withRawAdded(shown, this.#added)) as typeof headers;
+    if (this.#status === 0) return shown as typeof headers;
+    return withRawAdded(changedRaw(shown, this.#changes?.response), this.#added) as typeof headers;
   }
 
   get rawTrailers() {
@@ -147,7 +152,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   attempt(
     target: AttemptTarget,
     limits: AttemptLimits,
-    { path }: RoutedPath,
+    { path, changes }: RoutedPath,
     timeoutMs: number,
     listener: AttemptListener,
   ): void {
@@ -157,6 +162,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       return;
     }
     this.#listener = listener;
+    this.#changes = changes;
     this.#controller = undefined;
     this.#wasSent = false;
     const { headersTimeout, bodyTimeout } = this.#options;
@@ -182,6 +188,23 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   reject(_status: number, reason: ReasonFlag, message: string): void {
     this.#body?.discard();
     this.#fail(failureOf(reason, message, this.#failure));
+  }
+
+  respond(response: OwnResponse): void {
+    this.#body?.discard();
+    // Not within `dispatch`, which handlers do not expect.
+    setImmediate(() => {
+      if (!this.#isOver) deliverOwn(response, this.#handler, this);
+      this.#isOver = true;
+    });
+  }
+
+  copy(use: (copy: RequestCopy) => void): void {
+    const withBody = (body: unknown): void =>
+      use(new DispatchExchange(this.#context, this.host, { ...this.#options, body: body as null }, {}));
+    if (this.#options.upgrade) return;
+    if (this.#body === undefined) withBody(null);
+    else this.#body.whenWhole(withBody);
   }
 
   /** The time for the response's head is over, unless an upload is still on its way. */
@@ -230,21 +253,36 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       inner.abort(UNSENT);
       return;
     }
+    if (status >= 400 && this.#listener.dropsResponse?.(status)) {
+      this.#drop(inner);
+      return;
+    }
     if (status >= 200) {
       this.#status = status;
       this.#stopTimer();
       this.#listener.headReceived?.();
       this.#readReport(this.#listener, headers);
+      changeParsed(headers, this.#changes?.response);
       addTo(headers, this.#added);
     }
     this.#handler.onResponseStart?.(this, status, headers, text);
+  }
+
+  /** Aborts first: undici's last word about this attempt must not be taken for that of the next. */
+  #drop(inner: Controller): void {
+    const listener = this.#listener;
+    this.#listener = undefined;
+    this.#stopTimer();
+    inner.abort(ATTEMPT_OVER);
+    setImmediate(() => listener?.attemptEnded("refused", 0, "a rule retries its status"));
   }
 
   /** Endpoints get the service's name as Host, as behind an agent. */
   #headersFor({
     wantsReport,
   }: AttemptListener): NonNullable<Dispatcher.DispatchOptions["headers"]> {
-    const headers = withHeader(this.#options.headers, "host", this.host);
+    const own = withHeader(this.#options.headers, "host", this.host);
+    const headers = this.#changes === undefined ? own : changedHeaders(own, this.#changes);
     return wantsReport ? withHeader(headers, REPORT_WISH.name, REPORT_WISH.value) : headers;
   }
 
@@ -278,6 +316,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     }
     this.#status = status;
     this.#stopTimer();
+    changeParsed(headers, this.#changes?.response);
     addTo(headers, this.#added);
     this.#isOver = true;
     this.#listener.headReceived?.();
@@ -332,19 +371,4 @@ function onDeadline(exchange: DispatchExchange): void {
 function usesHttp2({ protocol }: AttemptTarget, options: Dispatcher.DispatchOptions): boolean {
   if (protocol !== "http2" && protocol !== "grpc") return false;
   return !options.upgrade && options.method !== "CONNECT";
-}
-
-/** A request that no endpoint could take, or whose body its own program broke: not the endpoint's failure. */
-function faultOf(error: Error, body: ProgramBody | undefined): Error | undefined {
-  if (body?.fault !== undefined) return body.fault;
-  return isProgramFault(error) ? error : undefined;
-}
-
-function cutError(host: string, cause: Error | undefined): MeshError {
-  const message = `the request to ${host} was cut: the mesh was closed and did not wait longer for it; give close() more time`;
-  return new MeshError("CLOSED", message, cause && { cause });
-}
-
-function truncated(host: string, detail: string): string {
-  return `the response of ${host} broke off: ${detail}. What came is not the whole; the request may have been carried out.`;
 }

@@ -1,5 +1,7 @@
 import { MeshError, type MeshErrorCode } from "../../../../core/model/mesh-error.ts";
 import type { ReasonFlag } from "../../../../ports/exchange.ts";
+import { isProgramFault } from "./attempt-error.ts";
+import type { ProgramBody } from "./dispatch-body.ts";
 
 /** Error codes for requests without a response, by reason. */
 const CODES: Readonly<Record<ReasonFlag, MeshErrorCode>> = {
@@ -13,6 +15,8 @@ const CODES: Readonly<Record<ReasonFlag, MeshErrorCode>> = {
   DC: "INTERNAL",
   DT: "TIMEOUT",
   AD: "PERMISSION_DENIED",
+  FI: "ENDPOINT_FAILED",
+  RD: "INTERNAL",
   BR: "INVALID_ARGUMENT",
 };
 
@@ -28,4 +32,19 @@ export function failureOf(
 ): MeshError {
   const detail = { info: { reason }, ...(cause && { cause }) };
   return new MeshError(CODES[reason], message.replace(/^\d{3}: /, ""), detail);
+}
+
+/** A request that no endpoint could take, or whose body its own program broke: not the endpoint's failure. */
+export function faultOf(error: Error, body: ProgramBody | undefined): Error | undefined {
+  if (body?.fault !== undefined) return body.fault;
+  return isProgramFault(error) ? error : undefined;
+}
+
+export function cutError(host: string, cause: Error | undefined): MeshError {
+  const message = `the request to ${host} was cut: the mesh was closed and did not wait longer for it; give close() more time`;
+  return new MeshError("CLOSED", message, cause && { cause });
+}
+
+export function truncated(host: string, detail: string): string {
+  return `the response of ${host} broke off: ${detail}. What came is not the whole; the request may have been carried out.`;
 }

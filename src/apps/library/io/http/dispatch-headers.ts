@@ -1,4 +1,5 @@
 import type { Dispatcher } from "undici";
+import type { HeaderChanges, MessageChanges } from "../../../../core/routing/message-changes.ts";
 import type { AddedHeader } from "../../../../ports/exchange.ts";
 
 type Headers = Dispatcher.DispatchOptions["headers"];
@@ -28,6 +29,36 @@ export function headerValue(headers: Headers | undefined, name: string): string 
     if (key.toLowerCase() === name && value !== undefined) values.push(String(value));
   }
   return values.join(", ");
+}
+
+/** A request's headers as a rule changes them: names and values in turn. */
+export function changedHeaders(headers: Headers, { host, request }: MessageChanges): string[] {
+  const kept = [...pairsOf(headers)].flatMap(([key, value]) => {
+    const name = key.toLowerCase();
+    if (request?.removed.has(name) === true || value === undefined) return [];
+    return [key, name === "host" ? (host ?? value) : value];
+  });
+  return [...kept, ...(request?.added.flat() ?? [])] as string[];
+}
+
+/** Changes the parsed headers of a response. */
+export function changeParsed(
+  headers: Record<string, string | string[] | undefined>,
+  changes: HeaderChanges | undefined,
+): void {
+  if (changes === undefined) return;
+  for (const name of changes.removed) delete headers[name];
+  for (const [name, value] of changes.added) addTo(headers, { name, values: [value] });
+}
+
+/** The same for raw headers: names and values in turn. */
+export function changedRaw(
+  headers: readonly (string | Buffer)[],
+  changes: HeaderChanges | undefined,
+): readonly (string | Buffer)[] {
+  if (changes === undefined) return headers;
+  const kept = [...changes.removed].reduce(withoutHeader, headers);
+  return [...kept, ...changes.added.flat().map((text) => Buffer.from(text))];
 }
 
 /** Source: RFC 9113, 8.2.2. undici itself refuses the other such headers, in both versions of HTTP. */

@@ -1,0 +1,102 @@
+import { CallCredentials, status as Code, type experimental, Metadata } from "@grpc/grpc-js";
+import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
+import { outcomeOfStatus } from "../../../../core/resilience/outcome.ts";
+import { LATE } from "../../../../core/routing/fault.ts";
+import type { HeaderChanges } from "../../../../core/routing/message-changes.ts";
+import type { CallRoute } from "../../../../ports/channel-balancing.ts";
+import type { CallListener } from "./mesh-answer.ts";
+
+type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
+type CreateCall = ReturnType<Subchannel["getRealSubchannel"]>["createCall"];
+type Call = ReturnType<CreateCall>;
+
+/** What a rule does to one attempt of a call: its faults, its timeout, and its changes. */
+export class RuledAttempt {
+  readonly #route: CallRoute;
+  readonly #delayMs: number;
+  /** That an injected fault ends the attempt with; 0 when it is sent. */
+  readonly #status: number;
+
+  constructor(route: CallRoute) {
+    const { delayMs = 0, status = 0 } = route.drawFault() ?? {};
+    this.#route = route;
+    this.#delayMs = delayMs;
+    this.#status = status;
+  }
+
+  get isSent(): boolean {
+    return this.#status === 0;
+  }
+
+  /** gRPC waits for credentials between the pick and the start of each attempt: that is the place for a delay. */
+  delayed(credentials: CallCredentials): CallCredentials {
+    if (this.#delayMs === 0) return credentials;
+    return credentials.compose(
+      CallCredentials.createFromMetadataGenerator((_, done) => {
+        setTimeout(() => done(null, new Metadata()), this.#delayMs).unref();
+      }),
+    );
+  }
+
+  /** Starts the call through `create`, as the rule changes it. */
+  start(create: CreateCall, ...[metadata, host, , listener, number]: Parameters<CreateCall>): Call {
+    const { path, changes, handling } = this.#route.decision;
+    change(metadata, changes?.request);
+    let timer: NodeJS.Timeout | undefined;
+    let hasHead = false;
+    const changing: CallListener = {
+      onReceiveMetadata: (head) => {
+        hasHead = true;
+        change(head, changes?.response);
+        listener.onReceiveMetadata(head);
+      },
+      onReceiveMessage: (message: unknown) => listener.onReceiveMessage(message),
+      onReceiveStatus: (status) => {
+        clearTimeout(timer);
+        if (!hasHead) change(status.metadata, changes?.response);
+        listener.onReceiveStatus(status);
+      },
+    };
+    const call = create(metadata, changes?.host ?? host, path, changing, number);
+    if (handling.attemptTimeoutMs !== undefined) {
+      const end = () => call.cancelWithStatus(Code.DEADLINE_EXCEEDED, "the attempt timed out");
+      timer = setTimeout(end, handling.attemptTimeoutMs - this.#delayMs);
+    }
+    return call;
+  }
+
+  /** A call that is not sent, and ends with the injected status. */
+  abort(listener: CallListener, number = 0): Call {
+    const status = this.#status === LATE ? 504 : this.#status;
+    const details = `the rule ${this.#route.decision.rule.name} injects this fault`;
+    const metadata = new Metadata();
+    metadata.set("x-weir-reason", "FI");
+    this.#route.injected(outcomeOfStatus(status), this.#delayMs);
+    setImmediate(() =>
+      listener.onReceiveStatus({ code: grpcCodeOfStatus(status), details, metadata }),
+    );
+    const nothing = (): void => undefined;
+    return {
+      cancelWithStatus: nothing,
+      startRead: nothing,
+      halfClose: nothing,
+      sendMessageWithContext: ({ callback }) => void (callback && setImmediate(callback)),
+      getPeer: () => "unknown",
+      getCallNumber: () => number,
+      getDeadlineInfo: () => [],
+      getAuthContext: () => ({}),
+    };
+  }
+}
+
+/** gRPC's metadata takes fewer names than HTTP, and throws on the others. */
+const METADATA_NAME = /^[0-9a-z_.-]+$/;
+
+function change(metadata: Metadata, changes: HeaderChanges | undefined): void {
+  if (changes === undefined) return;
+  for (const name of changes.removed) metadata.remove(name);
+  for (const [name, value] of changes.added) {
+    if (METADATA_NAME.test(name))
+      metadata.add(name, name.endsWith("-bin") ? Buffer.from(value, "base64") : value);
+  }
+}

@@ -1,0 +1,68 @@
+import { status as Code, type experimental, type MethodConfig } from "@grpc/grpc-js";
+import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
+import type { Handling } from "../../../../core/routing/service-rules.ts";
+import type { CallRoute, ChannelService } from "../../../../ports/channel-balancing.ts";
+import { RETRY_AT_ONCE } from "./mesh-service-config.ts";
+
+/** Programs call fewer. */
+const MAX_METHODS = 1_000;
+
+const NO_CONFIG: MethodConfig = { name: [] };
+
+/** gRPC hands this object to the picker as it is, so the route goes by reference. */
+type PickInformation = experimental.PickArgs["extraPickInfo"] & { route?: never };
+
+export function routeOfPick({ extraPickInfo }: experimental.PickArgs): CallRoute | undefined {
+  return (extraPickInfo as PickInformation | undefined)?.route;
+}
+
+/**
+ * Routes each call once, before its attempts. It takes the place of gRPC's own selector, and so also finds the
+ * configuration of the call's method.
+ */
+export function meshSelector(
+  service: ChannelService,
+  host: string,
+  configs: readonly MethodConfig[],
+): experimental.ConfigSelector {
+  const byPath = new Map<string, MethodConfig>();
+  return {
+    invoke(path, metadata) {
+      const own = byPath.get(path) ?? configOf(path, configs);
+      if (byPath.size < MAX_METHODS) byPath.set(path, own);
+      const header = (name: string): string => metadata.get(name).join(", ");
+      const route = service.route({ method: "POST", host, header }, path);
+      return {
+        methodConfig: route === undefined ? own : withHandling(own, route.decision.handling),
+        pickInformation: { route } as PickInformation,
+        status: Code.OK,
+        dynamicFilterFactories: [],
+      };
+    },
+    unref: () => undefined,
+  };
+}
+
+/** The one that names the method, else its service, else nothing. Source: gRPC's service_config.proto. */
+function configOf(path: string, configs: readonly MethodConfig[]): MethodConfig {
+  const [service = "", method = ""] = path.split("/").filter((part) => part !== "");
+  const naming = (wanted: string): MethodConfig | undefined =>
+    configs.find(({ name }) =>
+      name.some((one) => `${one.service ?? ""}/${one.method ?? ""}` === wanted),
+    );
+  return naming(`${service}/${method}`) ?? naming(`${service}/`) ?? naming("/") ?? NO_CONFIG;
+}
+
+function withHandling(own: MethodConfig, { timeoutMs, retries }: Handling): MethodConfig {
+  const config = { ...own };
+  const { seconds = Number.POSITIVE_INFINITY, nanos = 0 } = own.timeout ?? {};
+  if (timeoutMs !== undefined && timeoutMs < seconds * 1_000 + nanos / 1e6)
+    config.timeout = { seconds: Math.floor(timeoutMs / 1_000), nanos: (timeoutMs % 1_000) * 1e6 };
+  if (retries === undefined) return config;
+  const { retryPolicy, hedgingPolicy: _, ...rest } = config;
+  const retryableStatusCodes =
+    retries.on?.map(grpcCodeOfStatus) ?? retryPolicy?.retryableStatusCodes ?? [];
+  if (retries.attempts === 0 || retryableStatusCodes.length === 0) return rest;
+  const maxAttempts = retries.attempts + 1;
+  return { ...rest, retryPolicy: { ...RETRY_AT_ONCE, maxAttempts, retryableStatusCodes } };
+}

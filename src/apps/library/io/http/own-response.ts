@@ -1,0 +1,30 @@
+import type { Dispatcher } from "undici";
+import { STATUS_CODES } from "../../../../io/node-http.ts";
+import type { OwnResponse } from "../../../../ports/exchange.ts";
+import { changeParsed } from "./dispatch-headers.ts";
+
+/** Gives a program's handler the response of a rule, as if an endpoint had sent it. */
+export function deliverOwn(
+  { status, reason, message, headers }: OwnResponse,
+  handler: Dispatcher.DispatchHandler,
+  request: Dispatcher.DispatchController & { readonly method: string },
+): void {
+  const body = Buffer.from(`${message}\n`);
+  const added = [
+    ["content-type", "text/plain; charset=utf-8"],
+    ["content-length", String(body.length)],
+    ["x-weir-reason", reason],
+    ...headers,
+  ] as const;
+  const parsed = {};
+  changeParsed(parsed, { removed: new Set(), added, lines: "" });
+  const rawHeaders = added.flat().map((text) => Buffer.from(text));
+  const nothing = (): void => undefined;
+  const controller = {
+    ...{ aborted: false, paused: false, reason: null, rawHeaders, rawTrailers: [] },
+    ...{ pause: nothing, resume: nothing, abort: (error: Error) => request.abort(error) },
+  };
+  handler.onResponseStart?.(controller, status, parsed, STATUS_CODES[status]);
+  if (!request.aborted && request.method !== "HEAD") handler.onResponseData?.(controller, body);
+  if (!request.aborted) handler.onResponseEnd?.(controller, {});
+}

@@ -1,0 +1,100 @@
+import type { AttemptEnd } from "../../core/resilience/outcome.ts";
+import type { ReasonFlag } from "../../ports/exchange.ts";
+
+/**
+ * Attempts of one request whose connects all fail. Each of them ejects an endpoint, so that later requests skip it; after ten
+ * in a row the service is down rather than some of its machines.
+ */
+export const MAX_CONNECT_ATTEMPTS = 10;
+
+/** Methods that are safe to repeat. Source: RFC 9110, 9.2.2. */
+export const IDEMPOTENT: ReadonlySet<string> = new Set([
+  "GET",
+  "HEAD",
+  "OPTIONS",
+  "TRACE",
+  "PUT",
+  "DELETE",
+]);
+
+/** Ends that guarantee that the endpoint has not started to process the request. */
+export const NOT_PROCESSED: ReadonlySet<AttemptEnd> = new Set(["connect-failed", "pool-full", "refused"]);
+
+/** Ends after which the endpoint's machine may be gone, or only slower than the client's patience. */
+export const MAYBE_DEAD: ReadonlySet<AttemptEnd> = new Set([
+  "connect-failed",
+  "pool-full",
+  "timed-out",
+  "client-gone",
+]);
+
+/** Every end without a complete response. */
+export type FailedEnd = Exclude<AttemptEnd, "responded">;
+
+interface Failure {
+  /** Status of the error response; 0 when the client has left or already got a response. */
+  readonly status: number;
+  readonly reason: ReasonFlag;
+  readonly what: string;
+  readonly advice: string;
+}
+
+/** Error responses by the end of the last attempt. */
+export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
+  "connect-failed": {
+    status: 502,
+    reason: "UF",
+    what: "no connection to an endpoint",
+    advice: "Check that the instance runs and listens on its registered port.",
+  },
+  "pool-full": {
+    status: 503,
+    reason: "UO",
+    what: "no connection to an endpoint is free",
+    advice: "Raise pool.maxConnectionsPerEndpoint, or start more instances.",
+  },
+  refused: {
+    status: 503,
+    reason: "UR",
+    what: "the endpoint accepted no more requests",
+    advice: "Start more instances, or retry.",
+  },
+  reset: {
+    status: 502,
+    reason: "UR",
+    what: "the endpoint closed the connection without a response",
+    advice: "The request may have been carried out; see the instance's log.",
+  },
+  "timed-out": {
+    status: 504,
+    reason: "UT",
+    what: "the endpoint did not answer in time",
+    advice: "Look at the instance, or raise the service's timeout.",
+  },
+  "protocol-error": {
+    status: 502,
+    reason: "UP",
+    what: "the endpoint's response is not valid",
+    advice: "Check that the instance speaks on this port what it was registered with.",
+  },
+  "client-slow": {
+    status: 408,
+    reason: "DT",
+    what: "the request's body did not arrive in time",
+    advice: "Send it faster, or raise the service's timeout.",
+  },
+  "client-invalid": {
+    status: 400,
+    reason: "BR",
+    what: "the request's body is not valid",
+    advice: "Look at the program that sent it, and at the proxies before this one.",
+  },
+  "too-large": {
+    status: 431,
+    reason: "BR",
+    what: "the request's headers are too large for the endpoint",
+    advice: "Send less metadata, or raise the limit of the instance's server.",
+  },
+  truncated: { status: 0, reason: "UR", what: "", advice: "" },
+  "client-gone": { status: 0, reason: "DC", what: "", advice: "" },
+};

@@ -1,0 +1,76 @@
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import type { Outcome } from "../../core/model/outcome.ts";
+import type { Decision, RoutedTarget } from "../../core/routing/decide.ts";
+import { isInSubset } from "../../core/routing/label-subset.ts";
+import type { ServiceRules } from "../../core/routing/service-rules.ts";
+import type { RouteRequest } from "../../core/routing/request-match.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+import type { Router } from "./router.ts";
+
+/** What the rules of a service decided for one request. Requests to services without rules have none. */
+export class RequestRouting<Request extends RouteRequest> {
+  decision: Decision;
+  readonly #router: Router<Request>;
+  readonly #called: UpstreamService;
+  readonly #rules: ServiceRules;
+  readonly #request: Request;
+  readonly #target: RoutedTarget | undefined;
+
+  /** @param target `undefined` for a connection */
+  constructor(
+    router: Router<Request>,
+    called: UpstreamService,
+    rules: ServiceRules,
+    request: Request,
+    target: RoutedTarget | undefined,
+    nowMs: number,
+  ) {
+    this.#router = router;
+    this.#called = called;
+    this.#rules = rules;
+    this.#request = request;
+    this.#target = target;
+    this.decision = router.decide(called, rules, request, target, nowMs);
+  }
+
+  /** The service that takes the request; `undefined` while it is not known. */
+  get service(): UpstreamService | undefined {
+    return this.#router.serviceOf(this.decision.backend.service, this.#called);
+  }
+
+  /**
+   * Before a retry: stays with the backend while that has another endpoint, and treats it as empty otherwise.
+   * @returns the service of the next attempt
+   */
+  again(service: UpstreamService, tried: readonly EndpointLoad[], nowMs: number): UpstreamService {
+    if (service.choiceOf(this.decision.backend.subset).canServe(tried)) return service;
+    const called = this.#called;
+    const next = this.#router.decide(called, this.#rules, this.#request, this.#target, nowMs, tried);
+    const other = this.#router.serviceOf(next.backend.service, called);
+    // The whole service includes versions that should get nothing; they do not get a retry that the others can take.
+    const isWorse = next.backend === next.rules.whole && this.#hasHealthy();
+    if (other === undefined || next.redirect !== undefined || isWorse) return service;
+    this.decision = next;
+    return other;
+  }
+
+  /** Whether a session may stay at its endpoint: while that is in any backend of the rule. */
+  keeps({ endpoint }: EndpointLoad): boolean {
+    const { backend: chosen, rule } = this.decision;
+    const backend = [chosen, ...rule.split.backends].find(
+      ({ service, subset }) => service === chosen.service && isInSubset(endpoint.metadata, subset),
+    );
+    if (backend !== undefined) this.decision = { ...this.decision, backend };
+    return backend !== undefined;
+  }
+
+  count(outcome: Outcome, latencyMs: number): void {
+    this.#router.count(this.decision, this.#called, outcome, latencyMs);
+  }
+
+  #hasHealthy(): boolean {
+    return this.decision.rule.split.backends.some(({ service, subset }) =>
+      this.#router.serviceOf(service, this.#called)?.choiceOf(subset).canServe([]),
+    );
+  }
+}

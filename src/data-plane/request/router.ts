@@ -1,0 +1,118 @@
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import { type ServiceKey, splitServiceKey } from "../../core/model/names.ts";
+import type { Outcome } from "../../core/model/outcome.ts";
+import type { Random } from "../../core/model/random.ts";
+import {
+  type Decision,
+  decide,
+  type RoutedTarget,
+  type RoutingFacts,
+} from "../../core/routing/decide.ts";
+import type { RouteRequest } from "../../core/routing/request-match.ts";
+import type { ServiceRules } from "../../core/routing/service-rules.ts";
+import type { Backend } from "../../core/routing/split.ts";
+import { withoutQuery } from "../../core/routing/request-target.ts";
+import { fieldOf } from "./affinity-key.ts";
+import { REDIRECTED } from "../telemetry/route-stats.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+
+/** Finds the services that rules name. */
+export interface RoutedServices {
+  /** @returns `undefined` until the service's endpoints are known. */
+  lookup(namespace: string, service: string): UpstreamService | undefined;
+  subscribe?(namespace: string, service: string): unknown;
+}
+
+export interface RouterOptions<Request> {
+  readonly table: RoutedServices;
+  readonly random: Random;
+  /** The service that this process calls others as; `""` when it is not known. */
+  readonly caller: () => string;
+  readonly stickyKey: RoutingFacts<Request>["stickyKey"];
+}
+
+/** A request that a program sends itself. */
+export interface OwnRequest extends RouteRequest {
+  readonly path: string;
+  /** Stands for every sticky key, if the program gives one. */
+  readonly key?: string | undefined;
+}
+
+/** @param identity stands for the client's address, which a program does not have */
+export function ownRouter(
+  options: Omit<RouterOptions<OwnRequest>, "stickyKey">,
+  identity: string,
+): Router<OwnRequest> {
+  const stickyKey = (request: OwnRequest, field: string): string => {
+    if (field === "path") return request.key ?? withoutQuery(request.path);
+    return request.key ?? (field === "ip" ? identity : fieldOf(request, field));
+  };
+  return new Router({ ...options, stickyKey });
+}
+
+const NOTHING_TRIED: readonly EndpointLoad[] = [];
+
+/** Decides by the rules of the services in a table, and by what this process knows of their endpoints. */
+export class Router<Request extends RouteRequest> implements RoutingFacts<Request> {
+  readonly random: Random;
+  readonly caller: () => string;
+  readonly stickyKey: RoutingFacts<Request>["stickyKey"];
+  readonly #table: RoutedServices;
+  /** Of the decision that is being made. */
+  #called: UpstreamService | undefined;
+  #tried = NOTHING_TRIED;
+  #nowMs = 0;
+
+  constructor({ table, random, caller, stickyKey }: RouterOptions<Request>) {
+    this.#table = table;
+    this.random = random;
+    this.caller = caller;
+    this.stickyKey = stickyKey;
+  }
+
+  /**
+   * @param rules of `called`
+   * @param tried endpoints that failed this request: a backend that has no others counts as empty
+   */
+  decide(
+    called: UpstreamService,
+    rules: ServiceRules,
+    request: Request,
+    target: RoutedTarget | undefined,
+    nowMs: number,
+    tried = NOTHING_TRIED,
+  ): Decision {
+    this.#called = called;
+    this.#tried = tried;
+    this.#nowMs = nowMs;
+    return decide(rules, request, target, this);
+  }
+
+  /** @returns `undefined` for a service that is not known yet, and is watched from now on */
+  serviceOf(key: ServiceKey, called?: UpstreamService): UpstreamService | undefined {
+    if (key === called?.key) return called;
+    const { namespace, service } = splitServiceKey(key);
+    const found = this.#table.lookup(namespace, service);
+    if (found === undefined) this.#table.subscribe?.(namespace, service);
+    return found;
+  }
+
+  rulesOf(service: ServiceKey): ServiceRules | undefined {
+    return this.serviceOf(service)?.rules;
+  }
+
+  canServe({ service, subset }: Backend): boolean {
+    const upstream = this.serviceOf(service, this.#called);
+    upstream?.restoreDue(this.#nowMs);
+    return upstream?.choiceOf(subset).canServe(this.#tried) === true;
+  }
+
+  /** Counts an attempt for each rule that took part in its decision. */
+  count(decision: Decision, called: UpstreamService, outcome: Outcome, latencyMs: number): void {
+    for (let step: Decision | undefined = decision; step !== undefined; step = step.earlier) {
+      const backend = step.redirect === undefined ? step.backend.name : REDIRECTED;
+      const stats = this.serviceOf(step.rules.service, called)?.stats.routes;
+      stats?.of(step.rule.name, backend).add(outcome, latencyMs);
+    }
+  }
+}

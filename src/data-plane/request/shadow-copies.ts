@@ -1,0 +1,69 @@
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import { outcomeOfAttempt } from "../../core/resilience/outcome.ts";
+import type { Decision } from "../../core/routing/decide.ts";
+import { bothChanges, headerChanges } from "../../core/routing/message-changes.ts";
+import type { Backend } from "../../core/routing/split.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Exchange, RequestCopy } from "../../ports/exchange.ts";
+import type { Router } from "./router.ts";
+
+/** Copies in flight. More are dropped, so that a slow mirror holds at most 64 MB of bodies, and no client's slot. */
+const MAX_COPIES = 1_000;
+
+const MARKED = {
+  host: undefined,
+  request: headerChanges({ set: { "x-weir-shadow": "true" } }),
+  response: undefined,
+};
+
+const NOTHING_TRIED: readonly EndpointLoad[] = [];
+
+const ignore = (): void => undefined;
+
+/** Sends copies of requests to a rule's mirror: once, and only to healthy instances of it. Their responses are dropped. */
+export class ShadowCopies {
+  readonly #router: Router<Exchange>;
+  readonly #clock: Clock;
+  #inFlight = 0;
+
+  constructor(router: Router<Exchange>, clock: Clock) {
+    this.#router = router;
+    this.#clock = clock;
+  }
+
+  /** Call it before the request's first attempt. */
+  offer(exchange: Exchange, decision: Decision): void {
+    const { mirror } = decision.handling;
+    if (mirror === undefined || this.#router.random() >= mirror.share) return;
+    exchange.copy?.((copy) => this.#send(copy, exchange, decision, mirror.backend));
+  }
+
+  #send(copy: RequestCopy, { traffic }: Exchange, decision: Decision, backend: Backend): void {
+    const service = this.#router.serviceOf(backend.service);
+    const choice = service?.choiceOf(backend.subset);
+    if (!service || !choice?.canServe(NOTHING_TRIED) || this.#inFlight >= MAX_COPIES) return;
+    const { random } = this.#router;
+    const startedAtMs = this.#clock.nowMs();
+    const load = service.pick(startedAtMs, random, random() * 2 ** 32, NOTHING_TRIED, choice);
+    const target = load && service.targetOf(load.endpoint, traffic);
+    if (load === undefined || target === undefined) return;
+    const { path, strippedPrefix, handling, rules, rule } = decision;
+    const route = { path, strippedPrefix, changes: bothChanges(handling.changes, MARKED) };
+    const timeoutMs = handling.timeoutMs ?? service.settings.requestTimeoutMs;
+    this.#inFlight += 1;
+    service.begin(load, startedAtMs);
+    copy.attempt(target, service.settings, route, timeoutMs, {
+      wantsReport: false,
+      reported: ignore,
+      responseBegan: ignore,
+      attemptEnded: (end, status) => {
+        const nowMs = this.#clock.nowMs();
+        const outcome = outcomeOfAttempt(end, status, timeoutMs, 0);
+        this.#inFlight -= 1;
+        service.end(load, outcome, startedAtMs, nowMs, nowMs, nowMs, choice);
+        const stats = this.#router.serviceOf(rules.service)?.stats.routes;
+        stats?.of(rule.name, `mirror ${backend.name}`).add(outcome, nowMs - startedAtMs);
+      },
+    });
+  }
+}

@@ -1,0 +1,61 @@
+import type { Outcome } from "../../core/model/outcome.ts";
+import type { Rule, ServiceRules } from "../../core/routing/service-rules.ts";
+import type { RouteTraffic } from "../../core/telemetry/traffic-report.ts";
+
+/** The backend of requests that a rule answers with a redirect. */
+export const REDIRECTED = "redirect";
+
+/** The ended attempts of one rule at one backend. No histogram, because a service may have thousands of these. */
+export class RouteCounts implements RouteTraffic {
+  readonly rule: string;
+  readonly backend: string;
+  succeeded = 0;
+  failed = 0;
+  latencySumMs = 0;
+
+  constructor(rule: string, backend: string) {
+    this.rule = rule;
+    this.backend = backend;
+  }
+
+  add(outcome: Outcome, latencyMs: number): void {
+    if (outcome === "cancelled") return;
+    if (outcome === "failure") this.failed += 1;
+    else this.succeeded += 1;
+    this.latencySumMs += latencyMs;
+  }
+}
+
+/** The counters of one service's rules. They grow for as long as their rule and backend keep their names. */
+export class RouteStats {
+  readonly #byRule = new Map<string, Map<string, RouteCounts>>();
+
+  *all(): Iterable<RouteCounts> {
+    for (const backends of this.#byRule.values()) yield* backends.values();
+  }
+
+  of(rule: string, backend: string): RouteCounts {
+    const known = this.#byRule.get(rule)?.get(backend);
+    if (known !== undefined) return known;
+    const counts = new RouteCounts(rule, backend);
+    this.#byRule.set(rule, (this.#byRule.get(rule) ?? new Map()).set(backend, counts));
+    return counts;
+  }
+
+  /** Forgets the counters of rules and backends that are gone. */
+  keepOnly(rules: ServiceRules | undefined): void {
+    const all = rules === undefined ? [] : [rules.fallback, ...rules.rules];
+    const byName = new Map(all.map((rule) => [rule.name, rule]));
+    for (const [name, backends] of this.#byRule) {
+      const rule = byName.get(name);
+      for (const backend of backends.keys()) if (!has(rule, backend)) backends.delete(backend);
+      if (backends.size === 0) this.#byRule.delete(name);
+    }
+  }
+}
+
+function has(rule: Rule | undefined, backend: string): boolean {
+  if (rule?.spec.redirect !== undefined) return backend === REDIRECTED;
+  if (backend === `mirror ${rule?.handling.mirror?.backend.name}`) return true;
+  return rule?.split.backends.some(({ name }) => name === backend) === true;
+}

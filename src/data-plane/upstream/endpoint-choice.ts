@@ -1,0 +1,63 @@
+import { isUsable, selectLevels } from "../../core/balancing/candidates.ts";
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import type { Picker, PolicyByLevel } from "../../core/balancing/policy-by-level.ts";
+import { type Subset, withSubsets } from "../../core/balancing/subset.ts";
+import { pickUntried, usableOf } from "../../core/balancing/untried.ts";
+import { mix32 } from "../../core/model/hash.ts";
+import type { Random } from "../../core/model/random.ts";
+
+/** How often the policy may pick a tried endpoint before an untried one is searched. Enough unless most were tried. */
+const MAX_REDRAWS = 4;
+
+/** The balancing among all endpoints of a service, or among those that a route selects. The load of each is the service's. */
+export class EndpointChoice {
+  readonly policies: PolicyByLevel;
+  /** Endpoints that new requests may go to. */
+  candidates: readonly EndpointLoad[] = [];
+  /** Of the service's endpoints, when they were last selected. */
+  version = -1;
+  #loads: readonly EndpointLoad[] = [];
+  #picker: Picker;
+  #isHealthy = false;
+
+  constructor(policies: PolicyByLevel) {
+    this.policies = policies;
+    this.#picker = policies;
+  }
+
+  /** @param limit of the endpoints that this agent uses */
+  select(loads: readonly EndpointLoad[], limit: Subset | undefined): void {
+    const all = selectLevels(loads);
+    const levels = limit === undefined ? all : withSubsets(all, limit);
+    this.#loads = loads;
+    this.candidates = levels.flatMap((level) => level.loads);
+    this.#isHealthy = this.candidates.some(isUsable);
+    this.#picker = this.policies.update(levels);
+  }
+
+  /** Whether it has an endpoint besides `tried` that is more than a last resort. */
+  canServe(tried: readonly EndpointLoad[]): boolean {
+    if (tried.length === 0) return this.#isHealthy;
+    return this.#loads.some((load) => isUsable(load) && !tried.includes(load));
+  }
+
+  /** See `UpstreamService.pick`. */
+  pick(
+    nowMs: number,
+    random: Random,
+    key: number,
+    tried: readonly EndpointLoad[],
+  ): EndpointLoad | undefined {
+    if (tried.length === 0) return this.#picker.pick(nowMs, random, key);
+    for (let draw = 1; draw <= MAX_REDRAWS; draw++) {
+      // A hashing policy picks another endpoint only for another key.
+      const load = this.#picker.pick(nowMs, random, mix32(key + tried.length * MAX_REDRAWS + draw));
+      if (load === undefined || !tried.includes(load)) return load;
+    }
+    return (
+      pickUntried(this.candidates, tried, random) ??
+      pickUntried(usableOf(this.#loads), tried, random) ??
+      this.#picker.pick(nowMs, random, key)
+    );
+  }
+}

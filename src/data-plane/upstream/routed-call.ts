@@ -1,0 +1,91 @@
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import type { LoadReport } from "../../core/balancing/load-report.ts";
+import type { Outcome } from "../../core/model/outcome.ts";
+import type { Random } from "../../core/model/random.ts";
+import type { Decision } from "../../core/routing/decide.ts";
+import { drawFault } from "../../core/routing/fault.ts";
+import type { OwnRequest } from "../request/router.ts";
+import type { CallRoute, ChannelEndpoint } from "../../ports/channel-balancing.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { RequestRouting } from "../request/request-routing.ts";
+import type { BalancedEndpoint } from "./channel-endpoint.ts";
+import { whyNoEndpoint } from "./why-empty.ts";
+
+/** A channel's service, as its calls use it. */
+export interface CalledService {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** For hashing policies. */
+  readonly clientKey: number;
+  endpointOf(load: EndpointLoad): BalancedEndpoint | undefined;
+}
+
+/** One call of a channel to a service with rules. The channel's endpoints are all `BalancedEndpoint`s. */
+export class RoutedCall implements CallRoute {
+  readonly #decide: () => RequestRouting<OwnRequest>;
+  #isUndecided: boolean;
+  #routing: RequestRouting<OwnRequest>;
+  readonly #called: CalledService;
+
+  constructor(decide: () => RequestRouting<OwnRequest>, called: CalledService) {
+    this.#decide = decide;
+    this.#routing = decide();
+    this.#isUndecided = this.#routing.service === undefined;
+    this.#called = called;
+  }
+
+  get decision(): Decision {
+    return this.#routing.decision;
+  }
+
+  get isWaiting(): boolean {
+    if (this.#isUndecided && this.#routing.service !== undefined) {
+      // The service that was not known may have rules of its own.
+      this.#routing = this.#decide();
+      this.#isUndecided = this.#routing.service === undefined;
+    }
+    return this.#isUndecided;
+  }
+
+  pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined {
+    const { clock, random, clientKey } = this.#called;
+    const nowMs = clock.nowMs();
+    const tried = unreachable.map((endpoint) => (endpoint as BalancedEndpoint).load);
+    let { service } = this.#routing;
+    if (service === undefined) return undefined;
+    if (mayLeave) service = this.#routing.again(service, tried, nowMs);
+    const choice = service.choiceOf(this.decision.backend.subset);
+    const load = service.pick(nowMs, random, clientKey, tried, choice);
+    return load && this.#called.endpointOf(load);
+  }
+
+  whyEmpty(): string {
+    const { service, decision } = this.#routing;
+    if (service !== undefined) return whyNoEndpoint(service, decision);
+    return `no control plane has said yet which endpoints ${decision.backend.service} has`;
+  }
+
+  drawFault(): ReturnType<CallRoute["drawFault"]> {
+    const { fault, attemptTimeoutMs = Number.POSITIVE_INFINITY } = this.decision.handling;
+    return fault && drawFault(fault, attemptTimeoutMs, this.#called.random);
+  }
+
+  reported(endpoint: ChannelEndpoint, report: LoadReport): void {
+    (endpoint as BalancedEndpoint).reported(report, this.decision.backend.subset);
+  }
+
+  end(
+    endpoint: ChannelEndpoint,
+    outcome: Outcome,
+    beganAtMs: number,
+    respondedAtMs = this.#called.clock.nowMs(),
+  ): void {
+    const { subset } = this.decision.backend;
+    (endpoint as BalancedEndpoint).end(outcome, beganAtMs, respondedAtMs, subset);
+    this.#routing.count(outcome, respondedAtMs - beganAtMs);
+  }
+
+  injected(outcome: Outcome, delayMs: number): void {
+    this.#routing.count(outcome, delayMs);
+  }
+}

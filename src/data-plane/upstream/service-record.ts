@@ -1,0 +1,79 @@
+import { readRules, routingResources } from "../../config/route-documents.ts";
+import { readBalancing } from "../../core/balancing/balancing.ts";
+import type { ApplyResult } from "../../core/discovery/apply-result.ts";
+import type { ServiceDefaults } from "../../core/model/instance.ts";
+import type { ServiceKey } from "../../core/model/names.ts";
+import type { DeliveredResource } from "../../core/resources/resource.ts";
+import type { Log } from "../../ports/log.ts";
+import type { ServiceSettings, UpstreamService } from "./upstream-service.ts";
+
+/** What the control plane says of a service besides its endpoints. */
+export interface ServiceRecord {
+  readonly key: ServiceKey;
+  readonly upstream: UpstreamService;
+  /** Defaults that its instances registered; `undefined` when unknown. */
+  defaults: ServiceDefaults | undefined;
+  /** What operators configured for the service, as far as it is in force. */
+  resources: readonly DeliveredResource[] | undefined;
+  /** The policy that the service asks for, if this agent does not know it; `""` otherwise. */
+  unknownPolicy: string;
+}
+
+/** Balances as the service's defaults say. @returns why this agent cannot; `""` when it can. */
+export function followDefaults(record: ServiceRecord, own: ServiceSettings, log: Log): string {
+  const wanted = record.defaults?.policy ?? "";
+  const balancing = wanted === "" ? own : readBalancing(wanted);
+  const former = record.unknownPolicy;
+  if ("policy" in balancing) {
+    record.unknownPolicy = "";
+    record.upstream.setSettings({ ...own, ...balancing });
+    return "";
+  }
+  record.unknownPolicy = wanted;
+  record.upstream.setSettings(own);
+  const { parameter, description } = balancing;
+  const reason = parameter === "" ? description : `${parameter} ${description}`;
+  if (former !== wanted) {
+    const fields = { service: record.key, policy: wanted, used: own.policy, reason };
+    log.warn(fields, "this agent does not know the service's policy and uses its own default");
+  }
+  return reason;
+}
+
+/** Routes as the resources say. @returns why this agent cannot, and keeps the rules that it has; `""` when it can. */
+export function followResources(
+  record: ServiceRecord,
+  resources: readonly DeliveredResource[] | undefined,
+  log: Log,
+): string {
+  const former = routingResources(record.resources);
+  const wanted = routingResources(resources);
+  record.resources = resources;
+  const isSame = wanted.every(({ spec }, i) => spec === former[i]?.spec);
+  if (isSame && wanted.length === former.length) return "";
+  const rules = readRules(record.key, wanted);
+  if (typeof rules !== "string") {
+    record.upstream.rules = rules;
+    record.upstream.stats.routes.keepOnly(rules);
+    return "";
+  }
+  // They are saved, so that the last good rules also outlast a restart.
+  record.resources = [...(resources ?? []).filter((one) => !wanted.includes(one)), ...former];
+  const fields = { service: record.key, reason: rules };
+  log.warn(fields, "this agent cannot apply the service's routes, and keeps the former ones");
+  return rules;
+}
+
+/** Tells the control plane which part of a record is not in force. */
+export function refusedRecord(id: "policy" | "routes", reason: string): ApplyResult {
+  return {
+    outcome: "kept",
+    changed: false,
+    urgent: true,
+    rejected: [{ id, reason }],
+    digestMismatch: false,
+    held: false,
+    draining: [],
+    evicted: [],
+  };
+}

@@ -1,0 +1,75 @@
+import type {
+  AttemptLimits,
+  AttemptListener,
+  AttemptTarget,
+  RequestCopy,
+  RoutedPath,
+} from "../../../ports/exchange.ts";
+import { LazyTimer } from "../lazy-timer.ts";
+import type { ExchangeClient } from "./exchange-client.ts";
+
+/** An HTTP/1.1 exchange, as its client drives it. */
+interface DrivenExchange extends RequestCopy {
+  take(bytes: Buffer, from: number): number;
+  timePassed(): void;
+}
+
+/** A copy of a complete request. To the relay it is a client that drops the response. */
+export class ShadowCopy implements RequestCopy, ExchangeClient {
+  readonly address: string;
+  readonly scheme: ExchangeClient["scheme"];
+  readonly isGone = false;
+  readonly isReused = false;
+  readonly isBlocked = false;
+  readonly timer = new LazyTimer(() => this.#exchange.timePassed());
+  idleTimeoutMs = 0;
+  readonly #exchange: DrivenExchange;
+
+  /** @param origin of the request. @param body as HTTP/1.1 frames it */
+  constructor(
+    origin: Pick<ExchangeClient, "address" | "scheme">,
+    open: (client: ExchangeClient) => DrivenExchange,
+    body: Buffer,
+  ) {
+    this.address = origin.address;
+    this.scheme = origin.scheme;
+    this.#exchange = open(this);
+    this.#exchange.take(body, 0);
+  }
+
+  attempt(
+    target: AttemptTarget,
+    limits: AttemptLimits,
+    route: RoutedPath,
+    timeoutMs: number,
+    listener: AttemptListener,
+  ): void {
+    this.#exchange.attempt(target, limits, route, timeoutMs, {
+      ...listener,
+      attemptEnded: (end, status, detail) => {
+        this.timer.end();
+        listener.attemptEnded(end, status, detail);
+      },
+    });
+  }
+
+  connectionLines(): string {
+    return "\r\n";
+  }
+
+  write(): void {}
+
+  refuse(): void {}
+
+  answered(): void {}
+
+  readOn(): void {}
+
+  resume(): void {}
+
+  end(): void {}
+
+  close(): void {}
+
+  cut(): void {}
+}
