@@ -135,7 +135,10 @@ const headers = z
   })
   .partial();
 
-const ownBackend = z.strictObject({ subset: labelsField, weight: wholeNumber(0, 1_000_000).optional() });
+const ownBackend = z.strictObject({
+  subset: labelsField,
+  weight: wholeNumber(0, 1_000_000).optional(),
+});
 
 const backend = ownBackend.extend({ service: serviceField }).partial();
 

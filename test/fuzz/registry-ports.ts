@@ -3,9 +3,9 @@ import { openConsulDoor } from "../../src/apps/control-plane/compat/consul/consu
 import { eurekaApi } from "../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import { fromPayload } from "../../src/apps/control-plane/compat/nacos/io/nacos-server.ts";
 import { nacosApi } from "../../src/apps/control-plane/compat/nacos/nacos-api.ts";
+import { linearRegExp } from "../../src/config/linear-regexp.ts";
 import { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { Random } from "../../src/core/model/random.ts";
-import { linearRegExp } from "../../src/config/linear-regexp.ts";
 import type { RegistryApi } from "../../src/ports/registry-http.ts";
 import { aControlPlane, quietLog } from "../support/control-plane.ts";
 import { FakeClock } from "../support/fake-clock.ts";

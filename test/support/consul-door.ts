@@ -4,8 +4,8 @@ import {
   openConsulDoor,
 } from "../../src/apps/control-plane/compat/consul/consul-door.ts";
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
-import { failed } from "../../src/io/http/http-caller.ts";
 import { linearRegExp } from "../../src/config/linear-regexp.ts";
+import { failed } from "../../src/io/http/http-caller.ts";
 import type { Principal } from "../../src/ports/authorizer.ts";
 import type { ProbeResult } from "../../src/ports/prober.ts";
 import type { SavedBody } from "../../src/ports/saved-body.ts";

@@ -1,6 +1,7 @@
 import { runEpoch } from "../../core/discovery/run-epoch.ts";
 import type { Update } from "../../core/discovery/update.ts";
 import type { Trust } from "../../core/identity/trust.ts";
+import type { ReplicaCapability } from "../../core/model/capabilities.ts";
 import { newFastRandom } from "../../core/model/fast-random.ts";
 import type { OriginPosition } from "../../core/model/version-vector.ts";
 import type { ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
@@ -149,7 +150,7 @@ function resourcesOf(
   discovery: Discovery,
   cluster: Cluster | undefined,
 ): { resources: Resources; delivery: Delivery } {
-  const waitingFor = () => cluster?.releases.waitingFor("resources")?.message;
+  const waitingFor = (name: ReplicaCapability) => cluster?.releases.waitingFor(name)?.message;
   const delivery = new Delivery(store, kinds, discovery);
   delivery.follow(POLICY, (service, spec) => {
     const balancing = spec?.balancing;

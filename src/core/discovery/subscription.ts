@@ -77,9 +77,9 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
     return this.watcher.inFlightTo(registrationId);
   }
 
-  whyNotConfigured(version: number, needsResources: boolean): string {
-    if (needsResources && !this.watcher.readsResources)
-      return "its release reads no resources; upgrade it";
+  whyNotConfigured(version: number, capability: string | undefined): string {
+    if (capability !== undefined && !this.watcher.can(capability))
+      return `its release reads no ${capability}; upgrade it`;
     const isSent = this.serviceSentVersion >= version;
     if (!isSent || this.#sent?.some(({ type }) => type === "service")) {
       return "it has not acknowledged the change yet";
@@ -187,8 +187,8 @@ export class WatcherState {
     this.progressAtMs = nowMs;
   }
 
-  /** Whether the agent announced the capability `resources`. */
-  get readsResources(): boolean {
+  /** Whether the agent announced a capability. */
+  can(_capability: string): boolean {
     return false;
   }
 

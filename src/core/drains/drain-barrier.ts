@@ -31,7 +31,7 @@ export interface ServiceAgent {
   /** Its requests under way to a draining registration; `undefined` while it has not said. */
   inFlightTo(registrationId: RegistrationId): number | undefined;
   /** Why it does not go by the service's record of `version`, or a later one; `""` when it does. */
-  whyNotConfigured?(version: number, needsResources: boolean): string;
+  whyNotConfigured?(version: number, capability: string | undefined): string;
   /** For an agent that never says what it has under way: what is left of its calls of before `version`. */
   callsBefore?(version: number): EarlierCalls;
   /** For such an agent: whether its sessions may stay at a draining registration, or their last calls may still run. */

@@ -53,10 +53,11 @@ export function compileMatch<Target>(
     ...(caller === undefined ? [] : [condition("caller", "", serviceNamed(caller, own))]),
   ];
   const { exact, regex, prefix = "" } = pathOf(spec);
+  const widerKind = regex === undefined ? "prefix" : "regex";
   return {
     target,
     host: spec.host?.toLowerCase() ?? "*",
-    pathKind: exact !== undefined ? "exact" : regex !== undefined ? "regex" : "prefix",
+    pathKind: exact === undefined ? widerKind : "exact",
     path: exact ?? regex ?? prefix.replace(/\/+$/, ""),
     pattern: regex === undefined ? undefined : regExp(regex),
     conditions,

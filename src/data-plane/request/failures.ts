@@ -18,7 +18,11 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set([
 ]);
 
 /** Ends that guarantee that the endpoint has not started to process the request. */
-export const NOT_PROCESSED: ReadonlySet<AttemptEnd> = new Set(["connect-failed", "pool-full", "refused"]);
+export const NOT_PROCESSED: ReadonlySet<AttemptEnd> = new Set([
+  "connect-failed",
+  "pool-full",
+  "refused",
+]);
 
 /** Ends after which the endpoint's machine may be gone, or only slower than the client's patience. */
 export const MAYBE_DEAD: ReadonlySet<AttemptEnd> = new Set([

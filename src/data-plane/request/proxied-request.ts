@@ -5,22 +5,33 @@ import { formatAddress } from "../../core/model/instance.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
 import type { Random } from "../../core/model/random.ts";
-import { type AttemptEnd, outcomeOfAttempt, outcomeOfStatus } from "../../core/resilience/outcome.ts";
+import {
+  type AttemptEnd,
+  outcomeOfAttempt,
+  outcomeOfStatus,
+} from "../../core/resilience/outcome.ts";
+import { drawFault, type Fault, LATE } from "../../core/routing/fault.ts";
 import type { RouteMatch } from "../../core/routing/match.ts";
+import type { Handling } from "../../core/routing/service-rules.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
 import type { Ejections, Suspect } from "../upstream/ejections.ts";
+import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
+import { whyNoEndpoint } from "../upstream/why-empty.ts";
 import { affinityKey } from "./affinity-key.ts";
 import type { TrustedProxies } from "./client-address.ts";
-import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
-import { FAILURES, type FailedEnd, IDEMPOTENT, MAX_CONNECT_ATTEMPTS, MAYBE_DEAD, NOT_PROCESSED } from "./failures.ts";
+import {
+  FAILURES,
+  type FailedEnd,
+  IDEMPOTENT,
+  MAX_CONNECT_ATTEMPTS,
+  MAYBE_DEAD,
+  NOT_PROCESSED,
+} from "./failures.ts";
 import type { RequestRouting } from "./request-routing.ts";
-import type { Handling } from "../../core/routing/service-rules.ts";
-import { drawFault, type Fault, LATE } from "../../core/routing/fault.ts";
-import { whyNoEndpoint } from "../upstream/why-empty.ts";
 import type { Sessions } from "./sessions.ts";
 
 /** Shared by all requests of an agent. */

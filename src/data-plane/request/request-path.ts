@@ -16,14 +16,14 @@ import type { AccessLog } from "../telemetry/access-log.ts";
 import type { Tracing } from "../telemetry/request-trace.ts";
 import type { Ejections } from "../upstream/ejections.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
+import { affinityKey, fieldOf } from "./affinity-key.ts";
 import { TrustedProxies } from "./client-address.ts";
 import type { OutsideHosts } from "./outside-hosts.ts";
 import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
-import { affinityKey, fieldOf } from "./affinity-key.ts";
 import { RequestRouting } from "./request-routing.ts";
 import { type RoutedServices, Router } from "./router.ts";
-import { ShadowCopies } from "./shadow-copies.ts";
 import type { Sessions } from "./sessions.ts";
+import { ShadowCopies } from "./shadow-copies.ts";
 
 /** Finds services by name. */
 export interface ServiceLookup extends RoutedServices {
@@ -175,7 +175,10 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     const { decision, service } = routing;
     if (decision.redirect !== undefined) {
       const { status, location } = decision.redirect;
-      const headers = [["location", location] as const, ...(decision.changes?.response?.added ?? [])];
+      const headers = [
+        ["location", location] as const,
+        ...(decision.changes?.response?.added ?? []),
+      ];
       routing.count("success", 0);
       request.respond({ status, reason: "RD", message: `Moved to ${location}`, headers });
     } else if (service === undefined) {
@@ -184,7 +187,11 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
         this.#start(request, exchange, route, called, this.clock.nowMs()),
       );
     } else if (service !== called && !this.#hasRoom(service.stats.inFlight)) {
-      const message = tooMany(splitServiceKey(service.key), service.stats.inFlight, this.#maxInFlight);
+      const message = tooMany(
+        splitServiceKey(service.key),
+        service.stats.inFlight,
+        this.#maxInFlight,
+      );
       request.fail(503, "UO", message);
     } else {
       this.#copies.offer(exchange, decision);
@@ -250,11 +257,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
 
 type Named = Pick<RouteMatch, "namespace" | "service">;
 
-function tooMany(
-  { namespace, service }: Named,
-  ownInFlight: number,
-  maxInFlight: number,
-): string {
+function tooMany({ namespace, service }: Named, ownInFlight: number, maxInFlight: number): string {
   return (
     `${ownInFlight} requests to ${serviceKey(namespace, service)} are in flight, and this agent has no room for more of them ` +
     `(${maxInFlight} in all): the service is slower than its requests come; look at its instances, and retry later.`

@@ -12,7 +12,12 @@ import type { SavedService } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
 import type { LongConnections } from "./long-connections.ts";
-import { followDefaults, followResources, refusedRecord, type ServiceRecord } from "./service-record.ts";
+import {
+  followDefaults,
+  followResources,
+  refusedRecord,
+  type ServiceRecord,
+} from "./service-record.ts";
 import type { SessionDrains } from "./session-drains.ts";
 import { UnusedServices } from "./unused-services.ts";
 import { type ServiceSettings, UpstreamService } from "./upstream-service.ts";

@@ -1,4 +1,5 @@
 import { proberByKind } from "../../../client/prober-by-kind.ts";
+import { linearRegExp } from "../../../config/linear-regexp.ts";
 import { DOOR_NAMES, type DoorAddresses, type DoorName } from "../../../core/model/door.ts";
 import type { Tally } from "../../../core/model/tally.ts";
 import { CONSUL_FILE } from "../../../io/file/formats.ts";
@@ -6,7 +7,6 @@ import type { StateFiles } from "../../../io/file/state-files.ts";
 import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
 import { startGrpcServer } from "../../../io/grpc/server/server.ts";
 import { startRegistryHttp } from "../../../io/http/registry/registry-listener.ts";
-import { linearRegExp } from "../../../config/linear-regexp.ts";
 import { httpProber } from "../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../io/probe/tcp-prober.ts";
 import { systemClock } from "../../../io/system-clock.ts";

@@ -29,6 +29,8 @@ export class Discovery implements RegistryObserver, FollowedServices {
   readonly #overrides = new Map<ServiceKey, PolicyOverrides>();
   /** The resources that agents receive, likewise. */
   readonly #resources = new Map<ServiceKey, readonly DeliveredResource[]>();
+  /** Services that exist because of their resources, whatever the registry knows. */
+  readonly #virtual = new Set<ServiceKey>();
   readonly #followers: Follower[] = [];
   readonly #progressListeners: ((service: ServiceKey) => void)[] = [];
   readonly #coalescer: Coalescer;
@@ -51,7 +53,9 @@ export class Discovery implements RegistryObserver, FollowedServices {
   }
 
   upserted(record: InstanceRecord): void {
-    this.#stage(record.service.key).stage(record.endpoint);
+    const service = this.#stage(record.service.key);
+    service.isRegistered = true;
+    service.stage(record.endpoint);
     if (record.isDraining) this.#isUrgent = true;
   }
 
@@ -66,7 +70,10 @@ export class Discovery implements RegistryObserver, FollowedServices {
   }
 
   forgotten(key: ServiceKey): void {
-    if (this.#services.has(key)) this.#stage(key).stageEnd();
+    const service = this.#services.get(key);
+    if (service === undefined) return;
+    service.isRegistered = false;
+    if (!this.#virtual.has(key)) this.#stage(key).stageEnd();
   }
 
   /** An operator's policy overrides what instances registered; `undefined` removes it. `publish` sends the change. */
@@ -90,10 +97,15 @@ export class Discovery implements RegistryObserver, FollowedServices {
     if (service?.stageWeights(this.#weigh)) this.#staged.add(service);
   }
 
-  /** Sets the resources in the service's record. `publish` sends the change. */
-  attach(key: ServiceKey, resources: readonly DeliveredResource[]): void {
+  /**
+   * Sets the resources in the service's record. `publish` sends the change.
+   * @param isVirtual they make the service exist without instances
+   */
+  attach(key: ServiceKey, resources: readonly DeliveredResource[], isVirtual = false): void {
     if (resources.length === 0) this.#resources.delete(key);
     else this.#resources.set(key, resources);
+    if (isVirtual) this.#virtual.add(this.#stage(key).view.key);
+    else if (this.#virtual.delete(key) && !this.#stage(key).isRegistered) this.forgotten(key);
     this.overrule(key, this.#overrides.get(key));
   }
 
@@ -208,6 +220,8 @@ class PublishedService {
   readonly view: ServiceView;
   /** How many callers need the view to stay, though no instance may ever register. */
   holders = 0;
+  /** An instance has registered, and the registry has not forgotten the service since. */
+  isRegistered = false;
   #changes: (Endpoint | Removal)[] = [];
   #hasNewDefaults = false;
   #isEnding = false;

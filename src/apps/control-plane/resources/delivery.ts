@@ -74,11 +74,13 @@ export class Delivery {
     if (view?.exists !== true) return [];
     const version = this.#versions.get(key) ?? this.#discovery.version;
     const kind = this.#kindOf(key);
+    // A policy also reaches agents of release 0.1, in the defaults and weights.
+    const isNeeded = kind?.isForAgents === true && kind.name !== POLICY_KIND;
+    const capability = newest?.spec === undefined ? undefined : kind?.capability;
     return pendingDelivery(agents, {
       record: Math.min(view.serviceVersion, version),
       endpoints: Math.min(view.version, version),
-      // A policy also reaches agents of release 0.1, in the defaults and weights.
-      needsResource: kind?.isForAgents === true && kind.name !== POLICY_KIND,
+      capability: isNeeded ? (capability ?? "resources") : undefined,
     });
   }
 
@@ -110,7 +112,12 @@ export class Delivery {
       const { spec, revision = 0 } = this.#store.history.get(resourceKey(kind, service)) ?? {};
       return isForAgents && spec !== undefined ? [{ kind, spec, revision }] : [];
     });
-    this.#discovery.attach(service, resources);
+    const needsNoInstances = resources.some(({ kind: name, spec }) => {
+      const kind = this.#kinds.find((one) => one.name === name);
+      const { data } = kind?.needsNoInstances ? kind.schema.safeParse(JSON.parse(spec)) : {};
+      return data !== undefined && kind?.needsNoInstances?.(data);
+    });
+    this.#discovery.attach(service, resources, needsNoInstances);
   }
 
   #kindOf(key: ResourceKey): ResourceKind | undefined {

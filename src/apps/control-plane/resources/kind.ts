@@ -1,4 +1,5 @@
 import type { z } from "zod";
+import type { ReplicaCapability } from "../../../core/model/capabilities.ts";
 
 /** A kind of resource. README.md says how to add one. */
 export interface ResourceKind<Spec = unknown> {
@@ -14,4 +15,8 @@ export interface ResourceKind<Spec = unknown> {
    * for all services. `internal` ones hold a feature's own state, and the API neither shows nor accepts them.
    */
   readonly scope?: "service" | "mesh" | "internal";
+  /** What every replica needs before one is stored, and an agent to apply it. Default: `resources`. */
+  readonly capability?: ReplicaCapability;
+  /** Whether this spec answers requests by itself: its service then exists even if no instance registers. */
+  needsNoInstances?(spec: Spec): boolean;
 }

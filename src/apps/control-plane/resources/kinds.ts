@@ -2,6 +2,7 @@ import { POLICY } from "../policies/policy-kind.ts";
 import { RIGHTS } from "../rights/rights-kind.ts";
 import { ACCESS } from "../service-access/access-kind.ts";
 import { BACKEND_TLS } from "../service-access/backend-tls-kind.ts";
+import { ROUTE } from "../routes/route-kind.ts";
 import { WEIGHTS } from "../weights/weights-kind.ts";
 import type { ResourceKind } from "./kind.ts";
 
@@ -12,4 +13,5 @@ export const RESOURCE_KINDS: readonly ResourceKind[] = [
   ACCESS,
   BACKEND_TLS,
   RIGHTS,
+  ROUTE,
 ];

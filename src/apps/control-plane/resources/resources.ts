@@ -1,3 +1,4 @@
+import type { ReplicaCapability } from "../../../core/model/capabilities.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { echo, utf8Length } from "../../../core/model/text.ts";
@@ -39,8 +40,8 @@ interface Change {
 export interface ResourcesOptions {
   readonly store: ResourceStore;
   readonly kinds: readonly ResourceKind[];
-  /** Why not all replicas understand resources yet; `undefined` when they do. */
-  readonly waitingFor: () => string | undefined;
+  /** Why not all replicas have a capability yet; `undefined` when they do. */
+  readonly waitingFor: (capability: ReplicaCapability) => string | undefined;
 }
 
 /** Changes of resources: validated by their kind, checked against the limits, and stored. */
@@ -148,8 +149,8 @@ export class Resources {
   }
 
   /** @throws MeshError NOT_SYNCED while a replica of an earlier release may be there. */
-  needAllReplicas(): void {
-    const message = this.#waitingFor();
+  needAllReplicas(capability: ReplicaCapability = "resources"): void {
+    const message = this.#waitingFor(capability);
     if (message !== undefined) throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });
   }
 
@@ -174,7 +175,8 @@ export class Resources {
     const after = { ...history.usage };
     for (const change of changes) {
       const present = history.get(change.key);
-      if (present?.spec !== change.spec && !isPlainPolicy(change)) this.needAllReplicas();
+      if (present?.spec !== change.spec && !isPlainPolicy(change))
+        this.needAllReplicas(this.#capabilityFor(change));
       // A single write is judged by the store alone, which may know a newer etag than this replica's memory.
       const isJudgedHere = request.isValidateOnly || changes.length > 1;
       const isStale = !isExpected(change.etag, present) && !this.#repeated(change.key, request);
@@ -189,6 +191,12 @@ export class Resources {
       const limit = `${MAX_TOTAL_BYTES / 2 ** 20} MiB`;
       throw limitReached(`${after.bytes} bytes of resources are more than the limit of ${limit}`);
     }
+  }
+
+  /** A deletion needs none of its kind, so that it is possible during a downgrade. */
+  #capabilityFor({ key, spec }: Change): ReplicaCapability | undefined {
+    if (spec === undefined) return undefined;
+    return this.kinds.find(({ name }) => name === splitResourceKey(key).kind)?.capability;
   }
 
   async #store({ key, spec, etag }: Change, request: Request): Promise<Changed> {

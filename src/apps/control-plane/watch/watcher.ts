@@ -24,8 +24,8 @@ export class Watcher extends WatcherState {
     this.openedAtMs = nowMs;
   }
 
-  override get readsResources(): boolean {
-    return this.hello.capabilities?.includes("resources") === true;
+  override can(capability: string): boolean {
+    return this.hello.capabilities?.includes(capability) === true;
   }
 
   get dirtyCount(): number {

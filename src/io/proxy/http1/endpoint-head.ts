@@ -32,7 +32,8 @@ export function endpointHead(
   const known = head.passedOn;
   const { path, strippedPrefix, changes } = route;
   const isKnown = known?.path === path && known.strippedPrefix === strippedPrefix;
-  if (isKnown && known.changes === changes && head.passesHost && known.wish === wish) return known.text;
+  if (isKnown && known.changes === changes && head.passesHost && known.wish === wish)
+    return known.text;
   const wishLine = wish === "" ? "" : `${REPORT_WISH.name}: ${wish}\r\n`;
   const text = newEndpointHead(head, origin, route, target) + wishLine + connectionLines(head);
   head.passedOn = { path, strippedPrefix, changes, text, wish };
@@ -67,7 +68,8 @@ function newEndpointHead(
   if (prefix !== "") text += `x-forwarded-prefix: ${prefix}\r\n`;
   if (caller?.id) text += `${CALLER_HEADER}: ${caller.id}\r\n`;
   if (head.acceptsTrailers) text += "te: trailers\r\n";
-  if (changes?.host !== undefined) text = `host: ${changes.host}\r\n${changedFields(text, NO_HOST)}`;
+  if (changes?.host !== undefined)
+    text = `host: ${changes.host}\r\n${changedFields(text, NO_HOST)}`;
   if (changes?.request !== undefined) text = changedFields(text, changes.request);
   return `${method} ${path} HTTP/1.1\r\n${text}`;
 }

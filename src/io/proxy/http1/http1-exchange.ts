@@ -12,6 +12,7 @@ import type {
   SeenFailure,
 } from "../../../ports/exchange.ts";
 import { fieldValue } from "../../http1/connection-options.ts";
+import type { Refusal } from "../../http1/refusal.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 import { NOT_SENT } from "../../not-sent.ts";
 import type { RequestCarrier } from "../endpoint/endpoint-connection.ts";
@@ -21,7 +22,6 @@ import { Attempt, type AttemptContext } from "./attempt.ts";
 import { endpointHead, withTraceparent } from "./endpoint-head.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 import { RequestUpload } from "./request-upload.ts";
-import type { Refusal } from "../../http1/refusal.ts";
 import { ShadowCopy } from "./shadow-copy.ts";
 import { Tunnel } from "./tunnel.ts";
 
@@ -154,7 +154,8 @@ export class Http1Exchange implements Exchange, AttemptContext {
 
   copy(use: (copy: RequestCopy) => void): void {
     if (this.head.upgrade !== "") return;
-    const open = (client: ExchangeClient) => new Http1Exchange(this.#pools, client, this.head, this);
+    const open = (client: ExchangeClient) =>
+      new Http1Exchange(this.#pools, client, this.head, this);
     this.upload.whenWhole((body) => use(new ShadowCopy(this.client, open, body)));
   }
 

@@ -1,7 +1,7 @@
-import { type BodyFraming, NO_BODY } from "../../http1/body-framing.ts";
-import { changedFields } from "../../http1/connection-options.ts";
 import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
 import type { AttemptListener } from "../../../ports/exchange.ts";
+import { type BodyFraming, NO_BODY } from "../../http1/body-framing.ts";
+import { changedFields } from "../../http1/connection-options.ts";
 import { headAt } from "../../http1/request-head.ts";
 import type { AnsweredRequest, ResponseHead, ResponseHeads } from "./response-head.ts";
 
@@ -62,7 +62,13 @@ export type RelayState =
   | "broken";
 
 /** While the client has received nothing. */
-const UNSEEN: ReadonlySet<RelayState> = new Set(["awaited", "held", "not-sent", "dropped", "invalid"]);
+const UNSEEN: ReadonlySet<RelayState> = new Set([
+  "awaited",
+  "held",
+  "not-sent",
+  "dropped",
+  "invalid",
+]);
 
 /** Forwards one response from an endpoint to the client as it arrives. */
 export class ResponseRelay {

@@ -5,10 +5,10 @@ import {
   httpStatusOf,
 } from "../../../core/resilience/grpc-status.ts";
 import { type AttemptEnd, isDeadlineOver } from "../../../core/resilience/outcome.ts";
+import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
 import { errorText } from "../../error-text.ts";
 import { AnswerOrder } from "./answer-order.ts";
-import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
 import { changedBlock, withValue } from "./block-fields.ts";
 import type { Http2Pool, StreamWaiter } from "./connection-pool.ts";
 import type { AnswerUser, Http2EndpointConnection } from "./endpoint-connection.ts";

@@ -4,8 +4,8 @@ import type { PendingAgent, ServiceAgent } from "../../../../core/drains/drain-b
 export interface CarryingVersions {
   readonly record: number;
   readonly endpoints: number;
-  /** Agents need the resource itself, not only its effect on defaults and endpoints. */
-  readonly needsResource: boolean;
+  /** What an agent needs for the resource; `undefined` when its effect on defaults and endpoints is enough. */
+  readonly capability: string | undefined;
 }
 
 /** The agents of a service that do not go by the change yet. */
@@ -22,7 +22,7 @@ export function pendingDelivery(
     const detail =
       agent.ackedVersion < versions.endpoints
         ? "it has not acknowledged the change yet"
-        : (agent.whyNotConfigured?.(versions.record, versions.needsResource) ?? "");
+        : (agent.whyNotConfigured?.(versions.record, versions.capability) ?? "");
     return detail === "" ? [] : [{ agentId, kind: "not-acknowledged", detail }];
   });
 }

@@ -1,0 +1,13 @@
+import { routeSchema } from "../../../config/route-schema.ts";
+import { ROUTE_KIND, type RouteSpec } from "../../../core/routing/route-spec.ts";
+import type { ResourceKind } from "../resources/kind.ts";
+
+export const ROUTE: ResourceKind<RouteSpec> = {
+  name: ROUTE_KIND,
+  description: "Which instances take which requests to a service, and how these are sent.",
+  schema: routeSchema,
+  isForAgents: true,
+  capability: "routes",
+  needsNoInstances: ({ rules = [] }) =>
+    rules.some(({ redirect, backends }) => redirect ?? backends?.some(({ service }) => service)),
+};

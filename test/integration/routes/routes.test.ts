@@ -1,0 +1,188 @@
+import { describe, expect, test } from "vitest";
+import { anAgent } from "../../support/agent.ts";
+import { freePort } from "../../support/free-port.ts";
+import { type Asked, aRoutedMesh, askHttp1, askHttp2, tally } from "../../support/routed-mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+const v = (version: string, weight = 1) => ({ subset: { version }, weight });
+
+const WAYS = [
+  ["an HTTP/1.1 client", "http1"],
+  ["an HTTP/1.1 client", "http2"],
+  ["an HTTP/2 client", "http1"],
+  ["an HTTP/2 client", "http2"],
+] as const;
+
+async function aMeshFor(client: string, protocol: "http1" | "http2") {
+  const mesh = await aRoutedMesh(protocol);
+  const instances = { v1: await mesh.instance("v1"), v2: await mesh.instance("v2") };
+  const { listenAddress } = await anAgent(mesh.address);
+  const send = client.includes("1.1") ? askHttp1 : askHttp2;
+  const ask = (path: string, asked?: Asked) => send(listenAddress, path, asked);
+  await ask("/");
+  mesh.seen.length = 0;
+  const bodies = async (count: number, asked?: Asked) =>
+    tally(count, async () => (await ask("/", asked)).body);
+  return { mesh, instances, ask, bodies };
+}
+
+describe.each(WAYS)("%s, to instances that speak %s", (client, protocol) => {
+  test("rules choose the subset, and change path, host and headers both ways", async () => {
+    const { mesh, ask, bodies } = await aMeshFor(client, protocol);
+    await mesh.route({
+      backends: [v("v1")],
+      rules: [
+        { matches: [{ headers: { "X-Beta": "yes" } }], backends: [v("v2")] },
+        {
+          matches: [{ path: { prefix: "/old" } }],
+          rewrite: { prefix: "/new", host: "inner.example" },
+          requestHeaders: { set: { "X-Set": "b" }, add: { "x-add": "b" }, remove: ["X-Gone"] },
+          responseHeaders: { set: { "x-route": "old" }, remove: ["server"] },
+        },
+      ],
+    });
+    expect(await bodies(6)).toEqual({ v1: 6 });
+    expect(await bodies(6, { headers: { "x-beta": "yes" } })).toEqual({ v2: 6 });
+
+    const headers = { "x-set": "a", "x-add": "a", "x-gone": "a" };
+    const answer = await ask("/old/7?q=1", { headers });
+    const seen = mesh.seen.at(-1);
+    expect(seen).toMatchObject({ path: "/new/7?q=1", headers: { "x-set": "b", "x-add": "a, b" } });
+    expect(seen?.headers[":authority"] ?? seen?.headers.host).toBe("inner.example");
+    expect(seen?.headers["x-gone"]).toBeUndefined();
+    expect(answer.headers).toMatchObject({ "x-route": "old", "x-kept": "1" });
+    expect(answer.headers["server"]).toBeUndefined();
+  });
+
+  test("a rule redirects, and another retries a status with the same body", async () => {
+    const { mesh, ask } = await aMeshFor(client, protocol);
+    await mesh.route({
+      rules: [
+        { matches: [{ path: { prefix: "/a" } }], redirect: { prefix: "/b", status: 308 } },
+        { retries: { attempts: 2, on: [503] } },
+      ],
+    });
+    expect(await ask("/a/1?q")).toMatchObject({
+      status: 308,
+      headers: { location: "http://orders.weir/b/1?q" },
+    });
+    mesh.statuses = [503, 503];
+    expect((await ask("/", { method: "POST", body: "one" })).status).toBe(200);
+    expect(mesh.seen.map(({ body }) => body)).toEqual(["one", "one", "one"]);
+    mesh.statuses = [503, 503, 503, 500];
+    expect(await ask("/")).toMatchObject({ status: 503, headers: { server: "test" } });
+    expect((await ask("/")).status).toBe(500);
+  });
+
+  test("a mirror gets a marked copy, and its silence delays no client", async () => {
+    const { mesh, ask } = await aMeshFor(client, protocol);
+    await mesh.route({ rules: [{ backends: [v("v1")], mirror: { subset: { version: "v2" } } }] });
+    expect((await ask("/x", { method: "POST", body: "one" })).body).toBe("v1");
+    const copies = () => mesh.seen.filter(({ id }) => id === "v2");
+    await expect
+      .poll(copies)
+      .toMatchObject([
+        { method: "POST", path: "/x", body: "one", headers: { "x-weir-shadow": "true" } },
+      ]);
+    expect((await ask("/long", { method: "POST", body: "x".repeat(200_000) })).body).toBe("v1");
+    await ask("/y");
+    await expect.poll(() => copies().map(({ path }) => path)).toEqual(["/x", "/y"]);
+  });
+
+  test("injected faults meet the rule's retries and timeouts", async () => {
+    const { mesh, ask } = await aMeshFor(client, protocol);
+    const at = (prefix: string, rule: object) => ({ matches: [{ path: { prefix } }], ...rule });
+    const half = { abort: { status: 503, percent: 20 } };
+    await mesh.route({
+      rules: [
+        at("/abort", { fault: { abort: { status: 418 } } }),
+        at("/retried", { fault: half, retries: { attempts: 10, on: [503] } }),
+        at("/late", { fault: { delay: { duration: "1h" } }, timeout: "20ms" }),
+        at("/slow", { fault: { delay: { duration: "5ms" } } }),
+        at("/hangs", { attemptTimeout: "1s" }),
+      ],
+    });
+    expect(await ask("/abort")).toMatchObject({ status: 418, headers: { "x-weir-reason": "FI" } });
+    expect(await ask("/late")).toMatchObject({ status: 504, headers: { "x-weir-reason": "UT" } });
+    expect(mesh.seen).toEqual([]);
+    expect(await tally(30, async () => `${(await ask("/retried")).status}`)).toEqual({ 200: 30 });
+    await ask("/slow", { method: "POST", body: "kept" });
+    expect(mesh.seen.at(-1)?.body).toBe("kept");
+    mesh.statuses = [0];
+    expect((await ask("/hangs")).status).toBe(200);
+  });
+
+  test("no request fails while a version has no instance, or a dead one", async () => {
+    const { mesh, instances, bodies, ask } = await aMeshFor(client, protocol);
+    await mesh.route({ backends: [v("v1"), v("v3", 99)] });
+    expect(await bodies(10)).toEqual({ v1: 10 });
+    await mesh.route({ backends: [v("v1"), v("v2", 99)] });
+    instances.v2.kill();
+    expect(await bodies(10)).toEqual({ v1: 10 });
+    await mesh.route({ backends: [v("v3")], whenEmpty: "fail" });
+    expect(await ask("/")).toMatchObject({
+      status: 503,
+      body: expect.stringContaining("version=v3"),
+    });
+  });
+});
+
+test("a name without instances routes to other services, whose own rules apply, also after a restart alone", async () => {
+  const mesh = await aRoutedMesh();
+  for (const id of ["v1", "v2"]) await mesh.instance(id);
+  await mesh.instance("carts", "carts");
+  await mesh.route({
+    rules: [{ matches: [{ path: { prefix: "/new" } }], backends: [v("v2")] }],
+    backends: [v("v1")],
+  });
+  const to = (service: string) => ({
+    matches: [{ path: { prefix: `/${service}` } }],
+    backends: [{ service }],
+    rewrite: { prefix: "/" },
+  });
+  await mesh.route({ rules: [to("orders"), to("carts")] }, "api");
+  const stateDir = scratchFolder();
+  const settings = "routes: [{ pathPrefix: /api, service: api, stripPrefix: true }]";
+  const answers = (address: string) =>
+    Promise.all(
+      ["/api/carts", "/api/orders/1", "/api/orders/new"].map(
+        async (path) => (await askHttp1(address, path, { host: "localhost" })).body,
+      ),
+    );
+  const agent = await anAgent(mesh.address, settings, { stateDir });
+  expect(await answers(agent.listenAddress)).toEqual(["carts", "v1", "v2"]);
+  expect(mesh.seen.find(({ id }) => id === "v2")).toMatchObject({
+    path: "/new",
+    headers: { "x-forwarded-prefix": "/api/orders" },
+  });
+  await agent.stop();
+  const alone = await anAgent(`127.0.0.1:${await freePort()}`, settings, { stateDir });
+  expect(await answers(alone.listenAddress)).toEqual(["carts", "v1", "v2"]);
+});
+
+test("a rule matches the agent's own service as the caller", async () => {
+  const mesh = await aRoutedMesh();
+  for (const id of ["v1", "v2"]) await mesh.instance(id);
+  await mesh.route({
+    backends: [v("v1")],
+    rules: [{ matches: [{ caller: "web" }], backends: [v("v2")] }],
+  });
+  const answerOf = async (service: string) => {
+    const settings = `instances: [{ service: ${service}, id: a, port: 1, probe: { none: true } }]`;
+    return (await askHttp1((await anAgent(mesh.address, settings)).listenAddress, "/")).body;
+  };
+  expect([await answerOf("web"), await answerOf("shop")]).toEqual(["v2", "v1"]);
+});
+
+test("a session stays at its instance in a split, and leaves a version that gets no share", async () => {
+  const mesh = await aRoutedMesh();
+  for (const id of ["v1", "v2"]) await mesh.instance(id);
+  await mesh.route({ backends: [v("v2")] });
+  const { listenAddress } = await anAgent(mesh.address, "policy: adaptive?session=header:x-session");
+  const headers = { "x-session": `${(await askHttp1(listenAddress, "/")).headers["x-session"]}` };
+  const bodies = () => tally(10, async () => (await askHttp1(listenAddress, "/", { headers })).body);
+  await mesh.route({ backends: [v("v1", 99), v("v2")] });
+  expect(await bodies()).toEqual({ v2: 10 });
+  await mesh.route({ backends: [v("v1"), v("v2", 0)] });
+  expect(await bodies()).toEqual({ v1: 10 });
+});
