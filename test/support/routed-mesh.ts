@@ -88,8 +88,13 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
       const unstored = { etag: "", revision: 0n, changedAt: undefined, changedBy: "" };
       const resources = [{ name: key, spec: JSON.stringify(spec), ...unstored }];
       const request = { resources, validateOnly: false, requestId: "", sources: [] };
-      const { revision = 0n } = (await api.resources.applyResources(request)).changes[0]?.resource ?? {};
-      const { pending } = await api.resources.waitForResource({ name: key, revision, deadline: undefined });
+      const { revision = 0n } =
+        (await api.resources.applyResources(request)).changes[0]?.resource ?? {};
+      const { pending } = await api.resources.waitForResource({
+        name: key,
+        revision,
+        deadline: undefined,
+      });
       if (pending.length > 0) throw new Error(JSON.stringify(pending));
     },
   };

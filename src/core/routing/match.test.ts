@@ -69,11 +69,19 @@ test.each([
   { host: "x.shop.example.com", answers: false },
   { host: "agent", answers: false },
 ])("a route by path answers to $host: $answers", ({ host, answers }) => {
-  const table = routeTable("default", TABLE.paths.matches.map(({ target }) => target), ["shop.Example.com"]);
+  const table = routeTable(
+    "default",
+    TABLE.paths.matches.map(({ target }) => target),
+    ["shop.Example.com"],
+  );
   expect(matchRoute(table, host, "/orders/7") !== undefined).toBe(answers);
   expect(isRefusedHost(table, host, "/orders/7")).toBe(!answers);
   expect(isRefusedHost(table, host, "/other")).toBe(false);
-  const open = routeTable("default", TABLE.paths.matches.map(({ target }) => target), [ANY_HOST]);
+  const open = routeTable(
+    "default",
+    TABLE.paths.matches.map(({ target }) => target),
+    [ANY_HOST],
+  );
   expect(matchRoute(open, host, "/orders/7")).toBeDefined();
 });
 

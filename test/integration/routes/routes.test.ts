@@ -178,9 +178,13 @@ test("a session stays at its instance in a split, and leaves a version that gets
   const mesh = await aRoutedMesh();
   for (const id of ["v1", "v2"]) await mesh.instance(id);
   await mesh.route({ backends: [v("v2")] });
-  const { listenAddress } = await anAgent(mesh.address, "policy: adaptive?session=header:x-session");
+  const { listenAddress } = await anAgent(
+    mesh.address,
+    "policy: adaptive?session=header:x-session",
+  );
   const headers = { "x-session": `${(await askHttp1(listenAddress, "/")).headers["x-session"]}` };
-  const bodies = () => tally(10, async () => (await askHttp1(listenAddress, "/", { headers })).body);
+  const bodies = () =>
+    tally(10, async () => (await askHttp1(listenAddress, "/", { headers })).body);
   await mesh.route({ backends: [v("v1", 99), v("v2")] });
   expect(await bodies()).toEqual({ v2: 10 });
   await mesh.route({ backends: [v("v1"), v("v2", 0)] });
