@@ -121,7 +121,13 @@ function meshWorld(config: MeshConfig, log: Log): MeshWorld<MeshFetch> {
       };
     },
     openGrpc: (name, table, namespace, caller) => {
-      const services = new ChannelBalancer({ table, clock: systemClock, random, namespace, caller });
+      const services = new ChannelBalancer({
+        table,
+        clock: systemClock,
+        random,
+        namespace,
+        caller,
+      });
       return registerGrpcMesh(name, services, config.grpc);
     },
   };

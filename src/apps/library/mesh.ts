@@ -41,7 +41,12 @@ export interface MeshWorld<Fetch> extends DataPlaneWorld, DrainWorld {
   readonly stopSignal: () => Promise<unknown>;
   readonly openHttp: (handler: ExchangeHandler, identity: string) => HttpClients<Fetch>;
   /** Resolves `weir:` targets of gRPC clients through this mesh. @returns a function that ends this. */
-  readonly openGrpc: (name: string, table: ServiceTable, namespace: string, caller: () => string) => () => void;
+  readonly openGrpc: (
+    name: string,
+    table: ServiceTable,
+    namespace: string,
+    caller: () => string,
+  ) => () => void;
 }
 
 /** The events of a mesh. */

@@ -29,7 +29,13 @@ export class Pick {
   readonly #routing: RequestRouting<OwnRequest> | undefined;
   #isEnded = false;
 
-  constructor(service: UpstreamService, load: EndpointLoad, target: AttemptTarget, clock: Clock, routing?: RequestRouting<OwnRequest>) {
+  constructor(
+    service: UpstreamService,
+    load: EndpointLoad,
+    target: AttemptTarget,
+    clock: Clock,
+    routing?: RequestRouting<OwnRequest>,
+  ) {
     this.#routing = routing;
     this.id = load.endpoint.id;
     this.address = target.address.value;

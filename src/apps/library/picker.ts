@@ -2,12 +2,12 @@ import { hash32 } from "../../core/model/hash.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
-import type { ServiceTable } from "../../data-plane/upstream/service-table.ts";
 import { RequestRouting } from "../../data-plane/request/request-routing.ts";
 import { type OwnRequest, ownRouter, type Router } from "../../data-plane/request/router.ts";
 import { RoutedEntries } from "../../data-plane/upstream/routed-entries.ts";
-import { whyNoEndpoint } from "../../data-plane/upstream/why-empty.ts";
+import type { ServiceTable } from "../../data-plane/upstream/service-table.ts";
 import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
+import { whyNoEndpoint } from "../../data-plane/upstream/why-empty.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { Pick } from "./pick.ts";
 import { abortable } from "./waiting.ts";
@@ -43,7 +43,13 @@ export class Picker {
   readonly #identity: string;
   readonly #router: Router<OwnRequest>;
 
-  constructor(table: ServiceTable, clock: Clock, random: Random, identity: string, caller: () => string) {
+  constructor(
+    table: ServiceTable,
+    clock: Clock,
+    random: Random,
+    identity: string,
+    caller: () => string,
+  ) {
     this.#router = ownRouter({ table, random, caller }, identity);
     this.#table = table;
     this.#clock = clock;

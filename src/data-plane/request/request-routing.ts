@@ -2,8 +2,8 @@ import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
 import type { Decision, RoutedTarget } from "../../core/routing/decide.ts";
 import { isInSubset } from "../../core/routing/label-subset.ts";
-import type { ServiceRules } from "../../core/routing/service-rules.ts";
 import type { RouteRequest } from "../../core/routing/request-match.ts";
+import type { ServiceRules } from "../../core/routing/service-rules.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { Router } from "./router.ts";
 
@@ -45,7 +45,14 @@ export class RequestRouting<Request extends RouteRequest> {
   again(service: UpstreamService, tried: readonly EndpointLoad[], nowMs: number): UpstreamService {
     if (service.choiceOf(this.decision.backend.subset).canServe(tried)) return service;
     const called = this.#called;
-    const next = this.#router.decide(called, this.#rules, this.#request, this.#target, nowMs, tried);
+    const next = this.#router.decide(
+      called,
+      this.#rules,
+      this.#request,
+      this.#target,
+      nowMs,
+      tried,
+    );
     const other = this.#router.serviceOf(next.backend.service, called);
     // The whole service includes versions that should get nothing; they do not get a retry that the others can take.
     const isWorse = next.backend === next.rules.whole && this.#hasHealthy();

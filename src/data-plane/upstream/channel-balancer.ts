@@ -1,6 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
+import type { RouteRequest } from "../../core/routing/request-match.ts";
 import { isSamePlace } from "../../core/routing/same-place.ts";
 import type {
   CallRoute,
@@ -10,10 +11,9 @@ import type {
   ChannelServices,
 } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { BalancedEndpoint } from "./channel-endpoint.ts";
-import type { RouteRequest } from "../../core/routing/request-match.ts";
 import { RequestRouting } from "../request/request-routing.ts";
 import { type OwnRequest, ownRouter, type Router } from "../request/router.ts";
+import { BalancedEndpoint } from "./channel-endpoint.ts";
 import { type CalledService, RoutedCall } from "./routed-call.ts";
 import { RoutedEntries } from "./routed-entries.ts";
 import type { ServiceEntry, ServiceTable } from "./service-table.ts";

@@ -63,7 +63,12 @@ export class BalancedEndpoint implements ChannelEndpoint {
     this.#upstream.reported(this.load, report, this.#clock.nowMs(), choice);
   }
 
-  end(outcome: Outcome, beganAtMs: number, respondedAtMs: number | undefined, subset?: LabelSubset): void {
+  end(
+    outcome: Outcome,
+    beganAtMs: number,
+    respondedAtMs: number | undefined,
+    subset?: LabelSubset,
+  ): void {
     const nowMs = this.#clock.nowMs();
     const choice = this.#upstream.choiceOf(subset);
     this.#upstream.end(this.load, outcome, beganAtMs, nowMs, respondedAtMs, undefined, choice);

@@ -4,10 +4,10 @@ import type { Outcome } from "../../core/model/outcome.ts";
 import type { Random } from "../../core/model/random.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import { drawFault } from "../../core/routing/fault.ts";
-import type { OwnRequest } from "../request/router.ts";
 import type { CallRoute, ChannelEndpoint } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { RequestRouting } from "../request/request-routing.ts";
+import type { OwnRequest } from "../request/router.ts";
 import type { BalancedEndpoint } from "./channel-endpoint.ts";
 import { whyNoEndpoint } from "./why-empty.ts";
 

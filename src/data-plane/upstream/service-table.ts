@@ -2,7 +2,7 @@ import type { Requests, WatchedServices } from "../../client/endpoint-watch.ts";
 import type { ApplyResult } from "../../core/discovery/apply-result.ts";
 import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
 import { MAX_SUBSCRIPTIONS } from "../../core/discovery/subscription.ts";
-import type { Update } from "../../core/discovery/update.ts";
+import type { ServiceUpdate, Update } from "../../core/discovery/update.ts";
 import type { SecurityMode } from "../../core/identity/trust.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { ServiceDefaults } from "../../core/model/instance.ts";
@@ -251,15 +251,7 @@ export class ServiceTable implements WatchedServices, Requests {
     const known = this.#entries.get(serviceKey(namespace, service));
     const entry = known ?? (this.wantsAll ? this.#add(namespace, service) : undefined);
     if (entry === undefined) return undefined;
-    if (update.type === "service") {
-      const refusal = this.#setResources(entry, update.resources);
-      const fault = this.#setDefaults(entry, update.defaults);
-      this.#secure(entry);
-      if (entry.origin !== "waiting") this.#changed(entry.key);
-      this.#options.onChange();
-      if (refusal !== "") return refusedRecord("routes", refusal);
-      return fault === "" ? undefined : refusedRecord("policy", fault);
-    }
+    if (update.type === "service") return this.#applyRecord(entry, update);
     const result = entry.set.apply(update, epoch);
     const wasWaiting = entry.origin === "waiting";
     if (result.changed) {
@@ -278,6 +270,16 @@ export class ServiceTable implements WatchedServices, Requests {
     }
     if (result.changed || (wasWaiting && result.outcome === "applied")) this.#changed(entry.key);
     return result;
+  }
+
+  #applyRecord(entry: ServiceEntry, update: ServiceUpdate): ApplyResult | undefined {
+    const refusal = this.#setResources(entry, update.resources);
+    const fault = this.#setDefaults(entry, update.defaults);
+    this.#secure(entry);
+    if (entry.origin !== "waiting") this.#changed(entry.key);
+    this.#options.onChange();
+    if (refusal !== "") return refusedRecord("routes", refusal);
+    return fault === "" ? undefined : refusedRecord("policy", fault);
   }
 
   #add(namespace: string, service: string): ServiceEntry | undefined {

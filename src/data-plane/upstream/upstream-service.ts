@@ -24,8 +24,8 @@ import { AllowedSockets } from "./allowed-sockets.ts";
 import { targetOf } from "./attempt-target.ts";
 import { EndpointChoice } from "./endpoint-choice.ts";
 import { Outliers } from "./outliers.ts";
-import { Transport } from "./transport.ts";
 import { quickLimitsOf, type ServiceSettings } from "./service-settings.ts";
+import { Transport } from "./transport.ts";
 import { whyEmpty } from "./why-empty.ts";
 
 export type { ServiceSettings };

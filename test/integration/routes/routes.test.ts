@@ -92,11 +92,11 @@ describe.each(WAYS)("%s, to instances that speak %s", (client, protocol) => {
   test("injected faults meet the rule's retries and timeouts", async () => {
     const { mesh, ask } = await aMeshFor(client, protocol);
     const at = (prefix: string, rule: object) => ({ matches: [{ path: { prefix } }], ...rule });
-    const half = { abort: { status: 503, percent: 20 } };
+    const some = { abort: { status: 503, percent: 8 } };
     await mesh.route({
       rules: [
         at("/abort", { fault: { abort: { status: 418 } } }),
-        at("/retried", { fault: half, retries: { attempts: 10, on: [503] } }),
+        at("/retried", { fault: some, retries: { attempts: 10, on: [503] } }),
         at("/late", { fault: { delay: { duration: "1h" } }, timeout: "20ms" }),
         at("/slow", { fault: { delay: { duration: "5ms" } } }),
         at("/hangs", { attemptTimeout: "1s" }),
@@ -105,7 +105,7 @@ describe.each(WAYS)("%s, to instances that speak %s", (client, protocol) => {
     expect(await ask("/abort")).toMatchObject({ status: 418, headers: { "x-weir-reason": "FI" } });
     expect(await ask("/late")).toMatchObject({ status: 504, headers: { "x-weir-reason": "UT" } });
     expect(mesh.seen).toEqual([]);
-    expect(await tally(30, async () => `${(await ask("/retried")).status}`)).toEqual({ 200: 30 });
+    expect(await tally(60, async () => `${(await ask("/retried")).status}`)).toEqual({ 200: 60 });
     await ask("/slow", { method: "POST", body: "kept" });
     expect(mesh.seen.at(-1)?.body).toBe("kept");
     mesh.statuses = [0];

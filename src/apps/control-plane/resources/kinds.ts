@@ -1,8 +1,8 @@
 import { POLICY } from "../policies/policy-kind.ts";
 import { RIGHTS } from "../rights/rights-kind.ts";
+import { ROUTE } from "../routes/route-kind.ts";
 import { ACCESS } from "../service-access/access-kind.ts";
 import { BACKEND_TLS } from "../service-access/backend-tls-kind.ts";
-import { ROUTE } from "../routes/route-kind.ts";
 import { WEIGHTS } from "../weights/weights-kind.ts";
 import type { ResourceKind } from "./kind.ts";
 

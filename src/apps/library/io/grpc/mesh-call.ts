@@ -7,7 +7,11 @@ import {
 import type { Outcome } from "../../../../core/model/outcome.ts";
 import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
 import { decodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
-import type { CallRoute, ChannelEndpoint, ChannelService } from "../../../../ports/channel-balancing.ts";
+import type {
+  CallRoute,
+  ChannelEndpoint,
+  ChannelService,
+} from "../../../../ports/channel-balancing.ts";
 import { AnswerHold, type CallListener } from "./mesh-answer.ts";
 import { RuledAttempt } from "./mesh-rule.ts";
 
@@ -112,7 +116,13 @@ export class MeshCall implements experimental.PickResult {
     observed.createCall = (metadata, host, method, listener, callNumber) => {
       const ruled = this.#ruled;
       if (ruled?.isSent === false) return ruled.abort(listener, callNumber);
-      const given = [metadata, host, method, this.#listening(method, listener), callNumber] as const;
+      const given = [
+        metadata,
+        host,
+        method,
+        this.#listening(method, listener),
+        callNumber,
+      ] as const;
       const call =
         ruled?.start((...changed) => subchannel.createCall(...changed), ...given) ??
         subchannel.createCall(...given);

@@ -1,8 +1,12 @@
 import { status as Code, experimental, Metadata, connectivityState as State } from "@grpc/grpc-js";
-import type { CallRoute, ChannelEndpoint, ChannelService } from "../../../../ports/channel-balancing.ts";
+import type {
+  CallRoute,
+  ChannelEndpoint,
+  ChannelService,
+} from "../../../../ports/channel-balancing.ts";
 import { MeshCall } from "./mesh-call.ts";
-import { routeOfPick } from "./mesh-selector.ts";
 import type { NoMesh } from "./mesh-registry.ts";
+import { routeOfPick } from "./mesh-selector.ts";
 
 /** A connection to one endpoint. */
 export type Leaf = InstanceType<typeof experimental.LeafLoadBalancer>;

@@ -93,7 +93,9 @@ class MeshResolver implements experimental.Resolver {
     const { statusOrFromValue, CHANNEL_ARGS_CONFIG_SELECTOR_KEY: SELECTOR } = experimental;
     const host = this.#options["grpc.default_authority"] ?? authorityOf(this.#target);
     const attributes =
-      "service" in plan ? { [SELECTOR]: meshSelector(plan.service, host, config.methodConfig) } : {};
+      "service" in plan
+        ? { [SELECTOR]: meshSelector(plan.service, host, config.methodConfig) }
+        : {};
     this.#listener(statusOrFromValue([]), attributes, statusOrFromValue(config), "");
   }
 

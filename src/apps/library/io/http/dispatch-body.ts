@@ -68,7 +68,8 @@ export class ProgramBody {
       }
       this.isAwaited = false;
       this.#isComplete = true;
-      if (this.canReplay) this.#onWhole?.(Buffer.concat(this.#kept.map((part) => Buffer.from(part))));
+      if (this.canReplay)
+        this.#onWhole?.(Buffer.concat(this.#kept.map((part) => Buffer.from(part))));
     } catch (error) {
       this.fault = error instanceof Error ? error : new Error(String(error));
       throw this.fault;

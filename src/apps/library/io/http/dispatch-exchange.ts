@@ -7,8 +7,8 @@ import {
   REPORT_WISH,
   readOrcaReport,
 } from "../../../../core/balancing/orca-report.ts";
-import type { MessageChanges } from "../../../../core/routing/message-changes.ts";
 import type { AttemptEnd } from "../../../../core/resilience/outcome.ts";
+import type { MessageChanges } from "../../../../core/routing/message-changes.ts";
 import type {
   AddedHeader,
   AttemptLimits,
@@ -23,7 +23,16 @@ import type {
 import { attemptFailure, isNotSent, UNSENT } from "./attempt-error.ts";
 import { ProgramBody } from "./dispatch-body.ts";
 import { cutError, failureOf, faultOf, truncated } from "./dispatch-failure.ts";
-import { addTo, changedHeaders, changedRaw, changeParsed, headerValue, withHeader, withoutHeader, withRawAdded } from "./dispatch-headers.ts";
+import {
+  addTo,
+  changedHeaders,
+  changedRaw,
+  changeParsed,
+  headerValue,
+  withHeader,
+  withoutHeader,
+  withRawAdded,
+} from "./dispatch-headers.ts";
 import { Http2Attempt } from "./http2-attempt.ts";
 import { deliverOwn } from "./own-response.ts";
 import type { UpstreamPools } from "./upstream-pools.ts";
@@ -201,7 +210,14 @@ export class DispatchExchange implements Exchange, Handler, Controller {
 
   copy(use: (copy: RequestCopy) => void): void {
     const withBody = (body: unknown): void =>
-      use(new DispatchExchange(this.#context, this.host, { ...this.#options, body: body as null }, {}));
+      use(
+        new DispatchExchange(
+          this.#context,
+          this.host,
+          { ...this.#options, body: body as null },
+          {},
+        ),
+      );
     if (this.#options.upgrade) return;
     if (this.#body === undefined) withBody(null);
     else this.#body.whenWhole(withBody);
