@@ -50,6 +50,8 @@ async function build(target) {
         main: join(root, "src/apps/cli/main.ts"),
         // `weir demo` starts it as a process, from the file beside its own.
         "plain-service": join(root, "src/apps/demo/plain-service.ts"),
+        // The same for the thread that signs certificates.
+        "signer-worker": join(root, "src/apps/control-plane/identity/io/signer-worker.ts"),
       },
       platform: "node",
       tsconfig: false,

@@ -7,12 +7,18 @@ const URL_USER = /(:\/\/).*@/g;
 /** Query parameters such as `?token=...`. */
 const URL_SECRET = /([?&][^\s=&"']*(?:passw|secret|token|key)[^\s=&"']*=)[^\s&"']+/gi;
 
+/** Its id is no secret. */
+const OWN_TOKEN = /(weir-(?:join|bearer)-\d+\.\w+\.)\S+/g;
+
 /** Names of labels that probably hold a secret. Settings that end in File hold a path. */
 const SECRET_NAME = /(?:passw(?:or)?d|secret|token|credentials?|api.?key)$/i;
 
-/** Masks the secrets of URLs in a text. */
+/** Masks tokens, and the secrets of URLs, in a text. */
 export function textWithoutSecrets(text: string): string {
-  return text.replace(URL_USER, `$1${HIDDEN}@`).replace(URL_SECRET, `$1${HIDDEN}`);
+  return text
+    .replace(OWN_TOKEN, `$1${HIDDEN}`)
+    .replace(URL_USER, `$1${HIDDEN}@`)
+    .replace(URL_SECRET, `$1${HIDDEN}`);
 }
 
 /**

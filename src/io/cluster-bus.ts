@@ -1,5 +1,6 @@
 import type { Random } from "../core/model/random.ts";
 import { ClusterSubjects } from "../core/replication/subjects.ts";
+import type { Bus } from "../ports/bus.ts";
 import type { ClientCertificates } from "../ports/certificates.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { LeaseCell } from "../ports/leadership.ts";
@@ -39,7 +40,7 @@ export interface SharedBucket extends NatsDialOptions {
 
 /** A replica's connections to NATS. */
 export interface ClusterBus {
-  readonly bus: NatsBus;
+  readonly bus: Bus;
   readonly subjects: ClusterSubjects;
   /** Options for the store of the cluster's policies, which has its own connection. */
   readonly policies: SharedBucket;

@@ -2,8 +2,10 @@ import { MeshError } from "../core/model/mesh-error.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ControlPlaneAccessSettings } from "../ports/control-plane-access.ts";
 import type { Log } from "../ports/log.ts";
+import type { MeshIdentity } from "../ports/mesh-identity.ts";
 import { ACCESS_NAMES } from "./grpc/client/access-names.ts";
 import { type ChannelAccess, channelAccess } from "./grpc/client/channel-access.ts";
+import { certificateOf, meshAccess } from "./identity/member-certificate.ts";
 import { ClientCertificateFiles, SYSTEM_CA } from "./tls/client-certificates.ts";
 import { tokenSource } from "./tls/token-files.ts";
 
@@ -27,6 +29,7 @@ export function controlPlaneAccess(
   clock: Clock,
   log: Log,
 ): ControlPlaneAccess {
+  if (settings.member !== undefined) return memberAccess(settings.member, clock);
   const { ca, cert, key, serverName, insecure = false, program = "verb" } = settings;
   if ((cert === undefined) !== (key === undefined)) {
     throw new MeshError(
@@ -46,4 +49,20 @@ export function controlPlaneAccess(
   });
   const usesListedReplicas = !hasToken || hasOwnCa || (isTls && serverName !== undefined);
   return { ...access, usesListedReplicas };
+}
+
+function memberAccess(member: MeshIdentity, clock: Clock): ControlPlaneAccess {
+  const access = meshAccess(certificateOf(member));
+  return {
+    ...access,
+    usesListedReplicas: true,
+    metadata(address) {
+      // A server's refusal would make streams wait for an operator, although the renewal is under way.
+      if (member.svids()[0].expiresAtMs > clock.wallMs()) return access.metadata(address);
+      throw new MeshError(
+        "UNREACHABLE",
+        "this program's certificate has expired, and is not renewed yet",
+      );
+    },
+  };
 }

@@ -1,5 +1,11 @@
+import type { MeshIdentity } from "./mesh-identity.ts";
+
 /** How a program connects to its control plane. Without any of these: plaintext, without a token. */
 export interface ControlPlaneAccessSettings {
+  /** For commands: the folder of an identity, which their `main.ts` loads as `member`. */
+  readonly identity?: string | undefined;
+  /** An identity of the mesh. It takes the place of all that follows. */
+  readonly member?: MeshIdentity | undefined;
   /** TLS: the file of the CA that signed the server's certificate, or `system`. */
   readonly ca?: string | undefined;
   /** Files of a client certificate and its key; both or neither. */
@@ -16,5 +22,5 @@ export interface ControlPlaneAccessSettings {
   readonly program?: AccessProgram;
 }
 
-/** A command of the `weir` program, an agent, a program that uses the library, or a mirror's way to the other registry. */
-export type AccessProgram = "verb" | "agent" | "library" | "mirror";
+/** A command of the `weir` program, an agent, a program that uses the library, a mirror's way to the other registry, or any of them with an identity. */
+export type AccessProgram = "verb" | "agent" | "library" | "mirror" | "member";

@@ -5,6 +5,7 @@ import type { StatusSummary } from "../api/server.ts";
 import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance, Metadata, ServiceDefaults } from "../core/model/instance.ts";
 import type { BackupServiceService } from "../gen/weir/v1/backup.ts";
+import type { IdentityServiceService } from "../gen/weir/v1/identity.ts";
 import type { ResourceServiceService } from "../gen/weir/v1/resource.ts";
 import type { RightsServiceService } from "../gen/weir/v1/rights.ts";
 import type { LeaseName, Registration } from "./attach-source.ts";
@@ -49,6 +50,7 @@ export interface ControlPlaneApi {
   /** Operators' policies for services. */
   readonly policies: PolicyApi;
   readonly resources: UnaryApi<ResourceServiceService>;
+  readonly identity: UnaryApi<typeof IdentityServiceService>;
   readonly rights: UnaryApi<RightsServiceService>;
   readonly backups: UnaryApi<BackupServiceService>;
   /** What clients see of services. */

@@ -1,5 +1,6 @@
 import type { BearerTokens } from "./bearer-tokens.ts";
 import type { ServerCertificates } from "./certificates.ts";
+import type { MeshCallers } from "./mesh-callers.ts";
 
 /** How a port is protected; without any of these it accepts plaintext from every caller. */
 export interface ListenerSecurity {
@@ -7,4 +8,6 @@ export interface ListenerSecurity {
   readonly certificates?: ServerCertificates | undefined;
   /** Callers must present one of these tokens. */
   readonly tokens?: BearerTokens | undefined;
+  /** Set for the control plane of an initialised cluster. Its members need neither of the above. */
+  readonly mesh?: MeshCallers | undefined;
 }

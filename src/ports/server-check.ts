@@ -1,3 +1,5 @@
+import type { MeshIdentity } from "./mesh-identity.ts";
+
 /** Something that is wrong, as `weir check` says it. */
 export interface CheckFinding {
   /** The kind of fault: see docs/checks.md. */
@@ -14,6 +16,11 @@ export interface CheckFinding {
 /**
  * Checks a server from outside, on its own machine.
  * @param address of its gRPC port
+ * @param member the replica's own identity, in an initialised cluster
  * @returns errors first @throws MeshError when it cannot
  */
-export type ServerCheck = (address: string, isTls: boolean) => Promise<readonly CheckFinding[]>;
+export type ServerCheck = (
+  address: string,
+  isTls: boolean,
+  member?: MeshIdentity,
+) => Promise<readonly CheckFinding[]>;

@@ -1,5 +1,6 @@
 import type { CallEnd, MethodCall } from "../../src/apps/cli/call/ports/method-caller.ts";
 import type { CliContext } from "../../src/apps/cli/context.ts";
+import type { LocalIdentity } from "../../src/apps/cli/identity/ports/local-identity.ts";
 import { runCli } from "../../src/apps/cli/programs/program.ts";
 import type { Configured, Flags, Programs } from "../../src/apps/cli/programs/programs.ts";
 import { VERBS } from "../../src/apps/cli/verbs.ts";
@@ -137,6 +138,8 @@ export class FakeCli {
         close: async () => undefined,
       }),
       network: async () => fakeNetwork,
+      localIdentity: async () => ({ isInitialised: () => false }) as unknown as LocalIdentity,
+      withIdentity: async (_addresses, access) => access,
       checkProbe: async () => this.probe,
       readText: async (path) => this.files.get(path) ?? "",
       readPolicies: async () =>

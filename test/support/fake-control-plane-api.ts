@@ -22,6 +22,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   readonly calls: string[] = [];
   readonly policies = new FakePolicyApi();
   /** Tested against real servers. */
+  readonly identity = {} as ControlPlaneApi["identity"];
   readonly rights = {} as ControlPlaneApi["rights"];
   readonly resources = {} as ControlPlaneApi["resources"];
   readonly backups = {} as ControlPlaneApi["backups"];

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { AUTO } from "../../client/own-address.ts";
 import { address, duration, flag, words } from "../../config/fields.ts";
+import { identityShape } from "../../config/identity-fields.ts";
 import { logShape } from "../../config/log-fields.ts";
 import { filePath, securityShape } from "../../config/security-fields.ts";
 import { idField, oneOf, serviceField } from "../../config/word-fields.ts";
@@ -62,6 +63,7 @@ export const agentSchema = z.strictObject({
   ...logShape,
   ...securityShape,
   // For connections to the control plane, which use TLS when one of these is set.
+  ...identityShape,
   controlPlaneTls: z
     .strictObject({
       ca: filePath.optional(),

@@ -1,4 +1,5 @@
 import { AUTO, LOOPBACK } from "../../client/own-address.ts";
+import { withTokenAddresses } from "../../config/identity-fields.ts";
 import {
   parseSettings,
   type SettingSource,
@@ -52,7 +53,8 @@ export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
   const { placeOf } = parsed;
   const joined = joinedInstance(flags);
   const isDefault = (name: string): boolean => placeOf([name]) === "default";
-  const settings = joined ? settingsBeside(joined, parsed.settings, isDefault) : parsed.settings;
+  const given = withTokenAddresses(parsed.settings, isDefault("controlPlane"));
+  const settings = joined ? settingsBeside(joined, given, isDefault) : given;
   const { namespace, listen, admin } = settings;
   const exposed = [
     ...securityViolations(settings, { listen, admin }),

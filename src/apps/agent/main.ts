@@ -7,6 +7,8 @@ import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
 import { grpcProber } from "../../io/grpc/client/grpc-prober.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
+import type { OpenIdentity } from "../../io/identity/open-identity.ts";
+import { joinedIdentity } from "../../io/joined-identity.ts";
 import { type OpenListenerSecurity, openListenerSecurity } from "../../io/listener-security.ts";
 import { systemNetwork } from "../../io/local-network.ts";
 import { httpProber } from "../../io/probe/http-prober.ts";
@@ -31,13 +33,16 @@ const STOP_GRACE_MS = 20_000;
 /** Idle client connections are closed soon, so that their clients notice at once when no other agent takes over the port. */
 const IDLE_GRACE_MS = 1_000;
 
+/** Machines that start together wait for their control plane. */
+const JOIN_PATIENCE_MS = 60_000;
+
 /** Options that depend on how the agent was started. */
 export interface StartedFor {
   /** Ports that the agent may replace by a free one when they are in use. None when left out. */
   readonly movable?: ReadonlySet<"listen" | "admin">;
   /** Whether it starts a program and serves as its `http_proxy`: then it also forwards requests of this machine to hosts outside the mesh. */
   readonly hasCommand?: boolean;
-  /** Turns mutual TLS on. Default: the agent has not joined. */
+  /** Turns mutual TLS on. Default: the identity that the agent joined for, if any. */
   readonly identity?: MeshIdentity | undefined;
 }
 
@@ -73,11 +78,17 @@ export async function runAgent(
 ): Promise<RunningAgent> {
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, systemClock, log);
+  let joined: OpenIdentity | undefined;
   try {
-    const resolved = await withInboundAddresses(config, systemNetwork, !!startedFor.identity);
-    return await startAgent(resolved, { ...startedFor, softwareVersion, log, security });
+    joined = await joinedIdentity(config, log, JOIN_PATIENCE_MS);
+    const identity = joined?.identity ?? startedFor.identity;
+    const resolved = await withInboundAddresses(config, systemNetwork, identity !== undefined);
+    const own = { softwareVersion, log, security, identity, member: joined?.identity };
+    const agent = await startAgent(resolved, { ...startedFor, ...own });
+    return { ...agent, stop: () => agent.stop().finally(joined?.stop) };
   } catch (error) {
     security.stop();
+    await joined?.stop();
     throw error;
   }
 }
@@ -91,13 +102,23 @@ interface Start extends StartedFor {
   readonly softwareVersion: string;
   readonly log: Log;
   readonly security: OpenListenerSecurity;
+  /** The identity that it joined for, which it also shows to the control plane. */
+  readonly member: MeshIdentity | undefined;
 }
 
 async function startAgent(
   config: AgentConfig,
-  { softwareVersion, movable = new Set(), hasCommand = false, log, security, identity }: Start,
+  {
+    softwareVersion,
+    movable = new Set(),
+    hasCommand = false,
+    log,
+    security,
+    identity,
+    member,
+  }: Start,
 ): Promise<RunningAgent> {
-  const client = clientDependencies(accessOf(config), softwareVersion, log);
+  const client = clientDependencies(accessOf(config, member), softwareVersion, log);
   const pools = new EndpointPools(identity);
   const agent = assembleAgent(config, hasCommand, {
     ...client,
@@ -163,10 +184,10 @@ function poolControl(pools: EndpointPools) {
   return { retirePool: pools.retire.bind(pools), cutPool: pools.cut.bind(pools) };
 }
 
-function accessOf({ controlPlaneTls, controlPlaneTokenFile, insecure }: AgentConfig) {
-  const tokenFile = controlPlaneTokenFile;
+function accessOf(config: AgentConfig, member: MeshIdentity | undefined) {
+  const { controlPlaneTls, controlPlaneTokenFile: tokenFile, insecure } = config;
   const token = process.env["WEIR_TOKEN"] || undefined;
-  return { ...controlPlaneTls, tokenFile, token, insecure, program: "agent" } as const;
+  return { ...controlPlaneTls, tokenFile, token, insecure, member, program: "agent" } as const;
 }
 
 /** The same answer as that of its admin port. */

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { withFailover } from "../../client/failover.ts";
+import { NO_IDENTITY } from "../../core/identity/trust.ts";
 import { parseHostPort as readHostPort } from "../../core/model/host-port.ts";
 import { DEFAULT_NAMESPACE } from "../../core/model/names.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
@@ -14,6 +15,7 @@ export const DEFAULT_SERVER = "127.0.0.1:7400";
 export interface AccessOptions {
   readonly server?: readonly string[];
   readonly namespace?: string;
+  readonly identity?: string;
   readonly ca?: string;
   readonly cert?: string;
   readonly key?: string;
@@ -44,6 +46,7 @@ export function withControlPlane(command: Command): Command {
       "replicas of the control plane; repeatable (WEIR_SERVER)",
       (text: string, former: readonly string[] = []) => [...former, ...parseServers(text)],
     )
+    .option("--identity <folder>", "act as the identity kept there, or `none` (WEIR_IDENTITY)")
     .option("--ca <file>", "use TLS and trust this CA (PEM), or `system` (WEIR_CA)")
     .option("--cert <file>", "client certificate (WEIR_CERT)")
     .option("--key <file>", "private key of the client certificate (WEIR_KEY)")
@@ -64,7 +67,7 @@ export function parseHostPort(text: string): string {
   return text;
 }
 
-function parseServers(text: string): string[] {
+export function parseServers(text: string): string[] {
   return text.split(",").map((one) => parseHostPort(one.trim()));
 }
 
@@ -73,8 +76,8 @@ export async function connectAny(
   context: CliContext,
   options: AccessOptions,
 ): Promise<ControlPlaneApi> {
-  const access = accessOf(context, options);
   const addresses = serversOf(context, options);
+  const access = await context.withIdentity(addresses, accessOf(context, options));
   return withFailover(await Promise.all(addresses.map((one) => context.connect(one, access))));
 }
 
@@ -107,7 +110,14 @@ export function serversOf({ env }: CliContext, { server }: AccessOptions): reado
 /** Credentials from flags and variables. A token is never a flag, because `ps` shows flags to all users. */
 export function accessOf({ env }: CliContext, options: AccessOptions): ControlPlaneAccessSettings {
   const { serverName, insecure } = options;
+  const hasOthers = (options.ca ?? options.cert ?? options.tokenFile) !== undefined;
+  if (hasOthers && (options.identity ?? NO_IDENTITY) !== NO_IDENTITY)
+    throw new UsageError(
+      "--identity takes the place of --ca, --cert and --token-file: leave those out",
+    );
+  const identity = options.identity ?? (hasOthers ? undefined : nonEmpty(env["WEIR_IDENTITY"]));
   return {
+    identity,
     ca: options.ca ?? nonEmpty(env["WEIR_CA"]),
     cert: options.cert ?? nonEmpty(env["WEIR_CERT"]),
     key: options.key ?? nonEmpty(env["WEIR_KEY"]),

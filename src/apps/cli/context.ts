@@ -9,6 +9,7 @@ import type { SendResult } from "../control-plane/alarms/ports/alarm-channel.ts"
 import type { Revision } from "../control-plane/resources/core/revision.ts";
 import type { BackupFolder } from "./backup/ports/backup-folder.ts";
 import type { MethodCaller } from "./call/ports/method-caller.ts";
+import type { LocalIdentity } from "./identity/ports/local-identity.ts";
 
 /**
  * Everything that a verb needs from outside. Only main.ts creates a real one; tests run every verb
@@ -37,6 +38,12 @@ export interface CliContext {
   /** For `weir check`: examines ports and certificates from outside. */
   checkProbe(): Promise<CheckProbe>;
   network(): Promise<LocalNetwork>;
+  localIdentity(): Promise<LocalIdentity>;
+  /** Loads the identity that the settings name, or the default one. `connect` and `client` do that themselves. @throws MeshError */
+  withIdentity(
+    addresses: readonly string[],
+    access: ControlPlaneAccessSettings,
+  ): Promise<ControlPlaneAccessSettings>;
   /** A unique id. */
   newId(): string;
   /** Sends a test message over each channel of an alarms file, by name. @throws MeshError INVALID_ARGUMENT */

@@ -4,6 +4,7 @@ import "../../io/no-debugger.ts";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { isatty } from "node:tty";
+import { NO_IDENTITY } from "../../core/identity/trust.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { STOP_SIGNALS } from "../../core/model/signals.ts";
 import { keepNextTickFast } from "../../io/fast-next-tick.ts";
@@ -53,7 +54,17 @@ async function connect(
     import("../../io/grpc/client/api-client.ts"),
     import("../../io/control-plane-access.ts"),
   ]);
-  return connectApi(address, controlPlaneAccess(settings, systemClock, await log()));
+  const access = await withIdentity([address], settings);
+  return connectApi(address, controlPlaneAccess(access, systemClock, await log()));
+}
+
+async function withIdentity(addresses: readonly string[], settings: ControlPlaneAccessSettings) {
+  const identities = await import("./identity/io/with-identity.ts");
+  return identities.withIdentity(settings, {
+    addresses,
+    clock: systemClock,
+    log: await log("error"),
+  });
 }
 
 /** Its own log is silent: commands report the state of a connection in their own words. */
@@ -62,14 +73,18 @@ async function client(addresses: readonly string[], settings: ControlPlaneAccess
     import("../../client/control-plane-client.ts"),
     import("../../io/client-dependencies.ts"),
   ]);
-  const dependencies = clientDependencies(settings, context.version, await log());
+  const dependencies = clientDependencies(
+    await withIdentity(addresses, settings),
+    context.version,
+    await log(),
+  );
   return new ControlPlaneClient(addresses, { ...dependencies, log: await log("silent") });
 }
 
 /** Joins the mesh like any program, so that the service's policy picks the endpoint and drains wait for the call. */
 async function openMethods(
   addresses: readonly string[],
-  { ca, cert, key, serverName, token, tokenFile, insecure }: ControlPlaneAccessSettings,
+  settings: ControlPlaneAccessSettings,
   { namespace, service }: { readonly namespace: string; readonly service: string },
 ): Promise<MethodCaller> {
   const [{ Mesh }, { GrpcMethodCaller }] = await Promise.all([
@@ -77,9 +92,12 @@ async function openMethods(
     import("./call/io/method-caller.ts"),
   ]);
   const name = `${namespace}/${service}`;
+  const { ca, cert, key, serverName, token, tokenFile, insecure } = settings;
+  const { identity = NO_IDENTITY } = await withIdentity(addresses, settings);
   const mesh = await Mesh.connect({
     controlPlane: [...addresses],
     subscribe: [name],
+    identity,
     tls: { ca, cert, key, serverName },
     token,
     tokenFile,
@@ -151,6 +169,9 @@ const context: CliContext = {
   connect,
   client,
   openMethods,
+  withIdentity,
+  localIdentity: async () =>
+    (await import("./identity/io/local-identity.ts")).localIdentity(systemClock, await log()),
   checkProbe: async () => (await import("../../io/probe/check-probe.ts")).socketCheckProbe,
   network: async () => (await import("../../io/local-network.ts")).systemNetwork,
   testAlarms: async (path) =>

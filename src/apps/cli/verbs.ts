@@ -183,6 +183,31 @@ export const VERBS: readonly Verb[] = [
     load: async () => (await import("./mirror.ts")).defineMirror,
   },
   {
+    name: "init",
+    description: "make the certificate authority of a secure cluster",
+    load: async () => (await import("./identity/init.ts")).defineInit,
+  },
+  {
+    name: "token",
+    description: "make, list and revoke the tokens by which machines and people join",
+    load: async () => (await import("./identity/token.ts")).defineToken,
+  },
+  {
+    name: "join",
+    description: "trade a token for an identity that commands use",
+    load: async () => (await import("./identity/init.ts")).defineJoin,
+  },
+  {
+    name: "ca",
+    description: "show or replace the root of the certificate authority",
+    load: async () => (await import("./identity/ca.ts")).defineCa,
+  },
+  {
+    name: "security",
+    description: "show or set whether callers without an identity are refused",
+    load: async () => (await import("./identity/security.ts")).defineSecurity,
+  },
+  {
     name: "members",
     description: "list the replicas of the cluster, and the state of NATS",
     load: async () => (await import("./members.ts")).defineMembers,

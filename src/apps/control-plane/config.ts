@@ -1,6 +1,7 @@
 import { hostname } from "node:os";
 import { z } from "zod";
 import { address, duration, words } from "../../config/fields.ts";
+import { joinToken } from "../../config/identity-fields.ts";
 import { logShape } from "../../config/log-fields.ts";
 import { natsShape, natsViolations } from "../../config/nats-fields.ts";
 import {
@@ -28,6 +29,8 @@ export const schema = z.object({
   admin: address.default("127.0.0.1:7401"),
   /** Registrations survive a restart in this directory; without it they do not. */
   stateDir: z.string().min(1).optional(),
+  /** Brings the cluster's CA into `stateDir`. */
+  join: joinToken.optional(),
   /** DNS, by UDP and TCP; without it there is none. */
   dns: address.optional(),
   /** Consul's HTTP API, for programs that register or discover there; without it there is none. */
@@ -57,8 +60,14 @@ export const schema = z.object({
 
 export type ServerConfig = z.infer<typeof schema>;
 
-/** @throws MeshError INVALID_ARGUMENT that says what is wrong and where it was set. */
-export function serverConfigFrom(raw: RawSettings): ParsedSettings<ServerConfig> {
+/**
+ * @param isInitialised whether a state directory holds a CA
+ * @throws MeshError INVALID_ARGUMENT that says what is wrong and where it was set.
+ */
+export function serverConfigFrom(
+  raw: RawSettings,
+  isInitialised: (stateDir: string) => boolean = () => false,
+): ParsedSettings<ServerConfig> {
   const parsed = parseSettings(schema, raw);
   const { settings } = parsed;
   const { listen, admin, dns, consul, eureka, nacos, nacosHttp } = settings;
@@ -68,14 +77,25 @@ export function serverConfigFrom(raw: RawSettings): ParsedSettings<ServerConfig>
     ...(nacos && { nacos }),
     ...(nacosHttp && { nacosHttp }),
   };
+  const { stateDir, join } = settings;
+  // Its ports refuse strangers from other machines, unless `insecure` allows them.
+  const hasCa = stateDir !== undefined && (join !== undefined || isInitialised(stateDir));
   const violations = [
-    ...securityViolations(settings, { listen, admin, ...doors }),
+    ...securityViolations(settings, hasCa ? {} : { listen, admin, ...doors }),
+    ...joinViolations(settings),
     ...openPortViolations(settings, { dns }),
     ...natsViolations(settings),
     ...nacosViolations(settings),
   ];
   if (violations.length > 0) throw settingsError(violations, parsed.placeOf);
   return parsed;
+}
+
+function joinViolations({ join, stateDir, nats }: ServerConfig): SettingViolation[] {
+  if (join === undefined || (stateDir !== undefined && nats !== undefined)) return [];
+  const description =
+    "needs --state-dir to keep the CA in, and --nats to share it with the other replicas";
+  return [{ path: ["join"], description }];
 }
 
 function nacosViolations({ nacos, tokenFile, tls }: ServerConfig): SettingViolation[] {

@@ -23,7 +23,6 @@ import { ReplicationWire } from "../../io/wire/replication.ts";
 import { trafficCodec } from "../../io/wire/traffic.ts";
 import { updateEncoder } from "../../io/wire/update.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
-import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { Log } from "../../ports/log.ts";
 import type { ServerCheck } from "../../ports/server-check.ts";
 import { repeat } from "../../timing/repeat.ts";
@@ -38,6 +37,9 @@ import { backupService } from "./backup/io/backup-server.ts";
 import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
 import { openDoors } from "./compat/main.ts";
 import type { ServerConfig } from "./config.ts";
+import type { ClusterCa } from "./identity/io/cluster-ca.ts";
+import { type IdentityServerOptions, identityService } from "./identity/io/identity-server.ts";
+import { authenticated, openClusterCa } from "./identity/main.ts";
 import { LeaderLease } from "./leader/leader-lease.ts";
 import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
@@ -50,6 +52,8 @@ import { xdsServices } from "./xds/io/xds-server.ts";
 /** How late gRPC's health may be; probes ask once a second at most. */
 const READINESS_CHECK_MS = 500;
 
+type ServerSecurity = OpenListenerSecurity & { readonly ca: ClusterCa | undefined };
+
 export interface RunningServer {
   /** `host:port` as bound. */
   readonly grpcAddress: string;
@@ -57,6 +61,7 @@ export interface RunningServer {
   readonly doors: DoorAddresses;
   /** Whether its ports speak TLS. */
   readonly isTls: boolean;
+  readonly isInitialised: boolean;
   /** Resolves with the exit code when another process took this replica's id and this one had to end. */
   readonly ended: Promise<number>;
   /** Reads certificates, tokens and the alarms file again. @throws MeshError when one cannot be used; the last good ones stay. */
@@ -81,20 +86,33 @@ export async function runServer(
     systemClock,
     log,
   );
-  try {
-    return await startServer(config, softwareVersion, log, security, check);
-  } catch (error) {
+  let ca: ClusterCa | undefined;
+  const stop = (): void => {
     security.stop();
+    ca?.stop();
+  };
+  try {
+    ca = await openClusterCa(config, log);
+    const secured = { ...security, mesh: ca?.callers, ca, stop };
+    const own: ServerCheck | undefined = check && ((at, isTls) => check(at, isTls, ca?.identity));
+    return await startServer(config, softwareVersion, log, secured, own);
+  } catch (error) {
+    stop();
     throw error;
   }
 }
 
 /** The connection to the peers; nothing for a replica that runs alone. */
-function clusterOf(config: ServerConfig, log: Log): ClusterBus | undefined {
+function clusterOf(
+  config: ServerConfig,
+  log: Log,
+  ca: ClusterCa | undefined,
+): ClusterBus | undefined {
   const { nats, replicaId } = config;
   if (nats === undefined) return undefined;
   const around = { clock: systemClock, random: Math.random, log };
-  return openClusterBus({ ...config, nats }, replicaId, around);
+  const opened = openClusterBus({ ...config, nats }, replicaId, around);
+  return { ...opened, bus: authenticated(opened.bus, ca, log) };
 }
 
 /** Logs each kind of refused message once: any client of the bus can publish any number of them. */
@@ -123,7 +141,7 @@ function storageOf(
     resourceStore,
     fileProblems: () => stateFiles?.problems ?? [],
     async copyState() {
-      const files = await stateFiles?.copy(["snapshot", "alarms", "consul"]);
+      const files = await stateFiles?.copy(["snapshot", "alarms", "consul", "authority"]);
       return new Map([...(files ?? []), await resourceFileOf(resourceStore)]);
     },
   };
@@ -134,7 +152,7 @@ function startPlane(
   config: ServerConfig,
   softwareVersion: string,
   log: Log,
-  { certificates }: ListenerSecurity,
+  { certificates, ca }: ServerSecurity,
   { fenced, stateFiles }: { fenced: (reason: string) => void; stateFiles: StateFiles | undefined },
 ) {
   const { stateDir, replicaId, settleAfter, advertise } = config;
@@ -144,7 +162,7 @@ function startPlane(
   const finishedCalls = () => calls.list();
   const facts = { finishedCalls, dnsAnswers: dnsAnswers.counts, certificates };
   const host = new NodeServerHost(stateDir, facts);
-  const cluster = clusterOf(config, log);
+  const cluster = clusterOf(config, log, ca);
   const address = advertise ?? "";
   const around = { replicaId, clock: systemClock, log };
   const lead = cluster && {
@@ -158,6 +176,7 @@ function startPlane(
     settleAfterMs: settleAfter,
     retentionMs: config.retention,
     fenced,
+    trust: () => ca?.members.trust,
     peers: () => (address === "" ? [] : [{ replicaId, address }]),
     ...(cluster && {
       cluster: {
@@ -171,6 +190,7 @@ function startPlane(
       },
     }),
   });
+  ca?.start(plane.resources, () => replicasOf(plane));
   const stop = async (): Promise<void> => {
     await plane.stop();
     await cluster?.bus.close();
@@ -178,6 +198,14 @@ function startPlane(
   };
   const peers = cluster && { bus: cluster.bus, subjects: cluster.subjects, ...lead };
   return { plane, host, calls, dnsAnswers, peers, stop };
+}
+
+function replicasOf({ admin, watches }: ControlPlane) {
+  const alive = admin
+    .cluster()
+    ?.members.filter(({ state }) => state !== "dead" && state !== "left");
+  const addresses = watches.peers().map(({ address }) => address);
+  return { ids: (alive ?? []).map(({ id }) => id), addresses };
 }
 
 /**
@@ -227,6 +255,7 @@ function grpcServices(
   { access }: ControlPlane,
   health: HealthRegistry,
   alarms: Alarms,
+  identity: Omit<IdentityServerOptions, "guard">,
 ): GrpcService[] {
   const others = [
     ...xdsServices(access.xds),
@@ -234,6 +263,7 @@ function grpcServices(
     backupService(access.backups),
     weightService(access.weights),
     rightsService(access.rights),
+    identityService({ ...identity, guard: access.guard }),
   ];
   return weirServices({ ...access, health, others, alarms: () => alarmReport(alarms) });
 }
@@ -246,7 +276,7 @@ async function startServer(
   config: ServerConfig,
   softwareVersion: string,
   log: Log,
-  security: OpenListenerSecurity,
+  security: ServerSecurity,
   check: ServerCheck | undefined,
 ): Promise<RunningServer> {
   const fence = Promise.withResolvers<string>();
@@ -268,7 +298,7 @@ async function startServer(
   /** Those that are open so far, for when another one cannot be opened. */
   const open: { stop(): Promise<void> }[] = [];
   try {
-    const services = grpcServices(plane, health, alarms);
+    const services = grpcServices(plane, health, alarms, { ca: security.ca, log });
     const [changes, files] = [adminChanges(plane.access), dashboardFiles()];
     const admin = await startAdmin(config.admin, pages, { security, changes, files });
     open.push(admin);
@@ -276,7 +306,7 @@ async function startServer(
     open.push(grpc);
     const world = { security, log, softwareVersion, dnsAnswers, stateFiles, peers };
     const doors = await openDoors(config, { ...world, ...registryOf(plane) });
-    const isTls = security.certificates !== undefined;
+    const isTls = (security.certificates ?? security.ca) !== undefined;
     const addresses = { grpc: grpc.address, admin: admin.address, ...doors.addresses };
     for (const [name, address] of Object.entries(addresses)) {
       host.listens({ name, address, isTls: isTls && name !== "dns" });
@@ -287,6 +317,7 @@ async function startServer(
       adminAddress: admin.address,
       doors: doors.addresses,
       isTls,
+      isInitialised: security.ca !== undefined,
       ended: fence.promise.then(() => 1),
       reload,
       async stop() {

@@ -10,6 +10,8 @@ import { ChannelBalancer } from "../../data-plane/upstream/channel-balancer.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
 import { grpcProber } from "../../io/grpc/client/grpc-prober.ts";
+import type { OpenIdentity } from "../../io/identity/open-identity.ts";
+import { joinedIdentity } from "../../io/joined-identity.ts";
 import { systemNetwork } from "../../io/local-network.ts";
 import { pinoLog } from "../../io/pino-log.ts";
 import { httpProber } from "../../io/probe/http-prober.ts";
@@ -66,7 +68,8 @@ export const Mesh = {
     signal?.throwIfAborted();
     const config = meshConfigFrom(settings, process.env);
     const level = process.env["WEIR_LOG_LEVEL"] ?? "warn";
-    const world = meshWorld(config, log ?? pinoLog(level, "weir-mesh"));
+    const ownLog = log ?? pinoLog(level, "weir-mesh");
+    const world = meshWorld(config, ownLog, await joinedIdentity(config, ownLog, timeoutMs));
     const mesh = new OpenMesh(config, config.id === "" ? newId() : config.id, world);
     await mesh.open(timeoutMs, signal);
     return mesh;
@@ -90,15 +93,21 @@ export function reportLoadInterceptor(): ServerInterceptor {
   return reportLoadInterceptorOn(systemClock, servedPorts.counterAt);
 }
 
-function meshWorld(config: MeshConfig, log: Log): MeshWorld<MeshFetch> {
+function meshWorld(
+  config: MeshConfig,
+  log: Log,
+  joined: OpenIdentity | undefined,
+): MeshWorld<MeshFetch> {
   const { tls, token, tokenFile, insecure } = config;
-  const access = { ...tls, token, tokenFile, insecure, program: "library" } as const;
+  const member = joined?.identity;
+  const access = { ...tls, token, tokenFile, insecure, member, program: "library" } as const;
   const client = clientDependencies(access, version, log);
   const { random } = client;
   const pools = new UpstreamPools();
   return {
     ...client,
     hostName,
+    release: joined?.stop,
     servedPorts,
     stopSignal: () => stopSignal(["SIGINT", "SIGTERM"]),
     network: systemNetwork,

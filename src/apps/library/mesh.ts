@@ -37,6 +37,8 @@ export interface HttpClients<Fetch> {
 export interface MeshWorld<Fetch> extends DataPlaneWorld, DrainWorld {
   readonly hostName: string;
   readonly servedPorts: ServedPorts;
+  /** Called when the mesh has closed. */
+  readonly release?: (() => Promise<void>) | undefined;
   /** Resolves at the first SIGTERM or SIGINT; a second one ends the process at once. */
   readonly stopSignal: () => Promise<unknown>;
   readonly openHttp: (handler: ExchangeHandler, identity: string) => HttpClients<Fetch>;
@@ -201,6 +203,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     await this.#idle(timeoutMs);
     await this.#plane.stop();
     await this.#http.cut();
+    await this.#world.release?.();
   }
 
   async #idle(timeoutMs: number): Promise<void> {

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { LocalInstance } from "../../client/local-instance.ts";
 import { flag } from "../../config/fields.ts";
+import { identityShape, withTokenAddresses } from "../../config/identity-fields.ts";
 import { parseSettings, settingsError } from "../../config/parse-settings.ts";
 import { filePath } from "../../config/security-fields.ts";
 import { idField, nameField } from "../../config/word-fields.ts";
@@ -27,6 +28,7 @@ const meshSchema = z.strictObject({
       serverName: z.string().min(1).optional(),
     })
     .prefault({}),
+  ...identityShape,
   token: z.string().min(1).optional(),
   tokenFile: filePath.optional(),
   // The secret of the agents, so that they and this program honour the same sessions.
@@ -48,6 +50,8 @@ export type MeshConfig = Omit<z.output<typeof meshSchema>, "subscribe" | "servic
 const VARIABLES = {
   controlPlane: "WEIR_CONTROL_PLANE",
   namespace: "WEIR_NAMESPACE",
+  join: "WEIR_JOIN",
+  identity: "WEIR_IDENTITY",
   token: "WEIR_TOKEN",
   tokenFile: "WEIR_TOKEN_FILE",
 } as const;
@@ -65,7 +69,8 @@ export function meshConfigFrom(
     env: Object.fromEntries(unset.map(([, variable]) => [variable, env[variable]])),
     file: { values, placeOf: () => "Mesh.connect" },
   });
-  return { ...parsed.settings, ...watchPlan(parsed.settings) };
+  const given = withTokenAddresses(parsed.settings, parsed.placeOf(["controlPlane"]) === "default");
+  return { ...given, ...watchPlan(given) };
 }
 
 const registrationSchema = instanceSchema.omit({ id: true }).extend({ id: idField.optional() });

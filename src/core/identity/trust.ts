@@ -19,3 +19,31 @@ export interface Trust {
 export function isRevoked({ revoked }: Pick<Trust, "revoked">, holder: string): boolean {
   return revoked.includes(holder) || revoked.includes(holder.split(".")[0] ?? "");
 }
+
+/** The name in every replica's certificate and in no other, so that clients need not know a replica's own. */
+export const CONTROL_PLANE_NAME = "control-plane.weir";
+
+/** Certificates are valid from this long before they were issued, for clocks that are behind. */
+export const BACKDATE_MS = 600_000;
+
+/** Trust with what a member needs to keep its own certificates fresh. */
+export interface MemberTrust extends Trust {
+  /** Of the active root. */
+  readonly pin: string;
+  /** Certificates of a lower one are renewed at once. */
+  readonly generation: number;
+}
+
+/** One root in the succession of a cluster's roots. */
+export interface RootLink {
+  /** The CA that signs the issuers. */
+  readonly cert: string;
+  /** What TLS trusts: `cert` itself, or the root above a team's own CA. */
+  readonly anchor: string;
+  /** The former root's signature of this one's pin; `""` for the first. */
+  readonly succession: string;
+}
+
+/** Where commands keep and find their identity, and the word that makes them use none. */
+export const DEFAULT_IDENTITY = ".weir/identity";
+export const NO_IDENTITY = "none";

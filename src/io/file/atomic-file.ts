@@ -7,13 +7,14 @@ import { storageFailed } from "./storage-error.ts";
  * the new one. Calls for the same path must not overlap.
  *
  * @param write fills the new file; if it throws, the old file stays.
+ * @param temporary one of its own for each writer lets several processes replace the same file.
  * @throws MeshError STORAGE_FAILED
  */
 export async function replaceFile(
   path: string,
   write: (file: FileHandle) => Promise<void>,
+  temporary = `${path}.tmp`,
 ): Promise<void> {
-  const temporary = `${path}.tmp`;
   try {
     await writeSynced(temporary, write);
     await rename(temporary, path);

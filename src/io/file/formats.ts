@@ -20,6 +20,10 @@ export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
 export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 2 };
 export const ALARMS_FILE: FileFormat = { magic: "weir-alarms", version: 1 };
 export const CONSUL_FILE: FileFormat = { magic: "weir-consul", version: 1 };
+/** The CA's state as JSON, signed by its root, whose key it holds only sealed. */
+export const AUTHORITY_FILE: FileFormat = { magic: "weir-authority", version: 1 };
+/** A member's key, certificates and trust, as JSON. */
+export const IDENTITY_FILE: FileFormat = { magic: "weir-identity", version: 1 };
 /** An agent's endpoints. Version 1 has no positions. */
 export const ENDPOINTS_FILE: FileFormat = { magic: "weir-last-known-good", version: 2 };
 
@@ -30,6 +34,7 @@ const SERVER_FILES: readonly (readonly [RegExp, FileFormat])[] = [
   [/^policies(-last-good)?$/, POLICY_FILE],
   [/^alarms$/, ALARMS_FILE],
   [/^consul$/, CONSUL_FILE],
+  [/^authority$/, AUTHORITY_FILE],
 ];
 
 /** `undefined` for a name that a server does not write. */

@@ -12,6 +12,7 @@ import { ANONYMOUS, Authenticator } from "../listener/authenticator.ts";
 import { bearerToken, type Peer, peerOf } from "../listener/credentials.ts";
 import { type BindOptions, type Listener, listen } from "../listener/listen.ts";
 import { isOwnHost } from "../listener/own-host.ts";
+import { portSecurity } from "../listener/port-security.ts";
 import { fieldsOf, refusalOfChange } from "./admin-change.ts";
 import { adminServer } from "./admin-server.ts";
 import { type Admitted, answerFor, failed, GONE, portIsFull } from "./http-caller.ts";
@@ -42,13 +43,13 @@ export async function startAdmin(
   routes: AdminRoutes,
   { security = {}, changes = {}, files, unreadMs, ...options }: AdminOptions = {},
 ): Promise<Listener> {
-  const { certificates, tokens } = security;
-  const authenticator = new Authenticator(tokens);
+  const { tokens } = security;
+  const authenticator = new Authenticator(tokens, security);
   const peers = new WeakMap<Socket, Peer>();
   const spares = new WeakSet<Socket>();
   const refusalOfConnection = (request: IncomingMessage, response: ServerResponse) => {
     // A web page cannot rebind its name to a port whose certificate is for another one.
-    if (certificates === undefined && !isOwnHost(request.headers.host ?? "", address))
+    if (!("encrypted" in request.socket) && !isOwnHost(request.headers.host ?? "", address))
       return FOREIGN_HOST;
     if (!spares.has(request.socket)) return undefined;
     response.shouldKeepAlive = false;
@@ -61,10 +62,14 @@ export async function startAdmin(
       refusalOfMethod(request, changes) ??
       fileFor(request, files);
     if (early !== undefined) return early;
-    const peer = peers.get(request.socket) ?? peerOf(request.socket);
+    const peer = peers.get(request.socket) ?? peerOf(request.socket, security);
     peers.set(request.socket, peer);
-    const identity = authenticator.authenticate(peer, bearerToken(request.headers.authorization));
-    if (identity === undefined && !OPEN_PATHS.has(targetOf(request).path)) return noToken(request);
+    const token = bearerToken(request.headers.authorization);
+    const identity = authenticator.authenticate(peer, token);
+    // 401 and not the guard's 403, so that the dashboard asks for a token.
+    const isUnknown = identity === undefined || (identity === ANONYMOUS && security.mesh?.isStrict);
+    if (isUnknown && !OPEN_PATHS.has(targetOf(request).path))
+      return noToken(request, authenticator.whyRefused(peer, token), security);
     const pages = request.method === "POST" ? changeRoute(request, changes) : routes;
     const admitted = { identity: identity ?? ANONYMOUS, peer: peer.address, authenticator };
     return pageFor(request, response, pages, admitted);
@@ -73,7 +78,7 @@ export async function startAdmin(
     if (isFull) spares.add(socket);
     server.accept(socket);
   };
-  const port = { ...options, ...PORT, certificates };
+  const port = { ...options, ...PORT, ...portSecurity(security) };
   const listener = await listen(address, port, accept).catch((error: unknown) => {
     server.close();
     throw error;
@@ -121,7 +126,19 @@ function changeRoute(request: IncomingMessage, changes: AdminChanges): AdminRout
   return { [path]: async (target) => change({ ...target, fields: await fieldsOf(request) }) };
 }
 
-function noToken(request: IncomingMessage): HttpAnswer {
+function noToken(
+  request: IncomingMessage,
+  why: string | undefined,
+  { mesh }: ListenerSecurity,
+): HttpAnswer {
+  if (why !== undefined || mesh?.isStrict) {
+    const bearer =
+      "browsers and Prometheus use a token of `weir token create --role reader --name NAME --bearer`";
+    return {
+      status: 401,
+      body: `${why ?? "anonymous callers are refused in a strict cluster"}; ${bearer}\n`,
+    };
+  }
   const which = request.headers.authorization === undefined ? "a" : "another";
   const body = `give ${which} token that this program's --token-file accepts: Authorization: Bearer TOKEN\n`;
   return { status: 401, body };

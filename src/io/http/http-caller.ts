@@ -1,7 +1,12 @@
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import type { Principal } from "../../ports/authorizer.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
-import type { Authenticator, Identity } from "../listener/authenticator.ts";
+import {
+  type Authenticator,
+  canEnd,
+  type Identity,
+  principalOf,
+} from "../listener/authenticator.ts";
 
 /** An authenticated request's caller, and the authenticator of its port. */
 export interface Admitted {
@@ -31,14 +36,12 @@ export function answerFor(
   gone: AbortController,
   answer: (of: HttpCaller) => HttpAnswer | Promise<HttpAnswer>,
 ): HttpAnswer | Promise<HttpAnswer> {
-  const caller = { name: admitted.identity.name, peer: admitted.peer };
+  const caller = principalOf(admitted.identity, admitted.peer);
   try {
     const given = answer({ caller, signal: gone.signal });
     if (!(given instanceof Promise)) return given;
     const safe = given.catch(failed);
-    return admitted.identity.token === undefined
-      ? safe
-      : unlessRevoked(safe, admitted, () => gone.abort());
+    return canEnd(admitted.identity) ? unlessRevoked(safe, admitted, () => gone.abort()) : safe;
   } catch (error) {
     return failed(error);
   }
@@ -53,19 +56,21 @@ function unlessRevoked(
   return new Promise((resolve) => {
     const grant = authenticator.hold(identity, () => {
       stop();
-      resolve(REVOKED);
+      resolve(revoked(identity));
     });
     void answer.then((later) => {
       authenticator.release(grant);
-      resolve(grant.isRevoked ? REVOKED : later);
+      resolve(grant.isRevoked ? revoked(identity) : later);
     });
   });
 }
 
-const REVOKED: HttpAnswer = {
-  status: 401,
-  body: "the token of this request was removed from this program's --token-file: give another one that is in it\n",
-};
+function revoked({ member }: Identity): HttpAnswer {
+  const why =
+    member?.whyRefused() ??
+    "the token of this request was removed from this program's --token-file: give another one that is in it";
+  return { status: 401, body: `${why}\n` };
+}
 
 const STATUS: Partial<Record<MeshErrorCode, number>> = {
   INVALID_ARGUMENT: 400,

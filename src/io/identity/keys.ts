@@ -38,7 +38,11 @@ export function isSignedBy(
   signature: string,
 ): boolean {
   const data = Buffer.from(`weir ${purpose}\n${text}`);
-  return verify("sha256", data, signer, Buffer.from(signature, "base64"));
+  try {
+    return verify("sha256", data, signer, Buffer.from(signature, "base64"));
+  } catch {
+    return false;
+  }
 }
 
 /** @throws Error when one of them is damaged */

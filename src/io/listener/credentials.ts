@@ -1,5 +1,9 @@
 import type { Socket } from "node:net";
-import type { PeerCertificate, TLSSocket } from "node:tls";
+import { type PeerCertificate, TLSSocket } from "node:tls";
+import { CONTROL_PLANE_NAME } from "../../core/identity/trust.ts";
+import { isThisMachine } from "../../core/model/loopback.ts";
+import type { ListenerSecurity } from "../../ports/listener-security.ts";
+import type { Member, MeshCallers } from "../../ports/mesh-callers.ts";
 
 const BEARER = /^Bearer +([^ ]+)$/i;
 const BASIC = /^Basic +([A-Za-z0-9+/]+=*)$/i;
@@ -16,10 +20,16 @@ export interface Peer {
   readonly address: string;
   /** From its verified certificate; `undefined` without one. */
   readonly certificateName: string | undefined;
+  /** On the ports of an initialised cluster: the member whose certificate it showed, or why it is refused. */
+  readonly member?: Member | string | undefined;
+  /** On those ports: whether it is on this machine, and whether it is not and speaks plaintext. */
+  readonly isLocal?: boolean;
+  readonly isExposed?: boolean;
 }
 
 /** Ask once for each connection: reading a certificate is slow. */
-export function peerOf(socket: Socket | TLSSocket): Peer {
+export function peerOf(socket: Socket | TLSSocket, security: ListenerSecurity = {}): Peer {
+  if (security.mesh !== undefined) return meshPeerOf(socket, security.mesh, security);
   const certificate =
     "authorized" in socket && socket.authorized ? socket.getPeerCertificate() : undefined;
   return {
@@ -27,6 +37,23 @@ export function peerOf(socket: Socket | TLSSocket): Peer {
     certificateName: nameIn(certificate),
   };
 }
+
+function meshPeerOf(socket: Socket, mesh: MeshCallers, { certificates }: ListenerSecurity): Peer {
+  const address = `${socket.remoteAddress}:${socket.remotePort}`;
+  const isLocal = isThisMachine(socket.remoteAddress ?? "");
+  const unnamed = { address, isLocal, certificateName: undefined };
+  if (!(socket instanceof TLSSocket)) return { ...unnamed, isExposed: !isLocal };
+  const leaf = socket.getPeerCertificate();
+  if (leaf.raw === undefined) return unnamed;
+  // `authorized` is by the CAs of the certificate that the port showed.
+  const isMesh = certificates === undefined || socket.servername === CONTROL_PLANE_NAME;
+  const isOwnCa = !isMesh && certificates.current().clientCa !== undefined;
+  if (isOwnCa && socket.authorized) return { ...unnamed, certificateName: nameIn(leaf) };
+  return { ...unnamed, member: mesh.ofCertificate(leaf.raw, isMesh && socket.authorized) };
+}
+
+export const JOIN =
+  "get an identity with a token of `weir token create`: `weir join TOKEN`, or `weir agent --join TOKEN`";
 
 /** Its first URI, then DNS name, then common name. Source: SPIFFE names workloads by URI. */
 export function nameIn(certificate: PeerCertificate | undefined): string | undefined {

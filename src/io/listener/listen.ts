@@ -119,7 +119,8 @@ export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => voi
   return () => clearInterval(timer);
 }
 
-function newServer(port: ListenOptions, accept: (socket: Socket) => void): Server {
+/** Also for connections that were accepted elsewhere: emit `connection` with each. */
+export function newServer(port: ListenOptions, accept: (socket: Socket) => void): Server {
   const { certificates, protocols = [], tls = {}, alsoPlaintext } = port;
   if (certificates === undefined) return createServer({ noDelay: true }, accept);
   const context = () => ({ ...serverContext(certificates), ...tls });

@@ -1,3 +1,4 @@
+import { CONTROL_PLANE_NAME } from "../../../core/identity/trust.ts";
 import { withoutPort } from "../../../core/model/host-port.ts";
 import type { CertificateFacts } from "../../../ports/check-probe.ts";
 import { formatDuration } from "../duration.ts";
@@ -49,8 +50,11 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
     title: "The control plane's certificate expires within 14 days",
     why: "From then on, agents and clients that verify it cannot reconnect.",
     find: ofCertificate(
-      ({ validUntilMs }, { wallMs }) =>
-        validUntilMs > wallMs && validUntilMs - wallMs < EXPIRES_SOON_MS,
+      // A replica renews the certificate of the cluster's CA itself; an alarm says when it cannot.
+      ({ validUntilMs, names }, { wallMs }) =>
+        !names.includes(CONTROL_PLANE_NAME) &&
+        validUntilMs > wallMs &&
+        validUntilMs - wallMs < EXPIRES_SOON_MS,
       ({ subject, validUntilMs }, { wallMs }) => ({
         what: `The certificate of ${subject} expires in ${formatDuration(validUntilMs - wallMs)}, at ${day(validUntilMs)} UTC.`,
         fix: RENEW,

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { whyAway } from "../../../client/failover.ts";
+import { CONTROL_PLANE_NAME } from "../../../core/identity/trust.ts";
 import { pause } from "../../../timing/pause.ts";
 import { DEFAULT_AGENT } from "../ask-agent.ts";
 import {
@@ -118,8 +119,12 @@ async function replicaToCheck(context: CliContext, options: CheckOptions): Promi
 
 async function questionOf(context: CliContext, options: CheckOptions): Promise<CheckQuestion> {
   const address = await replicaToCheck(context, options);
-  const access = accessOf(context, options);
-  const { ca, cert, token, tokenFile, serverName } = access;
+  const access = await context.withIdentity([address], accessOf(context, options));
+  const member = access.member && {
+    ca: `${access.identity}/ca.pem`,
+    serverName: CONTROL_PLANE_NAME,
+  };
+  const { ca, cert, token, tokenFile, serverName } = { ...access, ...member };
   const target = {
     address,
     usesTls: ca !== undefined || cert !== undefined,

@@ -1,4 +1,7 @@
+import { NO_IDENTITY } from "../../../core/identity/trust.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { CheckProbe } from "../../../ports/check-probe.ts";
+import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { ServerCheck } from "../../../ports/server-check.ts";
 import { DEFAULT_AGENT } from "../ask-agent.ts";
 import { DEFAULT_SERVER } from "../connection.ts";
@@ -12,17 +15,17 @@ export function ownCheck(
   context: CliContext,
   { tokenFile }: { readonly tokenFile?: string | undefined },
 ): ServerCheck {
-  return async (listened, isTls) => {
+  return async (listened, isTls, member) => {
     // The CA of its certificate is known to its clients, not to the server.
-    if (isTls) throw TLS;
+    if (isTls && member === undefined) throw TLS;
     const address = listened.replace(/^(0\.0\.0\.0|\[::\])/, "127.0.0.1");
     const token = context.env["WEIR_TOKEN"] || undefined;
-    const access = { tokenFile, token };
-    const facts = await gather(context, await context.checkProbe(), {
+    const access = { tokenFile, token, member, identity: NO_IDENTITY };
+    const facts = await gather(context, await probeOf(context, member), {
       target: {
         address,
         flags: address === DEFAULT_SERVER ? "" : ` --server ${address}`,
-        usesTls: false,
+        usesTls: isTls,
         hasToken: tokenFile !== undefined || token !== undefined,
         trust: { caFile: undefined, serverName: undefined },
       },
@@ -34,6 +37,12 @@ export function ownCheck(
     });
     return judge(ALL_RULES, facts).findings;
   };
+}
+
+/** The replica made its own certificate, and knows more of it than a probe would. */
+async function probeOf(context: CliContext, member: MeshIdentity | undefined): Promise<CheckProbe> {
+  const probe = await context.checkProbe();
+  return member === undefined ? probe : { ...probe, certificate: async () => undefined };
 }
 
 const TLS = new MeshError(

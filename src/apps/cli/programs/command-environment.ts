@@ -28,7 +28,8 @@ export function commandEnvironment(
     .replace(/^0\.0\.0\.0:/, "127.0.0.1:")
     .replace(/^\[::\]:/, "[::1]:");
   const url = `${scheme(agent)}://${address}`;
-  const own = { ...env, WEIR_AGENT: url };
+  const { WEIR_JOIN: _secret, ...inherited } = env;
+  const own = { ...inherited, WEIR_AGENT: url };
   const isProxied = env["http_proxy"] !== undefined || env["HTTP_PROXY"] !== undefined;
   // Few HTTP clients can use a proxy over TLS.
   if (isProxied || agent.isTls || needsToken) return own;

@@ -56,7 +56,8 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     async server(flags) {
       const { serverConfigFrom } = await import("../../control-plane/config.ts");
       // Not WEIR_CONFIG, which often names the agent's file for a whole machine.
-      const read = () => serverConfigFrom(inputOf(flags, "WEIR_SERVER_CONFIG"));
+      const { isInitialised } = await context.localIdentity();
+      const read = () => serverConfigFrom(inputOf(flags, "WEIR_SERVER_CONFIG"), isInitialised);
       const { settings, sources } = read();
       return configured(sources, context.env, async () => {
         const { runServer } = await import("../../control-plane/main.ts");
@@ -92,21 +93,14 @@ export function loadablePrograms(options: ProgramOptions): Programs {
         };
       });
     },
-    async demo() {
-      return configured([], {}, async () => {
-        const { runDemo } = await import("../../demo/main.ts");
-        const demo = await runDemo(context.version, context.terminal.out);
-        return {
-          lines: demoLines(),
-          stop: () => demo.stop(),
-          ended: demo.ended.then((failed) => (failed === 0 ? EXIT.ok : EXIT.failed)),
-        };
-      });
-    },
+    demo: () => loadableDemo(context),
     haproxy: (settings) => loadableHaproxy(settings, context),
     mirror: (config) => loadableMirror(config, context),
     migrate: (config) => loadableMigration(config, context),
-    planMigration: async (config) => (await import("../../mirror/main.ts")).planOfMigration(config),
+    planMigration: async (config) =>
+      (await import("../../mirror/main.ts")).planOfMigration(
+        await identified(config, context.withIdentity),
+      ),
   };
 }
 
@@ -136,26 +130,49 @@ function loadableAgent(
   return { ...alone, ...withCommand({ context, own, config, command, startAgent }) };
 }
 
+async function identified<Settings extends Pick<MirrorConfig, "servers" | "access">>(
+  settings: Settings,
+  withIdentity: CliContext["withIdentity"],
+): Promise<Settings> {
+  return { ...settings, access: await withIdentity(settings.servers, settings.access) };
+}
+
 function isForCommand({ name, source }: SettingSource): boolean {
   const names = ["stopTimeout", "stopSignals", "forwardSighup", "shareTerminal"];
   return source !== "default" && names.includes(name);
 }
 
+async function loadableDemo({ version, terminal }: CliContext): Promise<Configured> {
+  return configured([], {}, async () => {
+    const { runDemo } = await import("../../demo/main.ts");
+    const demo = await runDemo(version, terminal.out);
+    return {
+      lines: demoLines(),
+      stop: () => demo.stop(),
+      ended: demo.ended.then((failed) => (failed === 0 ? EXIT.ok : EXIT.failed)),
+    };
+  });
+}
+
 async function loadableHaproxy(
   settings: HaproxySettings,
-  { env, version }: CliContext,
+  { env, version, withIdentity }: CliContext,
 ): Promise<Configured> {
   return configured([], env, async () => {
     const { runHaproxy } = await import("../../haproxy/main.ts");
-    const stop = await runHaproxy(settings, version);
+    const access = await withIdentity(settings.controlPlane, settings.access);
+    const stop = await runHaproxy({ ...settings, access }, version);
     return { lines: haproxyLines(settings), stop: async () => stop() };
   });
 }
 
-async function loadableMirror(config: MirrorConfig, { version }: CliContext): Promise<Configured> {
+async function loadableMirror(
+  config: MirrorConfig,
+  { version, withIdentity }: CliContext,
+): Promise<Configured> {
   return configured([], {}, async () => {
     const { runMirror } = await import("../../mirror/main.ts");
-    const mirror = await runMirror(config, version);
+    const mirror = await runMirror(await identified(config, withIdentity), version);
     const running = { lines: mirrorLines(config), stop: () => mirror.stop() };
     if (!config.isRemoval) return running;
     return { ...running, ended: mirror.removed().then(() => EXIT.ok) };
@@ -164,11 +181,11 @@ async function loadableMirror(config: MirrorConfig, { version }: CliContext): Pr
 
 async function loadableMigration(
   config: MigrationConfig,
-  { version }: CliContext,
+  { version, withIdentity }: CliContext,
 ): Promise<Configured> {
   return configured([], {}, async () => {
     const { runMigration } = await import("../../mirror/main.ts");
-    const migration = await runMigration(config, version);
+    const migration = await runMigration(await identified(config, withIdentity), version);
     const running = { lines: migrationLines(config), stop: () => migration.stop() };
     if (!config.isRemoval) return running;
     return { ...running, ended: migration.removed().then(() => EXIT.ok) };

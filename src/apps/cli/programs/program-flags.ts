@@ -17,6 +17,7 @@ export function withServerFlags(command: Command): Command {
           "Consul's HTTP API, for programs that use it (usually port 8500)",
         )
         .option("--state-dir <folder>", "folder that keeps registrations across restarts")
+        .option("--join <token>", "get the cluster's CA from another replica (WEIR_JOIN)")
         .option("--replica-id <id>", "unique name of this replica (default: the host name)")
         .option("--advertise <host:port>", "address of this replica for agents and clients")
         .option(
@@ -82,6 +83,8 @@ export function withAgentFlags(command: Command): Command {
       .option("--listen <host:port>", "port for requests of applications (default 127.0.0.1:15001)")
       .option("--admin <host:port>", "metrics and readiness (default 127.0.0.1:15000)")
       .option("--state-dir <folder>", "folder that keeps the last known endpoints")
+      .option("--join <token>", "trade this token for the identity of a service (WEIR_JOIN)")
+      .option("--identity <folder>", "where the identity is kept (default: in --state-dir)")
       .option("--id <id>", "unique name of this agent (default: host name and port)")
       .option("--service <name>", "register an instance of this service, which listens on --port")
       .option("--port <n>", "port of that instance")

@@ -8,6 +8,7 @@ export interface ServerAddresses {
   readonly grpcAddress: string;
   readonly adminAddress: string;
   readonly doors: DoorAddresses;
+  readonly isInitialised?: boolean;
   readonly isTls: boolean;
 }
 
@@ -25,9 +26,6 @@ export function scheme({ isTls }: { readonly isTls: boolean }): "http" | "https"
 /** For `weir server`. */
 export function serverLines(addresses: ServerAddresses): string[] {
   const { grpcAddress, adminAddress, isTls } = addresses;
-  const ca = isTls ? " --ca CA_FILE" : "";
-  const server = `${serverFlag(grpcAddress)}${ca}`;
-  const agentCa = isTls ? " --control-plane-tls-ca CA_FILE" : "";
   return [
     `gRPC API          ${grpcAddress}`,
     `health, metrics   ${scheme(addresses)}://${adminAddress}`,
@@ -35,6 +33,21 @@ export function serverLines(addresses: ServerAddresses): string[] {
     ...doorLines(addresses).map(([title, url]) => `${title.padEnd(18)}${url}`),
     "",
     "Try next, in another terminal:",
+    ...(addresses.isInitialised === true ? joinLines(grpcAddress) : firstSteps(grpcAddress, isTls)),
+  ];
+}
+
+function joinLines(grpcAddress: string): string[] {
+  return [
+    `  npx weir token create --service hello${serverFlag(grpcAddress)}`,
+    "  npx weir agent --join TOKEN --service hello --port 8081",
+  ];
+}
+
+function firstSteps(grpcAddress: string, isTls: boolean): string[] {
+  const server = `${serverFlag(grpcAddress)}${isTls ? " --ca CA_FILE" : ""}`;
+  const agentCa = isTls ? " --control-plane-tls-ca CA_FILE" : "";
+  return [
     `  npx weir agent${grpcAddress === DEFAULT_GRPC ? "" : ` --control-plane ${grpcAddress}`}${agentCa}`,
     `  npx weir register hello 127.0.0.1:8081${server}`,
     `  npx weir watch --all${server}`,

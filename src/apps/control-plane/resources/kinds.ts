@@ -1,3 +1,4 @@
+import { AUTHORITY } from "../identity/authority-kind.ts";
 import { POLICY } from "../policies/policy-kind.ts";
 import { RIGHTS } from "../rights/rights-kind.ts";
 import { ROUTE } from "../routes/route-kind.ts";
@@ -8,6 +9,7 @@ import type { ResourceKind } from "./kind.ts";
 
 /** Every kind of resource. Store, wire and command line need no other list. */
 export const RESOURCE_KINDS: readonly ResourceKind[] = [
+  AUTHORITY,
   POLICY,
   WEIGHTS,
   ACCESS,

@@ -32,6 +32,13 @@ export const ACCESS_NAMES: Readonly<Record<AccessProgram, AccessNames>> = {
     serverName: "tls: { serverName }",
     insecure: "insecure: true",
   },
+  member: {
+    ca: "--identity FOLDER",
+    systemCa: "--identity none",
+    pair: "--join TOKEN",
+    serverName: "--identity none",
+    insecure: "--insecure",
+  },
   mirror: {
     ca: "--to-ca FILE",
     systemCa: "--to-ca system",

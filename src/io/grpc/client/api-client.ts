@@ -8,6 +8,7 @@ import { serviceKey } from "../../../core/model/names.ts";
 import { AdminServiceClient } from "../../../gen/weir/v1/admin.ts";
 import { BackupServiceClient, BackupServiceService } from "../../../gen/weir/v1/backup.ts";
 import { DiscoveryServiceClient } from "../../../gen/weir/v1/discovery.ts";
+import { IdentityServiceClient, IdentityServiceService } from "../../../gen/weir/v1/identity.ts";
 import { PolicyServiceClient } from "../../../gen/weir/v1/policy.ts";
 import { LeaseResult, RegistryServiceClient } from "../../../gen/weir/v1/registry.ts";
 import { ResourceServiceClient, ResourceServiceService } from "../../../gen/weir/v1/resource.ts";
@@ -142,11 +143,19 @@ function generatedApis(
   credentials: ChannelCredentials,
   options: ClientOptions,
   call: Call,
-): Pick<ControlPlaneApi, "resources" | "rights" | "backups" | "policies" | "setWeight"> {
+): Pick<
+  ControlPlaneApi,
+  "identity" | "resources" | "rights" | "backups" | "policies" | "setWeight"
+> {
   return {
     resources: unaryApi(
       ResourceServiceService,
       new ResourceServiceClient(address, credentials, options),
+      call,
+    ),
+    identity: unaryApi(
+      IdentityServiceService,
+      new IdentityServiceClient(address, credentials, options),
       call,
     ),
     rights: unaryApi(

@@ -2,7 +2,7 @@ import { type ChannelCredentials, credentials, Metadata } from "@grpc/grpc-js";
 import { isLoopback } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { TokenSource } from "../../../ports/bearer-tokens.ts";
-import type { ClientCertificate, ClientCertificates } from "../../../ports/certificates.ts";
+import type { ClientCertificates } from "../../../ports/certificates.ts";
 import type { AccessProgram } from "../../../ports/control-plane-access.ts";
 import { ACCESS_NAMES, type AccessNames } from "./access-names.ts";
 import { causeOfFailure } from "./connect-diagnosis.ts";
@@ -60,20 +60,15 @@ export function channelAccess(parts: ChannelAccessParts): ChannelAccess {
   };
 }
 
-/** Makes new credentials only after the certificates changed, since parsing a CA bundle takes milliseconds. */
 function credentialsFrom(
   certificates: ClientCertificates | undefined,
   serverName: string | undefined,
 ): () => ChannelCredentials {
   if (certificates === undefined) return () => credentials.createInsecure();
-  let madeOf: ClientCertificate | undefined;
-  let made = credentials.createInsecure();
+  const made = new TlsCredentials(() => certificates.current(), serverName);
   return () => {
-    const current = certificates.current();
-    if (current !== madeOf) {
-      made = new TlsCredentials(current, serverName);
-      madeOf = current;
-    }
+    // Throws here, where the caller can report it.
+    certificates.current();
     return made;
   };
 }

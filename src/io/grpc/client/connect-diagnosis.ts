@@ -1,4 +1,5 @@
 import { connect, type PeerCertificate, type TLSSocket } from "node:tls";
+import { CONTROL_PLANE_NAME } from "../../../core/identity/trust.ts";
 import { hostOf } from "../../../core/model/host-port.ts";
 import type { ClientCertificates } from "../../../ports/certificates.ts";
 import { dial } from "../../listener/dial.ts";
@@ -71,10 +72,14 @@ function causeForTls(
   if (!isTls) {
     const isAnswer =
       errorCode === "ERR_SSL_WRONG_VERSION_NUMBER" || /PACKET_LENGTH/.test(errorCode);
-    return isAnswer
-      ? `${address} uses plaintext, but this client uses TLS; start the server with --tls-cert and --tls-key, or leave out ${names.ca}`
-      : undefined;
+    const remedy =
+      serverName === CONTROL_PLANE_NAME
+        ? "restart the server with the --state-dir of `weir init`, or use no identity: --identity none"
+        : `start the server with --tls-cert and --tls-key, or leave out ${names.ca}`;
+    return isAnswer ? `${address} uses plaintext, but this client uses TLS; ${remedy}` : undefined;
   }
+  if (distrust !== "" && serverName === CONTROL_PLANE_NAME && !distrust.startsWith("CERT_"))
+    return `the certificate of ${address} is not signed by the CA of this identity, or is no replica's (${distrust}); is it of another cluster?`;
   if (distrust !== "")
     return distrustMessage(distrust, {
       address,

@@ -26,7 +26,7 @@ const UNAVAILABLE = 14;
  * Every stream has its own channel, so that closing the stream closes its connection. With a frozen
  * server, a shared channel would stay connecting for ever.
  */
-const STREAM_CHANNEL_OPTIONS: ChannelOptions = {
+export const STREAM_CHANNEL_OPTIONS: ChannelOptions = {
   "grpc.use_local_subchannel_pool": 1,
   // Detects a vanished peer after 15 s.
   "grpc.keepalive_time_ms": 10_000,

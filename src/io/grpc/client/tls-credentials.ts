@@ -11,14 +11,32 @@ type CreateArguments = Parameters<ChannelCredentials["_createSecureConnector"]>;
  * and Node warns about at every start. Source: RFC 6066, 3; grpc-js 1.14, channel-credentials.ts.
  */
 export class TlsCredentials extends ChannelCredentials {
-  readonly #context: SecureContext;
+  readonly #certificate: () => ClientCertificate;
+  readonly #isChecked: boolean;
+  #made: { readonly of: ClientCertificate; readonly context: SecureContext } | undefined;
   readonly #serverName: string | undefined;
 
-  /** @param serverName in the server's certificate, where it differs from the address. */
-  constructor(certificate: ClientCertificate, serverName: string | undefined) {
+  /**
+   * @param certificate asked for each connection, because a channel outlives its certificates.
+   * @param serverName in the server's certificate, where it differs from the address.
+   * @param isChecked false only to fetch roots that are then checked against a pin.
+   */
+  constructor(
+    certificate: () => ClientCertificate,
+    serverName: string | undefined,
+    isChecked = true,
+  ) {
     super();
     this.#serverName = serverName;
-    this.#context = createSecureContext(clientContext(certificate));
+    this.#certificate = certificate;
+    this.#isChecked = isChecked;
+  }
+
+  /** Made anew only after the certificates changed, since parsing a CA bundle takes milliseconds. */
+  #context(): SecureContext {
+    const of = this.#certificate();
+    if (this.#made?.of !== of) this.#made = { of, context: createSecureContext(clientContext(of)) };
+    return this.#made.context;
   }
 
   _isSecure(): boolean {
@@ -37,14 +55,14 @@ export class TlsCredentials extends ChannelCredentials {
     const authority: unknown = channel["grpc.default_authority"];
     const name = typeof authority === "string" ? authority : target.path;
     const options = {
-      secureContext: this.#context,
+      rejectUnauthorized: this.#isChecked,
       ALPNProtocols: ["h2"],
       ...serverIdentity(this.#serverName ?? hostOf(name)),
     };
     return {
       connect: (socket) =>
         new Promise((resolve, reject) => {
-          const secured = connect({ ...options, socket }, () =>
+          const secured = connect({ ...options, socket, secureContext: this.#context() }, () =>
             resolve({ socket: secured, secure: true }),
           );
           secured.on("error", reject);

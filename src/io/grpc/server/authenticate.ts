@@ -1,3 +1,4 @@
+import type { Http2Session } from "node:http2";
 import {
   type Metadata,
   ServerInterceptingCall,
@@ -6,26 +7,35 @@ import {
 } from "@grpc/grpc-js";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
-import { ANONYMOUS, Authenticator, type Grant } from "../../listener/authenticator.ts";
-import { bearerToken, nameIn } from "../../listener/credentials.ts";
+import {
+  ANONYMOUS,
+  Authenticator,
+  type Grant,
+  type Identity,
+} from "../../listener/authenticator.ts";
+import { bearerToken, nameIn, type Peer, peerOf } from "../../listener/credentials.ts";
 import { toServiceError } from "../status.ts";
 import type { FinishedCalls } from "./finished-calls.ts";
+import { http2StreamOf } from "./unread-answers.ts";
 
 /** Open without a token: orchestrators have none for their probes, and learn only whether the server is up. */
-const OPEN_PATHS = "/grpc.health.v1.Health/";
+const PROBES = "/grpc.health.v1.Health/";
+
+/** Their requests hold the credential themselves, or ask for what every handshake shows. */
+const ENROLMENT = /^\/weir\.v1\.IdentityService\/(GetRoots|Join|RenewCertificates)$/;
 
 /** By the metadata of the call; none on a port without client certificates and tokens. */
 const grants = new WeakMap<Metadata, Grant>();
 
-/** The caller's name; `anonymous` on a port without client certificates and tokens. */
-export function principalName(metadata: Metadata): string {
-  return (grants.get(metadata)?.identity ?? ANONYMOUS).name;
+/** `anonymous` on a port without client certificates and tokens. */
+export function identityOf(metadata: Metadata): Identity {
+  return grants.get(metadata)?.identity ?? ANONYMOUS;
 }
 
-/** Calls `end` when the token that opened a stream is removed. */
+/** Calls `end` when the credential that opened a stream ends. */
 export function onRevoked(metadata: Metadata, end: (error: MeshError) => void): void {
   const grant = grants.get(metadata);
-  if (grant !== undefined) grant.end = () => end(unauthenticated(REVOKED));
+  if (grant !== undefined) grant.end = () => end(revoked(grant.identity));
 }
 
 /**
@@ -35,20 +45,28 @@ export function onRevoked(metadata: Metadata, end: (error: MeshError) => void): 
  * @returns no interceptor for a port that is open to every caller, so that its calls cost nothing more.
  */
 export function authenticators(
-  { certificates, tokens }: ListenerSecurity,
+  security: ListenerSecurity,
   finished: FinishedCalls,
 ): ServerInterceptor[] {
+  const { certificates, tokens, mesh } = security;
   const knowsCertificates = certificates?.current().clientCa !== undefined;
-  if (tokens === undefined && !knowsCertificates) return [];
-  const authenticator = new Authenticator(tokens);
-  const identify = (metadata: Metadata, call: ServerInterceptingCallInterface) => {
+  if (tokens === undefined && !knowsCertificates && mesh === undefined) return [];
+  const authenticator = new Authenticator(tokens, security);
+  const peerOfCall = peersOfCalls(security);
+  const identify = (path: string, metadata: Metadata, call: ServerInterceptingCallInterface) => {
+    const isOpen =
+      (tokens ?? mesh) !== undefined && (path.startsWith(PROBES) || ENROLMENT.test(path));
+    if (isOpen) return ANONYMOUS;
     const headers = metadata.get("authorization");
     const token = headers.length === 1 ? bearerToken(String(headers[0])) : undefined;
-    // Reading the certificate is slow, and a token takes precedence.
-    const certificateName = tokens ? undefined : nameIn(call.getAuthContext().sslPeerCertificate);
-    return (
-      authenticator.authenticate({ certificateName }, token) ?? refusalOf(headers.length, token)
-    );
+    const peer = peerOfCall(call);
+    const identity = authenticator.authenticate(peer, token);
+    if (identity !== undefined) return identity;
+    const why = authenticator.whyRefused(peer, token);
+    if (why === undefined) return refusalOf(headers.length, token);
+    // The client's next connection may have a renewed certificate.
+    sessionOf(call)?.close();
+    return unauthenticated(why);
   };
   return [
     ({ path }, call) => {
@@ -63,10 +81,9 @@ export function authenticators(
         start: (next) =>
           next({
             onReceiveMetadata(metadata, pass) {
-              const isOpen = tokens !== undefined && path.startsWith(OPEN_PATHS);
-              const identity = isOpen ? ANONYMOUS : identify(metadata, call);
+              const identity = identify(path, metadata, call);
               if (identity instanceof MeshError) return refuse(identity);
-              grant = authenticator.hold(identity, () => refuse(unauthenticated(REVOKED)));
+              grant = authenticator.hold(identity, () => refuse(revoked(identity)));
               grants.set(metadata, grant);
               pass(metadata);
             },
@@ -86,6 +103,36 @@ export function authenticators(
       });
     },
   ];
+}
+
+function sessionOf(call: ServerInterceptingCallInterface): Http2Session | undefined {
+  return http2StreamOf({ call })?.session;
+}
+
+/** Reading a certificate is slow, so it is done once for a connection, or not at all where a token takes precedence. */
+function peersOfCalls(security: ListenerSecurity) {
+  const peers = new WeakMap<Http2Session, { readonly peer: Peer; readonly staleAtMs: number }>();
+  return (call: ServerInterceptingCallInterface): Omit<Peer, "address"> => {
+    const session = security.mesh && sessionOf(call);
+    if (session === undefined) {
+      const certificate = security.tokens ? undefined : call.getAuthContext().sslPeerCertificate;
+      return { certificateName: security.mesh ? undefined : nameIn(certificate) };
+    }
+    const known = peers.get(session) ?? withStaleTime(peerOf(session.socket, security));
+    peers.set(session, known);
+    // Open calls go on; the next one gets a new connection before this one's certificate expires.
+    if (known.staleAtMs < Date.now()) session.close();
+    return known.peer;
+  };
+}
+
+function withStaleTime(peer: Peer): { readonly peer: Peer; readonly staleAtMs: number } {
+  const endMs = typeof peer.member === "object" ? peer.member.expiresAtMs : Number.MAX_VALUE;
+  return { peer, staleAtMs: endMs - (endMs - Date.now()) / 4 };
+}
+
+function revoked({ member }: Identity): MeshError {
+  return unauthenticated(member?.whyRefused() ?? REVOKED);
 }
 
 const REVOKED =

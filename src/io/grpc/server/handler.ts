@@ -6,9 +6,10 @@ import {
   type ServerUnaryCall,
 } from "@grpc/grpc-js";
 import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import { toServiceError } from "../status.ts";
-import { onRevoked, principalName } from "./authenticate.ts";
+import { identityOf, onRevoked } from "./authenticate.ts";
 import type { CountEnd } from "./finished-calls.ts";
 import { type PeerEnd, peerEndOf } from "./peer-end.ts";
 import { http2StreamOf, resetWhenUnread } from "./unread-answers.ts";
@@ -52,12 +53,18 @@ type AnyCall =
 /** Looks its address up on demand: that costs as much as reading a whole registration. */
 class Caller implements Principal {
   readonly name: string;
+  declare readonly holder?: string;
+  declare readonly services?: readonly ServiceKey[];
   readonly #call: AnyCall;
   #peer: string | undefined;
 
   constructor(call: AnyCall) {
-    this.name = principalName(call.metadata);
+    const { name, member } = identityOf(call.metadata);
+    this.name = name;
     this.#call = call;
+    if (member === undefined) return;
+    this.holder = member.holder;
+    this.services = member.services;
   }
 
   get peer(): string {

@@ -1,6 +1,8 @@
 import type { Socket } from "node:net";
 import { Server, type ServiceDefinition } from "@grpc/grpc-js";
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
+import { newServer } from "../../listener/listen.ts";
+import { portSecurity } from "../../listener/port-security.ts";
 import { authenticators } from "./authenticate.ts";
 import { withFieldLimit } from "./field-limit.ts";
 import { FinishedCalls } from "./finished-calls.ts";
@@ -67,9 +69,14 @@ export async function startGrpcServer(
     );
   }
   // Connections pass a gate first, because grpc-js accepts any number of them at once.
-  const injector = server.createConnectionInjector(serverCredentials(security.certificates));
-  const open = (socket: Socket): void => injector.injectConnection(socket);
+  const credentials = serverCredentials(security.mesh ? undefined : security.certificates);
+  const injector = server.createConnectionInjector(credentials);
+  const inject = (socket: Socket): void => injector.injectConnection(socket);
   const port = { name: "gRPC", flag };
+  // grpc-js can neither take TLS and plaintext on one port, nor choose a certificate by name.
+  const secured =
+    security.mesh && newServer({ ...port, ...portSecurity(security), protocols: ["h2"] }, inject);
+  const open = secured ? (socket: Socket) => void secured.emit("connection", socket) : inject;
   const listener = await listenGated(address, port, { open, handshakes }).catch(
     (error: unknown) => {
       injector.destroy();

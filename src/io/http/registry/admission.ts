@@ -29,10 +29,11 @@ export type Admit = (head: RequestHead, peer: Peer) => HttpAnswer | AnswerTo;
 export function admissionTo(
   api: RegistryApi,
   listen: string,
-  { certificates, tokens }: ListenerSecurity,
+  security: ListenerSecurity,
   hostNames: readonly string[] = [],
 ): Admit {
-  const authenticator = new Authenticator(tokens);
+  const { certificates, tokens, mesh } = security;
+  const authenticator = new Authenticator(tokens, security);
   const isOpen = certificates === undefined && tokens === undefined;
   const checkHost = isOpen ? hostCheck(listen, hostNames) : undefined;
   return ({ method, target, host, text }, peer) => {
@@ -41,8 +42,9 @@ export function admissionTo(
     if (refusal !== undefined) return refusal;
     const [pathname, search] = split(target, "?");
     const query = search === undefined ? NO_QUERY : new URLSearchParams(search);
-    const identity = authenticator.authenticate(peer, tokens && tokenIn(headers, query));
-    if (identity === undefined) return NO_TOKEN;
+    const token = (tokens ?? mesh) && tokenIn(headers, query);
+    const identity = authenticator.authenticate(peer, token);
+    if (identity === undefined) return refusalFor(authenticator.whyRefused(peer, token));
     const path = segmentsOf(pathname);
     if (path === undefined) return { status: 400, body: "the path has an invalid %-escape\n" };
     const { accept, acceptsGzip, forwardedFor } = headers;
@@ -55,10 +57,11 @@ export function admissionTo(
 
 const NO_QUERY = new URLSearchParams();
 
-const NO_TOKEN: HttpAnswer = {
-  status: 403,
-  body: "give a token that this program's --token-file accepts, for example as X-Consul-Token, or as the password in the URL\n",
-};
+function refusalFor(
+  why = "give a token that this program's --token-file accepts, for example as X-Consul-Token, or as the password in the URL",
+): HttpAnswer {
+  return { status: 403, body: `${why}\n` };
+}
 
 /** Web pages may not use this port through their visitor's browser, which names their origin. */
 const FROM_PAGE: HttpAnswer = {

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { invariant } from "../../../core/model/invariant.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import { type HeadFault, MAX_HEAD_BYTES, RequestHead } from "../../http1/request-head.ts";
 import { type Peer, peerOf } from "../../listener/credentials.ts";
 import { GONE } from "../http-caller.ts";
@@ -20,6 +21,7 @@ export interface ConnectionTimeouts {
 
 /** What all connections of a port share. */
 export interface ConnectionContext {
+  readonly security?: ListenerSecurity | undefined;
   readonly admit: Admit;
   readonly batches: Batches;
   readonly timeouts: ConnectionTimeouts;
@@ -53,7 +55,7 @@ export class RegistryConnection implements Batched {
   constructor(context: ConnectionContext, socket: Socket) {
     this.#context = context;
     this.#socket = socket;
-    this.#peer = peerOf(socket);
+    this.#peer = peerOf(socket, context.security);
     const seconds = Math.floor(context.timeouts.idleMs / 1_000);
     this.#keepLines = `connection: keep-alive\r\nkeep-alive: timeout=${seconds}\r\n`;
     socket.on("data", (bytes: Buffer) => this.#received(bytes));

@@ -1,6 +1,7 @@
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { RegistryApi } from "../../../ports/registry-http.ts";
 import { type Listener, type ListenOptions, listen, sweepEvery } from "../../listener/listen.ts";
+import { portSecurity } from "../../listener/port-security.ts";
 import { UNREAD_MS } from "../encoded-answer.ts";
 import { portIsFull } from "../http-caller.ts";
 import { admissionTo } from "./admission.ts";
@@ -41,14 +42,14 @@ export async function startRegistryHttp(
     admit: admissionTo(api, address, security, options.hostNames),
     batches: new Batches(),
     timeouts,
+    security,
   };
   const refusing = { ...context, admit: () => portIsFull(MAX_CONNECTIONS) };
   const connections = new Set<RegistryConnection>();
-  const { certificates } = security;
   const port = {
     name,
     flag,
-    certificates,
+    ...portSecurity(security),
     protocols: ["http/1.1"],
     maxConnections: MAX_CONNECTIONS,
   };

@@ -18,6 +18,7 @@ let last: { readonly pair: SigningPair; readonly loaded: Promise<LoadedCa> } | u
 /** A `Signer` on the calling thread. Loading this file costs 25 MiB, and a certificate some milliseconds. */
 export async function signCertificate(order: CertificateOrder): Promise<string> {
   const { by } = order;
+  if (order.type === "check") return checked(by);
   if (last?.pair.cert !== by.cert || last.pair.key !== by.key)
     last = { pair: by, loaded: load(by) };
   const { name, authorityKeyId, ...signing } = await last.loaded;
@@ -31,6 +32,20 @@ export async function signCertificate(order: CertificateOrder): Promise<string> 
     extensions: [...content.extensions, ...authorityKeyId],
   });
   return `${certificate.toString("pem")}\n`;
+}
+
+function checked({ cert, key }: SigningPair): string {
+  algorithmOf(createPrivateKey(key));
+  for (const [below, der] of x509.PemConverter.decode(cert).entries()) {
+    const ca = new x509.X509Certificate(der);
+    const { pathLength = Number.POSITIVE_INFINITY } =
+      ca.getExtension(x509.BasicConstraintsExtension) ?? {};
+    if (pathLength <= below)
+      throw new Error(
+        `${ca.subject} needs pathlen:${below + 1} or more, since each replica is a CA below it`,
+      );
+  }
+  return "";
 }
 
 async function load({ cert, key }: SigningPair) {
@@ -47,7 +62,7 @@ async function load({ cert, key }: SigningPair) {
 function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject) {
   if (asymmetricKeyType === "rsa") return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
   const [namedCurve, hash] = CURVES[asymmetricKeyDetails?.namedCurve ?? ""] ?? [];
-  if (hash === undefined) throw new Error("the key of a CA must be RSA, P-256, P-384 or P-521");
+  if (hash === undefined) throw new Error("its key must be RSA, P-256, P-384 or P-521");
   return { name: "ECDSA", namedCurve, hash };
 }
 

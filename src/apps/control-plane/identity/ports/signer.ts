@@ -37,7 +37,13 @@ export interface CrossOrder {
   readonly of: string;
 }
 
-export type CertificateOrder = LeafOrder | CaOrder | CrossOrder;
+/** Signs nothing, and fails with the reason unless the CA, followed by its chain, may sign issuers. */
+export interface CheckOrder {
+  readonly type: "check";
+  readonly by: SigningPair;
+}
+
+export type CertificateOrder = LeafOrder | CaOrder | CrossOrder | CheckOrder;
 
 /** @returns the certificate as PEM */
 export type Signer = (order: CertificateOrder) => Promise<string>;

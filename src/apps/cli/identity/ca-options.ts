@@ -1,0 +1,37 @@
+import { type Command, InvalidArgumentError } from "commander";
+import type { CliContext } from "../context.ts";
+import { parseDuration } from "../duration.ts";
+import { UsageError } from "../exit-code.ts";
+import type { CaFiles } from "./ports/local-identity.ts";
+
+export interface CaOptions {
+  readonly caCert?: string;
+  readonly caKey?: string;
+  readonly certificateTtl?: number;
+}
+
+/** Adds the options that `weir init` and `weir ca rotate` share. */
+export function withCaOptions(command: Command): Command {
+  return command
+    .option("--ca-cert <file>", "a CA of your own as the root, followed by its chain (PEM)")
+    .option("--ca-key <file>", "private key of that CA")
+    .option("--certificate-ttl <duration>", "life of certificates (at first 24h)", parseLife);
+}
+
+/** Also takes days: `30d`. @throws InvalidArgumentError */
+export function parseLife(text: string): number {
+  const ms = /^\d{1,6}d$/.test(text) ? Number.parseInt(text, 10) * 86_400_000 : parseDuration(text);
+  if (ms === undefined || ms > 1e15)
+    throw new InvalidArgumentError("Write it like 90s, 1h or 30d.");
+  return ms;
+}
+
+/** @throws UsageError, or MeshError for a file that cannot be read */
+export async function caFilesOf(context: CliContext, options: CaOptions): Promise<CaFiles> {
+  const { caCert, caKey, certificateTtl: leafLifeMs } = options;
+  if (caCert === undefined && caKey === undefined) return { own: undefined, leafLifeMs };
+  if (caCert === undefined || caKey === undefined)
+    throw new UsageError("give both --ca-cert FILE and --ca-key FILE");
+  const own = { cert: await context.readText(caCert), key: await context.readText(caKey) };
+  return { own, leafLifeMs };
+}

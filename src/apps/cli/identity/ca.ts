@@ -1,0 +1,96 @@
+import { type Command, Option } from "commander";
+import type { GetAuthorityResponse, RootView } from "../../../gen/weir/v1/identity.ts";
+import { durationToMs, msToDuration } from "../../../io/wire/duration.ts";
+import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { formatDuration } from "../duration.ts";
+import { printJson } from "../output.ts";
+import { printable } from "../table.ts";
+import { type CaOptions, caFilesOf, withCaOptions } from "./ca-options.ts";
+
+const STEPS = ["issuers", "finish", "compromised"] as const;
+
+type RotateOptions = ConnectionOptions &
+  CaOptions & { readonly [Step in (typeof STEPS)[number]]?: boolean } & {
+    readonly stateDir?: string;
+  };
+
+const DONE: Readonly<Record<string, string>> = {
+  root: "the root is replaced; members renew now, and the former root is trusted until its certificates have expired",
+  issuers: "the issuers are replaced; members renew now",
+  finish: "the former root is not trusted any more",
+  compromised:
+    "the root is replaced, and all tokens and certificates are void; run `weir init` on a replica's machine for an operator's identity, and let all agents join again",
+};
+
+/** `weir ca status|rotate`. */
+export function defineCa(command: Command, context: CliContext): void {
+  withConnection(
+    command.command("status").description("show the roots, and the replicas that hold them"),
+  ).action(async (options: ConnectionOptions) => {
+    const status = await withApi(context, options, (api) => api.identity.getAuthority({}));
+    if (options.output === "json") printJson(context, asJson(status));
+    else
+      context.terminal.out(
+        statusLines(status)
+          .map((line) => `${printable(line)}\n`)
+          .join(""),
+      );
+  });
+  const only = (step: string, text: string) =>
+    new Option(`--${step}`, text).conflicts(STEPS.filter((other) => other !== step));
+  withConnection(
+    withCaOptions(
+      command.command("rotate").description("replace the root without a failed request"),
+    ),
+  )
+    .addOption(only("issuers", "keep the root; replace issuers and certificates"))
+    .addOption(only("finish", "stop trusting the former root now"))
+    .addOption(only("compromised", "void the former root at once; all agents must join again"))
+    .option("--state-dir <folder>", "work on a stopped replica's files, after the root has expired")
+    .action((options: RotateOptions) => rotate(context, options));
+}
+
+async function rotate(context: CliContext, options: RotateOptions): Promise<void> {
+  const step = STEPS.find((one) => options[one] === true) ?? "root";
+  const { own, leafLifeMs } = await caFilesOf(context, options);
+  if (options.stateDir === undefined) {
+    const certificateTtl = leafLifeMs === undefined ? undefined : msToDuration(leafLifeMs);
+    const request = { step, caCert: own?.cert ?? "", caKey: own?.key ?? "", certificateTtl };
+    await withApi(context, options, (api) => api.identity.rotate(request));
+  } else await (await context.localIdentity()).rotate(options.stateDir, { step, own, leafLifeMs });
+  if (options.output === "json") printJson(context, { step });
+  else context.terminal.out(`${DONE[step]}\n`);
+}
+
+function asJson({ trust, certificateTtl, roots, replicas, problem }: GetAuthorityResponse): object {
+  const { trustDomain, mode, revoked } = trust ?? {};
+  const certificateTtlMs = durationToMs(certificateTtl);
+  return { trustDomain, mode, certificateTtlMs, roots, replicas, revoked, problem };
+}
+
+function statusLines({
+  trust,
+  certificateTtl,
+  roots,
+  replicas,
+  problem,
+}: GetAuthorityResponse): string[] {
+  const revoked = trust?.revoked ?? [];
+  return [
+    `trust domain   ${trust?.trustDomain}, ${trust?.mode}`,
+    `certificates   live ${formatDuration(durationToMs(certificateTtl) ?? 0)}`,
+    ...roots.toReversed().map((root) => `root           ${root.pin.slice(0, 12)} ${stateOf(root)}`),
+    ...replicas.map(({ replicaId, holder }) => `replica        ${replicaId}, holder ${holder}`),
+    ...(revoked.length === 0 ? [] : [`revoked        ${revoked.join(", ")}`]),
+    ...(problem === "" ? [] : [`problem        ${problem}`]),
+  ];
+}
+
+function stateOf({ state, own, expireTime, stateEndTime }: RootView): string {
+  const end = (stateEndTime ?? expireTime)?.toISOString().replace(/\.\d+Z$/, "Z");
+  if (state === "active") return `is active${own ? ", your own" : ""}, and expires at ${end}`;
+  return state === "trusted"
+    ? `is trusted until ${end}`
+    : `is retired; its holders may renew until ${end}`;
+}

@@ -1,0 +1,33 @@
+import { hasIdentity, prepareFolder } from "../../../../io/identity/identity-folder.ts";
+import { loadIdentity } from "../../../../io/identity/open-identity.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Log } from "../../../../ports/log.ts";
+import { isInitialised } from "../../../control-plane/identity/io/signed-authority.ts";
+import type { LocalIdentity } from "../ports/local-identity.ts";
+
+/** Loaded on demand, because it signs. */
+async function authorityIn(stateDir: string) {
+  const { LocalAuthority } = await import("../../../control-plane/identity/io/local-authority.ts");
+  return new LocalAuthority(stateDir);
+}
+
+export function localIdentity(clock: Clock, log: Log): LocalIdentity {
+  return {
+    isInitialised,
+    hasIdentity,
+    async init(stateDir, wish, { name, folder }) {
+      prepareFolder(folder);
+      const local = await authorityIn(stateDir);
+      const isNew = local.read() === undefined;
+      if (isNew) await local.initialise(wish);
+      const { ids, holder, trust } = await local.certifyOperator(name, folder);
+      const { trustDomain, mode, pin } = trust;
+      return { isNew, trustDomain, mode, pin, holder, operator: ids[0] ?? "" };
+    },
+    rotate: async (stateDir, rotation) => (await authorityIn(stateDir)).rotate(rotation),
+    async join(join, folder, addresses) {
+      const identity = await loadIdentity({ join, folder, addresses, clock, log });
+      return identity.svids().map(({ id }) => id);
+    },
+  };
+}

@@ -1,0 +1,54 @@
+import { DEFAULT_IDENTITY, NO_IDENTITY } from "../../../../core/identity/trust.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { hasIdentity } from "../../../../io/identity/identity-folder.ts";
+import type { KeptIdentity } from "../../../../io/identity/kept-identity.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { ControlPlaneAccessSettings } from "../../../../ports/control-plane-access.ts";
+import type { Log } from "../../../../ports/log.ts";
+
+/** A command that ends sooner needs no news. */
+const FOLLOW_AFTER_MS = 2_000;
+
+const loaded = new Map<string, Promise<KeptIdentity>>();
+
+/** The folder of the identity that a command uses; without other credentials, that of `weir init` and `weir join`. */
+function identityFolderOf(settings: ControlPlaneAccessSettings): string | undefined {
+  const { identity, ca, cert, token, tokenFile } = settings;
+  if (identity !== undefined) return identity === NO_IDENTITY ? undefined : identity;
+  const hasOthers = (ca ?? cert ?? token ?? tokenFile) !== undefined;
+  return hasOthers || !hasIdentity(DEFAULT_IDENTITY) ? undefined : DEFAULT_IDENTITY;
+}
+
+/** Loads the identity that the settings name, renewed if that is due, and keeps it fresh while the command runs. @throws MeshError */
+export async function withIdentity(
+  settings: ControlPlaneAccessSettings,
+  around: { readonly addresses: readonly string[]; readonly clock: Clock; readonly log: Log },
+): Promise<ControlPlaneAccessSettings> {
+  const folder = settings.member ? undefined : identityFolderOf(settings);
+  if (folder === undefined) return settings;
+  const kept = loaded.get(folder) ?? fresh(folder, around);
+  loaded.set(folder, kept);
+  return { ...settings, identity: folder, member: await kept };
+}
+
+async function fresh(
+  folder: string,
+  around: Parameters<typeof withIdentity>[1],
+): Promise<KeptIdentity> {
+  const [{ loadIdentity }, { followTrust }, { catchUp }] = await Promise.all([
+    import("../../../../io/identity/open-identity.ts"),
+    import("../../../../io/identity/follow-trust.ts"),
+    import("../../../../io/identity/catch-up.ts"),
+  ]);
+  const identity = await loadIdentity({ ...around, folder });
+  await catchUp(identity).catch((error: unknown) => {
+    // While the certificate is valid, the command's own call says more.
+    const isOver = identity.svids()[0].expiresAtMs <= around.clock.wallMs();
+    if (isOver || !(error instanceof MeshError)) throw error;
+  });
+  setTimeout(() => {
+    identity.keepFresh();
+    followTrust(identity, around.clock);
+  }, FOLLOW_AFTER_MS).unref();
+  return identity;
+}

@@ -1,0 +1,139 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { ROLES } from "../../../core/identity/spiffe-id.ts";
+import { serviceKey } from "../../../core/model/names.ts";
+import type { TokenView } from "../../../gen/weir/v1/identity.ts";
+import { msToDuration } from "../../../io/wire/duration.ts";
+import {
+  type ConnectionOptions,
+  serversOf,
+  serviceOf,
+  withApi,
+  withConnection,
+} from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { formatDuration } from "../duration.ts";
+import { UsageError } from "../exit-code.ts";
+import { counted, printJson } from "../output.ts";
+import { type Column, table } from "../table.ts";
+import { parseLife } from "./ca-options.ts";
+
+interface CreateOptions extends ConnectionOptions {
+  readonly service?: readonly string[];
+  readonly role: string;
+  readonly name?: string;
+  readonly uses?: number;
+  readonly ttl?: number;
+  readonly bearer?: boolean;
+}
+
+/** `weir token create|list|delete|revoke`. */
+export function defineToken(command: Command, context: CliContext): void {
+  withConnection(command.command("create").description("make a token, and print it once"))
+    .option(
+      "--service <name>",
+      "the service that it stands for, or NAMESPACE/NAME; repeatable",
+      (text: string, former: readonly string[] = []) => [...former, text],
+    )
+    .addOption(new Option("--role <role>", "what it may do").choices(ROLES).default("service"))
+    .option("--name <name>", "of a reader or an operator")
+    .option("--uses <n>", "how many may join with it (default 1)", parseUses)
+    .option("--ttl <duration>", "how long it is valid (default 1h; 30d with --bearer)", parseLife)
+    .option(
+      "--bearer",
+      "to be sent with each request, by browsers, Prometheus and other registries' clients",
+    )
+    .action((options: CreateOptions) => create(context, options));
+  withConnection(
+    command.command("list").description("list the tokens that have not expired"),
+  ).action(async (options: ConnectionOptions) => {
+    const { tokens } = await withApi(context, options, (api) => api.identity.getAuthority({}));
+    if (options.output === "json") printJson(context, { tokens });
+    else if (tokens.length === 0)
+      context.terminal.say("no tokens; make one with: weir token create --service orders");
+    else context.terminal.out(table(columns(context), tokens, context.terminal.hasColours));
+  });
+  withConnection(
+    command.command("delete").description("end a token; machines that joined with it stay"),
+  )
+    .argument("<id>", "as `weir token list` shows it")
+    .action(async (id: string, options: ConnectionOptions) => {
+      await withApi(context, options, (api) => api.identity.deleteToken({ id }));
+      if (options.output === "json") printJson(context, { deleted: id });
+      else context.terminal.out(`token ${id} is deleted\n`);
+    });
+  withConnection(
+    command.command("revoke").description("shut out one holder, or all that joined with a token"),
+  )
+    .argument("<name>", "a holder, or a token's id")
+    .action((name: string, options: ConnectionOptions) => revoke(context, name, options));
+}
+
+function parseUses(text: string): number {
+  if (!/^[1-9]\d{0,6}$/.test(text)) throw new InvalidArgumentError("Write a number from 1 on.");
+  return Number(text);
+}
+
+function namesOf(context: CliContext, options: CreateOptions): string[] {
+  const { role, service, name } = options;
+  const wanted =
+    { service: "--service NAME", replica: "neither --service nor --name" }[role] ?? "--name NAME";
+  const hasName = role === "reader" || role === "operator";
+  if ((service !== undefined) !== (role === "service") || (name !== undefined) !== hasName)
+    throw new UsageError(`a token of the role ${role} takes ${wanted}`);
+  const services = (service ?? []).map((text) => serviceOf(context, options, text));
+  return name === undefined
+    ? services.map((one) => serviceKey(one.namespace, one.service))
+    : [name];
+}
+
+async function create(context: CliContext, options: CreateOptions): Promise<void> {
+  const { role, uses = 0, ttl, bearer = false } = options;
+  const request = {
+    ...{ role, uses, bearer, names: namesOf(context, options) },
+    ttl: ttl === undefined ? undefined : msToDuration(ttl),
+    addresses: [...serversOf(context, options)],
+  };
+  const { token, view } = await withApi(context, options, (api) =>
+    api.identity.createToken(request),
+  );
+  if (options.output === "json") return printJson(context, { token, ...view });
+  context.terminal.out(`${token}\n`);
+  if (view === undefined) return;
+  const use =
+    { service: "weir agent --join TOKEN", replica: "weir server --join TOKEN" }[role] ??
+    "weir join TOKEN";
+  const how = bearer
+    ? "send it as: Authorization: Bearer TOKEN"
+    : `${counted(view.uses, "use")}: ${use}`;
+  context.terminal.say(`token ${view.id} is valid for ${leftOf(context, view)}; ${how}`);
+}
+
+async function revoke(
+  context: CliContext,
+  name: string,
+  options: ConnectionOptions,
+): Promise<void> {
+  const { replicaIds } = await withApi(context, options, (api) => api.identity.revoke({ name }));
+  if (options.output === "json") printJson(context, { revoked: name, replicaIds });
+  else context.terminal.out(`${name} is revoked\n`);
+  if (replicaIds.length === 0) return;
+  context.terminal.say(
+    `the replica ${replicaIds.join(", ")} knows the root's key; replace that with \`weir ca rotate\`, and add --compromised if it may have been stolen`,
+  );
+}
+
+function leftOf({ clock }: CliContext, { expireTime }: TokenView): string {
+  const leftMs = (expireTime?.getTime() ?? 0) - clock.wallMs();
+  return formatDuration(leftMs > 600_000 ? Math.round(leftMs / 60_000) * 60_000 : leftMs);
+}
+
+function columns(context: CliContext): Column<TokenView>[] {
+  return [
+    { title: "ID", text: ({ id }) => id },
+    { title: "ROLE", text: ({ role }) => role },
+    { title: "FOR", text: ({ names }) => names.join(",") },
+    { title: "USED", text: ({ bearer, used, uses }) => (bearer ? "bearer" : `${used} of ${uses}`) },
+    { title: "VALID FOR", text: (token) => leftOf(context, token) },
+    { title: "MADE BY", text: ({ createdBy }) => createdBy },
+  ];
+}

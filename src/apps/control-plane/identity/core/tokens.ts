@@ -1,0 +1,126 @@
+import { isIdSegment, ROLES, type Role, spiffeId } from "../../../../core/identity/spiffe-id.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { isName } from "../../../../core/model/names.ts";
+import { echo } from "../../../../core/model/text.ts";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import { type Authority, DAY_MS, type Token } from "./authority.ts";
+
+/** Of tokens that can still be used, and of their JSON: the whole state must fit into one resource. */
+export const MAX_TOKENS = 400;
+const MAX_TOKEN_CHARACTERS = 128 * 1024;
+
+const MAX_SERVICES = 16;
+const MAX_USES = 1_000_000;
+const MAX_TTL_MS = 366 * DAY_MS;
+const REMEMBERED_KEYS = 16;
+
+export interface TokenWish {
+  readonly role: string;
+  readonly names: readonly string[];
+  readonly isBearer: boolean;
+  /** 0 for the default. */
+  readonly uses: number;
+  readonly ttlMs: number | undefined;
+}
+
+/** @throws MeshError INVALID_ARGUMENT */
+export function newToken(
+  wish: TokenWish,
+  made: Pick<Token, "id" | "secretHash" | "createdBy">,
+  nowMs: number,
+): Token {
+  const { role, isBearer, ttlMs = isBearer ? 30 * DAY_MS : 3_600_000 } = wish;
+  const names = [...new Set(wish.names)];
+  const problems = {
+    role: problemOfRole(role, isBearer),
+    names: problemOfNames(role, names, isBearer),
+    uses: problemOfUses(wish),
+    ttl: ttlMs >= 1_000 && ttlMs <= MAX_TTL_MS ? "" : "must be 1 s..366 days",
+  };
+  const violations = Object.entries(problems).flatMap(([field, description]) =>
+    description === "" ? [] : [{ field, description }],
+  );
+  if (violations.length > 0) throw invalidArgument(violations);
+  const counts = { uses: isBearer ? 0 : wish.uses || 1, used: 0, lastKeys: [] };
+  return { ...made, ...counts, role: role as Role, names, isBearer, expiresAtMs: nowMs + ttlMs };
+}
+
+function problemOfRole(role: string, isBearer: boolean): string {
+  if (!ROLES.includes(role as Role)) return `${echo(role)} is none of ${ROLES.join(", ")}`;
+  return isBearer && role === "replica" ? "a replica joins, and has no bearer token" : "";
+}
+
+function problemOfUses({ uses, isBearer }: TokenWish): string {
+  if (isBearer) return uses === 0 ? "" : "a bearer token is used until it expires";
+  return uses <= MAX_USES ? "" : `must be 1..${MAX_USES}`;
+}
+
+function problemOfNames(role: string, names: readonly string[], isBearer: boolean): string {
+  if (role === "replica") return names.length === 0 ? "" : "a replica is named by its --replica-id";
+  if (role !== "service") {
+    const isOne = names.length === 1 && isIdSegment(names[0] ?? "");
+    return isOne ? "" : "give one name of 1..128 letters, digits and . _ -";
+  }
+  const most = isBearer ? 1 : MAX_SERVICES;
+  if (names.length === 0 || names.length > most)
+    return isBearer ? "a bearer token is for one service" : `give 1..${most} services`;
+  const wrong = names.find(
+    (name) => name.split("/").length !== 2 || !name.split("/").every(isName),
+  );
+  return wrong === undefined ? "" : `${echo(wrong)} is not NAMESPACE/SERVICE`;
+}
+
+/** Makes room by forgetting tokens that have ended, oldest first. @throws MeshError LIMIT_REACHED */
+export function withToken(authority: Authority, token: Token, nowMs: number): Authority {
+  let tokens = [...authority.tokens, token];
+  const isFull = (): boolean =>
+    tokens.length > MAX_TOKENS || JSON.stringify(tokens).length > MAX_TOKEN_CHARACTERS;
+  while (isFull()) {
+    const over = tokens.find((one) => one.expiresAtMs <= nowMs || isUsedUp(one));
+    if (over === undefined) {
+      const message = `${tokens.length - 1} tokens are in use, and no more fit; delete some, or give a group of machines one token with --uses`;
+      throw new MeshError("LIMIT_REACHED", message);
+    }
+    tokens = tokens.filter((one) => one !== over);
+  }
+  return { ...authority, tokens };
+}
+
+function isUsedUp({ isBearer, used, uses }: Token): boolean {
+  return !isBearer && used >= uses;
+}
+
+/** The SPIFFE IDs that a token or a certificate stands for. */
+export function idsOf(
+  trustDomain: string,
+  { role, names }: Pick<Token, "role" | "names">,
+): string[] {
+  return names.map((name) => spiffeId({ trustDomain, role, name }));
+}
+
+/** What a caller shows. Hashes are compared, so the time that it takes reveals nothing of the secret. */
+export type Shown = Pick<Token, "id" | "secretHash" | "isBearer">;
+
+/** @returns why it is refused, for a token that is not valid now */
+export function validToken({ tokens }: Authority, shown: Shown, nowMs: number): Token | string {
+  const token = tokens.find(({ id }) => id === shown.id);
+  if (token?.secretHash !== shown.secretHash || token.isBearer !== shown.isBearer)
+    return `token ${shown.id} is not known: it was deleted or ended long ago, or is of another cluster; ${ANOTHER}`;
+  if (token.expiresAtMs > nowMs) return token;
+  return `token ${token.id} has expired; ${ANOTHER}`;
+}
+
+const ANOTHER = "make another one with `weir token create`";
+
+/** Counts one use, unless this key has just joined. @throws MeshError UNAUTHENTICATED */
+export function withTokenUsed(authority: Authority, token: Token, keyId: string): Authority {
+  if (token.lastKeys.includes(keyId)) return authority;
+  if (isUsedUp(token)) {
+    const times = token.uses === 1 ? "once" : `${token.uses} times`;
+    const message = `token ${token.id} was already used ${times}; ${ANOTHER}, with --uses for several machines. If you did not expect that, revoke it: weir token revoke ${token.id}`;
+    throw new MeshError("UNAUTHENTICATED", message);
+  }
+  const lastKeys = [...token.lastKeys, keyId].slice(-REMEMBERED_KEYS);
+  const used = { ...token, used: token.used + 1, lastKeys };
+  return { ...authority, tokens: authority.tokens.map((one) => (one === token ? used : one)) };
+}

@@ -1,0 +1,163 @@
+import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
+import { readJoinToken } from "../../../../core/identity/token-text.ts";
+import { isRevoked, type MemberTrust } from "../../../../core/identity/trust.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { isInstanceId } from "../../../../core/model/names.ts";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import { certificatesIn, digestOf, isSignedBy } from "../../../../io/identity/keys.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import { pause } from "../../../../timing/pause.ts";
+import { type Authority, GRACE_MS, type Token, trustOf, withReplica } from "../core/authority.ts";
+import { idsOf, type Shown, validToken, withTokenUsed } from "../core/tokens.ts";
+import type { Issuer } from "./issuer.ts";
+import type { Issued, Members } from "./members.ts";
+import { holderOf, type OpenAuthority } from "./roots.ts";
+import { isPublicKey, seal } from "./sealed-secrets.ts";
+import type { SharedAuthority } from "./shared-authority.ts";
+
+/** Of one holder, so that none can occupy the signer. */
+const MAX_RENEWALS_A_MINUTE = 60;
+
+/** A token that was just made at another replica arrives within this time. */
+const TOKEN_DELAY_MS = 500;
+
+/** A leaf with three CAs of RSA. */
+const MAX_CHAIN_CHARACTERS = 32 * 1024;
+
+export interface Certified {
+  readonly holder: string;
+  readonly ids: readonly string[];
+  readonly certificates: string[];
+  readonly trust: MemberTrust;
+}
+
+type Grant = Pick<Token, "role" | "names"> & { readonly holder: string };
+
+/** Issues a leaf for each identity of a grant. */
+export async function certify(
+  issuer: Issuer,
+  open: OpenAuthority,
+  { publicKey, ...grant }: Grant & { readonly publicKey: string },
+  nowMs: number,
+): Promise<Certified> {
+  const { holder, role, names } = grant;
+  const leaf = { holder, publicKey, services: role === "service" ? names : [], hosts: [] };
+  const ids = idsOf(open.authority.trustDomain, grant);
+  const certificates = await Promise.all(
+    ids.map((id) => issuer.issue(open, { ...leaf, id }, nowMs)),
+  );
+  return { holder, ids, certificates, trust: trustOf(open.authority) };
+}
+
+export interface EnrolmentOptions {
+  readonly shared: SharedAuthority;
+  readonly members: Members;
+  readonly issuer: Issuer;
+  readonly clock: Clock;
+}
+
+/** Trades tokens and former certificates for new ones. The identity is always that of the credential: a caller chooses only its key. */
+export class Enrolment {
+  readonly #options: EnrolmentOptions;
+  #renewals = { minute: 0, counts: new Map<string, number>() };
+
+  constructor(options: EnrolmentOptions) {
+    this.#options = options;
+  }
+
+  /** @param replicaId `""` unless a replica joins. @throws MeshError */
+  async join(text: string, publicKey: string, replicaId: string): Promise<Certified> {
+    const { shared, issuer, clock } = this.#options;
+    const { id, secret } = readJoinToken(text);
+    checkKey(publicKey);
+    const shown = { id, secretHash: digestOf(secret), isBearer: false };
+    if (!shared.current.authority.tokens.some((one) => one.id === id))
+      await pause(clock, TOKEN_DELAY_MS);
+    const token = this.#token(shared.current.authority, shown, replicaId);
+    const holder = holderOf(id, publicKey);
+    const open = await shared.update(({ authority, secrets }) => {
+      const now = this.#token(authority, shown, replicaId);
+      if (isRevoked(trustOf(authority), holder)) throw refused(`holder ${holder} was revoked`);
+      const used = withTokenUsed(authority, now, holder.slice(id.length + 1));
+      if (replicaId === "") return { authority: used, secrets };
+      const replica = { replicaId, holder, publicKey, sealed: seal(secrets, publicKey) };
+      return { authority: withReplica(used, replica), secrets };
+    });
+    return certify(issuer, open, { ...token, holder, publicKey }, clock.wallMs());
+  }
+
+  /** @param signature of `publicKey`, by the key of `chain`. @throws MeshError */
+  async renew(chain: string, publicKey: string, signature: string): Promise<Certified> {
+    const { shared, issuer, clock } = this.#options;
+    if (shared.problem !== "") throw new MeshError("STORAGE_FAILED", shared.problem);
+    checkKey(publicKey);
+    const former = this.#proven(chain, publicKey, signature);
+    const { role = "replica", name = "" } = parseSpiffeId(former.id) ?? {};
+    const why = role === "replica" ? "a replica issues its own" : this.#whyNotRenewed(former);
+    if (why !== undefined) throw refused(`the certificate of ${former.id} is not renewed: ${why}`);
+    this.#count(former.holder);
+    const names = role === "service" ? former.services : [name];
+    const grant = { role, names, holder: former.holder, publicKey };
+    return certify(issuer, shared.current, grant, clock.wallMs());
+  }
+
+  #token(authority: Authority, shown: Shown, replicaId: string): Token {
+    const token = validToken(authority, shown, this.#options.clock.wallMs());
+    if (typeof token === "string") throw new MeshError("UNAUTHENTICATED", token);
+    if (token.role === "replica" && !isInstanceId(replicaId))
+      throw new MeshError("INVALID_ARGUMENT", `token ${token.id} is for \`weir server --join\``);
+    if (token.role !== "replica" && replicaId !== "") {
+      const message = `token ${token.id} is for the role ${token.role}; a replica needs one of \`weir token create --role replica\``;
+      throw new MeshError("INVALID_ARGUMENT", message);
+    }
+    return token;
+  }
+
+  #proven(chain: string, publicKey: string, signature: string): Issued {
+    let former: Issued | undefined;
+    try {
+      const path = chain.length > MAX_CHAIN_CHARACTERS ? [] : certificatesIn(chain);
+      const isProven = isSignedBy(String(path[0]), "renewal", publicKey, signature);
+      former = isProven ? this.#options.members.issued(path) : undefined;
+    } catch {
+      former = undefined;
+    }
+    if (former !== undefined) return former;
+    throw refused(
+      "this cluster did not issue that certificate, or its key did not sign the request",
+    );
+  }
+
+  #whyNotRenewed(former: Issued): string | undefined {
+    const { members, clock } = this.#options;
+    if (isRevoked(members.trust, former.holder)) return `holder ${former.holder} was revoked`;
+    if (former.expiresAtMs + GRACE_MS < clock.wallMs()) return "it expired more than 30 days ago";
+    return (members.rootOf(former)?.state ?? "dead") === "dead"
+      ? "its root was withdrawn"
+      : undefined;
+  }
+
+  #count(holder: string): void {
+    const minute = Math.floor(this.#options.clock.nowMs() / 60_000);
+    if (this.#renewals.minute !== minute) this.#renewals = { minute, counts: new Map() };
+    const count = (this.#renewals.counts.get(holder) ?? 0) + 1;
+    this.#renewals.counts.set(holder, count);
+    if (count <= MAX_RENEWALS_A_MINUTE) return;
+    const message = `holder ${holder} renewed ${MAX_RENEWALS_A_MINUTE} times in this minute; is its clock right?`;
+    throw new MeshError("LIMIT_REACHED", message, { retryAfterMs: 60_000 });
+  }
+}
+
+function checkKey(publicKey: string): void {
+  if (isPublicKey(publicKey)) return;
+  throw invalidArgument([
+    { field: "public_key", description: "must be base64 of SPKI with P-256" },
+  ]);
+}
+
+function refused(why: string): MeshError {
+  return new MeshError(
+    "UNAUTHENTICATED",
+    `${why}; join again with a token of \`weir token create\``,
+  );
+}

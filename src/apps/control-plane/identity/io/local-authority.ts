@@ -1,0 +1,92 @@
+import type { SecurityMode } from "../../../../core/identity/trust.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { lockFolder } from "../../../../io/file/folder-lock.ts";
+import { prepareFolder, saveIdentity } from "../../../../io/identity/identity-folder.ts";
+import { newKey, publicKeyOf } from "../../../../io/identity/keys.ts";
+import { type Authority, LEAF_LIFE, numbered } from "../core/authority.ts";
+import type { SigningPair } from "../ports/signer.ts";
+import { afterRotation, checkLeafLife, type Rotation } from "./administration.ts";
+import { type Certified, certify } from "./enrolment.ts";
+import { Issuer } from "./issuer.ts";
+import { founded, holderOf, newTokenId, type OpenAuthority } from "./roots.ts";
+import {
+  newReplicaKey,
+  readReplicaFiles,
+  saveAuthority,
+  secretsFor,
+  signed,
+} from "./signed-authority.ts";
+import { signCertificate as sign } from "./x509-signer.ts";
+
+/** More changes than the other replicas can have made while this one was stopped. */
+const OVERTAKE = 1_000_000;
+
+export interface Initialisation {
+  readonly trustDomain: string;
+  readonly mode: SecurityMode;
+  readonly leafLifeMs: number | undefined;
+  readonly own: SigningPair | undefined;
+}
+
+/** What commands do with the files of a replica on their own machine. Methods throw MeshError. */
+export class LocalAuthority {
+  readonly #stateDir: string;
+
+  constructor(stateDir: string) {
+    this.#stateDir = stateDir;
+  }
+
+  /** `undefined` before `initialise`. */
+  read(): OpenAuthority | undefined {
+    const files = readReplicaFiles(this.#stateDir);
+    const secrets = files && secretsFor(files.state.authority, files.key);
+    return secrets && { authority: files.state.authority, secrets };
+  }
+
+  async initialise({
+    leafLifeMs = LEAF_LIFE.defaultMs,
+    ...wish
+  }: Initialisation): Promise<Authority> {
+    checkLeafLife(leafLifeMs);
+    const replicaKey = await newReplicaKey(this.#stateDir);
+    const nowMs = Date.now();
+    const { authority, secrets } = await founded({ ...wish, leafLifeMs, replicaKey, sign, nowMs });
+    await saveAuthority(this.#stateDir, signed(authority, secrets));
+    return authority;
+  }
+
+  /** Access to the state directory is all that it takes, so this is also the way back for operators. */
+  async certifyOperator(name: string, folder: string): Promise<Certified> {
+    prepareFolder(folder);
+    const key = newKey();
+    const publicKey = publicKeyOf(key);
+    const holder = holderOf(newTokenId(), publicKey);
+    const grant = { role: "operator", names: [name], holder, publicKey } as const;
+    const issuedAtMs = Date.now();
+    const certified = await certify(new Issuer(sign), this.#open(), grant, issuedAtMs);
+    const { certificates, trust } = certified;
+    const { generation } = trust;
+    await saveIdentity(folder, { key, certificates, trust, generation, issuedAtMs, replicas: [] });
+    return certified;
+  }
+
+  /** For a root that has expired, when no client can connect. The replica must be stopped; it shares the change when it starts. */
+  async rotate(rotation: Rotation): Promise<void> {
+    const former = this.#open();
+    const unlock = lockFolder(this.#stateDir);
+    try {
+      const { authority, secrets } = await afterRotation(former, rotation, sign, Date.now());
+      const next = numbered(authority, former.authority, OVERTAKE);
+      await saveAuthority(this.#stateDir, signed(next, secrets));
+    } finally {
+      unlock();
+    }
+  }
+
+  #open(): OpenAuthority {
+    const open = this.read();
+    if (open !== undefined) return open;
+    const message = `${this.#stateDir} holds no CA; name the --state-dir of a replica of an initialised cluster`;
+    throw new MeshError("INVALID_ARGUMENT", message);
+  }
+}

@@ -1,0 +1,163 @@
+import { createPrivateKey, randomBytes, type X509Certificate } from "node:crypto";
+import { BACKDATE_MS, type SecurityMode } from "../../../../core/identity/trust.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import {
+  certificatesIn,
+  digestOf,
+  newKey,
+  publicKeyOf,
+  signText,
+} from "../../../../io/identity/keys.ts";
+import { pinOf, SUCCESSION } from "../../../../io/identity/root-succession.ts";
+import {
+  type Authority,
+  activeRoot,
+  DAY_MS,
+  type Root,
+  withNewGeneration,
+  withRoot,
+} from "../core/authority.ts";
+import type { Signer, SigningPair } from "../ports/signer.ts";
+import { type Secrets, seal } from "./sealed-secrets.ts";
+
+const ROOT_LIFE_MS = 3_650 * DAY_MS;
+
+/** A CA with its chain, as PEM. Its size is limited because six of them must fit into one resource. */
+const MAX_OWN_CA_CHARACTERS = 6_000;
+
+/** The state of the authority with its secrets. */
+export interface OpenAuthority {
+  readonly authority: Authority;
+  readonly secrets: Secrets;
+}
+
+export interface RootWish {
+  /** A CA of the team's own, with its chain. Default: Weir makes one. */
+  readonly own?: SigningPair | undefined;
+  readonly sign: Signer;
+  readonly nowMs: number;
+}
+
+export interface Founding extends RootWish {
+  readonly trustDomain: string;
+  readonly mode: SecurityMode;
+  readonly leafLifeMs: number;
+  readonly replicaKey: string;
+}
+
+/** The holder that a key gets when it joins with a token. */
+export function holderOf(tokenId: string, publicKey: string): string {
+  return `${tokenId}.${Buffer.from(digestOf(publicKey), "base64url").toString("hex", 0, 8)}`;
+}
+
+export function newTokenId(): string {
+  return randomBytes(5).toString("hex");
+}
+
+/** @throws MeshError INVALID_ARGUMENT for a CA that cannot be used */
+export async function founded(wish: Founding): Promise<OpenAuthority> {
+  const { trustDomain, mode, leafLifeMs } = wish;
+  const { root, key } = await newRoot(trustDomain, wish);
+  const secrets = { rootKey: key, busKeys: { [root.pin]: newBusKey() } };
+  const publicKey = publicKeyOf(wish.replicaKey);
+  const holder = holderOf(newTokenId(), publicKey);
+  const authority = {
+    ...{ id: crypto.randomUUID(), trustDomain, mode, leafLifeMs, longLeavesUntilMs: 0 },
+    ...{ version: 1, trustVersion: 1, generation: 1, roots: [root], tokens: [], revoked: [] },
+    replicas: [{ replicaId: "", holder, publicKey, sealed: seal(secrets, publicKey) }],
+  };
+  return { authority, secrets };
+}
+
+/** With a new root, whose key only the present replicas can open. @throws MeshError INVALID_ARGUMENT */
+export async function rotated(
+  { authority, secrets: former }: OpenAuthority,
+  wish: RootWish & { readonly isCompromised: boolean },
+): Promise<OpenAuthority> {
+  const { sign, nowMs, isCompromised } = wish;
+  const old = activeRoot(authority);
+  const { root, key } = await newRoot(authority.trustDomain, wish);
+  if (authority.roots.some(({ pin }) => pin === root.pin))
+    throw unusable("the cluster has already used it as its root; give a new one");
+  const by = { cert: old.cert, key: former.rootKey };
+  const needsCross = !isCompromised && root.anchor !== old.anchor;
+  const cross = needsCross ? (await sign({ type: "cross", by, of: root.cert })) + old.chain : "";
+  const succession = signText(former.rootKey, SUCCESSION, root.pin);
+  const next = withRoot(authority, { ...root, cross, succession }, nowMs, isCompromised);
+  const busKeys = { [old.pin]: former.busKeys[old.pin] ?? "", [root.pin]: newBusKey() };
+  const secrets = { rootKey: key, busKeys };
+  const replicas = next.replicas.map((one) => ({ ...one, sealed: seal(secrets, one.publicKey) }));
+  return { authority: withNewGeneration({ ...next, replicas }, nowMs), secrets };
+}
+
+function newBusKey(): string {
+  return randomBytes(32).toString("base64");
+}
+
+async function newRoot(
+  trustDomain: string,
+  { own, sign, nowMs }: RootWish,
+): Promise<{ root: Root; key: string }> {
+  const key = own === undefined ? newKey() : keyOfOwn(own);
+  const pem =
+    own?.cert ??
+    (await sign({
+      ...{ type: "root", trustDomain, by: { cert: "", key }, publicKey: publicKeyOf(key) },
+      commonName: `root ${newTokenId()}`,
+      notBeforeMs: nowMs - BACKDATE_MS,
+      notAfterMs: nowMs + ROOT_LIFE_MS,
+    }));
+  const path = checkedPath(pem, key, nowMs);
+  if (own !== undefined) {
+    await sign({ type: "check", by: { cert: path.join(""), key } }).catch((error: Error) => {
+      throw unusable(error.message);
+    });
+  }
+  const [cert = "", anchor = cert] = [path[0], path.at(-1)].map(String);
+  const expiresAtMs = Math.min(...path.map(({ validTo }) => Date.parse(validTo)));
+  const links = { cert, anchor, chain: path.slice(0, -1).join(""), cross: "", succession: "" };
+  const state = { state: "active", untilMs: 0, isOwn: own !== undefined, expiresAtMs } as const;
+  return { key, root: { ...links, ...state, pin: pinOf(links) } };
+}
+
+function keyOfOwn({ key }: SigningPair): string {
+  try {
+    return String(createPrivateKey(key).export({ type: "pkcs8", format: "pem" }));
+  } catch {
+    throw unusable("its key is not a private key in PEM without a passphrase");
+  }
+}
+
+/** From the CA to a self-signed certificate. */
+function checkedPath(pem: string, key: string, nowMs: number): X509Certificate[] {
+  const path = readPath(pem);
+  if (path[0]?.checkPrivateKey(createPrivateKey(key)) !== true)
+    throw unusable("the key is not that of the first certificate");
+  for (const [i, one] of path.entries()) {
+    const name = one.subject?.replaceAll("\n", ", ");
+    const above = path[i + 1] ?? one;
+    if (!one.ca) throw unusable(`${name} is no CA; it needs CA:TRUE and the key usage keyCertSign`);
+    if (Date.parse(one.validTo) <= nowMs) throw unusable(`${name} expired on ${one.validTo}`);
+    if (Date.parse(one.validFrom) > nowMs) throw unusable(`${name} is valid from ${one.validFrom}`);
+    if (!one.verify(above.publicKey))
+      throw unusable(`the issuer of ${name} must follow it in the file, and so on up to the root`);
+  }
+  return path;
+}
+
+function readPath(pem: string): X509Certificate[] {
+  let path: X509Certificate[];
+  try {
+    path = certificatesIn(pem);
+  } catch {
+    throw unusable("one of its certificates is damaged");
+  }
+  if (path.length === 0) throw unusable("its file holds no certificate in PEM");
+  if (path.join("").length > MAX_OWN_CA_CHARACTERS)
+    throw unusable(`its chain is longer than ${MAX_OWN_CA_CHARACTERS} characters`);
+  return path;
+}
+
+function unusable(why: string): MeshError {
+  return new MeshError("INVALID_ARGUMENT", `that CA cannot be used: ${why}`);
+}

@@ -1,0 +1,118 @@
+import { existsSync, readFileSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { replaceFile } from "../../../../io/file/atomic-file.ts";
+import { readChecksummed, writeChecksummed } from "../../../../io/file/checksummed.ts";
+import { AUTHORITY_FILE } from "../../../../io/file/formats.ts";
+import { storageFailed } from "../../../../io/file/storage-error.ts";
+import { isSignedBy, newKey, publicKeyOf, signText } from "../../../../io/identity/keys.ts";
+import { rootsSince } from "../../../../io/identity/root-succession.ts";
+import { type Authority, activeRoot } from "../core/authority.ts";
+import { type Secrets, unseal } from "./sealed-secrets.ts";
+
+/** The authority as it is stored and sent. The signature is the active root's, so a store that others can write cannot change it. */
+export interface SignedAuthority {
+  readonly authority: Authority;
+  readonly signature: string;
+}
+
+const PURPOSE = "authority";
+const KEY_FILE = "replica-key.pem";
+const FILE = "authority";
+
+export function signed(authority: Authority, { rootKey }: Secrets): SignedAuthority {
+  return { authority, signature: signText(rootKey, PURPOSE, JSON.stringify(authority)) };
+}
+
+/** @returns `undefined` unless the text is an authority that the pinned root, or a successor of it, has signed */
+export function verified(json: string, pin: string): SignedAuthority | undefined {
+  try {
+    const { authority, signature } = JSON.parse(json) as SignedAuthority;
+    const signer = rootsSince(authority.roots, pin)?.at(-1)?.cert ?? "";
+    const isSigned = isSignedBy(signer, PURPOSE, JSON.stringify(authority), signature);
+    return isSigned ? { authority, signature } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** @returns `undefined` for a replica that was revoked, or never joined */
+export function secretsFor(authority: Authority, key: string): Secrets | undefined {
+  const publicKey = publicKeyOf(key);
+  const own = authority.replicas.find((one) => one.publicKey === publicKey);
+  return own && unseal(own.sealed, key);
+}
+
+/** What a replica keeps in its state directory. The key is in no backup. */
+export interface ReplicaFiles {
+  readonly key: string;
+  readonly state: SignedAuthority;
+}
+
+export function isInitialised(stateDir: string): boolean {
+  return existsSync(join(stateDir, FILE));
+}
+
+/** Never starts unprotected because of a damaged file. @returns `undefined` when it was never initialised. @throws MeshError */
+export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
+  const path = join(stateDir, FILE);
+  const file = readChecksummed(path, AUTHORITY_FILE);
+  if (file.kind === "missing") return undefined;
+  const rejoin = `or move ${path} away and start with --join and a token of \`weir token create --role replica\``;
+  const state = file.kind === "ok" ? selfSigned(file.body.toString()) : undefined;
+  if (state === undefined) {
+    const why = file.kind === "corrupt" ? file.reason : "its signature is wrong";
+    throw unusable(
+      `${path} cannot be used: ${why}; copy that of another replica or a backup, ${rejoin}`,
+    );
+  }
+  const keyPath = join(stateDir, KEY_FILE);
+  const key = readKey(keyPath);
+  if (key === undefined)
+    throw unusable(
+      `${keyPath} is missing or damaged, and no backup holds it; put your copy there, ${rejoin}`,
+    );
+  if (secretsFor(state.authority, key) === undefined)
+    throw unusable(
+      `${keyPath} is not the key of a replica of this cluster, or was revoked; put the right one there, ${rejoin}`,
+    );
+  return { key, state };
+}
+
+function selfSigned(json: string): SignedAuthority | undefined {
+  try {
+    return verified(json, activeRoot((JSON.parse(json) as SignedAuthority).authority).pin);
+  } catch {
+    return undefined;
+  }
+}
+
+function readKey(path: string): string | undefined {
+  try {
+    const key = readFileSync(path, "utf8");
+    return key.includes("PRIVATE KEY") && publicKeyOf(key) ? key : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Written before the key is used, so that no token is spent on a key that cannot be kept. @throws MeshError STORAGE_FAILED */
+export async function newReplicaKey(stateDir: string): Promise<string> {
+  await mkdir(stateDir, { recursive: true, mode: 0o700 }).catch((error: unknown) => {
+    throw storageFailed("create", stateDir, error);
+  });
+  const key = newKey();
+  await replaceFile(join(stateDir, KEY_FILE), (file) => file.writeFile(key));
+  return key;
+}
+
+/** @throws MeshError STORAGE_FAILED */
+export function saveAuthority(stateDir: string, state: SignedAuthority): Promise<void> {
+  const body = Buffer.from(JSON.stringify(state));
+  return writeChecksummed(join(stateDir, FILE), AUTHORITY_FILE, [body]);
+}
+
+function unusable(message: string): MeshError {
+  return new MeshError("STORAGE_FAILED", message);
+}

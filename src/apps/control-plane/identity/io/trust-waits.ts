@@ -1,0 +1,46 @@
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { ClusterCa } from "./cluster-ca.ts";
+
+/** Below the idle timeouts of common load balancers. */
+const WAIT_MS = 25_000;
+
+/** Several programs of one machine may share an identity. */
+const MAX_A_HOLDER = 256;
+
+/** Members that wait for the next change of trust. */
+export class TrustWaits {
+  readonly #ca: ClusterCa;
+  readonly #waiting = new Map<() => void, number>();
+  readonly #counts = new Map<string, number>();
+
+  constructor(ca: ClusterCa) {
+    this.#ca = ca;
+    ca.shared.onChange(() => {
+      const { version } = ca.members.trust;
+      for (const [end, known] of this.#waiting) if (known < version) end();
+    });
+  }
+
+  /** Also resolves after a timeout. @throws MeshError LIMIT_REACHED */
+  async newerThan(known: number, holder: string, signal: AbortSignal): Promise<void> {
+    if (known < this.#ca.members.trust.version || signal.aborted) return;
+    if ((this.#counts.get(holder) ?? 0) >= MAX_A_HOLDER)
+      throw new MeshError("LIMIT_REACHED", `holder ${holder} already waits ${MAX_A_HOLDER} times`);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const end = (): void => resolve();
+    const timer = setTimeout(end, WAIT_MS).unref();
+    signal.addEventListener("abort", end);
+    this.#waiting.set(end, known);
+    this.#count(holder, 1);
+    await promise;
+    clearTimeout(timer);
+    this.#waiting.delete(end);
+    this.#count(holder, -1);
+  }
+
+  #count(holder: string, change: number): void {
+    const count = (this.#counts.get(holder) ?? 0) + change;
+    if (count === 0) this.#counts.delete(holder);
+    else this.#counts.set(holder, count);
+  }
+}

@@ -1,0 +1,23 @@
+import { z } from "zod";
+import { NOT_A_JOIN_TOKEN, parseJoinToken } from "../core/identity/token-text.ts";
+
+/** A token of `weir token create`. Needed once; later starts use what it was traded for. */
+export const joinToken = z
+  .string()
+  .refine((text) => parseJoinToken(text) !== undefined, { error: NOT_A_JOIN_TOKEN });
+
+export const identityShape = {
+  join: joinToken.optional(),
+  /** The folder of key and certificates. Default: `identity` in the state directory. */
+  identity: z.string().min(1).optional(),
+};
+
+/** The control plane of a program whose settings name none: as its join token says. */
+export function withTokenAddresses<
+  Settings extends { readonly join?: string | undefined; readonly controlPlane: string[] },
+>(settings: Settings, isDefault: boolean): Settings {
+  const { addresses = [] } = parseJoinToken(settings.join ?? "") ?? {};
+  return isDefault && addresses.length > 0
+    ? { ...settings, controlPlane: [...addresses] }
+    : settings;
+}

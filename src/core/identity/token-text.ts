@@ -1,0 +1,46 @@
+import { parseHostPort } from "../model/host-port.ts";
+import { MeshError } from "../model/mesh-error.ts";
+
+/** `weir-join-1.ID.SECRET.PIN.HOST:PORT,...` */
+export interface JoinToken {
+  readonly id: string;
+  readonly secret: string;
+  /** Of the root that was active when the token was made. */
+  readonly pin: string;
+  /** Of the control plane; there may be none. */
+  readonly addresses: readonly string[];
+}
+
+const JOIN = /^weir-join-1\.([0-9a-f]{10})\.([\w-]{32})\.([\w-]{43})\.(.*)$/;
+const BEARER = /^weir-bearer-1\.([0-9a-f]{10})\.([\w-]{32})$/;
+
+export function joinTokenText({ id, secret, pin, addresses }: JoinToken): string {
+  return `weir-join-1.${id}.${secret}.${pin}.${addresses.join(",")}`;
+}
+
+/** Why a text is no join token; it never repeats the text. */
+export const NOT_A_JOIN_TOKEN =
+  "this is not a whole join token; `weir token create` prints one that begins with weir-join-1";
+
+export function parseJoinToken(text: string): JoinToken | undefined {
+  const [, id, secret = "", pin = "", rest = ""] = JOIN.exec(text.trim()) ?? [];
+  const addresses = rest === "" ? [] : rest.split(",");
+  const isWhole = id !== undefined && addresses.every((one) => parseHostPort(one)?.port);
+  return isWhole ? { id, secret, pin, addresses } : undefined;
+}
+
+/** @throws MeshError INVALID_ARGUMENT */
+export function readJoinToken(text: string): JoinToken {
+  const token = parseJoinToken(text);
+  if (token === undefined) throw new MeshError("INVALID_ARGUMENT", NOT_A_JOIN_TOKEN);
+  return token;
+}
+
+export function bearerTokenText({ id, secret }: Pick<JoinToken, "id" | "secret">): string {
+  return `weir-bearer-1.${id}.${secret}`;
+}
+
+export function parseBearerToken(text: string): Pick<JoinToken, "id" | "secret"> | undefined {
+  const [, id, secret = ""] = BEARER.exec(text) ?? [];
+  return id === undefined ? undefined : { id, secret };
+}

@@ -1,0 +1,21 @@
+import type { MeshError } from "../../core/model/mesh-error.ts";
+import { connectIdentity, isDistrust, trustFromWire } from "./identity-client.ts";
+import type { KeptIdentity } from "./kept-identity.ts";
+import { certificateOf, meshAccess } from "./member-certificate.ts";
+
+/** A dead replica must not hold up a command that can use another one. */
+const TIMEOUT_MS = 1_500;
+
+/** For a member that has not been following: learns the present trust from the first replica that answers, and renews if that is due. @throws MeshError */
+export async function catchUp(identity: KeptIdentity): Promise<void> {
+  const access = meshAccess(certificateOf(identity));
+  const connections = identity.addresses.slice(0, 3).map((one) => connectIdentity(one, access));
+  await Promise.any(
+    connections.map(({ api }) => api.getTrust({ knownVersion: 0n }, TIMEOUT_MS)),
+  ).then(
+    ({ trust, replicas }) => identity.learn(trustFromWire(trust), replicas),
+    ({ errors }: AggregateError) => (errors as MeshError[]).some(isDistrust) && identity.refused(),
+  );
+  for (const { close } of connections) close();
+  if (identity.isDue) await identity.renew();
+}

@@ -1,0 +1,109 @@
+import { allFailed } from "../../client/failover.ts";
+import { type JoinToken, joinTokenText } from "../../core/identity/token-text.ts";
+import { MeshError } from "../../core/model/mesh-error.ts";
+import { isTransient } from "../../core/model/transient-error.ts";
+import { Backoff } from "../../core/resilience/backoff.ts";
+import type { JoinResponse, RenewCertificatesResponse } from "../../gen/weir/v1/identity.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Log } from "../../ports/log.ts";
+import { pause } from "../../timing/pause.ts";
+import { callWith, type IdentityApi, pinnedRoots, trustFromWire } from "./identity-client.ts";
+import type { SavedIdentity } from "./identity-folder.ts";
+import { newKey, publicKeyOf, signText } from "./keys.ts";
+
+/** A fleet that starts at once waits in the signer's queue. */
+const ISSUE_TIMEOUT_MS = 15_000;
+
+export interface Enrolling {
+  /** Of the control plane. */
+  readonly addresses: readonly string[];
+  readonly clock: Clock;
+  readonly log: Log;
+  /** How long a join is retried while no replica can answer. Default: it is not. */
+  readonly patienceMs?: number | undefined;
+}
+
+/** Tries each replica: one may lack a quorum, or not know a new token yet. @throws MeshError */
+async function atAny<T>(
+  addresses: readonly string[],
+  call: (address: string) => Promise<T>,
+): Promise<T> {
+  const failures: MeshError[] = [];
+  for (const address of new Set(addresses)) {
+    try {
+      return await call(address);
+    } catch (error) {
+      if (!(error instanceof MeshError)) throw error;
+      failures.push(error);
+    }
+  }
+  throw failures.find(({ code }) => code === "UNAUTHENTICATED") ?? allFailed(failures);
+}
+
+/** The secret goes only to a server that the pin proves. @param replicaId `""` unless a replica joins. @throws MeshError */
+export async function redeem(
+  token: JoinToken,
+  { key, replicaId }: { readonly key: string; readonly replicaId: string },
+  { addresses, clock, log, patienceMs = 0 }: Enrolling,
+): Promise<JoinResponse> {
+  const request = { token: joinTokenText(token), publicKey: publicKeyOf(key), replicaId };
+  const join = (api: IdentityApi) => api.join(request, ISSUE_TIMEOUT_MS);
+  const backoff = new Backoff(Math.random, { baseMs: 200, capMs: 3_000 });
+  const untilMs = clock.nowMs() + patienceMs;
+  for (;;) {
+    try {
+      return await atAny(addresses, async (address) =>
+        callWith(address, await pinnedRoots(address, token.pin), join),
+      );
+    } catch (error) {
+      const mayPass =
+        error instanceof MeshError && (error.code === "STORAGE_FAILED" || isTransient(error));
+      if (!mayPass || clock.nowMs() >= untilMs) throw error;
+      if (backoff.failures === 0)
+        log.warn({}, `cannot join yet, and keeps trying: ${error.message}`);
+      await pause(clock, backoff.nextMs());
+    }
+  }
+}
+
+/** @throws MeshError */
+export async function joined(token: JoinToken, enrolling: Enrolling): Promise<SavedIdentity> {
+  const key = newKey();
+  const response = await redeem(token, { key, replicaId: "" }, enrolling);
+  return savedOf(response, key, enrolling.addresses, enrolling.clock);
+}
+
+/** With a new key. Works after the certificate has expired, and after roots changed meanwhile. @throws MeshError */
+export async function renewed(
+  former: SavedIdentity,
+  { addresses, clock }: Enrolling,
+): Promise<SavedIdentity> {
+  const key = newKey();
+  const publicKey = publicKeyOf(key);
+  const signature = signText(former.key, "renewal", publicKey);
+  const request = { certificate: former.certificates[0] ?? "", publicKey, signature };
+  const renew = (api: IdentityApi) => api.renewCertificates(request, ISSUE_TIMEOUT_MS);
+  const response = await atAny(addresses, (address) =>
+    callWith(address, former.trust.roots, renew).catch(async (error: MeshError) => {
+      if (error.code !== "UNREACHABLE") throw error;
+      const roots = await pinnedRoots(address, former.trust.pin);
+      if (roots === former.trust.roots) throw error;
+      return callWith(address, roots, renew);
+    }),
+  );
+  return savedOf(response, key, former.replicas, clock);
+}
+
+function savedOf(
+  response: RenewCertificatesResponse,
+  key: string,
+  replicas: readonly string[],
+  clock: Clock,
+): SavedIdentity {
+  const { certificates } = response;
+  const trust = trustFromWire(response.trust);
+  if (certificates.length === 0)
+    throw new MeshError("PROTOCOL_VIOLATION", "the response has no certificate");
+  const { generation } = trust;
+  return { key, certificates, trust, generation, replicas, issuedAtMs: clock.wallMs() };
+}

@@ -1,0 +1,47 @@
+import type { MeshError } from "../../core/model/mesh-error.ts";
+import { Backoff } from "../../core/resilience/backoff.ts";
+import type { Clock } from "../../ports/clock.ts";
+import {
+  connectIdentity,
+  type IdentityConnection,
+  isDistrust,
+  trustFromWire,
+} from "./identity-client.ts";
+import type { KeptIdentity } from "./kept-identity.ts";
+import { certificateOf, meshAccess } from "./member-certificate.ts";
+
+/** A replica answers within 25 s. */
+const POLL_TIMEOUT_MS = 35_000;
+
+/** Keeps a member's trust current, at one replica after the other. @returns stops that */
+export function followTrust(identity: KeptIdentity, clock: Clock): () => void {
+  const access = meshAccess(certificateOf(identity));
+  const backoff = new Backoff(Math.random, { baseMs: 200, capMs: 5_000 });
+  let turn = Math.floor(Math.random() * 1_000);
+  let connection: IdentityConnection | undefined;
+  let cancel = (): void => undefined;
+  let isStopped = false;
+  const failed = (error: MeshError): void => {
+    connection?.close();
+    if (isStopped) return;
+    // A long poll ends with its certificate, so only a refused first call says anything about the present one.
+    if (isDistrust(error) && backoff.failures > 0) identity.refused();
+    cancel = clock.after(backoff.nextMs(), () => void follow().catch(failed));
+  };
+  const follow = async (): Promise<void> => {
+    const { addresses } = identity;
+    connection = connectIdentity(addresses[turn++ % addresses.length] ?? "", access);
+    for (let known = 0; !isStopped; known = identity.trust().version) {
+      const timeoutMs = known === 0 ? undefined : POLL_TIMEOUT_MS;
+      const response = await connection.api.getTrust({ knownVersion: BigInt(known) }, timeoutMs);
+      identity.learn(trustFromWire(response.trust), response.replicas);
+      backoff.reset();
+    }
+  };
+  void follow().catch(failed);
+  return () => {
+    isStopped = true;
+    cancel();
+    connection?.close();
+  };
+}

@@ -1,0 +1,88 @@
+import { Metadata } from "@grpc/grpc-js";
+import type { JoinToken } from "../../core/identity/token-text.ts";
+import {
+  CONTROL_PLANE_NAME,
+  type MemberTrust,
+  type SecurityMode,
+} from "../../core/identity/trust.ts";
+import { MeshError } from "../../core/model/mesh-error.ts";
+import {
+  IdentityServiceClient,
+  IdentityServiceService,
+  type MeshTrust,
+} from "../../gen/weir/v1/identity.ts";
+import type { ClientCertificate } from "../../ports/certificates.ts";
+import type { UnaryApi } from "../../ports/unary-api.ts";
+import { caller, unaryApi } from "../grpc/client/api-call.ts";
+import type { ChannelAccess } from "../grpc/client/channel-access.ts";
+import { OwnedSockets } from "../grpc/client/owned-sockets.ts";
+import { STREAM_CHANNEL_OPTIONS } from "../grpc/client/stream-client.ts";
+import { TlsCredentials } from "../grpc/client/tls-credentials.ts";
+import { meshAccess } from "./member-certificate.ts";
+import { rootsSince } from "./root-succession.ts";
+
+export type IdentityApi = UnaryApi<typeof IdentityServiceService>;
+
+export interface IdentityConnection {
+  readonly api: IdentityApi;
+  /** Fails open calls at once. */
+  close(): void;
+}
+
+/** A connection of its own, so that closing it frees all, also when the server is frozen. */
+export function connectIdentity(address: string, access: ChannelAccess): IdentityConnection {
+  const sockets = new OwnedSockets(access.credentials());
+  const client = new IdentityServiceClient(address, sockets, STREAM_CHANNEL_OPTIONS);
+  return {
+    api: unaryApi(IdentityServiceService, client, caller(address, access)),
+    close() {
+      sockets.destroy();
+      client.close();
+    },
+  };
+}
+
+/** One call to a replica that `roots` vouch for, without a client certificate. */
+export async function callWith<T>(
+  address: string,
+  roots: string,
+  call: (api: IdentityApi) => Promise<T>,
+): Promise<T> {
+  const certificate = { ca: roots, cert: undefined, key: undefined };
+  const { api, close } = connectIdentity(
+    address,
+    meshAccess(() => certificate),
+  );
+  return call(api).finally(close);
+}
+
+/**
+ * The roots to trust now, from a server that is not trusted yet: nothing is sent to it, and its answer counts only as far as the pin proves it.
+ * @throws MeshError UNAUTHENTICATED when it is not of the pinned cluster
+ */
+export async function pinnedRoots(address: string, pin: JoinToken["pin"]): Promise<string> {
+  const unchecked = new TlsCredentials(() => UNCHECKED, CONTROL_PLANE_NAME, false);
+  const { explain } = meshAccess(() => UNCHECKED);
+  const access = { credentials: () => unchecked, metadata: () => new Metadata(), explain };
+  const { api, close } = connectIdentity(address, access);
+  const { roots } = await api.getRoots({}).finally(close);
+  const since = rootsSince(roots, pin);
+  if (since !== undefined)
+    return [...new Set(since.slice(-2).map(({ anchor }) => anchor))].join("");
+  const message = `${address} does not have the CA that was pinned, so nothing was sent to it: is it a replica of another cluster, or was the cluster initialised again?`;
+  throw new MeshError("UNAUTHENTICATED", message);
+}
+
+/** Whether a call failed because one side does not accept the other's certificate. */
+export function isDistrust({ code, message }: MeshError): boolean {
+  return code === "UNAUTHENTICATED" || /not signed by|has expired/.test(message);
+}
+
+const UNCHECKED: ClientCertificate = { ca: undefined, cert: undefined, key: undefined };
+
+/** @throws MeshError PROTOCOL_VIOLATION */
+export function trustFromWire(trust: MeshTrust | undefined): MemberTrust {
+  if (trust === undefined) throw new MeshError("PROTOCOL_VIOLATION", "the response has no trust");
+  const mode: SecurityMode = trust.mode === "permissive" ? "permissive" : "strict";
+  return { ...trust, version: Number(trust.version), mode };
+}

@@ -1,0 +1,178 @@
+import { X509Certificate } from "node:crypto";
+import type { JoinToken } from "../../core/identity/token-text.ts";
+import type { MemberTrust } from "../../core/identity/trust.ts";
+import { MeshError } from "../../core/model/mesh-error.ts";
+import { Backoff } from "../../core/resilience/backoff.ts";
+import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
+import { repeat } from "../../timing/repeat.ts";
+import { type Enrolling, joined, renewed } from "./enrol.ts";
+import { type SavedIdentity, saveIdentity } from "./identity-folder.ts";
+import { identityIn } from "./peer-identity.ts";
+
+/** Renewal goes by the wall clock, which a timer would not follow through a sleep. */
+const CHECK_MS = 1_000;
+
+/** After a rotation, members renew within this share of a certificate's life, so that they do not all come at once. */
+const SPREAD = { share: 0.1, maxMs: 30_000 };
+
+/** A refusal needs an operator, so it is retried rarely. */
+const REFUSED_RETRY_MS = 60_000;
+
+export interface KeptIdentityOptions extends Enrolling {
+  readonly folder: string;
+  /** Used again when the certificate cannot be renewed any more. */
+  readonly token?: JoinToken | undefined;
+}
+
+/** A member's certificates and trust: renewed at half of their life, and saved after each change. */
+export class KeptIdentity implements MeshIdentity {
+  readonly #options: KeptIdentityOptions;
+  readonly #listeners = new Set<() => void>();
+  readonly #backoff = new Backoff(Math.random, { baseMs: 500, capMs: 15_000 });
+  #saved: SavedIdentity;
+  #svids: readonly [Svid, ...Svid[]];
+  #saving: Promise<void> = Promise.resolve();
+  #renewing: Promise<void> | undefined;
+  #notBeforeMs = 0;
+  #isRefused = false;
+  #problem = "";
+
+  constructor(saved: SavedIdentity, options: KeptIdentityOptions) {
+    this.#options = options;
+    this.#saved = saved;
+    this.#svids = svidsOf(saved);
+  }
+
+  svids(): readonly [Svid, ...Svid[]] {
+    return this.#svids;
+  }
+
+  trust(): MemberTrust {
+    return this.#saved.trust;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Why the last renewal failed; `""` when it did not. */
+  get problem(): string {
+    return this.#problem;
+  }
+
+  /** The configured addresses, then those that replicas named. */
+  get addresses(): string[] {
+    return [...new Set([...this.#options.addresses, ...this.#saved.replicas])];
+  }
+
+  get isDue(): boolean {
+    const { issuedAtMs, generation, trust } = this.#saved;
+    const halfMs = (this.#svids[0].expiresAtMs - issuedAtMs) / 2;
+    const ageMs = this.#options.clock.wallMs() - issuedAtMs;
+    return this.#isRefused || generation < trust.generation || Math.abs(ageMs) >= halfMs;
+  }
+
+  /** Renews whenever it is due. @returns stops that, and resolves when all is saved */
+  keepFresh(): () => Promise<void> {
+    const { clock } = this.#options;
+    const check = (): void => {
+      if (this.isDue && clock.nowMs() >= this.#notBeforeMs) this.renew().catch(() => undefined);
+    };
+    check();
+    const stop = repeat(clock, CHECK_MS, check);
+    return () => {
+      stop();
+      return this.#saving;
+    };
+  }
+
+  /** Resolves when the new certificates are in use and saved. @throws MeshError */
+  renew(): Promise<void> {
+    this.#renewing ??= this.#renew().finally(() => {
+      this.#renewing = undefined;
+    });
+    return this.#renewing;
+  }
+
+  /** A replica refused the certificate, or could not be verified: a renewal mends that, or says why it cannot. */
+  refused(): void {
+    this.#isRefused = true;
+  }
+
+  /** Takes what a replica said, unless it is older. */
+  learn(trust: MemberTrust, replicas: readonly string[]): void {
+    const former = this.#saved;
+    const isNewer = trust.version > former.trust.version;
+    if (!isNewer && (replicas.length === 0 || isSameSet(replicas, former.replicas))) return;
+    if (isNewer && trust.generation > former.trust.generation) {
+      const lifeMs = this.#svids[0].expiresAtMs - former.issuedAtMs;
+      const spreadMs = Math.min(SPREAD.maxMs, lifeMs * SPREAD.share);
+      this.#notBeforeMs = this.#options.clock.nowMs() + Math.random() * spreadMs;
+    }
+    const known = replicas.length === 0 ? former.replicas : replicas;
+    this.#replace({ ...former, replicas: known, trust: isNewer ? trust : former.trust });
+  }
+
+  async #renew(): Promise<void> {
+    const { clock, log, token } = this.#options;
+    const enrolling = { clock, log, addresses: this.addresses };
+    try {
+      const next = await renewed(this.#saved, enrolling).catch((error: MeshError) => {
+        if (token === undefined || !error.message.includes("expired more than")) throw error;
+        return joined(token, enrolling);
+      });
+      const { trust } = this.#saved;
+      this.#svids = svidsOf(next);
+      this.#replace({ ...next, trust: next.trust.version > trust.version ? next.trust : trust });
+      this.#succeeded();
+    } catch (error) {
+      this.#failed(error);
+      throw error;
+    }
+    await this.#saving;
+  }
+
+  #succeeded(): void {
+    const [{ id, expiresAtMs }] = this.#svids;
+    this.#options.log.info(
+      { id, until: new Date(expiresAtMs).toISOString() },
+      "renewed the certificate",
+    );
+    this.#backoff.reset();
+    this.#isRefused = false;
+    this.#problem = "";
+  }
+
+  #failed(error: unknown): void {
+    const { clock, log } = this.#options;
+    const isRefusal = error instanceof MeshError && error.code === "UNAUTHENTICATED";
+    this.#notBeforeMs = clock.nowMs() + (isRefusal ? REFUSED_RETRY_MS : this.#backoff.nextMs());
+    const until = new Date(this.#svids[0].expiresAtMs).toISOString();
+    const problem = `cannot renew the certificate, which is valid until ${until}: ${(error as Error).message}`;
+    if (problem !== this.#problem) log.warn({}, problem);
+    this.#problem = problem;
+  }
+
+  #replace(saved: SavedIdentity): void {
+    const { folder, log } = this.#options;
+    const isNews = saved.trust !== this.#saved.trust || saved.key !== this.#saved.key;
+    this.#saved = saved;
+    this.#saving = this.#saving
+      .then(() => (saved === this.#saved ? saveIdentity(folder, saved) : undefined))
+      .catch((error: Error) => log.warn({}, error.message));
+    if (isNews) for (const listener of this.#listeners) listener();
+  }
+}
+
+function isSameSet(some: readonly string[], others: readonly string[]): boolean {
+  return some.length === others.length && some.every((one) => others.includes(one));
+}
+
+function svidsOf({ certificates, key }: SavedIdentity): [Svid, ...Svid[]] {
+  const svids = certificates.map((cert) => {
+    const { id = "", expiresAtMs = 0 } = identityIn(new X509Certificate(cert)) ?? {};
+    return { id, cert, key, expiresAtMs };
+  });
+  return svids as [Svid, ...Svid[]];
+}

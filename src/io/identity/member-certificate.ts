@@ -1,0 +1,21 @@
+import { CONTROL_PLANE_NAME } from "../../core/identity/trust.ts";
+import type { ClientCertificate } from "../../ports/certificates.ts";
+import type { MeshIdentity } from "../../ports/mesh-identity.ts";
+import { type ChannelAccess, channelAccess } from "../grpc/client/channel-access.ts";
+
+/** @returns gives what a member shows to the control plane: the same object until it changes */
+export function certificateOf(identity: MeshIdentity): () => ClientCertificate {
+  let last: ClientCertificate | undefined;
+  return () => {
+    const [{ cert, key }] = identity.svids();
+    const ca = identity.trust().roots;
+    if (last?.cert !== cert || last.ca !== ca) last = { ca, cert, key };
+    return last;
+  };
+}
+
+/** Checks that the server is a replica. @param certificate `ca` holds the trusted roots */
+export function meshAccess(certificate: () => ClientCertificate): ChannelAccess {
+  const certificates = { current: certificate, caName: "the cluster's CA" };
+  return channelAccess({ certificates, serverName: CONTROL_PLANE_NAME, program: "member" });
+}

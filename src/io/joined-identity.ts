@@ -1,0 +1,38 @@
+import { existsSync } from "node:fs";
+import { join as joinPath } from "node:path";
+import { NO_IDENTITY } from "../core/identity/trust.ts";
+import { MeshError } from "../core/model/mesh-error.ts";
+import type { Log } from "../ports/log.ts";
+import type { OpenIdentity } from "./identity/open-identity.ts";
+import { systemClock as clock } from "./system-clock.ts";
+
+export interface IdentitySettings {
+  readonly join?: string | undefined;
+  readonly identity?: string | undefined;
+  /** `""` for none. */
+  readonly stateDir: string;
+  readonly controlPlane: readonly string[];
+}
+
+/**
+ * The identity of an agent or of the library. Programs without one load none of its code.
+ * @param patienceMs how long a join waits for a control plane
+ * @returns `undefined` for a program that has not joined. @throws MeshError
+ */
+export async function joinedIdentity(
+  { join, identity, stateDir, controlPlane: addresses }: IdentitySettings,
+  log: Log,
+  patienceMs: number,
+): Promise<OpenIdentity | undefined> {
+  const folder = identity ?? (stateDir === "" ? NO_IDENTITY : joinPath(stateDir, "identity"));
+  if (folder === NO_IDENTITY) {
+    if (join === undefined) return undefined;
+    const message =
+      "a join needs a folder for what the token is traded for: set `identity` or `stateDir`";
+    throw new MeshError("INVALID_ARGUMENT", message);
+  }
+  if ((join ?? identity) === undefined && !existsSync(joinPath(folder, "identity")))
+    return undefined;
+  const { openIdentity } = await import("./identity/open-identity.ts");
+  return openIdentity({ folder, join, addresses, clock, log, patienceMs });
+}

@@ -1,0 +1,31 @@
+import { createSecureContext, type SecureContext, type TlsOptions } from "node:tls";
+import { CONTROL_PLANE_NAME } from "../../core/identity/trust.ts";
+import type { ServerCertificate, ServerCertificates } from "../../ports/certificates.ts";
+import type { ListenerSecurity } from "../../ports/listener-security.ts";
+import type { ListenOptions } from "./listen.ts";
+import { MESH_SERVER_TLS, serverContext } from "./tls-options.ts";
+
+type PortSecurity = Pick<ListenOptions, "certificates" | "tls" | "alsoPlaintext">;
+
+/**
+ * How a port of the control plane shakes hands. In an initialised cluster it also takes plaintext, for probes and so that
+ * a refusal can be read. A certificate of the operator's own stays the default: members ask for the mesh's by its name.
+ */
+export function portSecurity({ certificates, mesh }: ListenerSecurity): PortSecurity {
+  if (mesh === undefined) return { certificates };
+  if (certificates === undefined)
+    return { certificates: mesh.certificates, tls: MESH_SERVER_TLS, alsoPlaintext: {} };
+  const { requestCert, rejectUnauthorized, secureOptions } = MESH_SERVER_TLS;
+  const SNICallback = byName(mesh.certificates);
+  return { certificates, tls: { requestCert, rejectUnauthorized, secureOptions, SNICallback } };
+}
+
+function byName(certificates: ServerCertificates): NonNullable<TlsOptions["SNICallback"]> {
+  let made: { readonly of: ServerCertificate; readonly context: SecureContext } | undefined;
+  return (name, use) => {
+    if (name !== CONTROL_PLANE_NAME) return use(null, undefined);
+    const of = certificates.current();
+    if (made?.of !== of) made = { of, context: createSecureContext(serverContext(certificates)) };
+    use(null, made.context);
+  };
+}

@@ -1,0 +1,171 @@
+import { X509Certificate } from "node:crypto";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { readJoinToken } from "../../../src/core/identity/token-text.ts";
+import { redeem } from "../../../src/io/identity/enrol.ts";
+import { callWith } from "../../../src/io/identity/identity-client.ts";
+import { newKey, publicKeyOf, signText } from "../../../src/io/identity/keys.ts";
+import { openIdentity } from "../../../src/io/identity/open-identity.ts";
+import { identityIn } from "../../../src/io/identity/peer-identity.ts";
+import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+const ORDERS = ["default/orders"];
+
+test("a token is traded for an SVID of each of its services, once", async () => {
+  const cluster = await secureCluster();
+  const token = await cluster.token("service", ["default/orders", "shop/cart"]);
+  const member = await cluster.joinWith(token);
+  expect(member.svids().map(({ id }) => id)).toEqual([
+    "spiffe://weir/ns/default/svc/orders",
+    "spiffe://weir/ns/shop/svc/cart",
+  ]);
+  const leaf = new X509Certificate(member.svids()[0].cert);
+  expect(leaf.subjectAltName).toBe("URI:spiffe://weir/ns/default/svc/orders");
+  expect(Date.now() - Date.parse(leaf.validFrom)).toBeGreaterThan(9 * 60_000);
+  expect(await apiAt(cluster.address, { member }).listServices("default")).toEqual([]);
+  await expect(cluster.joinWith(token)).rejects.toThrow(/already used once.*--uses/);
+});
+
+test("of many that join at once, exactly as many succeed as the token allows", async () => {
+  const cluster = await secureCluster();
+  const token = await cluster.token("service", ORDERS, { uses: 5 });
+  const results = await Promise.allSettled(
+    Array.from({ length: 9 }, () => cluster.joinWith(token)),
+  );
+  expect(results.filter(({ status }) => status === "fulfilled")).toHaveLength(5);
+  const { tokens } = await cluster.api().identity.getAuthority({});
+  expect(tokens).toMatchObject([{ used: 5, uses: 5, createdBy: "spiffe://weir/operator/admin" }]);
+});
+
+test("a join whose response was lost is repeated, and a restart needs no new token", async () => {
+  const cluster = await secureCluster();
+  const token = readJoinToken(await cluster.token("service", ORDERS));
+  const same = { key: newKey(), replicaId: "" };
+  await redeem(token, same, cluster.around);
+  expect((await redeem(token, same, cluster.around)).certificates).toHaveLength(1);
+
+  const text = await cluster.token("service", ORDERS);
+  const folder = join(cluster.folder, "agent");
+  const first = await cluster.joinWith(text, folder);
+  await cluster.stop();
+  expect((await cluster.joinWith(text, folder)).svids()).toEqual(first.svids());
+  for (const name of readdirSync(folder)) expect(statSync(join(folder, name)).mode & 0o77).toBe(0);
+});
+
+test("wrong, deleted and foreign tokens are refused with the cause, and spend nothing", async () => {
+  const [cluster, other] = await Promise.all([secureCluster(), secureCluster()]);
+  const token = await cluster.token("service", ORDERS);
+  const { id, secret } = readJoinToken(token);
+  await expect(cluster.joinWith(token.replace(secret, "x".repeat(32)))).rejects.toThrow(
+    "not known",
+  );
+  await expect(cluster.joinWith(token.slice(0, 50))).rejects.toThrow("not a whole join token");
+  await expect(other.joinWith(token)).rejects.toThrow(/pinned, so nothing was sent/);
+  await expect(cluster.joinWith(await cluster.token("replica", []))).rejects.toThrow(
+    "weir server --join",
+  );
+  writeFileSync(join(cluster.folder, "file"), "");
+  await expect(cluster.joinWith(token, join(cluster.folder, "file", "x"))).rejects.toThrow(
+    "file/x",
+  );
+  const { tokens } = await cluster.api().identity.getAuthority({});
+  expect(tokens.map(({ used }) => used)).toEqual([0, 0]);
+  await cluster.api().identity.deleteToken({ id });
+  await expect(cluster.joinWith(token)).rejects.toThrow("not known");
+});
+
+test("a renewal keeps the identity, needs the former key, and ends with a revocation", async () => {
+  const cluster = await secureCluster();
+  const member = await cluster.member("service", ...ORDERS);
+  const [before] = member.svids();
+  await member.renew();
+  const [after] = member.svids();
+  expect(after.key).not.toBe(before.key);
+  const { id, holder = "" } = identityIn(new X509Certificate(after.cert)) ?? {};
+  expect(identityIn(new X509Certificate(before.cert))).toMatchObject({ id, holder });
+
+  const thief = newKey();
+  const publicKey = publicKeyOf(thief);
+  const request = {
+    certificate: after.cert,
+    publicKey,
+    signature: signText(thief, "renewal", publicKey),
+  };
+  const stolen = callWith(cluster.address, member.trust().roots, (api) =>
+    api.renewCertificates(request),
+  );
+  await expect(stolen).rejects.toThrow("its key did not sign");
+
+  const api = apiAt(cluster.address, { member });
+  const waiting = api.identity.getTrust({ knownVersion: 1_000n }, 20_000).catch(String);
+  await api.listServices("default");
+  await cluster.api().identity.revoke({ name: holder });
+  expect(await waiting).toContain("was revoked");
+  await expect(api.listServices("default")).rejects.toThrow("was revoked");
+  await expect(member.renew()).rejects.toThrow(/was revoked; join again/);
+});
+
+test("a running member renews by itself, follows the mode, and has a way back after expiry", async () => {
+  const cluster = await secureCluster({ leafLifeMs: 5_000 });
+  const stopRenewing = cluster.operator.keepFresh();
+  const sleeper = await cluster.member("service", ...ORDERS);
+  const source = {
+    folder: join(cluster.folder, "agent"),
+    join: await cluster.token("service", ORDERS),
+  };
+  const { identity, stop } = await openIdentity({ ...cluster.around, ...source });
+  const [first] = identity.svids();
+  await waitUntil("it has renewed", 30_000, () => identity.svids()[0] !== first);
+  await waitUntil(
+    "the sleeper's has expired",
+    30_000,
+    () => sleeper.svids()[0].expiresAtMs < Date.now(),
+  );
+  const { cert, key } = sleeper.svids()[0];
+  const expired = { svids: () => [{ id: "", cert, key, expiresAtMs: Infinity }] as const };
+  const stale = { ...expired, trust: () => sleeper.trust(), onChange: () => () => undefined };
+  const refusal = () =>
+    apiAt(cluster.address, { member: stale }).listServices("default").catch(String);
+  await waitUntil("it is refused", 30_000, async () =>
+    /orders expired at/.test(String(await refusal())),
+  );
+  await waitUntil("the sleeper is back", 30_000, async () => {
+    await sleeper.renew();
+    return apiAt(cluster.address, { member: sleeper }).listServices("default");
+  });
+  await waitUntil("the mode is set", 30_000, () =>
+    cluster.api().identity.setMode({ mode: "permissive" }),
+  );
+  await waitUntil("it knows the mode", 30_000, () => identity.trust().mode === "permissive");
+  await Promise.all([stop(), stopRenewing()]);
+}, 120_000);
+
+test("a bearer token opens the admin port until it is deleted, and cannot join", async () => {
+  const cluster = await secureCluster();
+  const token = await cluster.token("reader", ["prometheus"], { bearer: true });
+  const get = (path: string, headers = {}) =>
+    fetch(`http://${cluster.server().adminAddress}${path}`, { headers });
+  const headers = { authorization: `Bearer ${token}` };
+  expect([(await get("/healthz")).status, (await get("/metrics")).status]).toEqual([200, 401]);
+  expect((await get("/metrics", headers)).status).toBe(200);
+  const [, id = "", secret] = token.split(".");
+  const asJoin = `weir-join-1.${id}.${secret}.${cluster.operator.trust().pin}.`;
+  await expect(cluster.joinWith(asJoin)).rejects.toThrow("not known");
+  await cluster.api().identity.deleteToken({ id });
+  expect(await (await get("/metrics", headers)).text()).toContain(`token ${id} is not known`);
+});
+
+test("no file but the replica's key holds a private key or a token's secret", async () => {
+  const cluster = await secureCluster();
+  const { secret } = readJoinToken(await cluster.token("service", ORDERS));
+  await cluster.stop();
+  const holding = readdirSync(cluster.stateDir).filter((name) => {
+    const text = readFileSync(join(cluster.stateDir, name), "latin1");
+    return text.includes("PRIVATE KEY") || text.includes(secret);
+  });
+  expect(holding).toEqual(["replica-key.pem"]);
+  writeFileSync(join(cluster.stateDir, "authority"), "");
+  await expect(cluster.start()).rejects.toThrow(/authority cannot be used.*--join/);
+});
