@@ -134,8 +134,8 @@ export class DataPlane {
     this.#sessionDrains = world.signer && new SessionDrains(clock);
     this.#longConnections = new LongConnections(world);
     this.table = this.#newTable();
-    const { identity } = world;
-    this.security = identity && new MeshSecurity(this.table, { clock, log, identity });
+    const { identity, network } = world;
+    this.security = identity && new MeshSecurity(this.table, { clock, log, identity, network });
     const content = () => ({ services: this.table.saved(), positions: this.#seen.list() });
     this.#saver = new StateSaver({ store: lastKnownGood, clock, log, content });
     this.#subscribe();
@@ -252,6 +252,7 @@ export class DataPlane {
   async remove(key: string): Promise<void> {
     this.#labels.delete(key);
     this.#locator?.remove(key);
+    this.security?.forget(key);
     this.#monitor.remove(key);
     await this.#registrations?.remove(key);
   }

@@ -12,6 +12,7 @@ import { servedTraffic } from "./telemetry/traffic-reporter.ts";
 export class InboundPorts {
   readonly entrances: readonly (InboundEntrance & { readonly handler: InboundPath })[];
   readonly #local: InboundInstance;
+  readonly #security: MeshSecurity | undefined;
 
   /** @param security `undefined` without an identity */
   constructor(
@@ -22,10 +23,12 @@ export class InboundPorts {
     const { inbound: listen, instance } = local;
     const service = serviceKey(instance.namespace, instance.service);
     this.#local = local;
+    this.#security = security;
     if (listen === undefined) {
       this.entrances = [];
       return;
     }
+    security?.watchPorts(local);
     const gate = security?.gateOf(service);
     this.entrances = instance.ports.map((port) => ({
       listen,
@@ -53,6 +56,7 @@ export class InboundPorts {
   /** Sends the requests to where the program was found. */
   located({ programHost }: LocalInstance): void {
     if (programHost === undefined) return;
+    this.#security?.watchPorts({ ...this.#local, programHost });
     for (const { handler } of this.entrances) handler.programIsAt(programHost);
   }
 

@@ -1,16 +1,30 @@
+import type { LocalInstance } from "../client/local-instance.ts";
 import { type ServiceKey, splitServiceKey } from "../core/model/names.ts";
-import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
+import { SERVED_NOTHING, type ServiceTraffic } from "../core/telemetry/traffic-report.ts";
+import type { LocalNetwork } from "../ports/local-network.ts";
+import { openPortsOf } from "./open-ports.ts";
 import { AccessGate, type AccessGateWorld } from "./request/access-gate.ts";
 import type { ServiceTable } from "./upstream/service-table.ts";
+
+/** Seconds between two looks at where the programs listen. */
+const PORT_CHECK_SECONDS = 5;
+
+interface World extends AccessGateWorld {
+  readonly network: LocalNetwork | undefined;
+}
 
 /** Applies trust and access rules in a program that has an identity. */
 export class MeshSecurity {
   readonly #table: ServiceTable;
-  readonly #world: AccessGateWorld;
+  readonly #world: World;
+  /** By key: the programs behind inbound ports. */
+  readonly #programs = new Map<string, LocalInstance>();
+  readonly #openPorts: ServiceTraffic[] = [];
+  #seconds = 0;
   readonly #gates = new Map<ServiceKey, AccessGate>();
   #unsubscribe: (() => void) | undefined;
 
-  constructor(table: ServiceTable, world: AccessGateWorld) {
+  constructor(table: ServiceTable, world: World) {
     this.#table = table;
     this.#world = world;
   }
@@ -42,11 +56,33 @@ export class MeshSecurity {
     return gate;
   }
 
+  /** Reports the program while other machines can reach it around its inbound port. */
+  watchPorts(program: LocalInstance): void {
+    this.#programs.set(program.key, program);
+  }
+
+  forget(key: string): void {
+    this.#programs.delete(key);
+  }
+
   /** Call it each second, because certificates expire. @returns the callers since the last call */
   secondPassed(): ServiceTraffic[] {
-    return [...this.#gates.values()].flatMap((gate) => {
+    if (this.#seconds++ % PORT_CHECK_SECONDS === 0) void this.#checkPorts();
+    const callers = [...this.#gates.values()].flatMap((gate) => {
       gate.review();
       return gate.take();
     });
+    return [...callers, ...this.#openPorts.splice(0)];
+  }
+
+  async #checkPorts(): Promise<void> {
+    const { network } = this.#world;
+    if (network === undefined) return;
+    for (const program of this.#programs.values()) {
+      const openPorts = await openPortsOf(program, network);
+      const { namespace, service } = program.instance;
+      if (openPorts.length > 0)
+        this.#openPorts.push({ namespace, service, ...SERVED_NOTHING, openPorts });
+    }
   }
 }

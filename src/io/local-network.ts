@@ -8,11 +8,13 @@ import { splitHostPort } from "../core/model/host-port.ts";
 import { isThisMachine } from "../core/model/loopback.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 import { systemNameResolver } from "./host-lookup.ts";
+import { listeningAddresses } from "./listening-addresses.ts";
 
 /** Asks the operating system. */
 export const systemNetwork: LocalNetwork = {
   machine: machineId(),
   has: hasAddress,
+  listeningAt: listeningAddresses,
 
   async routeTo(destination) {
     const { host, port } = splitHostPort(destination);

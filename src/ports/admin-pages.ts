@@ -63,7 +63,10 @@ export interface ServiceRow extends Partial<Figures>, Readonly<Record<EndpointSt
   readonly instances: number;
   /** What its instances ask for, or `""`. */
   readonly balancing: string;
-  readonly callers: readonly (Figures & { readonly source: string })[];
+  readonly callers: readonly (Figures & {
+    readonly source: string;
+    readonly isEncrypted?: boolean;
+  })[];
 }
 
 export type HistoryRow = readonly [

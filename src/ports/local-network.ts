@@ -12,6 +12,8 @@ export interface LocalNetwork {
   readonly machine: string;
   /** Whether an interface has this IP address. */
   has(ip: string): boolean;
+  /** The IP addresses on which programs listen at a TCP port. Empty or missing where that is unknown. */
+  listeningAt?(port: number): Promise<readonly string[]>;
   /**
    * The route to `host:port`. Nothing is sent there.
    * @throws Error when the host has no address, or no route leads to it.

@@ -1,3 +1,4 @@
+import type { ServiceCallers } from "../api/callers.ts";
 import type { EndpointState } from "../core/model/endpoint.ts";
 
 /** How requests went during some seconds. Latencies are within 10 %. */
@@ -43,9 +44,17 @@ export interface ServiceMeshDetail extends ServiceMeshRates {
   readonly callers: readonly CallerMeshRates[];
 }
 
+export interface MeshCallers {
+  readonly services: readonly ServiceCallers[];
+  /** For how long the replica has been counting. */
+  readonly observedMs: number;
+}
+
 /** The mesh's traffic as seen by the command line; rejects as `ControlPlaneApi` does. */
 export interface TrafficApi {
   /** All pages. @param namespace empty for every namespace. */
   list(namespace: string): Promise<ServiceMeshRates[]>;
   detail(namespace: string, service: string): Promise<ServiceMeshDetail>;
+  /** All pages. @param namespace empty for every namespace. @param service default: all */
+  callers(namespace: string, service?: string): Promise<MeshCallers>;
 }

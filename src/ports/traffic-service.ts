@@ -1,3 +1,4 @@
+import type { ServiceCallers } from "../api/callers.ts";
 import type { MeasuredService, TrafficDetail } from "../api/traffic.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 import type { Principal } from "./authorizer.ts";
@@ -9,4 +10,10 @@ export interface TrafficService {
   list(caller: Principal, namespace: string, page: PageRequest): Page<MeasuredService>;
   /** @throws MeshError SERVICE_NOT_FOUND */
   detail(caller: Principal, key: ServiceKey): TrafficDetail;
+  /** Of one service if `service` is set, else as `list`. @throws MeshError SERVICE_NOT_FOUND */
+  callers(
+    caller: Principal,
+    of: { readonly namespace: string; readonly service: string },
+    page: PageRequest,
+  ): Page<ServiceCallers> & { readonly observedMs: number };
 }

@@ -41,6 +41,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   /** What `traffic` tells, by service. */
   measured: ServiceMeshDetail[] = [];
   readonly traffic: TrafficApi = {
+    callers: async () => ({ services: [], observedMs: 0 }),
     list: async (namespace) => this.#answer(`traffic ${namespace}`, this.measured),
     detail: async (namespace, name) => {
       const key = `${namespace}/${name}`;

@@ -98,6 +98,11 @@ export const VERBS: readonly Verb[] = [
     load: async () => (await import("./rights/can.ts")).defineCan,
   },
   {
+    name: "access",
+    description: "list the callers of services, and suggest access rules from them",
+    load: async () => (await import("./access/access.ts")).defineAccess,
+  },
+  {
     name: "register",
     description: "register an instance and keep it registered until Ctrl-C",
     load: async () => (await import("./register.ts")).defineRegister,

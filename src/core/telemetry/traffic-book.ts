@@ -34,6 +34,8 @@ interface Entry {
   readonly coarse: TrafficSeries;
   readonly endpoints: Map<string, RecentTraffic>;
   readonly callers: Map<string, RecentTraffic>;
+  /** The callers whose last report says that they use TLS. */
+  readonly encrypted: WeakSet<RecentTraffic>;
 }
 
 /** The traffic of all services during the last hour: about 10 kB each, and 1 kB for each endpoint and caller. */
@@ -54,7 +56,10 @@ export class TrafficBook {
     sum.failed += traffic.unavailable;
     const gauges = { inFlight, ejectedBy: 0, retries: traffic.retries };
     entry.recent.add(sum, gauges, nowMs);
-    partOf(entry.callers, traffic.source, nowMs).add(sum, gauges, nowMs);
+    const caller = partOf(entry.callers, traffic.source, nowMs);
+    caller.add(sum, gauges, nowMs);
+    if (traffic.isEncrypted) entry.encrypted.add(caller);
+    else entry.encrypted.delete(caller);
     entry.fine.add(sum, nowMs);
     entry.coarse.add(sum, nowMs);
   }
@@ -77,6 +82,13 @@ export class TrafficBook {
   callersOf(key: ServiceKey, nowMs: number): CallerFigures[] {
     const parts = this.#services.get(key)?.callers ?? [];
     return Array.from(parts, ([source, recent]) => ({ source, ...recent.figures(nowMs) }));
+  }
+
+  /** Whether a caller reaches all endpoints of the service by TLS. */
+  isEncrypted(key: ServiceKey, source: string): boolean {
+    const entry = this.#services.get(key);
+    const caller = entry?.callers.get(source);
+    return caller !== undefined && entry?.encrypted.has(caller) === true;
   }
 
   /** @param steps `fine`: two minutes in seconds; `coarse`: an hour in steps of ten. @returns the oldest first. */
@@ -102,6 +114,7 @@ export class TrafficBook {
       coarse: new TrafficSeries(COARSE.stepMs, COARSE.length),
       endpoints: new Map(),
       callers: new Map(),
+      encrypted: new WeakSet(),
     };
     this.#services.set(key, entry);
     return entry;

@@ -59,6 +59,17 @@ export interface ServiceTraffic {
   readonly isServed?: boolean;
   /** With `isServed`, from programs that have an identity. A row without counts has open connections. */
   readonly callers?: readonly CallerTraffic[];
+  /** With `isServed`: programs that other machines can reach around their inbound port, as `ID at HOST:PORT`. */
+  readonly openPorts?: readonly string[];
   /** Whether the source reaches all endpoints by TLS. Default: `false`. */
   readonly isEncrypted?: boolean;
 }
+
+/** A report from beside the instances, without a request. */
+export const SERVED_NOTHING = {
+  source: "",
+  endpoints: [],
+  retries: 0,
+  unavailable: 0,
+  isServed: true,
+} as const;

@@ -1,8 +1,13 @@
-import type { EndpointTraffic, ServiceTraffic } from "./traffic-report.ts";
+import { sumOfCallers } from "./caller-book.ts";
+import type { CallerTraffic, EndpointTraffic, ServiceTraffic } from "./traffic-report.ts";
 import { TrafficSum } from "./traffic-sum.ts";
 
 /** Endpoints of a service that one sum names. No service is larger in practice. */
 const MAX_ENDPOINTS = 10_000;
+
+/** Callers and open ports of a service that one sum names, and the length of each name: agents choose them. */
+const MAX_NAMES = 1_000;
+const MAX_NAME_LENGTH = 512;
 
 /** Adds the reports of many agents up, so that later work does not grow with their number. */
 export class TrafficTally {
@@ -17,6 +22,7 @@ export class TrafficTally {
       this.#services.set(key, sum);
     }
     sum.add(traffic);
+    sum.addSecurity(traffic);
   }
 
   /** @returns the sums since the last call. */
@@ -34,6 +40,9 @@ class ServiceSum implements ServiceTraffic {
   readonly isServed: boolean;
   retries = 0;
   unavailable = 0;
+  isEncrypted = true;
+  readonly #callers = new Map<string, CallerTraffic>();
+  readonly #openPorts = new Set<string>();
   readonly #endpoints = new Map<string, EndpointSum>();
 
   constructor({ namespace, service, source, isServed = false }: ServiceTraffic) {
@@ -51,6 +60,27 @@ class ServiceSum implements ServiceTraffic {
     this.retries += retries;
     this.unavailable += unavailable;
     for (const endpoint of endpoints) this.#sumOf(endpoint.id)?.addEndpoint(endpoint);
+  }
+
+  get callers(): readonly CallerTraffic[] {
+    return [...this.#callers.values()];
+  }
+
+  get openPorts(): readonly string[] {
+    return [...this.#openPorts];
+  }
+
+  addSecurity({ callers = [], openPorts = [], isEncrypted = false }: ServiceTraffic): void {
+    this.isEncrypted &&= isEncrypted;
+    for (const port of openPorts)
+      if (port.length <= MAX_NAME_LENGTH && this.#openPorts.size < MAX_NAMES)
+        this.#openPorts.add(port);
+    for (const caller of callers) {
+      const name = `${caller.id} ${caller.address}`;
+      const former = this.#callers.get(name);
+      const hasRoom = name.length <= MAX_NAME_LENGTH && this.#callers.size < MAX_NAMES;
+      if (former !== undefined || hasRoom) this.#callers.set(name, sumOfCallers(former, caller));
+    }
   }
 
   #sumOf(id: string): EndpointSum | undefined {

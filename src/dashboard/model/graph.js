@@ -11,7 +11,7 @@ export const OTHERS = "";
 
 /**
  * Calls of one service to another.
- * @typedef {Pick<import("./mesh.js").Figures, "perSecond" | "failedShare" | "p99Ms"> & { readonly from: string, readonly to: string }} Edge
+ * @typedef {Pick<import("./mesh.js").Figures, "perSecond" | "failedShare" | "p99Ms"> & { readonly from: string, readonly to: string, readonly isEncrypted?: boolean }} Edge
  *
  * @typedef {{ readonly keys: readonly string[], readonly edges: readonly Edge[] }} CallGraph
  *
@@ -83,7 +83,9 @@ function sumOf(a, b) {
   const perSecond = a.perSecond + b.perSecond;
   const failed = a.perSecond * a.failedShare + b.perSecond * b.failedShare;
   const p99Ms = Math.max(a.p99Ms ?? 0, b.p99Ms ?? 0) || null;
-  return { ...a, perSecond, failedShare: perSecond === 0 ? 0 : failed / perSecond, p99Ms };
+  const isEncrypted = a.isEncrypted === true && b.isEncrypted === true;
+  const failedShare = perSecond === 0 ? 0 : failed / perSecond;
+  return { ...a, perSecond, failedShare, p99Ms, isEncrypted };
 }
 
 /**

@@ -71,6 +71,15 @@ export function CallMap({ services, graph, places, focus }) {
         ),
         "1 % or more fail",
       ]),
+      graph.edges.some(({ isEncrypted }) => isEncrypted) &&
+        h("span", { class: "key" }, [
+          h(
+            "svg",
+            { viewBox: "0 0 10 12", class: "square", "aria-hidden": "true" },
+            h(Lock, { x: 0, y: 0 }),
+          ),
+          "encrypted",
+        ]),
       h(
         "button",
         { type: "button", "aria-pressed": isWhole, onClick: () => setIsWhole(!isWhole) },
@@ -100,11 +109,21 @@ function Line({ edge, points = [], isLabelled }) {
   const next = rest[0] ?? first;
   const middle = { x: (first.x + next.x) / 2, y: (first.y + next.y) / 2 + 4 };
   const width = 1 + Math.min(4, Math.log10(1 + edge.perSecond) * 1.5);
-  const title = `${nameOf(edge.from)} → ${nameOf(edge.to)}: ${rate(edge.perSecond)}/s, ${success(edge)} % succeed`;
+  const title = `${nameOf(edge.from)} → ${nameOf(edge.to)}: ${rate(edge.perSecond)}/s, ${success(edge)} % succeed${edge.isEncrypted ? ", encrypted" : ""}`;
   return h("g", { class: isFailing ? "call failing" : "call" }, [
     h("title", {}, title),
     h("path", { d: curve(first, rest), style: { strokeWidth: `${width.toFixed(1)}px` } }),
     (isLabelled || isFailing) && h("text", middle, text),
+    edge.isEncrypted &&
+      h(Lock, { x: middle.x - 5, y: middle.y - (isLabelled || isFailing ? 23 : 10) }),
+  ]);
+}
+
+/** 10 wide and 12 high. @param {Point} corner */
+function Lock({ x, y }) {
+  return h("g", { class: "lock", transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})` }, [
+    h("rect", { x: 2.5, y: 0.75, width: 5, height: 8, rx: 2.5, class: "shackle" }),
+    h("rect", { y: 5, width: 10, height: 7, rx: 1.5 }),
   ]);
 }
 

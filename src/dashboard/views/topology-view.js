@@ -137,7 +137,7 @@ function Calls({ graph, isOpen }) {
       row: (edge) =>
         h("tr", { key: edgeKey(edge) }, [
           h("th", { scope: "row" }, nameOf(edge.from)),
-          h("td", {}, nameOf(edge.to)),
+          h("td", {}, `${nameOf(edge.to)}${edge.isEncrypted ? " (encrypted)" : ""}`),
           h(Figure, { label: "Requests", unit: "/s" }, rate(edge.perSecond)),
           h(Figure, { label: "Success", unit: " %" }, success(edge)),
           h(Figure, { label: "p99", unit: " ms" }, latency(edge.p99Ms)),

@@ -12,7 +12,11 @@ import {
   rulesFor,
 } from "../../core/identity/access-rules.ts";
 import { type ServiceKey, splitServiceKey } from "../../core/model/names.ts";
-import type { CallerTraffic, ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
+import {
+  type CallerTraffic,
+  SERVED_NOTHING,
+  type ServiceTraffic,
+} from "../../core/telemetry/traffic-report.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Exchange } from "../../ports/exchange.ts";
 import type { Log } from "../../ports/log.ts";
@@ -157,8 +161,7 @@ export class AccessGate {
     const callers = Array.from(this.#rows.values(), ({ rules: _, ...counts }) => counts);
     if (callers.length === 0) return [];
     this.#rows = new Map();
-    const rest = { source: "", endpoints: [], retries: 0, unavailable: 0, isServed: true };
-    return [{ ...splitServiceKey(this.service), ...rest, callers }];
+    return [{ ...splitServiceKey(this.service), ...SERVED_NOTHING, callers }];
   }
 
   #judge(

@@ -59,6 +59,7 @@ export class TrafficReporter {
       endpoints: this.#endpointsOf(new Set([...loads, ...former.loads]), stats),
       retries: retries - former.retries,
       unavailable: unavailable - former.unavailable,
+      ...(isEncrypted(service) && { isEncrypted: true }),
     };
   }
 
@@ -106,6 +107,10 @@ export function servedTraffic(
   if (served === undefined) return [];
   const rest = { source: "", retries: 0, unavailable: 0, isServed: true };
   return [{ namespace, service, endpoints: [served], ...rest }];
+}
+
+function isEncrypted({ candidates, transport }: UpstreamService): boolean {
+  return candidates.length > 0 && candidates.every(({ endpoint }) => transport.tlsOf(endpoint));
 }
 
 const NOTHING: ToldOfService = { ended: 0, retries: 0, unavailable: 0, loads: new Set() };

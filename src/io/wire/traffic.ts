@@ -16,6 +16,9 @@ export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
 function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
   return {
     ...traffic,
+    callers: [...(traffic.callers ?? [])],
+    openPorts: [...(traffic.openPorts ?? [])],
+    isEncrypted: traffic.isEncrypted === true,
     endpoints: traffic.endpoints.map((endpoint) => ({
       ...endpoint,
       refused: endpoint.refused ?? 0,
@@ -36,7 +39,7 @@ export const trafficCodec: TrafficCodec = {
     let endpointCount = 0;
     for (const sum of sums) {
       services.push(sum);
-      endpointCount += sum.endpoints.length;
+      endpointCount += sum.endpoints.length + (sum.callers?.length ?? 0);
       if (endpointCount < MAX_ENDPOINTS_A_MESSAGE) continue;
       yield TrafficReport.encode(trafficToWire(services)).finish();
       services = [];

@@ -52,6 +52,7 @@ const CALLS: Record<string, { readonly verb: Verb; readonly request: object }> =
   "weir.v1.AdminService/ListAlarms": { verb: "inspect", request: {} },
   "weir.v1.AdminService/ListMembers": { verb: "inspect", request: {} },
   "weir.v1.AdminService/ListTraffic": { verb: "list", request: {} },
+  "weir.v1.AdminService/ListCallers": { verb: "list", request: {} },
   "weir.v1.AdminService/GetTraffic": { verb: "list", request: { service: "orders" } },
   "weir.v1.ResourceService/ApplyResources": {
     verb: "policy",

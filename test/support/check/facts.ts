@@ -54,6 +54,7 @@ export function wellFacts(): CheckFacts {
       asksForToken: false,
     },
     alarms: { alarms: [], channels: [], isSending: true },
+    callers: [],
     takenPorts: [],
   };
 }

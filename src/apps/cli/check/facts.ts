@@ -1,4 +1,5 @@
 import type { AlarmReport } from "../../../api/alarms.ts";
+import type { ServiceCallers } from "../../../api/callers.ts";
 import type { ClusterSummary } from "../../../api/cluster.ts";
 import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
 import type { CertificateFacts, PortAnswer } from "../../../ports/check-probe.ts";
@@ -30,6 +31,8 @@ export interface CheckFacts {
   readonly services: readonly ServiceFacts[] | undefined;
   /** `undefined` also when the server is too old to report them. */
   readonly alarms: AlarmReport | undefined;
+  /** Likewise. */
+  readonly callers: readonly ServiceCallers[] | undefined;
   readonly agent: LocalAgentFacts | undefined;
   /** Default ports on this machine that another program uses; checked where Weir does not answer. */
   readonly takenPorts: readonly TakenPort[] | undefined;

@@ -85,13 +85,17 @@ export async function gather(
     agents: plane.agents,
     services: plane.services,
     alarms: plane.alarms,
+    callers: plane.callers,
     agent,
     takenPorts,
   };
 }
 
 interface PlaneFacts
-  extends Pick<CheckFacts, "clock" | "server" | "cluster" | "agents" | "services" | "alarms"> {
+  extends Pick<
+    CheckFacts,
+    "clock" | "server" | "cluster" | "agents" | "services" | "alarms" | "callers"
+  > {
   readonly failure: MeshError | undefined;
 }
 
@@ -104,6 +108,7 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
     agents: undefined,
     services: undefined,
     alarms: undefined,
+    callers: undefined,
   };
   let api: ControlPlaneApi | undefined;
   try {
@@ -115,6 +120,7 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
     facts.agents = await api.listAgents();
     facts.services = await gatherServices(api, question.namespace);
     facts.alarms = await gatherAlarms(api, question.namespace);
+    facts.callers = (await unlessTooOld(api.traffic.callers(question.namespace)))?.services;
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     facts.failure = error;

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { ACCESS_FAULTS } from "../../../../test/support/check/access-faults.ts";
 import { AGENTS_FAULTS } from "../../../../test/support/check/agents-faults.ts";
 import { ALARM_FAULTS, alarms, anAlarm } from "../../../../test/support/check/alarm-faults.ts";
 import {
@@ -29,6 +30,7 @@ const FAULTS = [
   ...SERVICES_FAULTS,
   ...AGENTS_FAULTS,
   ...ALARM_FAULTS,
+  ...ACCESS_FAULTS,
 ];
 
 function findings(change: Change): readonly Finding[] {

@@ -1,3 +1,4 @@
+import { ACCESS_RULES } from "./access-rules.ts";
 import { AGENT_RULES } from "./agent-rules.ts";
 import { TRAFFIC_AND_ALARM_RULES } from "./alarm-rules.ts";
 import { CERTIFICATE_RULES } from "./certificate-rules.ts";
@@ -23,6 +24,7 @@ export const ALL_RULES: readonly Rule[] = [
   ...CLUSTER_RULES,
   ...REGISTRY_RULES,
   ...SERVICE_RULES,
+  ...ACCESS_RULES,
   ...TRAFFIC_AND_ALARM_RULES,
   ...FLEET_RULES,
   ...XDS_RULES,

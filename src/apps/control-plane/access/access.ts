@@ -70,6 +70,6 @@ export function openAccess(options: AccessOptions): GuardedPorts {
     backups: new Backups(guard, options),
     weights: weightAccess(guard, options.resources, options.discovery),
     admin: new AdminAccess(guard, options.admin),
-    traffic: new TrafficAccess(guard, options.replica, options.traffic),
+    traffic: new TrafficAccess(guard, options.replica, options.traffic, options.discovery),
   };
 }

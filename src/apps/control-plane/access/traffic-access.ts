@@ -1,11 +1,13 @@
 import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
 import { NO_METADATA } from "../../../core/model/instance.ts";
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Page, PageRequest } from "../../../ports/registry-service.ts";
 import type { TrafficService } from "../../../ports/traffic-service.ts";
+import type { Discovery } from "../discovery/discovery.ts";
 import { EVERYTHING } from "../page.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
+import { serviceCallers } from "../service-access/service-callers.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import type { Guard } from "./guard.ts";
 
@@ -14,8 +16,10 @@ export class TrafficAccess implements TrafficService {
   readonly #guard: Guard;
   readonly #replica: RegistryReplica;
   readonly #traffic: Traffic;
+  readonly #discovery: Discovery;
 
-  constructor(guard: Guard, replica: RegistryReplica, traffic: Traffic) {
+  constructor(guard: Guard, replica: RegistryReplica, traffic: Traffic, discovery: Discovery) {
+    this.#discovery = discovery;
     this.#guard = guard;
     this.#replica = replica;
     this.#traffic = traffic;
@@ -45,6 +49,24 @@ export class TrafficAccess implements TrafficService {
         return { id, state: endpoint.state, traffic: figures.get(id) };
       }),
       callers: book.callersOf(key, nowMs).map(({ source, ...traffic }) => ({ source, traffic })),
+    };
+  }
+
+  callers(
+    ...[caller, { namespace, service }, page]: Parameters<TrafficService["callers"]>
+  ): ReturnType<TrafficService["callers"]> {
+    const { clock, startedAtMs } = this.#traffic;
+    const { items, nextPageToken } =
+      service === ""
+        ? this.list(caller, namespace, page)
+        : { items: [{ namespace, service }], nextPageToken: "" };
+    // Checks the right, and that the service exists.
+    if (service !== "") this.detail(caller, serviceKey(namespace, service));
+    const keys = items.map((one) => serviceKey(one.namespace, one.service));
+    return {
+      items: keys.map((key) => serviceCallers(key, this.#discovery, this.#traffic)),
+      nextPageToken,
+      observedMs: clock.nowMs() - startedAtMs,
     };
   }
 

@@ -3,7 +3,7 @@ import type { RegisteredService } from "../../../core/registry/record.ts";
 import type { TrafficFigures } from "../../../core/telemetry/recent-traffic.ts";
 import type { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
 import type { TrafficPoint } from "../../../core/telemetry/traffic-series.ts";
-import type { AdminPages, Figures, HistoryRow } from "../../../ports/admin-pages.ts";
+import type { AdminPages, Figures, HistoryRow, ServiceRow } from "../../../ports/admin-pages.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 
@@ -24,7 +24,7 @@ export function trafficPage(
       ...states,
       balancing: defaults?.policy ?? "",
       ...(now && asJson(now)),
-      callers: book.callersOf(key, nowMs).map(({ source, ...of }) => ({ source, ...asJson(of) })),
+      callers: callersAsJson(book, key, nowMs),
     };
   });
   return { status: 200, body: { services: body } };
@@ -47,11 +47,19 @@ export function serviceTrafficPage(
     status: 200,
     body: {
       endpoints: book.endpointsOf(key, nowMs).map(({ id, ...of }) => ({ id, ...asJson(of) })),
-      callers: book.callersOf(key, nowMs).map(({ source, ...of }) => ({ source, ...asJson(of) })),
+      callers: callersAsJson(book, key, nowMs),
       lastMinutes: rows("fine"),
       lastHour: rows("coarse"),
     },
   };
+}
+
+function callersAsJson(book: TrafficBook, key: ServiceKey, nowMs: number): ServiceRow["callers"] {
+  return book.callersOf(key, nowMs).map(({ source, ...of }) => ({
+    source,
+    ...asJson(of),
+    ...(book.isEncrypted(key, source) && { isEncrypted: true }),
+  }));
 }
 
 /** Steps of the history in a minute. */

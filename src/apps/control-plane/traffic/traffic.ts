@@ -2,6 +2,7 @@ import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import { sweepIntervalMs } from "../../../core/registry/retention.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
+import { CallerBook } from "../../../core/telemetry/caller-book.ts";
 import { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import { TrafficSum } from "../../../core/telemetry/traffic-sum.ts";
@@ -27,7 +28,9 @@ export interface TrafficPeers {
 /** The mesh's traffic during the last hour, as agents and instances see it. Replicas share sums, so that each knows everything. */
 export class Traffic {
   readonly book = new TrafficBook();
+  readonly callers = new CallerBook();
   readonly clock: Clock;
+  readonly startedAtMs: number;
   readonly #replicaId: string;
   readonly #registry: Services;
   readonly #peers: TrafficPeers | undefined;
@@ -46,6 +49,7 @@ export class Traffic {
   ) {
     this.#registry = registry;
     this.clock = clock;
+    this.startedAtMs = clock.nowMs();
     this.#replicaId = replicaId;
     this.#peers = peers;
   }
@@ -84,6 +88,7 @@ export class Traffic {
   #forget(): void {
     const exists = (key: ServiceKey): boolean => this.#registry.services.has(key);
     this.book.forgetSilent(this.clock.nowMs(), exists);
+    this.callers.forgetSilent(this.clock.nowMs(), exists);
     for (const key of this.totals.keys()) if (!exists(key)) this.totals.delete(key);
   }
 
@@ -111,6 +116,7 @@ export class Traffic {
     const nowMs = this.clock.nowMs();
     for (const sum of sums) {
       if (!sum.isServed) this.book.record(sum, nowMs);
+      else this.callers.record(sum, nowMs);
       this.#unreported.add(sum, nowMs);
       for (const listener of this.#listeners) listener(sum);
     }

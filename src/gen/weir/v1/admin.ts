@@ -706,6 +706,70 @@ export interface ListAlarmsResponse {
   sending: boolean;
 }
 
+/** See AdminService.ListCallers. */
+export interface ListCallersRequest {
+  /** Of one namespace; of all when empty, unless `service` is set. */
+  namespace: string;
+  /** Of one service; of all when empty. */
+  service: string;
+  /** 1..1000; 100 when 0. */
+  pageSize: number;
+  /** From the page before. */
+  pageToken: string;
+}
+
+/** One caller of a service, with its counts since the replica started. */
+export interface SeenCaller {
+  /** Its SPIFFE ID; empty without one. */
+  id: string;
+  /** The IP address of a caller without an identity; empty for further ones when there are too many. */
+  address: string;
+  /** Requests and TCP connections that reached the program. */
+  allowed: bigint;
+  /** Those that did not. */
+  refused: bigint;
+  /** Of those that were allowed, the ones that only audit mode let pass. */
+  audited: bigint;
+  /** Since its last request or open connection. */
+  sinceSeen:
+    | Duration
+    | undefined;
+  /** The same for those that were allowed; unset when none was. */
+  sinceAllowed: Duration | undefined;
+}
+
+/** The callers of one service, and the ways around its access rules. */
+export interface ServiceCallers {
+  /** The tenant. */
+  namespace: string;
+  /** Its name. */
+  service: string;
+  /** `permissive` or `strict` if its Access overrides the mode of the mesh; else empty. */
+  mode: string;
+  /** Whether its Access has a list `allow`. */
+  hasRules: boolean;
+  /** Those of the last eight days. */
+  callers: SeenCaller[];
+  /** Instances that take no mutual TLS, and so enforce no rules. */
+  unguardedCount: number;
+  /** Of these, the ones that callers reach in plaintext over a network, which strict mode forbids. */
+  plaintextCount: number;
+  /** The ids of up to ten of those. */
+  plaintextInstances: string[];
+  /** Programs that other machines can reach around their inbound port, as `ID at HOST:PORT`. */
+  openPorts: string[];
+}
+
+/** See AdminService.ListCallers. */
+export interface ListCallersResponse {
+  /** This page. */
+  services: ServiceCallers[];
+  /** Empty on the last page. */
+  nextPageToken: string;
+  /** For how long the replica has been counting. */
+  observed: Duration | undefined;
+}
+
 function createBaseListAgentsRequest(): ListAgentsRequest {
   return { pageSize: 0, pageToken: "" };
 }
@@ -3781,6 +3845,418 @@ export const ListAlarmsResponse: MessageFns<ListAlarmsResponse> = {
   },
 };
 
+function createBaseListCallersRequest(): ListCallersRequest {
+  return { namespace: "", service: "", pageSize: 0, pageToken: "" };
+}
+
+export const ListCallersRequest: MessageFns<ListCallersRequest> = {
+  encode(message: ListCallersRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.service !== "") {
+      writer.uint32(18).string(message.service);
+    }
+    if (message.pageSize !== 0) {
+      writer.uint32(24).uint32(message.pageSize);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(34).string(message.pageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListCallersRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListCallersRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.pageSize = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.pageToken = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSeenCaller(): SeenCaller {
+  return { id: "", address: "", allowed: 0n, refused: 0n, audited: 0n, sinceSeen: undefined, sinceAllowed: undefined };
+}
+
+export const SeenCaller: MessageFns<SeenCaller> = {
+  encode(message: SeenCaller, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.address !== "") {
+      writer.uint32(18).string(message.address);
+    }
+    if (message.allowed !== 0n) {
+      if (BigInt.asUintN(64, message.allowed) !== message.allowed) {
+        throw new globalThis.Error("value provided for field message.allowed of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.allowed);
+    }
+    if (message.refused !== 0n) {
+      if (BigInt.asUintN(64, message.refused) !== message.refused) {
+        throw new globalThis.Error("value provided for field message.refused of type uint64 too large");
+      }
+      writer.uint32(32).uint64(message.refused);
+    }
+    if (message.audited !== 0n) {
+      if (BigInt.asUintN(64, message.audited) !== message.audited) {
+        throw new globalThis.Error("value provided for field message.audited of type uint64 too large");
+      }
+      writer.uint32(40).uint64(message.audited);
+    }
+    if (message.sinceSeen !== undefined) {
+      Duration.encode(message.sinceSeen, writer.uint32(50).fork()).join();
+    }
+    if (message.sinceAllowed !== undefined) {
+      Duration.encode(message.sinceAllowed, writer.uint32(58).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SeenCaller {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSeenCaller();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.allowed = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.refused = reader.uint64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.audited = reader.uint64() as bigint;
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.sinceSeen = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.sinceAllowed = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseServiceCallers(): ServiceCallers {
+  return {
+    namespace: "",
+    service: "",
+    mode: "",
+    hasRules: false,
+    callers: [],
+    unguardedCount: 0,
+    plaintextCount: 0,
+    plaintextInstances: [],
+    openPorts: [],
+  };
+}
+
+export const ServiceCallers: MessageFns<ServiceCallers> = {
+  encode(message: ServiceCallers, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.service !== "") {
+      writer.uint32(18).string(message.service);
+    }
+    if (message.mode !== "") {
+      writer.uint32(26).string(message.mode);
+    }
+    if (message.hasRules !== false) {
+      writer.uint32(32).bool(message.hasRules);
+    }
+    for (const v of message.callers) {
+      SeenCaller.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.unguardedCount !== 0) {
+      writer.uint32(48).uint32(message.unguardedCount);
+    }
+    if (message.plaintextCount !== 0) {
+      writer.uint32(56).uint32(message.plaintextCount);
+    }
+    for (const v of message.plaintextInstances) {
+      writer.uint32(66).string(v!);
+    }
+    for (const v of message.openPorts) {
+      writer.uint32(74).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ServiceCallers {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseServiceCallers();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.mode = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.hasRules = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.callers.push(SeenCaller.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.unguardedCount = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.plaintextCount = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.plaintextInstances.push(reader.string());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.openPorts.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListCallersResponse(): ListCallersResponse {
+  return { services: [], nextPageToken: "", observed: undefined };
+}
+
+export const ListCallersResponse: MessageFns<ListCallersResponse> = {
+  encode(message: ListCallersResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.services) {
+      ServiceCallers.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(18).string(message.nextPageToken);
+    }
+    if (message.observed !== undefined) {
+      Duration.encode(message.observed, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListCallersResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListCallersResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.services.push(ServiceCallers.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nextPageToken = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.observed = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /** For operators. */
 export type AdminServiceService = typeof AdminServiceService;
 export const AdminServiceService = {
@@ -3844,6 +4320,16 @@ export const AdminServiceService = {
     responseSerialize: (value: GetTrafficResponse): Buffer => Buffer.from(GetTrafficResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetTrafficResponse => GetTrafficResponse.decode(value),
   },
+  /** Lists the callers of services by identity, as the inbound ports of their instances see them. */
+  listCallers: {
+    path: "/weir.v1.AdminService/ListCallers" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListCallersRequest): Buffer => Buffer.from(ListCallersRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListCallersRequest => ListCallersRequest.decode(value),
+    responseSerialize: (value: ListCallersResponse): Buffer => Buffer.from(ListCallersResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListCallersResponse => ListCallersResponse.decode(value),
+  },
   /** What the alarm rules find in the whole mesh, and whether notifications are delivered. */
   listAlarms: {
     path: "/weir.v1.AdminService/ListAlarms" as const,
@@ -3869,6 +4355,8 @@ export interface AdminServiceServer extends UntypedServiceImplementation {
   listTraffic: handleUnaryCall<ListTrafficRequest, ListTrafficResponse>;
   /** Shows the traffic of one service by instance and by caller. */
   getTraffic: handleUnaryCall<GetTrafficRequest, GetTrafficResponse>;
+  /** Lists the callers of services by identity, as the inbound ports of their instances see them. */
+  listCallers: handleUnaryCall<ListCallersRequest, ListCallersResponse>;
   /** What the alarm rules find in the whole mesh, and whether notifications are delivered. */
   listAlarms: handleUnaryCall<ListAlarmsRequest, ListAlarmsResponse>;
 }
@@ -3969,6 +4457,22 @@ export interface AdminServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetTrafficResponse) => void,
+  ): ClientUnaryCall;
+  /** Lists the callers of services by identity, as the inbound ports of their instances see them. */
+  listCallers(
+    request: ListCallersRequest,
+    callback: (error: ServiceError | null, response: ListCallersResponse) => void,
+  ): ClientUnaryCall;
+  listCallers(
+    request: ListCallersRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListCallersResponse) => void,
+  ): ClientUnaryCall;
+  listCallers(
+    request: ListCallersRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListCallersResponse) => void,
   ): ClientUnaryCall;
   /** What the alarm rules find in the whole mesh, and whether notifications are delivered. */
   listAlarms(

@@ -33,6 +33,12 @@ export interface ServiceTraffic {
   retries: number;
   /** Requests that no endpoint could take. */
   unavailable: number;
+  /** In `served`: the callers that inbound ports with mutual TLS saw. */
+  callers: CallerTraffic[];
+  /** In `served`: programs that other machines can reach around their inbound port, as `ID at HOST:PORT`. */
+  openPorts: string[];
+  /** Whether the source reaches all endpoints by TLS. */
+  isEncrypted: boolean;
 }
 
 /** What one endpoint got. */
@@ -60,6 +66,23 @@ export interface EndpointTraffic {
   refused: number;
   /** Of each bucket in `latency`, those that took at most 0.84 times its upper bound: its lower half, on the logarithmic scale. */
   latencyLower: number[];
+}
+
+/**
+ * One caller of a service, as an inbound port counted it. A TCP connection counts as one request. Without counts, the caller
+ * has open connections.
+ */
+export interface CallerTraffic {
+  /** Its SPIFFE ID; empty without one. */
+  id: string;
+  /** The IP address of a caller without an identity; empty for further ones when there are too many. */
+  address: string;
+  /** Requests that reached the program. */
+  allowed: number;
+  /** Requests that did not. */
+  refused: number;
+  /** Of those that were allowed, the ones that only audit mode let pass. */
+  audited: number;
 }
 
 function createBaseTrafficReport(): TrafficReport {
@@ -120,7 +143,17 @@ export const TrafficReport: MessageFns<TrafficReport> = {
 };
 
 function createBaseServiceTraffic(): ServiceTraffic {
-  return { namespace: "", service: "", source: "", endpoints: [], retries: 0, unavailable: 0 };
+  return {
+    namespace: "",
+    service: "",
+    source: "",
+    endpoints: [],
+    retries: 0,
+    unavailable: 0,
+    callers: [],
+    openPorts: [],
+    isEncrypted: false,
+  };
 }
 
 export const ServiceTraffic: MessageFns<ServiceTraffic> = {
@@ -142,6 +175,15 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
     }
     if (message.unavailable !== 0) {
       writer.uint32(48).uint32(message.unavailable);
+    }
+    for (const v of message.callers) {
+      CallerTraffic.encode(v!, writer.uint32(82).fork()).join();
+    }
+    for (const v of message.openPorts) {
+      writer.uint32(90).string(v!);
+    }
+    if (message.isEncrypted !== false) {
+      writer.uint32(96).bool(message.isEncrypted);
     }
     return writer;
   },
@@ -205,6 +247,30 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
             }
 
             message.unavailable = reader.uint32();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.callers.push(CallerTraffic.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.openPorts.push(reader.string());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.isEncrypted = reader.bool();
             continue;
           }
         }
@@ -390,6 +456,96 @@ export const EndpointTraffic: MessageFns<EndpointTraffic> = {
             }
 
             break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCallerTraffic(): CallerTraffic {
+  return { id: "", address: "", allowed: 0, refused: 0, audited: 0 };
+}
+
+export const CallerTraffic: MessageFns<CallerTraffic> = {
+  encode(message: CallerTraffic, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.address !== "") {
+      writer.uint32(18).string(message.address);
+    }
+    if (message.allowed !== 0) {
+      writer.uint32(24).uint32(message.allowed);
+    }
+    if (message.refused !== 0) {
+      writer.uint32(32).uint32(message.refused);
+    }
+    if (message.audited !== 0) {
+      writer.uint32(40).uint32(message.audited);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CallerTraffic {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCallerTraffic();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.allowed = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.refused = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.audited = reader.uint32();
+            continue;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

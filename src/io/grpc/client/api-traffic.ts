@@ -1,3 +1,4 @@
+import { SERVICE_CALLERS } from "../../../api/callers.ts";
 import {
   type MeasuredService,
   SERVICE_TRAFFIC,
@@ -14,7 +15,11 @@ import type {
   TrafficApi,
   TrafficRates,
 } from "../../../ports/traffic-rates.ts";
+import { durationToMs } from "../../wire/duration.ts";
 import { allPages, type Call, PAGE_SIZE } from "./api-call.ts";
+
+/** A service may have 2,000 callers, and a response 4 MiB. */
+const CALLERS_PAGE_SIZE = 25;
 
 /** The part of the API that tells the mesh's traffic. */
 export function trafficApi(admin: AdminServiceClient, call: Call): TrafficApi {
@@ -26,6 +31,16 @@ export function trafficApi(admin: AdminServiceClient, call: Call): TrafficApi {
         return { items: page.services, next: page.nextPageToken };
       });
       return services.map(SERVICE_TRAFFIC.read).map(serviceMeshRates);
+    },
+    async callers(namespace, service = "") {
+      let observedMs = 0;
+      const services = await allPages(async (pageToken) => {
+        const request = { namespace, service, pageSize: CALLERS_PAGE_SIZE, pageToken };
+        const page = await call(admin.listCallers.bind(admin), request);
+        observedMs = durationToMs(page.observed) ?? 0;
+        return { items: page.services, next: page.nextPageToken };
+      });
+      return { services: services.map(SERVICE_CALLERS.read), observedMs };
     },
     async detail(namespace, service) {
       const response = await call(admin.getTraffic.bind(admin), { namespace, service });

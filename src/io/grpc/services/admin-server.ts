@@ -1,5 +1,6 @@
 import { AGENT } from "../../../api/agents.ts";
 import { ALARMS, type AlarmReport } from "../../../api/alarms.ts";
+import { SERVICE_CALLERS } from "../../../api/callers.ts";
 import { ALONE, CLUSTER } from "../../../api/cluster.ts";
 import { STATUS } from "../../../api/server.ts";
 import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "../../../api/traffic.ts";
@@ -7,6 +8,7 @@ import { serviceKey } from "../../../core/model/names.ts";
 import type { AdminServiceServer } from "../../../gen/weir/v1/admin.ts";
 import type { AdminService, RegistryService } from "../../../ports/registry-service.ts";
 import type { TrafficService } from "../../../ports/traffic-service.ts";
+import { msToDuration } from "../../wire/duration.ts";
 import { policyStoreToWire } from "../policy-store-state.ts";
 import { unary } from "../server/handler.ts";
 import {
@@ -47,6 +49,20 @@ export function adminHandlers(
     listTraffic: unary((request, { principal }) => {
       const page = traffic.list(principal, namespaceFromWire(request), pageFromWire(request));
       return { services: page.items.map(SERVICE_TRAFFIC.write), nextPageToken: page.nextPageToken };
+    }),
+    listCallers: unary((request, { principal }) => {
+      const all = { namespace: namespaceFromWire(request), service: "" };
+      const of = request.service === "" ? all : serviceNameFromWire(request);
+      const { items, nextPageToken, observedMs } = traffic.callers(
+        principal,
+        of,
+        pageFromWire(request),
+      );
+      return {
+        services: items.map(SERVICE_CALLERS.write),
+        nextPageToken,
+        observed: msToDuration(observedMs),
+      };
     }),
     getTraffic: unary((request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);

@@ -1,0 +1,17 @@
+import type * as wire from "../gen/weir/v1/admin.ts";
+import { count, list, message, millis, optionalMillis, type ValueOf } from "./shape.ts";
+
+export const SERVICE_CALLERS = message<wire.ServiceCallers>()({
+  callers: list(
+    message<wire.SeenCaller>()({
+      allowed: count,
+      refused: count,
+      audited: count,
+      sinceSeen: millis,
+      sinceAllowed: optionalMillis,
+    }),
+  ),
+});
+
+/** The callers of one service, and those of its instances that callers reach without mutual TLS. */
+export type ServiceCallers = ValueOf<typeof SERVICE_CALLERS>;

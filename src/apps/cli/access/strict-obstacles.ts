@@ -1,0 +1,36 @@
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { formatDuration } from "../duration.ts";
+
+/** A caller that has been silent for longer was probably moved to mutual TLS. */
+const DEFAULT_WITHIN_MS = 600_000;
+
+/** Something that works now, and would fail in strict mode. */
+export interface StrictObstacle {
+  /** `caller`: it sends plaintext to an inbound port. `instances`: they take no mutual TLS, so callers would not use them. */
+  readonly kind: "caller" | "instances";
+  /** `namespace/service` */
+  readonly service: string;
+  /** For people, with the remedy. */
+  readonly text: string;
+}
+
+/** What strict mode would break between services, in the whole mesh. Services whose Access sets a mode are not affected. */
+export async function strictObstacles(
+  api: ControlPlaneApi,
+  withinMs = DEFAULT_WITHIN_MS,
+): Promise<StrictObstacle[]> {
+  const { services } = await api.traffic.callers("");
+  return services.flatMap((one): StrictObstacle[] => {
+    if (one.mode !== "") return [];
+    const service = `${one.namespace}/${one.service}`;
+    const remedy = `or set mode: permissive in Access ${service}`;
+    const callers = one.callers.flatMap(({ id, address, allowed, sinceAllowedMs = Infinity }) => {
+      if (id !== "" || sinceAllowedMs > withinMs) return [];
+      const text = `${address || "further addresses"} called ${service} without an identity (${allowed} requests, last ${formatDuration(sinceAllowedMs)} ago): join its agent, ${remedy}`;
+      return { kind: "caller", service, text } as const;
+    });
+    if (one.plaintextCount === 0) return callers;
+    const text = `${service} has instances without mutual TLS (${one.plaintextCount}: ${one.plaintextInstances.join(", ")}): register them by an agent that has joined, ${remedy}`;
+    return [...callers, { kind: "instances", service, text }];
+  });
+}

@@ -1,0 +1,33 @@
+import { counted } from "../output.ts";
+import { onlyIf, type Rule, someOf } from "./rule.ts";
+
+export const ACCESS_RULES: readonly Rule[] = [
+  {
+    id: "program-port-open",
+    severity: "warning",
+    title: "A program's own port is reachable around its agent",
+    why: "Callers that connect to it pass neither mutual TLS nor access rules, and can claim any identity.",
+    find: ({ callers }) =>
+      callers?.flatMap(({ namespace, service, openPorts }) =>
+        onlyIf(openPorts.length > 0, () => ({
+          subject: `${namespace}/${service}`,
+          what: `Other machines can connect to ${someOf(openPorts)}, unless a firewall stops them.`,
+          fix: "HOST=127.0.0.1    # or however the program is told to listen on loopback only, beside its agent",
+        })),
+      ),
+  },
+  {
+    id: "access-not-enforced",
+    severity: "warning",
+    title: "A service has access rules, and instances that do not enforce them",
+    why: "Rules are enforced by the inbound port of an agent or library that has joined, so these instances accept every caller.",
+    find: ({ callers }) =>
+      callers?.flatMap(({ namespace, service, hasRules, mode, unguardedCount }) =>
+        onlyIf((hasRules || mode === "strict") && unguardedCount > 0, () => ({
+          subject: `${namespace}/${service}`,
+          what: `It has ${counted(unguardedCount, "instance")} without mutual TLS.`,
+          fix: `weir token create --service ${namespace}/${service}    # then register them by weir agent --join TOKEN`,
+        })),
+      ),
+  },
+];

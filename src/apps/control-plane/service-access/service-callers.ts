@@ -1,0 +1,42 @@
+import type { ServiceCallers } from "../../../api/callers.ts";
+import {
+  ACCESS_KIND,
+  BACKEND_TLS_KIND,
+  readAccessSpec,
+} from "../../../core/identity/access-rules.ts";
+import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
+import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import type { Discovery } from "../discovery/discovery.ts";
+import type { Traffic } from "../traffic/traffic.ts";
+
+/** Enough to find them; a service may have thousands. */
+const MAX_NAMED = 10;
+
+/** What an operator needs to know of a service before strict mode or rules apply to it. */
+export function serviceCallers(
+  key: ServiceKey,
+  discovery: Discovery,
+  { callers: book, clock }: Traffic,
+): ServiceCallers {
+  const nowMs = clock.nowMs();
+  const view = discovery.find(key);
+  const specOf = (wanted: string) => view?.resources?.find(({ kind }) => kind === wanted)?.spec;
+  const access = readAccessSpec(specOf(ACCESS_KIND) ?? "{}");
+  const unmarked = (view?.endpoints() ?? []).filter((endpoint) => !speaksMeshTls(endpoint));
+  const isBackend = specOf(BACKEND_TLS_KIND) !== undefined;
+  const plaintext = isBackend ? [] : unmarked.filter(({ address }) => address.kind !== "unix");
+  return {
+    ...splitServiceKey(key),
+    mode: access?.mode ?? "",
+    hasRules: access?.allow !== undefined,
+    unguardedCount: unmarked.length,
+    plaintextCount: plaintext.length,
+    plaintextInstances: plaintext.slice(0, MAX_NAMED).map(({ id }) => id),
+    openPorts: book.openPortsOf(key, nowMs),
+    callers: book.callersOf(key).map(({ seenAtMs, allowedAtMs, ...counts }) => ({
+      ...counts,
+      sinceSeenMs: nowMs - seenAtMs,
+      sinceAllowedMs: allowedAtMs === undefined ? undefined : nowMs - allowedAtMs,
+    })),
+  };
+}

@@ -1,0 +1,24 @@
+import type { LocalInstance } from "../client/local-instance.ts";
+import { LOOPBACK } from "../client/own-address.ts";
+import { joinHostPort } from "../core/model/host-port.ts";
+import { isThisMachine } from "../core/model/loopback.ts";
+import type { LocalNetwork } from "../ports/local-network.ts";
+
+/**
+ * Where other machines can reach a program without passing its inbound port, unless a firewall stops them.
+ * @returns `ID at HOST:PORT` for each
+ */
+export async function openPortsOf(
+  { instance, programHost = LOOPBACK }: LocalInstance,
+  network: LocalNetwork,
+): Promise<string[]> {
+  const open = new Set<string>();
+  for (const { port } of instance.ports) {
+    const listening = (await network.listeningAt?.(port)) ?? [];
+    const isHere = isThisMachine(programHost) || network.has(programHost);
+    for (const host of isHere ? listening : [programHost]) {
+      if (!isThisMachine(host)) open.add(`${instance.id} at ${joinHostPort(host, port)}`);
+    }
+  }
+  return [...open];
+}

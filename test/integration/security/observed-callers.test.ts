@@ -1,0 +1,71 @@
+import { expect, onTestFinished, test } from "vitest";
+import { strictObstacles } from "../../../src/apps/cli/access/strict-obstacles.ts";
+import type { ServiceKey } from "../../../src/core/model/names.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { aTerminal } from "../../support/commands.ts";
+import { ask, echo } from "../../support/http-client.ts";
+import { aJoinedMesh, idOf, WITHIN_MS } from "../../support/joined-mesh.ts";
+import { aServer, registered } from "../../support/mesh.ts";
+import { testAuthority } from "../../support/test-identity.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+const ca = await testAuthority();
+
+test("callers are listed before strict mode, and suggested rules allow those with an identity", async () => {
+  const mesh = await aJoinedMesh();
+  const { port } = await aServer(echo);
+  const identity = await ca.identity("orders");
+  identity.change({ mode: "permissive" });
+  await mesh.beside(identity, port);
+  await registered(mesh.address, "old", port, { service: "legacy" });
+  const web = await mesh.agent(await ca.identity("web"));
+  const carts = await mesh.agent(await ca.identity("shop/carts"));
+  const [inbound = 0] = await web.sees();
+  await Promise.all([web.ask(), web.ask(), ask({ port: inbound })]);
+  const api = connectApi(mesh.address);
+  onTestFinished(() => api.close());
+  const seen = (what: string, wanted: object[]) =>
+    waitUntil(what, WITHIN_MS, async () => {
+      const [orders] = (await api.traffic.callers("default", "orders")).services;
+      expect(orders?.callers).toMatchObject(wanted);
+      return true;
+    });
+  const anonymous = { id: "", address: "127.0.0.1", allowed: 1 };
+  await seen("both callers", [{ id: idOf("web"), allowed: 2 }, anonymous]);
+  expect((await strictObstacles(api)).map(({ text }) => text)).toEqual([
+    expect.stringContaining("default/legacy has instances without mutual TLS (1: old)"),
+    expect.stringContaining("127.0.0.1 called default/orders without an identity (1 requests"),
+  ]);
+
+  const terminal = aTerminal();
+  terminal.address = mesh.address;
+  const { out, err } = await terminal.run("access suggest");
+  expect(out).toContain('- callers: ["web"]');
+  expect(err).toContain("default/orders has callers without an identity");
+  terminal.write("access.yaml", out);
+  expect(await terminal.run("apply -f access.yaml --wait")).toMatchObject({ exit: 0 });
+  expect((await carts.ask()).status).toBe(200);
+  await seen("the audited caller", [{ audited: 0 }, { allowed: 1, audited: 1 }, anonymous]);
+  expect((await terminal.run("access callers orders")).out).toMatch(
+    /ns\/shop\/svc\/carts +1 +0 +1 /,
+  );
+}, 60_000);
+
+test("an edge is encrypted while its source reaches all endpoints by TLS", async () => {
+  const mesh = await aJoinedMesh();
+  const { port } = await aServer(echo);
+  await mesh.beside(await ca.identity("orders"), port);
+  const identity = await ca.identity("web");
+  identity.change({ mode: "permissive" });
+  const instance = "instances: [{ service: web, id: w, port: 1, probe: { none: true } }]";
+  const web = await mesh.agent(identity, instance);
+  const edgeIs = (isEncrypted: boolean) =>
+    waitUntil("the edge", WITHIN_MS, async () => {
+      await web.ask();
+      const { book } = mesh.plane.traffic;
+      return book.isEncrypted("default/orders" as ServiceKey, "default/web") === isEncrypted;
+    });
+  await edgeIs(true);
+  await registered(mesh.address, "old", port);
+  await edgeIs(false);
+});

@@ -1,0 +1,23 @@
+import type { ServiceCallers } from "../../../src/api/callers.ts";
+import type { Change, Fault } from "./changes.ts";
+
+function orders(of: Partial<ServiceCallers>): Change {
+  const none = { callers: [], openPorts: [], plaintextInstances: [], plaintextCount: 0 };
+  const service = { namespace: "default", service: "orders", mode: "", hasRules: false };
+  return (well) => ({ ...well, callers: [{ ...service, ...none, unguardedCount: 0, ...of }] });
+}
+
+export const ACCESS_FAULTS: readonly Fault[] = [
+  {
+    id: "program-port-open",
+    change: orders({ openPorts: ["o-1 at 0.0.0.0:8080"] }),
+    says: /o-1 at 0\.0\.0\.0:8080/,
+    mends: /127\.0\.0\.1/,
+  },
+  {
+    id: "access-not-enforced",
+    change: orders({ hasRules: true, unguardedCount: 2 }),
+    says: /2 instances without mutual TLS/,
+    mends: /weir token create --service default.orders/,
+  },
+];
