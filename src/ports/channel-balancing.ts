@@ -1,5 +1,6 @@
 import type { LoadReport } from "../core/balancing/load-report.ts";
 import type { Address } from "../core/model/instance.ts";
+import type { EndpointTls } from "../core/model/mesh-tls.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 import type { Outcome } from "../core/model/outcome.ts";
 import type { Decision } from "../core/routing/decide.ts";
@@ -17,6 +18,8 @@ export interface ChannelEndpoint {
   readonly address: Address;
   /** 0 for a unix socket. */
   readonly port: number;
+  /** Default: as the credentials of the channel say. */
+  readonly tls?: EndpointTls | undefined;
   /** Whether to keep a connection: it may be picked now, or when others fail. */
   readonly isWanted: boolean;
   /** It is draining or removed: a call that picked it but has not begun should pick again. */

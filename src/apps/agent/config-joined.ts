@@ -3,12 +3,9 @@ import { z } from "zod";
 import { parseSettings, settingsError } from "../../config/parse-settings.ts";
 import { idField, serviceField, wholeNumber } from "../../config/word-fields.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
-import {
-  type AgentInstanceSettings,
-  type AgentSettings,
-  agentInstanceSchema,
-  inboundField,
-} from "./config-schema.ts";
+import type { InboundInstanceSettings } from "../../data-plane/inbound-settings.ts";
+import { inboundField, inboundInstanceSchema } from "../../data-plane/inbound-settings.ts";
+import type { AgentSettings } from "./config-schema.ts";
 
 /** The flags that describe one entry of `instances`. */
 const JOIN_FLAGS = ["service", "port", "health", "address", "inbound", "instance"] as const;
@@ -32,7 +29,7 @@ const joinSchema = z.strictObject({
  */
 export function joinedInstance(
   flags: Readonly<Record<string, unknown>>,
-): AgentInstanceSettings | undefined {
+): InboundInstanceSettings | undefined {
   const { settings, placeOf } = parseSettings(joinSchema, { flags, env: {} });
   const { service, port, health, address, inbound, instance } = settings;
   const isAsked = JOIN_FLAGS.some((name) => settings[name] !== undefined);
@@ -44,7 +41,7 @@ export function joinedInstance(
       path[0] === missing ? `--${missing}` : placeOf(path),
     );
   }
-  return agentInstanceSchema.parse({
+  return inboundInstanceSchema.parse({
     service,
     id: instance ?? defaultId(port),
     port,
@@ -64,7 +61,7 @@ function defaultId(port: number): string {
  * several such agents on a machine do not collide, and each finds its state again after a restart.
  */
 export function settingsBeside(
-  { port = 0 }: AgentInstanceSettings,
+  { port = 0 }: InboundInstanceSettings,
   settings: AgentSettings,
   isDefault: (name: keyof AgentSettings) => boolean,
 ): AgentSettings {

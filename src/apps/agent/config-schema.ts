@@ -1,14 +1,13 @@
 import { z } from "zod";
-import { AUTO } from "../../client/own-address.ts";
 import { address, duration, flag, words } from "../../config/fields.ts";
 import { identityShape } from "../../config/identity-fields.ts";
 import { logShape } from "../../config/log-fields.ts";
 import { filePath, securityShape } from "../../config/security-fields.ts";
 import { idField, oneOf, serviceField } from "../../config/word-fields.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../core/model/signals.ts";
-import { NO_INBOUND } from "../../data-plane/inbound-address.ts";
+import { inboundInstanceSchema } from "../../data-plane/inbound-settings.ts";
 import { isNetwork } from "../../data-plane/request/client-address.ts";
-import { dataPlaneShape, instanceSchema } from "../../data-plane/settings-schema.ts";
+import { dataPlaneShape } from "../../data-plane/settings-schema.ts";
 import { ACCESS_LOG_MODES } from "../../data-plane/telemetry/access-log.ts";
 import { tracesShape } from "./config-traces.ts";
 
@@ -20,21 +19,6 @@ const networks = words.pipe(
     }),
   ),
 );
-
-export const inboundField = z
-  .string()
-  .refine((text) => text === AUTO || text === NO_INBOUND || address.safeParse(text).success, {
-    error: ({ input }) =>
-      `${input} is not an address; write auto, none, or HOST:PORT like 10.0.0.7:18080`,
-  });
-
-/** An entry of `instances`. */
-export const agentInstanceSchema = instanceSchema.extend({
-  // Where the agent takes the requests for it, so that it can report the load.
-  inbound: inboundField.optional(),
-});
-
-export type AgentInstanceSettings = z.infer<typeof agentInstanceSchema>;
 
 /** The agent's settings, their defaults, and the reasons for them. */
 export const agentSchema = z.strictObject({
@@ -104,7 +88,7 @@ export const agentSchema = z.strictObject({
       }),
     )
     .default([]),
-  instances: z.array(agentInstanceSchema).default([]),
+  instances: z.array(inboundInstanceSchema).default([]),
 });
 
 /** All settings, with defaults filled in. */

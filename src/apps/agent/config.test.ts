@@ -3,11 +3,11 @@ import { quietLog } from "../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../test/support/fake-clock.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
+import type { InboundInstance } from "../../data-plane/inbound-address.ts";
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
 import { settingsFor } from "../../data-plane/settings.ts";
 import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
 import { agentConfigFrom } from "./config.ts";
-import type { AgentInstance } from "./config-inbound.ts";
 
 function fromFile(fileText: string) {
   return agentConfigFrom({ flags: {}, env: {}, fileText, filePath: "agent.yaml" });
@@ -315,7 +315,7 @@ test("an instance behind its agent is registered where the agent listens, and pr
     accessLog: new AccessLog(quietLog),
     connectTimeoutMs: 1,
   };
-  const ports = new InboundPorts(local as AgentInstance, serving, undefined);
+  const ports = new InboundPorts(local as InboundInstance, serving, undefined);
   expect(ports.registered(["10.0.0.7:18081"]).instance.ports).toEqual([
     { name: "http", port: 18081, protocol: "http1" },
   ]);

@@ -10,16 +10,13 @@ import { securityViolations } from "../../config/security-fields.ts";
 import { withoutSecrets } from "../../config/without-secrets.ts";
 import { isLoopback } from "../../core/model/loopback.ts";
 import type { PathRoute } from "../../core/routing/match.ts";
+import type { InboundInstance } from "../../data-plane/inbound-address.ts";
+import type { InboundInstanceSettings } from "../../data-plane/inbound-settings.ts";
+import { advertised, behindInbound, inboundViolations } from "../../data-plane/inbound-settings.ts";
 import { localInstances } from "../../data-plane/local-instances.ts";
 import { splitServiceName, type WatchPlan, watchPlan } from "../../data-plane/settings.ts";
-import {
-  type AgentInstance,
-  advertised,
-  behindInbound,
-  inboundViolations,
-} from "./config-inbound.ts";
 import { joinedInstance, settingsBeside } from "./config-joined.ts";
-import { type AgentInstanceSettings, type AgentSettings, agentSchema } from "./config-schema.ts";
+import { type AgentSettings, agentSchema } from "./config-schema.ts";
 import { exposedTcpPorts, type TcpPort, tcpPorts } from "./config-tcp.ts";
 import { type SpansTarget, spansTarget } from "./config-traces.ts";
 
@@ -27,7 +24,7 @@ import { type SpansTarget, spansTarget } from "./config-traces.ts";
 export interface AgentConfig
   extends Omit<AgentSettings, "instances" | "routes" | "subscribe" | "services" | "tcp" | "traces">,
     WatchPlan {
-  readonly instances: readonly AgentInstance[];
+  readonly instances: readonly InboundInstance[];
   readonly routes: readonly PathRoute[];
   readonly tcp: readonly TcpPort[];
   /** The complete URL for spans; `undefined` for none. */
@@ -110,7 +107,7 @@ function exposedToken(settings: AgentSettings): SettingViolation[] {
 function withAddresses(of: SettingSource, { controlPlane }: AgentSettings): SettingSource {
   if (of.name !== "instances" || !Array.isArray(of.value)) return of;
   const isLocal = controlPlane.every(isLoopback);
-  const value = of.value.map((entry: AgentInstanceSettings) => ({
+  const value = of.value.map((entry: InboundInstanceSettings) => ({
     ...entry,
     address: entry.address ?? (isLocal && entry.inbound !== AUTO ? LOOPBACK : AUTO),
   }));

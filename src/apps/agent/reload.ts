@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { withLabelsOf } from "../../client/local-instance.ts";
 import { planReload, type Reloaded } from "../../config/reload.ts";
+import type { InboundInstance } from "../../data-plane/inbound-address.ts";
 import type { AgentConfig } from "./config.ts";
-import type { AgentInstance } from "./config-inbound.ts";
 
 const LIVE = [
   ...(["routes", "routeHosts", "trustForwardedFor", "subscribe", "services", "instances"] as const),
@@ -47,9 +47,9 @@ export function planAgentReload(
 
 /** Inbound ports open only at the start, so an instance that has or gets one stays as it is, but for its labels. It can be removed. */
 function besideInboundPorts(
-  running: readonly AgentInstance[],
-  wanted: readonly AgentInstance[],
-): { readonly instances: readonly AgentInstance[]; readonly waiting: readonly string[] } {
+  running: readonly InboundInstance[],
+  wanted: readonly InboundInstance[],
+): { readonly instances: readonly InboundInstance[]; readonly waiting: readonly string[] } {
   const before = new Map(running.map((local) => [local.key, local]));
   const waiting = instanceChanges(running, wanted)
     .started.filter(({ key, inbound }) => (inbound ?? before.get(key)?.inbound) !== undefined)
@@ -81,13 +81,13 @@ function heldBack(running: AgentConfig, wanted: AgentConfig): (keyof AgentConfig
 
 /** `started` are new, or now at another address or probed differently. `relabelled` stay the same process. */
 export function instanceChanges(
-  running: readonly AgentInstance[],
-  wanted: readonly AgentInstance[],
+  running: readonly InboundInstance[],
+  wanted: readonly InboundInstance[],
 ) {
   const before = new Map(running.map((local) => [local.key, local]));
   const keys = new Set(wanted.map(({ key }) => key));
   const changed = wanted.filter((local) => !isDeepStrictEqual(before.get(local.key), local));
-  const isSameProcess = (local: AgentInstance): boolean => {
+  const isSameProcess = (local: InboundInstance): boolean => {
     const old = before.get(local.key);
     return old !== undefined && isDeepStrictEqual(withoutLabels(old), withoutLabels(local));
   };
@@ -98,7 +98,7 @@ export function instanceChanges(
   };
 }
 
-function withoutLabels(local: AgentInstance): unknown {
+function withoutLabels(local: InboundInstance): unknown {
   return withLabelsOf(local, {
     defaults: undefined,
     instance: { weight: 0, priority: 0, metadata: new Map() },

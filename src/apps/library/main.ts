@@ -10,6 +10,7 @@ import { ChannelBalancer } from "../../data-plane/upstream/channel-balancer.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
 import { grpcProber } from "../../io/grpc/client/grpc-prober.ts";
+import { TlsDialer } from "../../io/identity/endpoint-tls.ts";
 import type { OpenIdentity } from "../../io/identity/open-identity.ts";
 import { joinedIdentity } from "../../io/joined-identity.ts";
 import { systemNetwork } from "../../io/local-network.ts";
@@ -103,10 +104,14 @@ function meshWorld(
   const access = { ...tls, token, tokenFile, insecure, member, program: "library" } as const;
   const client = clientDependencies(access, version, log);
   const { random } = client;
-  const pools = new UpstreamPools();
+  const dialer = new TlsDialer(member);
+  const pools = new UpstreamPools(dialer);
   return {
     ...client,
     hostName,
+    identity: member,
+    // Loaded on demand, because programs without an identity rarely need the relay.
+    openEntrances: async (all) => (await import("./io/inbound.ts")).openEntrances(all, member),
     release: joined?.stop,
     servedPorts,
     stopSignal: () => stopSignal(["SIGINT", "SIGTERM"]),
@@ -137,7 +142,7 @@ function meshWorld(
         namespace,
         caller,
       });
-      return registerGrpcMesh(name, services, config.grpc);
+      return registerGrpcMesh(name, services, config.grpc, dialer);
     },
   };
 }

@@ -4,7 +4,7 @@ import type { ConnectionNews } from "../../client/connection-loop.ts";
 import type { DrainWorld } from "../../client/drain-instance.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
+import { DataPlane } from "../../data-plane/data-plane.ts";
 import { splitServiceName } from "../../data-plane/settings.ts";
 import type { ServiceTable } from "../../data-plane/upstream/service-table.ts";
 import type { ExchangeHandler } from "../../ports/exchange.ts";
@@ -15,6 +15,7 @@ import { Picker, type PickOptions } from "./picker.ts";
 import { whenReady } from "./ready.ts";
 import type { Registration } from "./registration.ts";
 import { Registrations } from "./registrations.ts";
+import { type ServingWorld, serve } from "./served-instance.ts";
 import type { ServedPorts } from "./served-ports.ts";
 
 /** How long `close` waits for drains, and then again for requests in flight. */
@@ -34,7 +35,7 @@ export interface HttpClients<Fetch> {
 }
 
 /** What a mesh needs from outside. */
-export interface MeshWorld<Fetch> extends DataPlaneWorld, DrainWorld {
+export interface MeshWorld<Fetch> extends ServingWorld, DrainWorld {
   readonly hostName: string;
   readonly servedPorts: ServedPorts;
   /** Called when the mesh has closed. */
@@ -89,7 +90,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
         id: () => id,
         config,
         routes: [],
-        takeServed: () => world.servedPorts.take(this.#registrations.instances()),
+        takeServed: () => this.#registrations.takeServed(world.servedPorts),
         onRegistration: (view) => this.#registrationChanged(view),
         onConnection: (news) => this.#connectionChanged(news),
       },
@@ -143,6 +144,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
    *
    * @param options the fields of an entry of `instances` in an agent's settings. `id` is `HOST:PORT`
    *   when left out. There is no probe by default: the instance counts as alive while its lease is renewed.
+   *   A mesh with an identity opens an inbound port before the program's own, for mutual TLS and access rules.
    * @throws MeshError INVALID_ARGUMENT that names each invalid field, ALREADY_REGISTERED, SUPERSEDED, TIMEOUT.
    */
   async register(
@@ -154,7 +156,9 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     const { hostName } = this.#world;
     const local = localInstanceFrom(options, { namespace, locality, hostName });
     if (this.#registrations.instances().length === 0) this.#world.servedPorts.reset();
-    return this.#registrations.add(local, signal);
+    const isDirect = local.inbound === undefined && this.#world.identity === undefined;
+    const served = () => serve(local, this.#config, this.#plane, this.#world);
+    return this.#registrations.add(local, signal, isDirect ? undefined : served);
   }
 
   /**

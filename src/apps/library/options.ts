@@ -1,5 +1,4 @@
 import { z } from "zod";
-import type { LocalInstance } from "../../client/local-instance.ts";
 import { flag } from "../../config/fields.ts";
 import { identityShape, withTokenAddresses } from "../../config/identity-fields.ts";
 import { parseSettings, settingsError } from "../../config/parse-settings.ts";
@@ -7,9 +6,16 @@ import { filePath } from "../../config/security-fields.ts";
 import { idField, nameField } from "../../config/word-fields.ts";
 import type { Locality } from "../../core/model/instance.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import type { InboundInstance } from "../../data-plane/inbound-address.ts";
+import {
+  advertised,
+  behindInbound,
+  inboundInstanceSchema,
+  inboundViolations,
+} from "../../data-plane/inbound-settings.ts";
 import { localInstances } from "../../data-plane/local-instances.ts";
 import { type DataPlaneConfig, watchPlan } from "../../data-plane/settings.ts";
-import { dataPlaneShape, instanceSchema } from "../../data-plane/settings-schema.ts";
+import { dataPlaneShape } from "../../data-plane/settings-schema.ts";
 
 const meshSchema = z.strictObject({
   ...dataPlaneShape,
@@ -73,7 +79,9 @@ export function meshConfigFrom(
   return { ...given, ...watchPlan(given) };
 }
 
-const registrationSchema = instanceSchema.omit({ id: true }).extend({ id: idField.optional() });
+const registrationSchema = inboundInstanceSchema
+  .omit({ id: true })
+  .extend({ id: idField.optional() });
 
 /** The options of an instance, as in an entry of `instances` in an agent's settings file. */
 export type InstanceOptions = z.input<typeof registrationSchema>;
@@ -90,7 +98,7 @@ export function localInstanceFrom(
     readonly locality: Locality;
     readonly hostName: string;
   },
-): LocalInstance {
+): InboundInstance {
   const placeOf = () => "mesh.register";
   const values = options as Readonly<Record<string, unknown>>;
   const { settings } = parseSettings(registrationSchema, {
@@ -104,7 +112,8 @@ export function localInstanceFrom(
   const probe = settings.probe ?? NO_PROBE;
   const entry = { ...settings, id, probe };
   const { namespace, locality } = surroundings;
-  const { instances, violations } = localInstances([entry], namespace, locality);
+  const { instances, ...of } = localInstances([advertised(entry)], namespace, locality);
+  const violations = [...inboundViolations([entry]), ...of.violations];
   if (violations.length > 0) {
     const own = violations.map(({ path, description }) => ({ path: path.slice(2), description }));
     throw settingsError(own, placeOf);
@@ -112,7 +121,7 @@ export function localInstanceFrom(
   const [local] = instances;
   if (local === undefined) throw new MeshError("INTERNAL", "no instance came of the options");
   return {
-    ...local,
+    ...(entry.inbound === undefined ? local : behindInbound(local, entry.inbound)),
     isLookedFor: settings.probe === undefined && local.addressChoice !== undefined,
   };
 }

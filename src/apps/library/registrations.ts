@@ -2,9 +2,12 @@ import { type DrainWorld, drainInstance } from "../../client/drain-instance.ts";
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import type { ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
 import type { DataPlane } from "../../data-plane/data-plane.ts";
 import type { DrainReport } from "../../ports/control-plane-api.ts";
 import { Registration } from "./registration.ts";
+import type { ServedInstance } from "./served-instance.ts";
+import type { ServedPorts } from "./served-ports.ts";
 import { abortable } from "./waiting.ts";
 
 /** Longer than the control plane's watchdog of 5 s, shorter than deployments wait for a process to start. */
@@ -22,8 +25,12 @@ export class Registrations {
   readonly #plane: DataPlane;
   readonly #world: DrainWorld;
   readonly #open = new Map<string, Registration>();
+  /** Those of `#open` that have inbound ports. */
+  readonly #served = new Map<string, ServedInstance>();
   /** Registrations that wait for their first answer, by key. */
   readonly #waiting = new Map<string, { hear(view: RegistrationView): void; cancel(): void }>();
+
+  #isClosed = false;
 
   constructor(plane: DataPlane, world: DrainWorld) {
     this.#plane = plane;
@@ -31,7 +38,11 @@ export class Registrations {
   }
 
   /** @throws MeshError ALREADY_REGISTERED, SUPERSEDED, TIMEOUT, or the reason of the server's refusal. */
-  async add(local: LocalInstance, signal: AbortSignal | undefined): Promise<Registration> {
+  async add(
+    local: LocalInstance,
+    signal: AbortSignal | undefined,
+    serve?: () => Promise<ServedInstance | undefined>,
+  ): Promise<Registration> {
     signal?.throwIfAborted();
     const { key } = local;
     if (this.#open.has(key)) throw alreadyRegistered(key);
@@ -40,6 +51,13 @@ export class Registrations {
     );
     this.#open.set(key, registration);
     try {
+      const served = serve && (await serve());
+      if (served !== undefined) {
+        this.#served.set(key, served);
+        registration.local = served.local;
+      }
+      if (this.#isClosed)
+        throw new MeshError("CLOSED", `the mesh was closed before ${key} was registered`);
       await abortable(this.#registered(registration), signal);
       return registration;
     } catch (error) {
@@ -54,6 +72,15 @@ export class Registrations {
     return Array.from(this.#open.values(), ({ local }) => local);
   }
 
+  /** What the instances served since the last call: as their inbound ports count it, or else as `ports` does. */
+  takeServed(ports: ServedPorts): ServiceTraffic[] {
+    const direct = this.instances().filter(({ key }) => !this.#served.has(key));
+    return [
+      ...ports.take(direct),
+      ...[...this.#served.values()].flatMap((one) => one.ports.takeServed()),
+    ];
+  }
+
   /** Called by the data plane for every change. */
   changed(view: RegistrationView): void {
     this.#open.get(view.key)?.changed(view);
@@ -62,6 +89,7 @@ export class Registrations {
 
   /** Drains and deregisters all instances concurrently. @param budgetMs limit for the drains. */
   async close(budgetMs: number): Promise<void> {
+    this.#isClosed = true;
     await Promise.all([...this.#open.values()].map((registration) => registration.close(budgetMs)));
   }
 
@@ -80,13 +108,14 @@ export class Registrations {
     });
     this.#plane.add(registration.local, (located) => {
       registration.local = located;
+      this.#served.get(key)?.ports.located(located);
     });
     return promise;
   }
 
   async #remove({ local }: Registration, budgetMs: number): Promise<DrainReport | undefined> {
     const report = await drainInstance(this.#plane, local, this.#world, budgetMs);
-    await this.#forget(local.key);
+    await this.#forget(local.key, budgetMs);
     return report;
   }
 
@@ -96,9 +125,13 @@ export class Registrations {
     this.#waiting.delete(key);
   }
 
-  async #forget(key: string): Promise<void> {
+  /** @param graceMs for requests that still pass its inbound ports */
+  async #forget(key: string, graceMs = 0): Promise<void> {
+    const served = this.#served.get(key);
     this.#open.delete(key);
+    this.#served.delete(key);
     await this.#plane.remove(key);
+    await served?.stop(graceMs);
   }
 }
 

@@ -13,6 +13,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
   readonly load: EndpointLoad;
   readonly address: Address;
   readonly port: number;
+  readonly tls: AttemptTarget["tls"];
   readonly #upstream: UpstreamService;
   readonly #clock: Clock;
   /** True once the process is no longer registered, or no longer at this address. */
@@ -20,13 +21,14 @@ export class BalancedEndpoint implements ChannelEndpoint {
 
   constructor(
     load: EndpointLoad,
-    { address, port }: AttemptTarget,
+    { address, port, tls }: AttemptTarget,
     upstream: UpstreamService,
     clock: Clock,
   ) {
     this.load = load;
     this.address = address;
     this.port = port;
+    this.tls = tls;
     this.#upstream = upstream;
     this.#clock = clock;
   }

@@ -1,4 +1,5 @@
 import { type ChannelOptions, experimental, connectivityState as State } from "@grpc/grpc-js";
+import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelEndpoint, ChannelService } from "../../../../ports/channel-balancing.ts";
 import { MeshLeaf } from "./mesh-leaf.ts";
 import { type Connections, type Leaf, MeshPicker, RefusingPicker } from "./mesh-picker.ts";
@@ -21,6 +22,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
   #options: ChannelOptions = {};
   #service: ChannelService | undefined;
   #retries = false;
+  #dialer: TlsDialer | undefined;
   #unsubscribe: () => void = () => undefined;
   #leaves = new Map<ChannelEndpoint, Leaf>();
   #lastError = "none was tried";
@@ -45,7 +47,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
     const { plan } = config;
     this.#options = options;
     if ("failure" in plan) this.#refuse(plan.failure);
-    else this.#follow(plan.service, plan.retries);
+    else this.#follow(plan.service, plan.retries, plan.dialer);
     return true;
   }
 
@@ -63,11 +65,12 @@ export class MeshBalancer implements experimental.LoadBalancer {
     return MESH_POLICY;
   }
 
-  #follow(service: ChannelService, retries: boolean): void {
+  #follow(service: ChannelService, retries: boolean, dialer: TlsDialer | undefined): void {
     if (service === this.#service) return;
     this.#leave();
     this.#service = service;
     this.#retries = retries;
+    this.#dialer = dialer;
     this.#unsubscribe = service.subscribe(() => this.#update(service));
     this.#update(service);
   }
@@ -106,7 +109,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
 
   #newLeaf(endpoint: ChannelEndpoint): Leaf | undefined {
     if (!endpoint.isWanted) return undefined;
-    const leaf = new MeshLeaf(endpoint, this.#leafHelper, this.#options);
+    const leaf = new MeshLeaf(endpoint, this.#leafHelper, this.#options, this.#dialer);
     leaf.start();
     return leaf;
   }

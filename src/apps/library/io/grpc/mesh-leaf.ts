@@ -1,6 +1,8 @@
 import { type ChannelOptions, experimental, connectivityState as State } from "@grpc/grpc-js";
 import { FOLLOW_MS, sharedLookup } from "../../../../io/host-lookup.ts";
+import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelEndpoint } from "../../../../ports/channel-balancing.ts";
+import { LeafTls } from "./leaf-tls.ts";
 
 /**
  * The connection to one endpoint. gRPC would look a host name up only to connect, and share that connection by name, so it
@@ -9,7 +11,8 @@ import type { ChannelEndpoint } from "../../../../ports/channel-balancing.ts";
  */
 export class MeshLeaf extends experimental.LeafLoadBalancer {
   readonly #endpoint: ChannelEndpoint;
-  readonly #options: ChannelOptions;
+  #options: ChannelOptions;
+  readonly #tls: LeafTls | undefined;
   #timer: NodeJS.Timeout | undefined;
   /** The hosts that gRPC was given last, sorted. */
   #hosts = "";
@@ -17,13 +20,22 @@ export class MeshLeaf extends experimental.LeafLoadBalancer {
   constructor(
     endpoint: ChannelEndpoint,
     helper: experimental.ChannelControlHelper,
-    options: ChannelOptions,
+    ofChannel: ChannelOptions,
+    dialer?: TlsDialer,
   ) {
     const { address, port } = endpoint;
     const place = address.kind === "unix" ? { path: address.value } : { host: address.value, port };
-    super({ addresses: [place] }, helper, options, "");
+    const tls = endpoint.tls && new LeafTls(endpoint, endpoint.tls, dialer, helper);
+    const options = tls?.options(ofChannel) ?? ofChannel;
+    super({ addresses: [place] }, tls?.helper ?? helper, options, "");
     this.#endpoint = endpoint;
     this.#options = options;
+    this.#tls = tls;
+    if (tls === undefined) return;
+    tls.onReplace = () => {
+      this.#options = tls.options(ofChannel);
+      this.updateEndpoint(this.getEndpoint(), this.#options);
+    };
   }
 
   start(): void {
@@ -38,6 +50,7 @@ export class MeshLeaf extends experimental.LeafLoadBalancer {
   override destroy(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
+    if (this.#tls !== undefined) this.#tls.onReplace = () => undefined;
     super.destroy();
   }
 

@@ -1,4 +1,5 @@
 import type { experimental } from "@grpc/grpc-js";
+import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelService } from "../../../../ports/channel-balancing.ts";
 import type { NoMesh } from "./mesh-registry.ts";
 
@@ -11,6 +12,7 @@ export type MeshPlan =
       readonly service: ChannelService;
       /** Calls that end UNAVAILABLE are made again. */
       readonly retries: boolean;
+      readonly dialer?: TlsDialer | undefined;
     }
   | { readonly failure: NoMesh };
 

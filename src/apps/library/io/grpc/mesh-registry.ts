@@ -1,3 +1,4 @@
+import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelServices } from "../../../../ports/channel-balancing.ts";
 
 /** Of a mesh that was given no name, and of targets that name none while several are open. */
@@ -12,6 +13,8 @@ export interface RegisteredMesh {
   readonly services: ChannelServices;
   /** Calls that ended UNAVAILABLE are tried again. */
   readonly retryUnavailable: boolean;
+  /** For endpoints with TLS. */
+  readonly dialer?: TlsDialer | undefined;
   readonly isOpen: boolean;
 }
 
@@ -28,8 +31,13 @@ export class MeshRegistry {
   readonly #listeners = new Set<() => void>();
 
   /** @returns how to close it again; a second call does nothing. */
-  open(name: string, services: ChannelServices, retryUnavailable: boolean): () => void {
-    const mesh = { name, services, retryUnavailable, isOpen: true };
+  open(
+    name: string,
+    services: ChannelServices,
+    retryUnavailable: boolean,
+    dialer?: TlsDialer,
+  ): () => void {
+    const mesh = { name, services, retryUnavailable, dialer, isOpen: true };
     this.#open.add(mesh);
     this.#closedNames.delete(name);
     this.#tell();

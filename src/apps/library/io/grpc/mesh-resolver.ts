@@ -81,7 +81,8 @@ class MeshResolver implements experimental.Resolver {
   #report(service: ChannelService): void {
     if (service.state === "waiting") return;
     if (service.state === "known") {
-      this.#answer({ service, retries: this.#mesh?.retryUnavailable ?? false });
+      const { retryUnavailable: retries = false, dialer } = this.#mesh ?? {};
+      this.#answer({ service, retries, dialer });
       return;
     }
     const problem = `no control plane has said yet which endpoints ${service.key} has: check that one runs at the address that Mesh.connect was given`;

@@ -1,4 +1,5 @@
 import { experimental } from "@grpc/grpc-js";
+import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelServices } from "../../../../ports/channel-balancing.ts";
 import { MeshBalancer } from "./mesh-balancer.ts";
 import { MESH_POLICY, MeshConfig } from "./mesh-plan.ts";
@@ -37,6 +38,7 @@ export function registerGrpcMesh(
   name: string,
   services: ChannelServices,
   options: GrpcMeshOptions = {},
+  dialer?: TlsDialer,
 ): () => void {
-  return registry.open(name, services, options.retryUnavailable ?? false);
+  return registry.open(name, services, options.retryUnavailable ?? false, dialer);
 }

@@ -3,7 +3,9 @@ import { buildConnector, Pool } from "undici";
 import { joinHostPort } from "../../../../core/model/host-port.ts";
 import { isSamePlace } from "../../../../core/routing/same-place.ts";
 import { hasMoved, lookupHost } from "../../../../io/host-lookup.ts";
+import { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { AttemptLimits, AttemptTarget } from "../../../../ports/exchange.ts";
+import { secured } from "../secured.ts";
 import { PoolSockets } from "./pool-sockets.ts";
 
 /**
@@ -58,7 +60,10 @@ export class UpstreamPools {
   /** Runs once an endpoint has a host name. */
   #nameCheck: NodeJS.Timeout | undefined;
 
-  constructor() {
+  readonly #dialer: TlsDialer;
+
+  constructor(dialer = new TlsDialer()) {
+    this.#dialer = dialer;
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS);
     this.#sweeper.unref();
   }
@@ -83,7 +88,19 @@ export class UpstreamPools {
       limits,
       isHttp2,
       () => this.#entries.get(key)?.limits ?? limits,
-      (socket) => this.#sockets.add(target.key, pool, socket),
+      (socket, done) => {
+        const opened = (open: Socket): void => {
+          this.#sockets.add(target.key, pool, open);
+          done(null, open);
+        };
+        const { tls, address } = target;
+        if (tls === undefined) return opened(socket);
+        const replace = () => void (this.#entries.get(key)?.pool === pool && this.#retire(key));
+        secured(socket, this.#dialer, { tls, address, replace }, isHttp2 ? "h2" : "http/1.1").then(
+          opened,
+          (error: Error) => done(error, null),
+        );
+      },
     );
     if (target.address.kind === "hostname") {
       this.#nameCheck ??= setInterval(() => this.#followNames(), NAME_CHECK_MS).unref();
@@ -158,7 +175,7 @@ function newPool(
   { maxConnectionsPerEndpoint }: AttemptLimits,
   isHttp2: boolean,
   limitsNow: () => AttemptLimits,
-  opened: (socket: Socket) => void,
+  connected: (socket: Socket, done: buildConnector.Callback) => void,
 ): Pool {
   const { address } = target;
   return new Pool(originOf(target), {
@@ -169,8 +186,8 @@ function newPool(
       const settings = { timeout, keepAlive: true, lookup: lookupHost, useH2c: isHttp2, ...where };
       const connect = buildConnector(settings);
       connect(options, (...result) => {
-        if (result[0] === null) opened(result[1]);
-        callback(...result);
+        if (result[0] === null) connected(result[1], callback);
+        else callback(...result);
       });
     },
     pipelining: 1,

@@ -1,14 +1,29 @@
-import type { LocalInstance } from "../../client/local-instance.ts";
-import { AUTO, LOOPBACK } from "../../client/own-address.ts";
-import type { SettingViolation } from "../../config/parse-settings.ts";
-import { withoutPort } from "../../core/model/host-port.ts";
-import { type InboundInstance, NO_INBOUND } from "../../data-plane/inbound-address.ts";
-import type { AgentInstanceSettings } from "./config-schema.ts";
+import { z } from "zod";
+import type { LocalInstance } from "../client/local-instance.ts";
+import { AUTO, LOOPBACK } from "../client/own-address.ts";
+import { address } from "../config/fields.ts";
+import type { SettingViolation } from "../config/parse-settings.ts";
+import { withoutPort } from "../core/model/host-port.ts";
+import { type InboundInstance, NO_INBOUND } from "./inbound-address.ts";
+import { instanceSchema } from "./settings-schema.ts";
 
-export type AgentInstance = InboundInstance;
+export const inboundField = z
+  .string()
+  .refine((text) => text === AUTO || text === NO_INBOUND || address.safeParse(text).success, {
+    error: ({ input }) =>
+      `${input} is not an address; write auto, none, or HOST:PORT like 10.0.0.7:18080`,
+  });
+
+/** An entry of an agent's `instances`. */
+export const inboundInstanceSchema = instanceSchema.extend({
+  // Where the agent takes the requests for it, so that it can report the load.
+  inbound: inboundField.optional(),
+});
+
+export type InboundInstanceSettings = z.infer<typeof inboundInstanceSchema>;
 
 /** Others reach the instance where the agent listens for it, unless its settings name another address. */
-export function advertised(entry: AgentInstanceSettings): AgentInstanceSettings {
+export function advertised(entry: InboundInstanceSettings): InboundInstanceSettings {
   const { inbound, address = LOOPBACK } = entry;
   if (inbound === undefined || inbound === AUTO || inbound === NO_INBOUND) return entry;
   const isOpen = address === LOOPBACK || (address === AUTO && !isAnyAddress(inbound));
@@ -16,7 +31,7 @@ export function advertised(entry: AgentInstanceSettings): AgentInstanceSettings 
 }
 
 /** Probes go to the program itself, which may accept connections of this machine only. */
-export function behindInbound(local: LocalInstance, inbound: string | undefined): AgentInstance {
+export function behindInbound(local: LocalInstance, inbound: string | undefined): InboundInstance {
   const { probe } = local;
   if (inbound === undefined) return { ...local, inbound };
   if (inbound === NO_INBOUND) return { ...local, inbound: undefined, isDirect: true };
@@ -28,7 +43,7 @@ export function behindInbound(local: LocalInstance, inbound: string | undefined)
   };
 }
 
-export function inboundViolations(entries: readonly AgentInstanceSettings[]): SettingViolation[] {
+export function inboundViolations(entries: readonly InboundInstanceSettings[]): SettingViolation[] {
   return entries.flatMap((entry, index) => {
     const problem = entry.inbound === undefined ? undefined : problemOf(entry, entry.inbound);
     if (problem === undefined) return [];
@@ -36,7 +51,7 @@ export function inboundViolations(entries: readonly AgentInstanceSettings[]): Se
   });
 }
 
-function problemOf(entry: AgentInstanceSettings, inbound: string): string | undefined {
+function problemOf(entry: InboundInstanceSettings, inbound: string): string | undefined {
   const { address = LOOPBACK, ports = [] } = entry;
   if (inbound === NO_INBOUND) return undefined;
   if (ports.length > 1 && inbound !== AUTO && !inbound.endsWith(":0"))

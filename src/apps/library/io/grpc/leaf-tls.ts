@@ -1,0 +1,62 @@
+import { type ChannelOptions, experimental } from "@grpc/grpc-js";
+import { invariant } from "../../../../core/model/invariant.ts";
+import type { EndpointTls } from "../../../../core/model/mesh-tls.ts";
+import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
+import type { ChannelEndpoint } from "../../../../ports/channel-balancing.ts";
+import { secured } from "../secured.ts";
+
+/** gRPC shares a connection only between equal options, so each value of this one is another connection. */
+const CONNECTION_OPTION = "weir.tls_connection";
+
+let connectionCount = 0;
+
+/**
+ * Adds TLS to the connections of one endpoint. gRPC has credentials for a whole channel only, while the endpoints of
+ * a service differ during a migration; so the connector of each subchannel is replaced.
+ */
+export class LeafTls {
+  /** Called when the leaf must connect anew, with `options`. */
+  onReplace: () => void = () => undefined;
+  readonly helper: experimental.ChannelControlHelper;
+  #connection = ++connectionCount;
+
+  constructor(
+    { address }: ChannelEndpoint,
+    tls: EndpointTls,
+    dialer: TlsDialer | undefined,
+    helper: experimental.ChannelControlHelper,
+  ) {
+    invariant(dialer !== undefined, "a mesh whose endpoints have TLS can dial them");
+    this.helper = experimental.createChildChannelControlHelper(helper, {
+      createSubchannel: (place, options) => {
+        const subchannel = helper.createSubchannel(place, options);
+        const real = subchannel.getRealSubchannel() as unknown as {
+          secureConnector?: experimental.SecureConnector;
+        };
+        const own = real.secureConnector;
+        invariant(own !== undefined, "this version of @grpc/grpc-js lets the mesh add TLS");
+        const replace = () => this.#replace(options[CONNECTION_OPTION]);
+        real.secureConnector = {
+          connect: async (socket) => ({
+            socket: await secured(socket, dialer, { tls, address, replace }, "h2"),
+            secure: tls.kind === "backend",
+          }),
+          waitForReady: () => Promise.resolve(),
+          getCallCredentials: () => own.getCallCredentials(),
+          destroy: () => own.destroy(),
+        };
+        return subchannel;
+      },
+    });
+  }
+
+  options(ofChannel: ChannelOptions): ChannelOptions {
+    return { ...ofChannel, [CONNECTION_OPTION]: this.#connection };
+  }
+
+  #replace(connection: unknown): void {
+    if (connection !== this.#connection) return;
+    this.#connection = ++connectionCount;
+    this.onReplace();
+  }
+}

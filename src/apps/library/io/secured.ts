@@ -1,0 +1,28 @@
+import type { Socket } from "node:net";
+import type { TlsDial, TlsDialer } from "../../../io/identity/endpoint-tls.ts";
+
+/** Bounds a frozen peer; the request's own timeout is usually shorter. */
+const HANDSHAKE_TIMEOUT_MS = 4_000;
+
+/** Starts TLS on a connected socket, for clients that open their own. Resolves when the endpoint is verified. */
+export function secured(
+  socket: Socket,
+  dialer: TlsDialer,
+  dial: Pick<TlsDial, "tls" | "address" | "replace">,
+  version: "h2" | "http/1.1",
+): Promise<Socket> {
+  const protocols = dial.tls.kind === "mesh" && dial.tls.isTcp ? [] : [version];
+  const secure = dialer.connect({ ...dial, protocols, options: { socket } });
+  const timer = setTimeout(() => {
+    secure.destroy(new Error(`no TLS handshake within ${HANDSHAKE_TIMEOUT_MS} ms`));
+  }, HANDSHAKE_TIMEOUT_MS);
+  return new Promise<Socket>((resolve, reject) => {
+    secure.on("error", reject);
+    secure.once("close", () => reject(new Error("it closed the connection in the TLS handshake")));
+    secure.once("secureConnect", () => {
+      // The registration decides the version, and clients go by this property.
+      secure.alpnProtocol = version;
+      resolve(secure);
+    });
+  }).finally(() => clearTimeout(timer));
+}

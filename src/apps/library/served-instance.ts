@@ -1,0 +1,45 @@
+import type { LocalInstance } from "../../client/local-instance.ts";
+import type { DataPlane, DataPlaneWorld } from "../../data-plane/data-plane.ts";
+import { type InboundInstance, withInboundAddress } from "../../data-plane/inbound-address.ts";
+import { InboundPorts } from "../../data-plane/inbound-ports.ts";
+import type { DataPlaneConfig } from "../../data-plane/settings.ts";
+import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
+import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
+
+export interface OpenEntrances {
+  /** As bound, in the order of the entrances. */
+  readonly addresses: readonly string[];
+  stop(graceMs: number): Promise<void>;
+}
+
+export interface ServingWorld extends DataPlaneWorld {
+  readonly openEntrances: (entrances: readonly InboundEntrance[]) => Promise<OpenEntrances>;
+}
+
+/** An instance of this program behind inbound ports of its own. */
+export interface ServedInstance {
+  /** As callers reach it. */
+  readonly local: LocalInstance;
+  readonly ports: InboundPorts;
+  stop(graceMs: number): Promise<void>;
+}
+
+/** Opens the inbound ports that an instance has by its options, or because the mesh has an identity. @throws MeshError */
+export async function serve(
+  given: InboundInstance,
+  { controlPlane, timeouts }: DataPlaneConfig,
+  plane: DataPlane,
+  { network, identity, clock, log, openEntrances }: ServingWorld,
+): Promise<ServedInstance | undefined> {
+  if (network === undefined) return undefined;
+  const around = { controlPlanes: controlPlane, network, isJoined: identity !== undefined };
+  const placed = await withInboundAddress(given, around);
+  if (placed.inbound === undefined) return undefined;
+  const options = { clock, accessLog: new AccessLog(log), connectTimeoutMs: timeouts.connect };
+  const ports = new InboundPorts(placed, options, plane.security);
+  const { addresses, stop } = await openEntrances(ports.entrances).catch((error: unknown) => {
+    plane.security?.forget(given.key);
+    throw error;
+  });
+  return { local: ports.registered(addresses), ports, stop };
+}

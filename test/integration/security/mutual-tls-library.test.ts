@@ -1,0 +1,68 @@
+import { expect, test, vi } from "vitest";
+import { joinedIdentity } from "../../../src/io/joined-identity.ts";
+import { EchoClient } from "../../support/echo-client.ts";
+import { echoServers } from "../../support/echo-server.ts";
+import { ask, echo } from "../../support/http-client.ts";
+import { idOf, WITHIN_MS } from "../../support/joined-mesh.ts";
+import { aMesh, aServer } from "../../support/mesh.ts";
+import { secureCluster } from "../../support/secure-cluster.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+// So that a test decides when a certificate is renewed.
+vi.mock("../../../src/io/joined-identity.ts", () => ({ joinedIdentity: vi.fn() }));
+
+async function joinedLibraries() {
+  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+  const cluster = await secureCluster();
+  const joined = async (name: string) => {
+    const identity = await cluster.member("service", `default/${name}`);
+    vi.mocked(joinedIdentity).mockResolvedValueOnce({ identity, stop: () => {} } as never);
+    return [await aMesh(cluster.address, { name }), identity] as const;
+  };
+  const [[web, ofWeb], [orders, ofOrders]] = [await joined("web"), await joined("orders")];
+  return { cluster, web, orders, identities: [ofWeb, ofOrders] };
+}
+
+test("a library program serves and fetches with its identity", async () => {
+  const { cluster, web, orders } = await joinedLibraries();
+  const { port } = await aServer(echo);
+  const registration = await orders.register({ service: "orders", port });
+  const response = await web.fetch("http://orders.weir/", { headers: { "x-weir-caller": "x" } });
+  expect(await response.json()).toMatchObject({ headers: { "x-weir-caller": idOf("web") } });
+  const inbound = registration.local.instance.ports[0]?.port ?? 0;
+  expect((await ask({ port: inbound })).status).toBe(403);
+  await waitUntil("the caller is reported", WITHIN_MS, async () => {
+    const [seen] = (await cluster.api().traffic.callers("default", "orders")).services;
+    return seen?.callers.some(({ id }) => id === idOf("web"));
+  });
+  await registration.close();
+  await expect(ask({ port: inbound })).rejects.toThrow("ECONNREFUSED");
+  await expect(web.register({ service: "orders", port })).rejects.toThrow("no certificate for");
+}, 60_000);
+
+test.each(["grpc", "http1"] as const)(
+  "calls of %s pass in strict mode, and none fails while both sides renew",
+  async (protocol) => {
+    const { web, orders, identities } = await joinedLibraries();
+    const [server] = await echoServers("ok");
+    const http = await aServer((request, response) =>
+      request.resume().on("end", () => response.end("ok")),
+    );
+    const { port } = protocol === "grpc" ? server : http;
+    await orders.register({ service: "orders", port, defaults: { protocol } });
+    const client = new EchoClient("weir://web/orders");
+    const post = async () =>
+      (await web.fetch("http://orders.weir/", { method: "POST", body: "x" })).text();
+    const send = protocol === "grpc" ? () => client.say() : post;
+    const outcomes = new Set([await send()]);
+    for (const identity of identities) {
+      let isRenewed = false;
+      const renewed = identity.renew().finally(() => (isRenewed = true));
+      for (let after = 0; after < 10; after += Number(isRenewed))
+        for (const outcome of await Promise.all([send(), send(), send()])) outcomes.add(outcome);
+      await renewed;
+    }
+    expect([...outcomes]).toEqual(["ok"]);
+  },
+  60_000,
+);
