@@ -45,6 +45,10 @@ export class GrpcCaller {
     return this.#tell("finish");
   }
 
+  stop(): void {
+    this.#program.signal("SIGKILL");
+  }
+
   async #tell(line: string): Promise<GrpcReport> {
     this.#program.child.stdin?.write(`${line}\n`);
     const { value, done } = await this.#lines.next();

@@ -74,11 +74,12 @@ async function startProxy(
   return listen;
 }
 
-/** @param gateways documents for `weir xds listeners` */
+/** @param gateways documents for `weir xds listeners` @param flags of `weir xds bootstrap` */
 export async function startEnvoy(
   stage: Stage,
-  plane: Pick<ControlPlane, "address">,
+  plane: Pick<ControlPlane, "address"> | undefined,
   gateways: string,
+  flags: readonly string[] = [],
 ): Promise<void> {
   const binary = await envoyBinary();
   const [gateway, listeners, bootstrap] = ["gateway.yaml", "listeners.json", "envoy.json"].map(
@@ -86,7 +87,7 @@ export async function startEnvoy(
   ) as [string, string, string];
   await writeFile(gateway, gateways);
   await print(stage, undefined, listeners, ["xds", "listeners", gateway]);
-  const options = ["--envoy", "--listeners", listeners, "--id", "edge"];
+  const options = ["--envoy", "--listeners", listeners, "--id", "edge", ...flags];
   await print(stage, plane, bootstrap, ["xds", "bootstrap", ...options]);
   // Several Envoys on one machine need different ids for their shared memory, and ports for their operators.
   const adminPort = await freePort();

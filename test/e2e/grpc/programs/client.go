@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	// So that targets may begin with `xds:`.
 	_ "google.golang.org/grpc/xds"
@@ -24,8 +23,12 @@ var texts = map[string]string{"Unary": "hello", "Long": strings.Repeat("hello", 
 type client struct{ connection *grpc.ClientConn }
 
 func call(target, authority string) error {
+	transport, err := transportCredentials()
+	if err != nil {
+		return err
+	}
 	connection, err := grpc.NewClient(target,
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithTransportCredentials(transport),
 		grpc.WithAuthority(authority),
 		grpc.WithDisableRetry(),
 		grpc.WithNoProxy(),

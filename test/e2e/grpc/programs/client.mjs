@@ -8,7 +8,7 @@ import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { Client, credentials, status } from "@grpc/grpc-js";
-import { register } from "@grpc/grpc-js-xds";
+import { register, XdsChannelCredentials } from "@grpc/grpc-js-xds";
 
 const SERVICE = "/weir.test.Echo/";
 const PIECES = 20;
@@ -38,8 +38,10 @@ const KINDS = {
 
 register();
 const [target, authority] = process.argv.slice(2);
+const plaintext = credentials.createInsecure();
+const transport = process.env.XDS_CREDENTIALS ? new XdsChannelCredentials(plaintext) : plaintext;
 // Nothing in it tries a failed call again.
-const client = new Client(target, credentials.createInsecure(), {
+const client = new Client(target, transport, {
   "grpc.default_authority": authority,
   "grpc.enable_retries": 0,
   "grpc.enable_http_proxy": 0,

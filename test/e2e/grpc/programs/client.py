@@ -4,6 +4,7 @@ Commands are lines on stdin: `equal COUNT`, `start`, `report`, `finish`. Answers
 """
 
 import json
+import os
 import sys
 import time
 from collections import Counter
@@ -11,6 +12,7 @@ from datetime import datetime, timezone
 from threading import Event, Lock, Thread
 
 import grpc
+import grpc.experimental
 
 SERVICE = "/weir.test.Echo/"
 PIECES = 20
@@ -45,7 +47,12 @@ class Client:
             "grpc.enable_retries": 0,
             "grpc.enable_http_proxy": 0,
         }
-        channel = grpc.insecure_channel(target, options=list(options.items()))
+        if os.environ.get("XDS_CREDENTIALS"):
+            fallback = grpc.experimental.insecure_channel_credentials()
+            credentials = grpc.xds_channel_credentials(fallback)
+            channel = grpc.secure_channel(target, credentials, list(options.items()))
+        else:
+            channel = grpc.insecure_channel(target, options=list(options.items()))
         each_piece = [b"%d" % piece for piece in range(PIECES)]
         # What to call, what to send, and what must come back behind the instance's name.
         self.kinds = {

@@ -1,0 +1,78 @@
+import { waitUntil } from "../../support/wait-until.ts";
+import type { GrpcCaller, GrpcReport } from "../harness/grpc-caller.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { clientStarter } from "./workload-clients.ts";
+import { startWorkloadMesh } from "./workload-mesh.ts";
+
+const CALLS = 20;
+
+/** Libraries read their files every 5 s, and wait between attempts to connect. */
+const PATIENCE_MS = 40_000;
+
+const BAD_SERVER = /certificate|handshake|SAN|subject alternative|TLS|x509|unexpected ID/i;
+
+/** Clients that were not made for Weir accept the right server and refuse wrong ones, with what an agent keeps for them. */
+export function identityClients(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const mesh = await startWorkloadMesh(stage);
+    const start = await clientStarter(stage, mesh);
+    const names = ["go-spiffe", "envoy", "go", "python", "node"].filter((name) =>
+      scale.xds.clients.includes(name.replace("-spiffe", "")),
+    );
+    const judge = new Judge(stage);
+    const running: GrpcCaller[] = [];
+    for (const name of names) {
+      const client = await start(name, "echo");
+      running.push(client);
+      await judge.accepts(client, "at the right server");
+      await judge.refuses(await start(name, "impostor"), BAD_SERVER);
+      await judge.refuses(await start(name, "stranger"), BAD_SERVER);
+    }
+    // The program did not ask for xDS credentials, so it sends plaintext.
+    await judge.refuses(await start("python", "echo", false), /identity|strict|closed|reset/i);
+    await judge.accepts(await start("envoy", "backend"), "at an HTTPS backend");
+    await judge.accepts(await start("envoy", "mixed"), "at marked and unmarked endpoints", 2);
+    await mesh.replaceRoot();
+    for (const client of running) await judge.accepts(client, "after the former root has ended");
+    const { failed, shortfalls } = judge;
+    const wronglyAllowed = judge.wronglyAllowed + mesh.wrongRequests();
+    if (wronglyAllowed > 0) shortfalls.push(`${wronglyAllowed} requests were wrongly allowed`);
+    const figures = { clients: names.length, failed, wrongly_allowed: wronglyAllowed };
+    return runOf("identity-clients", figures, shortfalls);
+  });
+}
+
+class Judge {
+  readonly shortfalls: string[] = [];
+  failed = 0;
+  wronglyAllowed = 0;
+  readonly #stage: Stage;
+
+  constructor(stage: Stage) {
+    this.#stage = stage;
+  }
+
+  async accepts(client: GrpcCaller, where: string, instanceCount = 1): Promise<void> {
+    const isRight = ({ answered, failures }: GrpcReport): boolean =>
+      Object.keys(answered).length === instanceCount && failures.length === 0;
+    const isUp = async (): Promise<boolean> => isRight(await client.equal(CALLS));
+    await waitUntil("it is connected", PATIENCE_MS, isUp).catch(String);
+    const report = await client.equal(5 * CALLS);
+    this.failed += report.failures.length;
+    const line = `${client.name} ${where}: ${JSON.stringify(report.answered)} ${report.failures[0] ?? ""}`;
+    this.#stage.note(line);
+    if (!isRight(report)) this.shortfalls.push(line);
+  }
+
+  /** A failure for another reason would prove nothing. */
+  async refuses(client: GrpcCaller, why: RegExp): Promise<void> {
+    const { failures } = await client.equal(CALLS);
+    this.wronglyAllowed += CALLS - failures.length;
+    const reason = failures.find((line) => why.test(line));
+    this.#stage.note(`${client.name} fails: ${reason?.slice(0, 300)}`);
+    if (reason === undefined)
+      this.shortfalls.push(`${client.name} fails otherwise: ${failures[0]}`);
+    client.stop();
+  }
+}

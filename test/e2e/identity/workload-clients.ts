@@ -1,0 +1,41 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { freePort } from "../../support/free-port.ts";
+import { GrpcCaller } from "../harness/grpc-caller.ts";
+import { goPrograms, nodePrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import type { Stage } from "../harness/stage.ts";
+import { startEnvoy } from "../harness/xds-clients.ts";
+import { idOf, SERVICES, type Service, type WorkloadMesh } from "./workload-mesh.ts";
+
+/** @param asksForTls false for a program of gRPC that uses insecure credentials */
+type StartClient = (name: string, service: Service, asksForTls?: boolean) => Promise<GrpcCaller>;
+
+/** Starts Envoy. @returns what starts a client as the identity `web` */
+export async function clientStarter(stage: Stage, mesh: WorkloadMesh): Promise<StartClient> {
+  const bootstrap = join(stage.directory, "bootstrap.json");
+  await writeFile(bootstrap, await mesh.weir("xds", "bootstrap", "--workload", mesh.folder));
+  const listeners = new Map<Service, string>();
+  for (const service of SERVICES) listeners.set(service, `127.0.0.1:${await freePort()}`);
+  const gateways = [...listeners].map(
+    ([name, listen]) => `{ gateway: ${name}, listen: "${listen}", routes: [{ service: ${name} }] }`,
+  );
+  await startEnvoy(stage, undefined, gateways.join("\n---\n"), ["--workload", mesh.folder]);
+
+  return async (name, service, asksForTls = true) => {
+    const library = { go: goPrograms, "go-spiffe": goPrograms, python: pythonPrograms }[name];
+    const programs = await (library ?? nodePrograms)();
+    const socket = `SPIFFE_ENDPOINT_SOCKET=unix://${mesh.folder}/api.sock`;
+    const xds = [`GRPC_XDS_BOOTSTRAP=${bootstrap}`, `XDS_CREDENTIALS=${asksForTls ? "1" : ""}`];
+    const [target = "", ...variables] = {
+      "go-spiffe": [mesh.addresses[service], socket, `SERVER_ID=${idOf(service)}`],
+      envoy: [listeners.get(service) ?? ""],
+    }[name] ?? [`xds:///${service}`, ...xds];
+    const call = (to: string, authority: string) => [
+      "env",
+      ...variables,
+      ...programs.call(to, authority),
+    ];
+    const language = `${name}-${service}`;
+    return new GrpcCaller(stage, { ...programs, language, call }, target, "any.host");
+  };
+}

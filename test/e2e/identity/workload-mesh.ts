@@ -1,0 +1,151 @@
+import { once } from "node:events";
+import { readFile, writeFile } from "node:fs/promises";
+import {
+  createSecureServer,
+  createServer,
+  type Http2Server,
+  type ServerHttp2Stream,
+} from "node:http2";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { freePort } from "../../support/free-port.ts";
+import { testAuthority } from "../../support/test-identity.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import type { Stage } from "../harness/stage.ts";
+
+const START_TIMEOUT_MS = 60_000;
+
+/**
+ * `echo` is behind an inbound listener. `impostor` shows the certificate of `web`, and `stranger` its own name from another CA.
+ * `mixed` is permissive, with a marked and an unmarked endpoint. `backend` speaks HTTPS.
+ */
+export const SERVICES = ["echo", "impostor", "stranger", "mixed", "backend"] as const;
+export type Service = (typeof SERVICES)[number];
+
+export const idOf = (service: string): string => `spiffe://weir/ns/default/svc/${service}`;
+
+export interface WorkloadMesh {
+  /** The folder of the identity `web`, which all clients use. */
+  readonly folder: string;
+  readonly addresses: Readonly<Record<Service, string>>;
+  /** Runs a command as the operator. @returns its output */
+  weir(...args: string[]): Promise<string>;
+  /** Requests that reached `impostor` or `stranger`. */
+  wrongRequests(): number;
+  /** Afterwards the former root is not trusted, and no connection to `echo` is left. */
+  replaceRoot(): Promise<void>;
+}
+
+/** A strict cluster, an agent that keeps a workload's folder, and the servers of `SERVICES`. */
+export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
+  const { weir, access } = await startCluster(stage);
+  const agent = async (name: string, ...flags: string[]) => {
+    const token = (await weir("token", "create", "--service", name)).trim();
+    const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
+    const args = ["agent", "--join", token, "--state-dir", `${name}-state`, ...ports, ...flags];
+    return { args, program: stage.weir(name, args) };
+  };
+  const behindAgent = async (name: string) => {
+    const port = (await serve(stage, createServer(), name)).split(":")[1] ?? "";
+    const inbound = `127.0.0.1:${await freePort()}`;
+    const flags = ["--service", name, "--port", port, "--protocol", "grpc", "--inbound", inbound];
+    return { inbound, ...(await agent(name, ...flags, "--drain-deadline", "0s")) };
+  };
+  await agent("web", "--workload-dir", "w");
+  const echo = await behindAgent("echo");
+  await behindAgent("mixed");
+  const folder = join(stage.directory, "w/default/web");
+  const read = (file: string): Promise<string> => readFile(join(folder, file), "utf8");
+  const cert = await waitUntil("the agent has joined", START_TIMEOUT_MS, () => read("svid.pem"));
+
+  let wrongRequests = 0;
+  const wrong = (pair: { cert: string; key: string }): Promise<string> =>
+    serve(
+      stage,
+      createSecureServer(pair).on("stream", () => wrongRequests++),
+      "wrong",
+    );
+  const other = await testAuthority();
+  const https = await other.svid(idOf("backend"), { hosts: ["backend.test"] });
+  const addresses = {
+    echo: echo.inbound,
+    impostor: await wrong({ cert, key: await read("svid-key.pem") }),
+    stranger: await wrong(pairOf(await other.svid(idOf("stranger")))),
+    mixed: await serve(stage, createServer(), "unmarked"),
+    backend: await serve(stage, createSecureServer(pairOf(https)), "backend"),
+  };
+  const documents = [
+    { kind: "Access", name: "mixed", spec: { mode: "permissive" } },
+    {
+      kind: "BackendTls",
+      name: "backend",
+      spec: { serverName: "backend.test", ca: other.trust.roots },
+    },
+  ];
+  const path = join(stage.directory, "resources.yaml");
+  await writeFile(path, documents.map((one) => JSON.stringify(one)).join("\n---\n"));
+  await weir("apply", "-f", path);
+  for (const name of SERVICES.slice(1)) {
+    const mark = name === "impostor" || name === "stranger" ? ["--label", "weir-tls=mesh"] : [];
+    const instance = [name, addresses[name], "--protocol", "grpc", ...mark];
+    stage.weir(`register-${name}`, ["register", ...instance, ...access]);
+  }
+  for (const name of SERVICES)
+    await weir("endpoints", name, "--wait", name === "mixed" ? "2" : "1");
+
+  const replaceRoot = async (): Promise<void> => {
+    await weir("ca", "rotate");
+    await waitUntil(
+      "web has renewed",
+      START_TIMEOUT_MS,
+      async () => (await read("svid.pem")) !== cert,
+    );
+    await weir("ca", "rotate", "--finish");
+    await waitUntil("web trusts one root", START_TIMEOUT_MS, async () => {
+      return (await read("bundle.pem")).split("BEGIN CERTIFICATE").length === 2;
+    });
+    echo.program.signal("SIGKILL");
+    await echo.program.exited;
+    stage.weir("echo", echo.args);
+  };
+  return { folder, addresses, weir, wrongRequests: () => wrongRequests, replaceRoot };
+}
+
+async function startCluster(stage: Stage) {
+  const address = `127.0.0.1:${await freePort()}`;
+  const access = ["--server", address, "--identity", "operator"];
+  const run = async (args: string[]): Promise<string> => {
+    const { exit, stdout, stderr } = await stage.command(args);
+    if (exit !== 0) throw new Error(`weir ${args.join(" ")} ended with ${exit}: ${stderr}`);
+    return stdout;
+  };
+  await run(["init", "--state-dir", "server", "--identity", "operator"]);
+  const flags = ["--listen", address, "--admin", "127.0.0.1:0", "--settle-after", "0s"];
+  stage.weir("server", ["server", "--state-dir", "server", ...flags]);
+  const weir = (...args: string[]): Promise<string> => run([...args, ...access]);
+  await waitUntil("the server is up", START_TIMEOUT_MS, () => weir("whoami"));
+  return { weir, access };
+}
+
+const pairOf = ({ cert, key }: { cert: string; key: string }) => ({ cert, key });
+
+/** Answers each unary call of gRPC with `NAME hello`, whatever its caller. @returns its address */
+async function serve(
+  stage: Stage,
+  server: Pick<Http2Server, "on" | "listen" | "close" | "address">,
+  name: string,
+): Promise<string> {
+  const text = Buffer.from(`${name} hello`);
+  server.on("stream", (stream: ServerHttp2Stream) => {
+    stream.on("error", () => undefined).resume();
+    stream.once("end", () => {
+      if (stream.destroyed) return;
+      stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+      stream.once("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+      stream.end(Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), text]));
+    });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  stage.onClose(() => void server.close());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
