@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|identity-clients|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 import { differential } from "../conformance/differential/differential.ts";
 import { relayConformance } from "../conformance/relay.ts";
@@ -17,6 +17,7 @@ import { kill } from "./deploy/kill.ts";
 import { grpc } from "./grpc/grpc.ts";
 import { haproxy } from "./haproxy/haproxy.ts";
 import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./harness/scale.ts";
+import { identityClients } from "./identity/identity-clients.ts";
 import { library } from "./library/library.ts";
 import { leave } from "./programs/leave.ts";
 import { programs } from "./programs/programs.ts";
@@ -46,6 +47,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     tcp,
     xds,
     "xds-deploy": xdsDeploy,
+    "identity-clients": identityClients,
     haproxy,
     dashboard,
     alarms,
@@ -59,7 +61,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|identity-clients|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

@@ -7,7 +7,7 @@
 const FULL = [
   "test/e2e/*/{alarms,clients,dashboard,gateway,readme,tcp,xds}.test.ts",
   "test/e2e/*/{haproxy,headless,kill,leave,library,nats-outage,partition,programs,session-cookies}.test.ts",
-  "test/e2e/*/{envoy,grpc,small-fleet}*.test.ts",
+  "test/e2e/*/{envoy,grpc,identity-clients,small-fleet}*.test.ts",
   "test/integration/*/agent-signals*.test.ts",
   "test/integration/*/{call-python,clients,examples,import-directions,operating-docs}.test.ts",
   "test/integration/*/{package,package-from-checkout,prometheus,prometheus-alerts}.test.ts",

@@ -57,6 +57,8 @@ export const agentSchema = z.strictObject({
     })
     .prefault({}),
   controlPlaneTokenFile: filePath.optional(),
+  // Keeps certificates and sockets there for programs that speak mutual TLS themselves.
+  workloadDir: z.string().min(1).optional(),
   takeOver: flag.default(false),
   routes: z
     .array(

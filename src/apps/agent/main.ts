@@ -2,6 +2,7 @@ import { hostname } from "node:os";
 import { proberByKind } from "../../client/prober-by-kind.ts";
 import type { Reloaded } from "../../config/reload.ts";
 import { portOf } from "../../core/model/host-port.ts";
+import { MeshError } from "../../core/model/mesh-error.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
@@ -79,18 +80,34 @@ export async function runAgent(
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, systemClock, log);
   let joined: OpenIdentity | undefined;
+  let stopWorkloads: (() => void) | undefined;
   try {
     joined = await joinedIdentity(config, log, JOIN_PATIENCE_MS);
     const identity = joined?.identity ?? startedFor.identity;
+    stopWorkloads = await openWorkloads(config, identity, log);
     const resolved = await withInboundAddresses(config, systemNetwork, identity !== undefined);
     const own = { softwareVersion, log, security, identity, member: joined?.identity };
     const agent = await startAgent(resolved, { ...startedFor, ...own });
-    return { ...agent, stop: () => agent.stop().finally(joined?.stop) };
+    return { ...agent, stop: () => agent.stop().finally(stopWorkloads).finally(joined?.stop) };
   } catch (error) {
     security.stop();
+    stopWorkloads?.();
     await joined?.stop();
     throw error;
   }
+}
+
+/** Loaded only by agents that keep certificates for other programs. */
+async function openWorkloads(
+  { workloadDir, controlPlane: replicas }: AgentConfig,
+  identity: MeshIdentity | undefined,
+  log: Log,
+): Promise<(() => void) | undefined> {
+  if (workloadDir === undefined) return undefined;
+  if (identity === undefined)
+    throw new MeshError("INVALID_ARGUMENT", "--workload-dir needs an identity: add --join TOKEN");
+  const { openWorkloadFolders } = await import("./workload/io/workload-folders.ts");
+  return openWorkloadFolders(workloadDir, { identity, replicas, log });
 }
 
 const NETWORK = {

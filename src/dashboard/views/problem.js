@@ -45,7 +45,7 @@ function TokenForm({ refusal, tokenGiven }) {
     h(
       "p",
       {},
-      "Enter one from the file that the server was started with (--token-file). The browser keeps it until you close this tab.",
+      "Enter one of `weir token create --role reader --name NAME --bearer`, or from the server's --token-file. The browser keeps it until you close this tab.",
     ),
     wasWrong &&
       h("p", { class: "refusal", role: "alert" }, "The server does not accept this token."),

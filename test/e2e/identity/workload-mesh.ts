@@ -48,8 +48,10 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
   const behindAgent = async (name: string) => {
     const port = (await serve(stage, createServer(), name)).split(":")[1] ?? "";
     const inbound = `127.0.0.1:${await freePort()}`;
-    const flags = ["--service", name, "--port", port, "--protocol", "grpc", "--inbound", inbound];
-    return { inbound, ...(await agent(name, ...flags, "--drain-deadline", "0s")) };
+    const ports = [{ name: "grpc", port: Number(port), protocol: "grpc" }];
+    const settings = { drainDeadline: "0s", instances: [{ service: name, ports, inbound }] };
+    await writeFile(join(stage.directory, `${name}.yaml`), JSON.stringify(settings));
+    return { inbound, ...(await agent(name, "--config", `${name}.yaml`)) };
   };
   await agent("web", "--workload-dir", "w");
   const echo = await behindAgent("echo");
@@ -86,7 +88,7 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
   await writeFile(path, documents.map((one) => JSON.stringify(one)).join("\n---\n"));
   await weir("apply", "-f", path);
   for (const name of SERVICES.slice(1)) {
-    const mark = name === "impostor" || name === "stranger" ? ["--label", "weir-tls=mesh"] : [];
+    const mark = name === "impostor" || name === "stranger" ? ["--metadata", "weir-tls=mesh"] : [];
     const instance = [name, addresses[name], "--protocol", "grpc", ...mark];
     stage.weir(`register-${name}`, ["register", ...instance, ...access]);
   }

@@ -85,6 +85,10 @@ export function withAgentFlags(command: Command): Command {
       .option("--state-dir <folder>", "folder that keeps the last known endpoints")
       .option("--join <token>", "trade this token for the identity of a service (WEIR_JOIN)")
       .option("--identity <folder>", "where the identity is kept (default: in --state-dir)")
+      .option(
+        "--workload-dir <folder>",
+        "keep certificates there for Envoy, gRPC and SPIFFE clients",
+      )
       .option("--id <id>", "unique name of this agent (default: host name and port)")
       .option("--service <name>", "register an instance of this service, which listens on --port")
       .option("--port <n>", "port of that instance")
