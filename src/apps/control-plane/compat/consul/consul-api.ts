@@ -12,15 +12,7 @@ const MAX_WORDS = 4;
 
 /** Consul's HTTP API, as far as programs use it to register and to discover: docs/consul.md. */
 export function consulApi(options: ConsulApiOptions): RegistryApi {
-  const answers = new SharedAnswers(options.registry, options.clock);
-  const routes = new Map(
-    Object.entries({
-      ...agentRoutes(options),
-      ...catalogRoutes(options),
-      ...agentQueries(options, answers),
-      ...queryRoutes(options, answers),
-    }),
-  );
+  const routes = new Map(Object.entries(consulRoutes(options)));
   return (request) => {
     const { path } = request;
     options.registry.checkCaller(request.caller);
@@ -30,6 +22,16 @@ export function consulApi(options: ConsulApiOptions): RegistryApi {
     const other = ["PUT", "GET"].find((one) => routeOf(routes, one, path) !== undefined);
     if (other === undefined) return unsupported(path);
     return { status: 405, headers: { allow: other }, body: `use ${other} for this path\n` };
+  };
+}
+
+export function consulRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
+  const answers = new SharedAnswers(options.registry, options.clock);
+  return {
+    ...agentRoutes(options),
+    ...catalogRoutes(options),
+    ...agentQueries(options, answers),
+    ...queryRoutes(options, answers),
   };
 }
 

@@ -55,7 +55,7 @@ type Call = (
   lease: LeaseKey,
 ) => HttpAnswer | Promise<HttpAnswer>;
 
-const CALLS: Readonly<Record<string, Call>> = {
+export const CALLS: Readonly<Record<string, Call>> = {
   PUT: heartbeat,
   async DELETE(registry, { caller }, lease) {
     await registry.deregister(caller, lease);

@@ -62,7 +62,7 @@ interface Question {
 type LookUp = (question: Question) => Promise<Buffer | string | undefined>;
 
 /** Scripts and single clients ask for these. */
-function newLookUps(): Readonly<Record<string, LookUp>> {
+export function newLookUps(): Readonly<Record<string, LookUp>> {
   const byId = new EndpointIndex((_view, endpoint) => [
     splitMetadata(endpoint).kept.instanceId ?? endpoint.id,
   ]);

@@ -1,0 +1,224 @@
+import type { Verb } from "../../../src/ports/authorizer.ts";
+
+/**
+ * Every way into a control plane, and the right that it needs. access.test.ts and callers.test.ts fail for one that is
+ * missing. A request that names `orders` needs its right for that service, and any other for all.
+ */
+
+/** `member`: any identity. `public`: no right, but a bad certificate is refused. `open`: no check at all. */
+export type Need = Verb | "member" | "public" | "open";
+
+const lease = { service: "orders", instance_id: "a" };
+const policy = { service: "orders", balancing: "random" };
+const name = { kind: "Policy", name: "orders" };
+const instance = { service: "orders", id: "b", address: { ip: "10.0.0.1" }, ports: [{ port: 80 }] };
+
+export const CALLS: Record<string, { readonly verb: Verb; readonly request: object }> = {
+  "weir.v1.RegistryService/Register": { verb: "register", request: { instance } },
+  "weir.v1.RegistryService/Renew": { verb: "register", request: { leases: [lease] } },
+  "weir.v1.RegistryService/Deregister": { verb: "deregister", request: { lease } },
+  "weir.v1.RegistryService/Drain": { verb: "drain", request: { lease } },
+  "weir.v1.RegistryService/Undrain": { verb: "drain", request: { lease } },
+  "weir.v1.RegistryService/ListServices": { verb: "list", request: {} },
+  "weir.v1.RegistryService/ListInstances": { verb: "list", request: { service: "orders" } },
+  "weir.v1.DiscoveryService/Resolve": { verb: "watch", request: { service: "orders" } },
+  "weir.v1.DiscoveryService/Explain": { verb: "watch", request: { service: "orders" } },
+  "weir.v1.AdminService/ListAgents": { verb: "inspect", request: {} },
+  "weir.v1.AdminService/Evict": { verb: "admin", request: { lease } },
+  "weir.v1.AdminService/GetStatus": { verb: "inspect", request: {} },
+  "weir.v1.AdminService/ListAlarms": { verb: "inspect", request: {} },
+  "weir.v1.AdminService/ListMembers": { verb: "inspect", request: {} },
+  "weir.v1.AdminService/ListTraffic": { verb: "list", request: {} },
+  "weir.v1.AdminService/ListCallers": { verb: "list", request: {} },
+  "weir.v1.AdminService/GetTraffic": { verb: "list", request: { service: "orders" } },
+  "weir.v1.ResourceService/ApplyResources": {
+    verb: "policy",
+    request: { resources: [{ name, spec: "{}" }] },
+  },
+  "weir.v1.ResourceService/GetResource": { verb: "list", request: { name } },
+  "weir.v1.ResourceService/ListResources": { verb: "list", request: {} },
+  "weir.v1.ResourceService/DeleteResource": { verb: "policy", request: { name } },
+  "weir.v1.ResourceService/ListResourceRevisions": { verb: "list", request: { name } },
+  "weir.v1.ResourceService/RollbackResource": { verb: "policy", request: { name } },
+  "weir.v1.ResourceService/WaitForResource": { verb: "list", request: { name } },
+  "weir.v1.ResourceService/ListResourceKinds": { verb: "list", request: {} },
+  "weir.v1.BackupService/CreateBackup": { verb: "admin", request: {} },
+  "weir.v1.BackupService/ReadBackup": { verb: "admin", request: {} },
+  "weir.v1.BackupService/RepairStore": { verb: "admin", request: {} },
+  "weir.v1.WeightService/SetWeight": { verb: "policy", request: { service: "orders" } },
+  "weir.v1.PolicyService/ApplyPolicy": { verb: "policy", request: { policy } },
+  "weir.v1.PolicyService/GetPolicy": { verb: "list", request: { service: "orders" } },
+  "weir.v1.PolicyService/ListPolicies": { verb: "list", request: {} },
+  "weir.v1.PolicyService/DeletePolicy": { verb: "policy", request: { service: "orders" } },
+  "weir.v1.PolicyService/ListPolicyRevisions": { verb: "list", request: { service: "orders" } },
+  "weir.v1.PolicyService/RollbackPolicy": {
+    verb: "policy",
+    request: { service: "orders", revision: 1 },
+  },
+};
+
+/** Calls that exist, or need this, only in a cluster with identities. */
+export const IDENTITY_CALLS: Record<string, Need> = {
+  "weir.v1.ResourceService/ListResourceKinds": "member",
+  "weir.v1.RightsService/GetCaller": "public",
+  "weir.v1.RightsService/GetVerdict": "public",
+  "weir.v1.RightsService/ListUnidentifiedCalls": "inspect",
+  "weir.v1.IdentityService/GetRoots": "open",
+  "weir.v1.IdentityService/Join": "open",
+  "weir.v1.IdentityService/RenewCertificates": "open",
+  "weir.v1.IdentityService/GetTrust": "member",
+  "weir.v1.IdentityService/GetAuthority": "inspect",
+  "weir.v1.IdentityService/CreateToken": "identity",
+  "weir.v1.IdentityService/DeleteToken": "identity",
+  "weir.v1.IdentityService/Revoke": "identity",
+  "weir.v1.IdentityService/Rotate": "identity",
+  "weir.v1.IdentityService/SetMode": "identity",
+  "grpc.health.v1.Health/Check": "open",
+};
+
+const ENDPOINTS = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
+
+/** Each message of a stream that does anything. */
+export const MESSAGES: readonly (readonly [string, Verb, object])[] = [
+  ["weir.v1.RegistryService/Attach", "register", { register: { registrations: [{ instance }] } }],
+  ["weir.v1.RegistryService/Attach", "register", { health: { reports: [{ lease, health: 2 }] } }],
+  ["weir.v1.RegistryService/Attach", "deregister", { deregister: { leases: [lease] } }],
+  [
+    "weir.v1.DiscoveryService/Watch",
+    "watch",
+    { subscribe: { subscriptions: [{ service: "orders" }] } },
+  ],
+  ["weir.v1.DiscoveryService/Watch", "watch", { subscribe: { all: true } }],
+];
+
+/**
+ * One stream may carry the services of a whole process, so xDS answers a request without the right as if there were nothing.
+ * The first message of a report introduces the client.
+ */
+export const XDS: readonly (readonly [string, object[]])[] = [
+  [
+    "envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources",
+    [{ type_url: ENDPOINTS, resource_names: ["default/orders"] }],
+  ],
+  [
+    "envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources",
+    [{ type_url: ENDPOINTS, resource_names_subscribe: ["default/orders"] }],
+  ],
+  [
+    "envoy.service.load_stats.v3.LoadReportingService/StreamLoadStats",
+    [{}, { cluster_stats: [{ cluster_name: "default/orders" }] }],
+  ],
+];
+
+/** They say only what this server is, and whether it serves. */
+export const OPEN = /^grpc\.(health|reflection)\./;
+
+export const PAGES: Record<string, Verb | "open"> = {
+  "/healthz": "open",
+  "/readyz": "open",
+  "/version": "open",
+  "/status": "inspect",
+  "/metrics": "inspect",
+  "/members": "inspect",
+  "/agents": "inspect",
+  "/alarms": "inspect",
+  "/prometheus/targets": "inspect",
+  "/services": "list",
+  "/instances?service=orders": "list",
+  "/endpoints?service=orders": "watch",
+  "/traffic": "list",
+  "/trends": "list",
+  "/policy?service=orders": "list",
+  "/events": "inspect",
+  "/findings": "inspect",
+};
+
+export const CHANGES: Record<string, Verb> = {
+  "/drain": "drain",
+  "/undrain": "drain",
+  "/evict": "admin",
+  "/policy": "policy",
+  "/weight": "policy",
+};
+
+export const EUREKA_INSTANCE = JSON.stringify({ instance: { hostName: "127.0.0.1", port: 80 } });
+
+/** Of Eureka's clients. */
+export const EUREKA: Record<string, Verb> = {
+  "POST /eureka/apps/orders": "register",
+  "PUT /eureka/apps/orders/a": "register",
+  "DELETE /eureka/apps/orders/a": "deregister",
+  "PUT /eureka/apps/orders/a/status?value=OUT_OF_SERVICE": "drain",
+  "DELETE /eureka/apps/orders/a/status": "drain",
+  "PUT /eureka/apps/orders/a/metadata?key=value": "register",
+  "GET /eureka/apps": "watch",
+  "GET /eureka/apps/delta": "watch",
+  "GET /eureka/instances/a": "watch",
+  "GET /eureka/vips/orders": "watch",
+  "GET /eureka/svips/orders": "watch",
+  "GET /eureka/apps/orders": "watch",
+};
+
+const NACOS_INSTANCE = { ip: "10.0.0.1", port: 80 };
+
+/** Of Nacos' clients. */
+export const NACOS: readonly (readonly [type: string, verb: Verb, body: object])[] = [
+  ["InstanceRequest", "register", { type: "registerInstance", instance: NACOS_INSTANCE }],
+  ["BatchInstanceRequest", "register", { instances: [NACOS_INSTANCE] }],
+  ["SubscribeServiceRequest", "watch", { subscribe: true }],
+  ["ServiceQueryRequest", "watch", {}],
+  ["ServiceListRequest", "watch", {}],
+];
+
+const NACOS_QUERY = "serviceName=orders&ip=127.0.0.1&port=80";
+
+export const NACOS_HTTP: Record<string, Need> = {
+  [`POST /nacos/v1/ns/instance?${NACOS_QUERY}`]: "register",
+  [`DELETE /nacos/v1/ns/instance?${NACOS_QUERY}`]: "deregister",
+  [`PUT /nacos/v1/ns/instance/beat?${NACOS_QUERY}`]: "register",
+  [`GET /nacos/v1/ns/instance/list?${NACOS_QUERY}`]: "watch",
+  "GET /nacos/v1/ns/service/list?pageNo=1&pageSize=10": "watch",
+  "GET /nacos/v1/ns/operator/metrics": "member",
+};
+
+export const CONSUL_SERVICE = { ID: "a", Name: "orders", Port: 80, Check: { TTL: "1m" } };
+export const CONSUL_ENTRY = {
+  Node: "n",
+  Address: "127.0.0.1",
+  Service: { Service: "orders", Port: 80 },
+};
+
+/** By route: the need, the name that follows, and the body. Changes are all of `orders`. */
+export const CONSUL: Record<string, readonly [Need, string?, object?]> = {
+  "PUT agent/service/register": ["register", "", CONSUL_SERVICE],
+  "PUT agent/service/deregister/": ["deregister", "a"],
+  "PUT agent/service/maintenance/": ["drain", "a?enable=true"],
+  "PUT agent/maintenance": ["drain", "?enable=true"],
+  "PUT agent/check/register": ["register", "", { Name: "c", ServiceID: "a", TTL: "1m" }],
+  "PUT agent/check/deregister/": ["register", "service:a"],
+  "PUT agent/check/pass/": ["register", "service:a"],
+  "PUT agent/check/warn/": ["register", "service:a"],
+  "PUT agent/check/fail/": ["register", "service:a"],
+  "PUT agent/check/update/": ["register", "service:a", { Status: "passing" }],
+  "PUT catalog/register": ["register", "", CONSUL_ENTRY],
+  "PUT catalog/deregister": ["deregister", "", { Node: "n" }],
+  "GET agent/self": ["member"],
+  "GET agent/members": ["member"],
+  "GET agent/services": ["watch"],
+  "GET agent/checks": ["watch"],
+  "GET agent/service/": ["watch", "a"],
+  "GET agent/health/service/id/": ["watch", "a"],
+  "GET agent/health/service/name/": ["watch", "orders"],
+  "GET catalog/services": ["watch"],
+  "GET catalog/nodes": ["watch"],
+  "GET catalog/node/": ["watch", "n"],
+  "GET catalog/node-services/": ["watch", "n"],
+  "GET catalog/datacenters": ["member"],
+  "GET catalog/service/": ["watch", "orders"],
+  "GET health/service/": ["watch", "orders"],
+  "GET health/checks/": ["watch", "orders"],
+  "GET health/node/": ["watch", "n"],
+  "GET health/state/": ["watch", "any"],
+  "GET status/leader": ["member"],
+  "GET status/peers": ["member"],
+};

@@ -1,0 +1,277 @@
+import { Resolver } from "node:dns/promises";
+import { once } from "node:events";
+import { type Client, type ServiceError, status } from "@grpc/grpc-js";
+import { expect, onTestFinished, test } from "vitest";
+import { consulRoutes } from "../../../src/apps/control-plane/compat/consul/consul-api.ts";
+import { CALLS as EUREKA_CHANGES } from "../../../src/apps/control-plane/compat/eureka/changes.ts";
+import { newLookUps } from "../../../src/apps/control-plane/compat/eureka/reads.ts";
+import { ANSWERS } from "../../../src/apps/control-plane/compat/nacos/answers.ts";
+import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
+import { aSecuredPlane } from "../../support/rights.ts";
+import * as table from "./access-table.ts";
+import { allowedFor, CALLERS, type Caller, clusterWithCallers, SERVICES } from "./callers.ts";
+
+/** Every way into a strict cluster, by every kind of caller, through the real ports. */
+
+type Row = readonly [name: string, allowed: Caller[], passes: (caller: Caller) => Promise<boolean>];
+
+async function expectRows(rows: readonly Row[], prepare?: () => Promise<unknown>): Promise<void> {
+  const found: [string, Caller[]][] = [];
+  for (const [name, , passes] of rows) {
+    const allowed: Caller[] = [];
+    for (const caller of CALLERS) {
+      if (["anonymous", "operator"].includes(caller)) await prepare?.();
+      if (await passes(caller)) allowed.push(caller);
+    }
+    found.push([name, allowed]);
+  }
+  expect(found).toEqual(rows.map(([name, allowed]) => [name, allowed]));
+}
+
+const isAboutOrders = (request: unknown): boolean => JSON.stringify(request).includes("orders");
+
+const passesHttp = ({ status }: { status: number }): boolean => status !== 401 && status !== 403;
+
+/** Any other error is the method's own, such as one for a request that names nothing. */
+function passesGrpc(error: ServiceError | null): boolean {
+  if (error?.code === status.UNAVAILABLE || error?.code === status.UNIMPLEMENTED) throw error;
+  return error?.code !== status.PERMISSION_DENIED && error?.code !== status.UNAUTHENTICATED;
+}
+
+function methodOf(path: string) {
+  const [service = "", name = ""] = path.split("/");
+  const method = SERVICES[service]?.[name];
+  if (method === undefined) throw new Error(`there is no ${path}`);
+  return [method.path, method.requestSerialize, method.responseDeserialize] as const;
+}
+
+function call(client: Client, path: string, request: object): Promise<ServiceError | null> {
+  return new Promise((resolve) => client.makeUnaryRequest(...methodOf(path), request, resolve));
+}
+
+/** Sends the messages, and ends the stream. A refusal is its status, or is in a response. */
+async function passesStream(
+  client: Client,
+  path: string,
+  messages: readonly object[],
+): Promise<boolean> {
+  const stream = client.makeBidiStreamRequest(...methodOf(path));
+  let responses = "";
+  stream.on("data", (response) => {
+    responses += JSON.stringify(response);
+  });
+  const ended = once(stream, "end").then(
+    () => null,
+    (error: ServiceError) => error,
+  );
+  for (const message of messages) stream.write(message);
+  stream.end();
+  return passesGrpc(await ended) && !responses.includes("lacks the right");
+}
+
+test("the gRPC port", { timeout: 120_000 }, async () => {
+  const cluster = await clusterWithCallers();
+  const clients = new Map(CALLERS.map((caller) => [caller, cluster.grpc(caller)]));
+  onTestFinished(() => {
+    for (const client of clients.values()) client.close();
+  });
+  /** A refusal of a certificate closes its connection, so those get a new one each time. */
+  const using = async (caller: Caller, use: (client: Client) => Promise<boolean>) => {
+    if (caller !== "wrong CA" && caller !== "expired") return use(clients.get(caller) as Client);
+    const client = cluster.grpc(caller);
+    return use(client).finally(() => client.close());
+  };
+  const calls = new Map<string, { verb: table.Need; request: object }>(Object.entries(table.CALLS));
+  for (const [path, verb] of Object.entries(table.IDENTITY_CALLS))
+    calls.set(path, { verb, request: {} });
+  const hello = { hello: { agent_id: "agent", client_id: "client" } };
+  const streams = [
+    ...table.MESSAGES.map(([path, need, message]) => [path, need, [hello, message]] as const),
+    ...table.XDS.map(([path, messages]) => [path, "watch", messages] as const),
+  ];
+  await expectRows([
+    ...Array.from(
+      calls,
+      ([path, { verb, request }]): Row => [
+        path,
+        allowedFor(verb, isAboutOrders(request)),
+        (caller) =>
+          using(caller, async (client) => {
+            const error = await call(client, path, request);
+            if (verb !== "open") return passesGrpc(error);
+            // These judge the credential in their request, so all callers get what an operator gets.
+            const operators = await call(clients.get("operator") as Client, path, request);
+            return error?.details === operators?.details;
+          }),
+      ],
+    ),
+    ...streams.map(
+      ([path, need, messages]): Row => [
+        `${path} ${JSON.stringify(messages.at(-1))}`,
+        allowedFor(need, true),
+        (caller) => using(caller, (client) => passesStream(client, path, messages)),
+      ],
+    ),
+  ]);
+
+  const reflection = methodOf("grpc.reflection.v1.ServerReflection/ServerReflectionInfo");
+  const stream = (clients.get("operator") as Client).makeBidiStreamRequest(...reflection);
+  const [{ list_services_response: listed }] = await once(
+    stream.end({ list_services: "" }),
+    "data",
+  );
+  const served = listed.service.flatMap(({ name }: { name: string }) =>
+    Object.keys(SERVICES[name] ?? { unknown: name }).map((method) => `${name}/${method}`),
+  );
+  const known = [...calls.keys(), ...streams.map(([path]) => path)];
+  const guarded = (paths: string[]) => new Set(paths.filter((path) => !table.OPEN.test(path)));
+  expect(guarded(known)).toEqual(guarded(served));
+});
+
+test("the admin port", { timeout: 120_000 }, async () => {
+  const { http, server } = await clusterWithCallers();
+  const row = (call: string, allowed: Caller[], body = ""): Row => [
+    call,
+    allowed,
+    async (caller) => passesHttp(await http(caller, server().adminAddress, call, body)),
+  ];
+  const fields = JSON.stringify({
+    service: "orders",
+    instance: "a",
+    balancing: "random",
+    weight: 1,
+  });
+  await expectRows([
+    ...Object.entries(table.PAGES).map(([path, need]) =>
+      row(`GET ${path}`, allowedFor(path === "/version" ? "member" : need, isAboutOrders(path))),
+    ),
+    ...Object.entries(table.CHANGES).map(([path, verb]) =>
+      row(`POST ${path}`, allowedFor(verb, true), fields),
+    ),
+    row("GET /", allowedFor("open", false)),
+  ]);
+  const { body } = await http("operator", server().adminAddress, "GET /no-such-page");
+  const paths = Object.keys(table.PAGES).map((path) => path.split("?")[0]);
+  expect(new Set(paths)).toEqual(new Set(body.match(/\/\S+/g)));
+});
+
+test("Consul's port", { timeout: 120_000 }, async () => {
+  const { http, server } = await clusterWithCallers();
+  const ask = (caller: Caller, route: string, name = "", body?: object) =>
+    http(
+      caller,
+      server().doors.consul ?? "",
+      route.replace(" ", " /v1/") + name,
+      JSON.stringify(body),
+    );
+  const prepare = async () => {
+    await ask("operator", "PUT agent/service/deregister/a");
+    await ask("operator", "PUT catalog/deregister", "", { Node: "n" });
+    await ask("owner", "PUT agent/service/register", "", table.CONSUL_SERVICE);
+    await ask("owner", "PUT catalog/register", "", table.CONSUL_ENTRY);
+  };
+  const rows = Object.entries(table.CONSUL).map(
+    ([route, [need, name, body]]): Row => [
+      route,
+      allowedFor(need, true),
+      async (caller) => {
+        if (caller === "other service" && route.startsWith("PUT")) await prepare();
+        return passesHttp(await ask(caller, route, name, body));
+      },
+    ],
+  );
+  await expectRows(rows, prepare);
+  const routes = consulRoutes({ host: "127.0.0.1" } as never);
+  expect(new Set(Object.keys(table.CONSUL))).toEqual(new Set(Object.keys(routes)));
+});
+
+test.each([
+  ["eureka", table.EUREKA, "POST /eureka/apps/orders"],
+  ["nacosHttp", table.NACOS_HTTP, Object.keys(table.NACOS_HTTP)[0] ?? ""],
+] as const)("the port %s", { timeout: 120_000 }, async (port, calls, register) => {
+  const { http, server } = await clusterWithCallers();
+  const instance = JSON.stringify({
+    instance: { instanceId: "a", hostName: "127.0.0.1", port: 80 },
+  });
+  const ask = (caller: Caller, call: string) =>
+    http(caller, server().doors[port] ?? "", call, call.startsWith("POST /eureka") ? instance : "");
+  const remove = Object.keys(calls).find((call) => call.startsWith("DELETE")) ?? "";
+  const rows = Object.entries(calls).map(
+    ([call, need]): Row => [
+      call,
+      allowedFor(need, true),
+      async (caller) => {
+        await ask("operator", remove);
+        await ask("owner", register);
+        return passesHttp(await ask(caller, call));
+      },
+    ],
+  );
+  await expectRows(rows);
+  const paths = Object.keys(calls).map((call) => call.split("?")[0] ?? "");
+  const { body } = await ask("operator", "GET /nacos/v1/ns/none");
+  const served =
+    port === "eureka"
+      ? [
+          ...Object.keys(EUREKA_CHANGES).map((one) =>
+            `${one} `.replace(" ", " /eureka/apps/orders/a/").replace(/\/?\s?$/, ""),
+          ),
+          ...Object.keys(newLookUps()).map((one) => `GET /eureka/${one}/`),
+        ]
+      : Array.from(
+          body.matchAll(/([A-Z]{3,}) ([a-z/]+)/g),
+          ([, method, path]) => `${method} /nacos/v1/ns/${path}`,
+        );
+  expect(served.length).toBeGreaterThan(5);
+  expect(served.filter((one) => !paths.some((path) => path.startsWith(one)))).toEqual([]);
+});
+
+/** Their clients cannot authenticate, so the callers are the identities that the port may be given. */
+const PORT_IDENTITIES = [
+  ["anonymous", undefined],
+  ["reader", "reader/a"],
+  ["owner", "service/default/orders"],
+  ["other service", "service/shop/cart"],
+] as const;
+
+test.each(PORT_IDENTITIES)("Nacos' gRPC port as %s", async (as, nacos) => {
+  const { plane, clock, apply } = aSecuredPlane("strict");
+  await apply({ ports: { nacos } });
+  const api = nacosApi(plane.access.registry, clock);
+  const caller = { name: "anonymous", peer: "127.0.0.1:1" };
+  const rows = [...table.NACOS, ["HealthCheckRequest", "member", {}] as const];
+  for (const [type, need, body] of rows) {
+    const ask = async () => {
+      api.connect(caller, { send: async () => undefined, fail: () => undefined });
+      return JSON.stringify(
+        await api.request(caller, { type, body: { serviceName: "orders", ...body } }),
+      );
+    };
+    const passes = !/lacks the right|is refused/.test(await ask().catch(String));
+    expect([type, passes]).toEqual([type, allowedFor(need, true).includes(as)]);
+  }
+  expect(new Set(rows.map(([type]) => type))).toEqual(new Set(ANSWERS.keys()));
+});
+
+test("DNS refuses until its port has an identity", { timeout: 120_000 }, async () => {
+  const { server, api } = await clusterWithCallers();
+  const resolver = new Resolver({ timeout: 20_000, tries: 1 });
+  resolver.setServers([server().doors.dns ?? ""]);
+  await expect(resolver.resolve4("consul.service.consul")).rejects.toThrow("EREFUSED");
+  const name = { kind: "Rights", namespace: "default", name: "dns" };
+  const rights = {
+    name,
+    spec: '{"ports":{"dns":"reader/dns"}}',
+    etag: "",
+    revision: 0n,
+    changedBy: "",
+  };
+  const resources = [{ ...rights, changedAt: undefined }];
+  await api().resources.applyResources({
+    resources,
+    validateOnly: false,
+    requestId: "",
+    sources: [],
+  });
+  expect(await resolver.resolve4("consul.service.consul")).toEqual(["127.0.0.1"]);
+});

@@ -1,0 +1,104 @@
+import { readdirSync } from "node:fs";
+import { request as plainRequest } from "node:http";
+import { Agent, request as tlsRequest } from "node:https";
+import { text } from "node:stream/consumers";
+import { Client, credentials, type ServiceDefinition } from "@grpc/grpc-js";
+import { loadSync } from "@grpc/proto-loader";
+import { onTestFinished } from "vitest";
+import { Issuer } from "../../../src/apps/control-plane/identity/io/issuer.ts";
+import { signCertificate } from "../../../src/apps/control-plane/identity/io/x509-signer.ts";
+import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
+import { secureCluster } from "../../support/secure-cluster.ts";
+import { testAuthority } from "../../support/test-identity.ts";
+import type { Need } from "./access-table.ts";
+
+/** `owner` is the service `orders`, and `other service` one of another namespace. Both bad certificates name an operator. */
+export const CALLERS = [
+  "anonymous",
+  "wrong CA",
+  "expired",
+  "reader",
+  "owner",
+  "other service",
+  "operator",
+] as const;
+export type Caller = (typeof CALLERS)[number];
+
+/** The callers that get through. Written down apart from the product's rules. */
+export function allowedFor(need: Need, isAboutOrders: boolean): Caller[] {
+  const members: Caller[] = ["reader", "owner", "other service", "operator"];
+  if (need === "open") return [...CALLERS];
+  if (need === "public") return ["anonymous", ...members];
+  if (need === "member" || need === "watch") return members;
+  if (need === "list" && isAboutOrders) return ["reader", "owner", "operator"];
+  if (need === "list" || need === "inspect") return ["reader", "operator"];
+  return ["register", "deregister", "drain"].includes(need) ? ["owner", "operator"] : ["operator"];
+}
+
+const PROTOS = readdirSync("proto", { recursive: true, encoding: "utf8" }).filter((file) =>
+  /^(weir\/v1|envoy\/service|grpc|nacos)\/.*\.proto$/.test(file),
+);
+
+/** By full name, for clients that were made without our code. */
+export const SERVICES = loadSync(PROTOS, { includeDirs: ["proto"], keepCase: true }) as Record<
+  string,
+  ServiceDefinition
+>;
+
+const ANY = "127.0.0.1:0";
+
+/** A strict cluster with all ports, and a certificate for each caller. */
+export async function clusterWithCallers() {
+  const cluster = await secureCluster(
+    {},
+    { consul: ANY, eureka: ANY, nacos: ANY, nacosHttp: ANY, dns: ANY },
+  );
+  const id = "spiffe://weir/operator/admin";
+  const key = newKey();
+  const open = cluster.local.read();
+  if (open === undefined) throw new Error("the CA cannot be read");
+  const leaf = { id, holder: "a.b", services: [], hosts: [], publicKey: publicKeyOf(key) };
+  const longAgoMs = Date.now() - open.authority.leafLifeMs - 60_000;
+  const pairs: Record<Caller, { cert: string; key: string } | undefined> = {
+    anonymous: undefined,
+    "wrong CA": await (await testAuthority()).svid(id),
+    expired: { key, cert: await new Issuer(signCertificate).issue(open, leaf, longAgoMs) },
+    reader: (await cluster.member("reader", "a")).svids()[0],
+    owner: (await cluster.member("service", "default/orders")).svids()[0],
+    "other service": (await cluster.member("service", "shop/cart")).svids()[0],
+    operator: cluster.operator.svids()[0],
+  };
+  const ca = cluster.operator.trust().roots;
+  // It keeps the connections of different certificates apart.
+  const kept = new Agent({ keepAlive: true });
+  onTestFinished(() => kept.destroy());
+  return {
+    ...cluster,
+    /** To be closed by the test. */
+    grpc(caller: Caller, address = cluster.address): Client {
+      const { cert, key } = pairs[caller] ?? {};
+      const secure =
+        cert && key && credentials.createSsl(Buffer.from(ca), Buffer.from(key), Buffer.from(cert));
+      const options = {
+        "grpc.use_local_subchannel_pool": 1,
+        "grpc.ssl_target_name_override": "localhost",
+      };
+      return new Client(address, secure || credentials.createInsecure(), options);
+    },
+    /** @param call `METHOD /path` */
+    http(caller: Caller, address: string, call: string, body = "") {
+      const [method, path] = call.split(" ");
+      const { cert, key } = pairs[caller] ?? {};
+      const [host, port] = address.split(":");
+      const headers = body === "" ? {} : { "content-type": "application/json" };
+      const options = { host, port, method, path, headers, agent: cert !== undefined && kept, ca, cert, key };
+      return new Promise<{ status: number; body: string }>((resolve, reject) => {
+        (cert === undefined ? plainRequest : tlsRequest)(options, async (response) =>
+          resolve({ status: response.statusCode ?? 0, body: await text(response) }),
+        )
+          .on("error", reject)
+          .end(body);
+      });
+    },
+  };
+}
