@@ -74,13 +74,13 @@ async function startProxy(
   return listen;
 }
 
-/** @param gateways documents for `weir xds listeners` @param flags of `weir xds bootstrap` */
+/** @param gateways documents for `weir xds listeners` @param flags of `weir xds bootstrap` @returns the URL of its admin port */
 export async function startEnvoy(
   stage: Stage,
   plane: Pick<ControlPlane, "address"> | undefined,
   gateways: string,
   flags: readonly string[] = [],
-): Promise<void> {
+): Promise<string> {
   const binary = await envoyBinary();
   const [gateway, listeners, bootstrap] = ["gateway.yaml", "listeners.json", "envoy.json"].map(
     (name) => join(stage.directory, name),
@@ -97,6 +97,7 @@ export async function startEnvoy(
   await waitUntil("envoy is ready", START_TIMEOUT_MS, async () => {
     return (await fetch(`http://127.0.0.1:${adminPort}/ready`)).ok;
   });
+  return `http://127.0.0.1:${adminPort}`;
 }
 
 async function print(

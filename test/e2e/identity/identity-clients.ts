@@ -2,7 +2,7 @@ import { waitUntil } from "../../support/wait-until.ts";
 import type { GrpcCaller, GrpcReport } from "../harness/grpc-caller.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { clientStarter } from "./workload-clients.ts";
+import { workloadClients } from "./workload-clients.ts";
 import { startWorkloadMesh } from "./workload-mesh.ts";
 
 const CALLS = 20;
@@ -10,13 +10,16 @@ const CALLS = 20;
 /** Libraries read their files every 5 s, and wait between attempts to connect. */
 const PATIENCE_MS = 40_000;
 
-const BAD_SERVER = /certificate|handshake|SAN|subject alternative|TLS|x509|unexpected ID/i;
+const WRONG_SERVERS = [
+  ["impostor", /SANs|subject alternative|unexpected ID|fail_verify_san/],
+  ["stranger", /unknown authority|CERTIFICATE_VERIFY_FAILED|local issuer|fail_verify_error/],
+] as const;
 
 /** Clients that were not made for Weir accept the right server and refuse wrong ones, with what an agent keeps for them. */
 export function identityClients(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const mesh = await startWorkloadMesh(stage);
-    const start = await clientStarter(stage, mesh);
+    const { start, envoyFailures } = await workloadClients(stage, mesh);
     const names = ["go-spiffe", "envoy", "go", "python", "node"].filter((name) =>
       scale.xds.clients.includes(name.replace("-spiffe", "")),
     );
@@ -26,11 +29,13 @@ export function identityClients(scale: Scale, say: (line: string) => void): Prom
       const client = await start(name, "echo");
       running.push(client);
       await judge.accepts(client, "at the right server");
-      await judge.refuses(await start(name, "impostor"), BAD_SERVER);
-      await judge.refuses(await start(name, "stranger"), BAD_SERVER);
+      for (const [wrong, why] of WRONG_SERVERS) {
+        const explain = name === "envoy" ? () => envoyFailures(wrong) : undefined;
+        await judge.refuses(await start(name, wrong), why, explain);
+      }
     }
     // The program did not ask for xDS credentials, so it sends plaintext.
-    await judge.refuses(await start("python", "echo", false), /identity|strict|closed|reset/i);
+    await judge.refuses(await start("python", "echo", false), /has no identity/);
     await judge.accepts(await start("envoy", "backend"), "at an HTTPS backend");
     await judge.accepts(await start("envoy", "mixed"), "at marked and unmarked endpoints", 2);
     await mesh.replaceRoot();
@@ -66,10 +71,10 @@ class Judge {
   }
 
   /** A failure for another reason would prove nothing. */
-  async refuses(client: GrpcCaller, why: RegExp): Promise<void> {
+  async refuses(client: GrpcCaller, why: RegExp, explain?: () => Promise<string[]>): Promise<void> {
     const { failures } = await client.equal(CALLS);
     this.wronglyAllowed += CALLS - failures.length;
-    const reason = failures.find((line) => why.test(line));
+    const reason = ((await explain?.()) ?? failures).find((line) => why.test(line));
     this.#stage.note(`${client.name} fails: ${reason?.slice(0, 300)}`);
     if (reason === undefined)
       this.shortfalls.push(`${client.name} fails otherwise: ${failures[0]}`);

@@ -10,8 +10,8 @@ import { idOf, SERVICES, type Service, type WorkloadMesh } from "./workload-mesh
 /** @param asksForTls false for a program of gRPC that uses insecure credentials */
 type StartClient = (name: string, service: Service, asksForTls?: boolean) => Promise<GrpcCaller>;
 
-/** Starts Envoy. @returns what starts a client as the identity `web` */
-export async function clientStarter(stage: Stage, mesh: WorkloadMesh): Promise<StartClient> {
+/** Starts Envoy. Clients have the identity `web`. */
+export async function workloadClients(stage: Stage, mesh: WorkloadMesh) {
   const bootstrap = join(stage.directory, "bootstrap.json");
   await writeFile(bootstrap, await mesh.weir("xds", "bootstrap", "--workload", mesh.folder));
   const listeners = new Map<Service, string>();
@@ -19,9 +19,9 @@ export async function clientStarter(stage: Stage, mesh: WorkloadMesh): Promise<S
   const gateways = [...listeners].map(
     ([name, listen]) => `{ gateway: ${name}, listen: "${listen}", routes: [{ service: ${name} }] }`,
   );
-  await startEnvoy(stage, undefined, gateways.join("\n---\n"), ["--workload", mesh.folder]);
+  const admin = await startEnvoy(stage, undefined, gateways.join("\n---\n"), ["--workload", mesh.folder]);
 
-  return async (name, service, asksForTls = true) => {
+  const start: StartClient = async (name, service, asksForTls = true) => {
     const library = { go: goPrograms, "go-spiffe": goPrograms, python: pythonPrograms }[name];
     const programs = await (library ?? nodePrograms)();
     const socket = `SPIFFE_ENDPOINT_SOCKET=unix://${mesh.folder}/api.sock`;
@@ -38,4 +38,10 @@ export async function clientStarter(stage: Stage, mesh: WorkloadMesh): Promise<S
     const language = `${name}-${service}`;
     return new GrpcCaller(stage, { ...programs, language, call }, target, "any.host");
   };
+  /** Envoy tells its clients only that it could not connect. */
+  const envoyFailures = async (service: Service): Promise<string[]> => {
+    const lines = (await (await fetch(`${admin}/stats?filter=ssl.fail_verify`)).text()).split("\n");
+    return lines.filter((line) => line.includes(service) && !line.endsWith(": 0"));
+  };
+  return { start, envoyFailures };
 }
