@@ -15,8 +15,8 @@ test("calls go to the first replica that responds, and stay there", async () => 
   one.failure = new MeshError("TIMEOUT", "frozen");
   await api.evict(LEASE);
   await api.traffic.list("shop");
-  expect(one.calls).toEqual(["status"]);
-  expect(two.calls).toEqual(["status", "evict a", "traffic shop"]);
+  expect(one.calls).toEqual(["probe"]);
+  expect(two.calls).toEqual(["probe", "evict a", "traffic shop"]);
   api.close();
   expect([one.isClosed, two.isClosed]).toEqual([true, true]);
 });
@@ -26,7 +26,7 @@ test("a read moves on when its replica dies between two calls", async () => {
   await api.listAgents();
   one.failure = new MeshError("UNREACHABLE", "gone");
   await api.listAgents();
-  expect(two.calls).toEqual(["status", "listAgents"]);
+  expect(two.calls).toEqual(["probe", "listAgents"]);
 });
 
 test.each<[MeshErrorCode, boolean]>([

@@ -80,7 +80,8 @@ async function attempt(
 /** @returns `undefined` when the replica responds, even with a refusal. */
 export async function whyAway(api: ControlPlaneApi): Promise<MeshError | undefined> {
   try {
-    await api.status();
+    // It needs no right, so the audit log gets no refusal.
+    await api.rights.getCaller({});
     return undefined;
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;

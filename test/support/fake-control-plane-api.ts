@@ -23,7 +23,9 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   readonly policies = new FakePolicyApi();
   /** Tested against real servers. */
   readonly identity = {} as ControlPlaneApi["identity"];
-  readonly rights = {} as ControlPlaneApi["rights"];
+  readonly rights = {
+    getCaller: async (_request) => this.#answer("probe", {}),
+  } as ControlPlaneApi["rights"];
   readonly resources = {} as ControlPlaneApi["resources"];
   readonly backups = {} as ControlPlaneApi["backups"];
   readonly registrations: Registration[] = [];

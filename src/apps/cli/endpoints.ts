@@ -90,6 +90,7 @@ function asJson(listing: InstanceListing): object {
     leaseMs: instance.leaseMs,
     leaseRemainingMs: Math.round(listing.leaseRemainingMs),
     sessionId: listing.sessionId,
+    ...(instance.registeredBy && { registeredBy: instance.registeredBy }),
     registeredAt: registeredAtMs === 0 ? null : new Date(registeredAtMs).toISOString(),
   };
 }

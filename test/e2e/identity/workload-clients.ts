@@ -19,7 +19,10 @@ export async function workloadClients(stage: Stage, mesh: WorkloadMesh) {
   const gateways = [...listeners].map(
     ([name, listen]) => `{ gateway: ${name}, listen: "${listen}", routes: [{ service: ${name} }] }`,
   );
-  const admin = await startEnvoy(stage, undefined, gateways.join("\n---\n"), ["--workload", mesh.folder]);
+  const admin = await startEnvoy(stage, undefined, gateways.join("\n---\n"), [
+    "--workload",
+    mesh.folder,
+  ]);
 
   const start: StartClient = async (name, service, asksForTls = true) => {
     const library = { go: goPrograms, "go-spiffe": goPrograms, python: pythonPrograms }[name];

@@ -49,7 +49,10 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
     const port = (await serve(stage, createServer(), name)).split(":")[1] ?? "";
     const inbound = `127.0.0.1:${await freePort()}`;
     const ports = [{ name: "grpc", port: Number(port), protocol: "grpc" }];
-    const settings = { drainDeadline: "0s", instances: [{ service: name, id: name, ports, inbound }] };
+    const settings = {
+      drainDeadline: "0s",
+      instances: [{ service: name, id: name, ports, inbound }],
+    };
     await writeFile(join(stage.directory, `${name}.yaml`), JSON.stringify(settings));
     return { inbound, ...(await agent(name, "--config", `${name}.yaml`)) };
   };
