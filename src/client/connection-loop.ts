@@ -1,6 +1,7 @@
 import { MeshError } from "../core/model/mesh-error.ts";
 import type { Random } from "../core/model/random.ts";
 import { Backoff } from "../core/resilience/backoff.ts";
+import type { StreamDependencies } from "../ports/client-dependencies.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Destination, ReplicaAddress } from "../ports/destination.ts";
 import type { Log } from "../ports/log.ts";
@@ -57,6 +58,7 @@ export interface LoopDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
+  readonly onRenewal?: StreamDependencies["onRenewal"];
 }
 
 export interface ConnectionLoopOptions extends LoopDependencies {
@@ -120,6 +122,7 @@ export class ConnectionLoop {
   /** The id of the replica for the next attempt only; `""` for any. */
   #moveTo = "";
   #isStopped = false;
+  #unsubscribe: (() => void) | undefined;
 
   constructor(options: ConnectionLoopOptions) {
     this.#options = options;
@@ -141,6 +144,7 @@ export class ConnectionLoop {
   }
 
   start(): void {
+    this.#unsubscribe ??= this.#options.onRenewal?.(() => this.#renewed());
     this.#connect();
   }
 
@@ -152,7 +156,16 @@ export class ConnectionLoop {
   /** Closes the connection, and opens no other. */
   stop(): void {
     this.#isStopped = true;
+    this.#unsubscribe?.();
     this.#disconnect();
+  }
+
+  /** The server would end the stream when its former certificate expires; a loop that was refused may be accepted now. */
+  #renewed(): void {
+    if (this.#isStopped || (!this.isConnected && this.#refusedInARow === 0)) return;
+    this.#moveTo = this.#replicaId;
+    this.#disconnect();
+    this.#wait(0);
   }
 
   /** All replicas were tried since the last successful connect. */

@@ -23,7 +23,7 @@ export class ControlPlaneClient {
     const { clock, random, log, nameResolver: resolver, usesListedReplicas } = dependencies;
     const replicas = new ReplicaList(addresses, random, usesListedReplicas);
     this.#dependencies = dependencies;
-    this.#loop = { replicas, resolver, clock, random, log };
+    this.#loop = { replicas, resolver, clock, random, log, onRenewal: dependencies.onRenewal };
   }
 
   /** Connects with `start`. */

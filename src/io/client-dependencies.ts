@@ -3,6 +3,7 @@ import { newFastRandom } from "../core/model/fast-random.ts";
 import type { ClientDependencies } from "../ports/client-dependencies.ts";
 import type { ControlPlaneAccessSettings } from "../ports/control-plane-access.ts";
 import type { Log } from "../ports/log.ts";
+import type { MeshIdentity } from "../ports/mesh-identity.ts";
 import { controlPlaneAccess } from "./control-plane-access.ts";
 import { connectApi } from "./grpc/client/api-client.ts";
 import { grpcAttachSource } from "./grpc/client/attach-client.ts";
@@ -26,7 +27,17 @@ export function clientDependencies(
     watchSource: grpcWatchSource(access),
     attachSource: grpcAttachSource(access),
     usesListedReplicas: access.usesListedReplicas,
+    onRenewal: (listener) => onRenewal(settings.member, listener),
     nameResolver: systemNameResolver,
     openApi: (address) => connectApi(address, access),
   };
+}
+
+function onRenewal(member: MeshIdentity | undefined, listener: () => void): () => void {
+  if (member === undefined) return () => undefined;
+  let known = member.svids();
+  return member.onChange(() => {
+    if (member.svids() !== known) listener();
+    known = member.svids();
+  });
 }

@@ -19,6 +19,7 @@ export interface PortFacts {
   /** Answers by code. */
   readonly dnsAnswers?: ReadonlyMap<string, number>;
   readonly certificates?: ServerCertificates | undefined;
+  readonly ca?: ServerHost["ca"];
 }
 
 /** Reports the state of this process and its machine. Measures the event loop's lag until `stop`. */
@@ -31,6 +32,10 @@ export class NodeServerHost implements ServerHost {
   constructor(stateDir: string | undefined, ports: PortFacts = {}) {
     this.#stateDir = stateDir;
     this.#ports = ports;
+  }
+
+  get ca(): ServerHost["ca"] {
+    return this.#ports.ca;
   }
 
   listens(listener: ListenerState): void {

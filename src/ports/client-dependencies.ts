@@ -19,6 +19,8 @@ export interface StreamDependencies {
   readonly attachSource: AttachSource;
   /** Whether to connect to replicas that are not configured, but listed by servers. Default: `true`, for clients without a token. */
   readonly usesListedReplicas?: boolean;
+  /** Calls `listener` when this program has a new certificate. @returns a function that unsubscribes. */
+  readonly onRenewal?: ((listener: () => void) => () => void) | undefined;
   /** Without it, the sources resolve host names themselves. */
   readonly nameResolver?: NameResolver;
 }

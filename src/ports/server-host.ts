@@ -1,4 +1,5 @@
 import type { ListenerState, ProcessState, StateDirectoryState } from "../api/server.ts";
+import type { CaFacts } from "../core/identity/trust.ts";
 
 /** The state of a server's machine and process, for operators; requests never depend on it. */
 export interface ServerHost {
@@ -11,6 +12,8 @@ export interface ServerHost {
   dnsAnswers(): ReadonlyMap<string, number>;
   /** Expiry of the current certificate, in milliseconds since 1970; `undefined` without TLS. */
   certificateExpiresAtMs(): number | undefined;
+  /** `undefined` in a cluster that was never initialised. */
+  readonly ca?: { facts(): CaFacts } | undefined;
 }
 
 /** The number of calls of one method that ended with one status. */

@@ -18,6 +18,7 @@ import { grpc } from "./grpc/grpc.ts";
 import { haproxy } from "./haproxy/haproxy.ts";
 import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./harness/scale.ts";
 import { identityClients } from "./identity/identity-clients.ts";
+import { rotate } from "./identity/rotate.ts";
 import { library } from "./library/library.ts";
 import { leave } from "./programs/leave.ts";
 import { programs } from "./programs/programs.ts";
@@ -55,6 +56,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     upgrade,
     weights,
     soak,
+    rotate,
     "registry-failover": (_, say) => registryFailover(say),
     differential: ({ only }, say) => differential(only, say),
     conformance: ({ only }, say) => relayConformance(only, say),

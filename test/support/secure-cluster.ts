@@ -70,6 +70,8 @@ export async function secureCluster(
   /** Joins in a new folder. The identity is renewed only when the test says so. */
   const joinWith = (text: string, at = join(folder, crypto.randomUUID())) =>
     loadIdentity({ ...around, folder: at, join: text });
+  const identityIn = (at: string, addresses = around.addresses) =>
+    loadIdentity({ ...around, addresses, folder: at });
   const member = async (role: string, ...names: string[]) => joinWith(await token(role, names));
   return {
     ...replica,
@@ -81,6 +83,7 @@ export async function secureCluster(
     api,
     token,
     joinWith,
+    identityIn,
     member,
   };
 }

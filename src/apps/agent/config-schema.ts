@@ -46,8 +46,8 @@ export const agentSchema = z.strictObject({
   ...tracesShape,
   ...logShape,
   ...securityShape,
-  // For connections to the control plane, which use TLS when one of these is set.
   ...identityShape,
+  // For connections to the control plane, which use TLS when one of these is set.
   controlPlaneTls: z
     .strictObject({
       ca: filePath.optional(),

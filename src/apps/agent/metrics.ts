@@ -3,6 +3,7 @@ import { MetricsText, type Sample } from "../../core/model/metrics-text.ts";
 import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
 import type { AttemptStats } from "../../data-plane/telemetry/service-stats.ts";
 import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
+import type { Svid } from "../../ports/mesh-identity.ts";
 
 /** Figures of the process, from the operating system. */
 export interface ProcessFigures {
@@ -20,6 +21,8 @@ export interface MetricsInput {
   readonly services: Iterable<ServiceEntry>;
   readonly inFlight: number;
   readonly process: ProcessFigures;
+  /** The certificates in use; none without an identity. */
+  readonly svids?: readonly Pick<Svid, "id" | "expiresAtMs">[] | undefined;
 }
 
 const BOUNDS_SECONDS = LATENCY_BOUNDS_MS.map((ms) => ms / 1_000);
@@ -42,6 +45,14 @@ export function agentMetrics(input: MetricsInput): string {
   counters(text, services);
   endpoints(text, services);
   text.gauge("weir_agent_in_flight", "Requests in flight.", one(input.inFlight));
+  text.gauge(
+    "weir_agent_certificate_expiry_timestamp_seconds",
+    "When the certificate in use ends, in seconds since 1970.",
+    (input.svids ?? []).map(({ id, expiresAtMs }) => ({
+      labels: { id },
+      value: expiresAtMs / 1_000,
+    })),
+  );
   const { residentBytes, cpuSeconds, uptimeSeconds } = input.process;
   text.gauge("process_resident_memory_bytes", "Resident memory.", one(residentBytes));
   text.counter("process_cpu_seconds_total", "CPU time, user and system.", one(cpuSeconds));

@@ -125,7 +125,7 @@ function addInstances(
 /** What the admin pages show of the data plane. */
 function figuresOf(
   plane: DataPlane,
-  { clock, softwareVersion: version, processFigures }: AgentWorld,
+  { clock, softwareVersion: version, processFigures, identity }: AgentWorld,
 ) {
   return {
     version,
@@ -143,6 +143,7 @@ function figuresOf(
         services: plane.table.entries(),
         inFlight: plane.path.inFlight,
         process: processFigures(),
+        svids: identity?.svids(),
       }),
   };
 }

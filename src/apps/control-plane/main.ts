@@ -112,7 +112,8 @@ function clusterOf(
   if (nats === undefined) return undefined;
   const around = { clock: systemClock, random: Math.random, log };
   const opened = openClusterBus({ ...config, nats }, replicaId, around);
-  return { ...opened, bus: authenticated(opened.bus, ca, log) };
+  const policies = { ...opened.policies, signer: ca?.valueSigner };
+  return { ...opened, policies, bus: authenticated(opened.bus, ca, log) };
 }
 
 /** Logs each kind of refused message once: any client of the bus can publish any number of them. */
@@ -160,7 +161,7 @@ function startPlane(
   const calls = new FinishedCalls();
   const dnsAnswers = new Tally<DnsCode>([]);
   const finishedCalls = () => calls.list();
-  const facts = { finishedCalls, dnsAnswers: dnsAnswers.counts, certificates };
+  const facts = { finishedCalls, dnsAnswers: dnsAnswers.counts, certificates, ca };
   const host = new NodeServerHost(stateDir, facts);
   const cluster = clusterOf(config, log, ca);
   const address = advertise ?? "";
@@ -203,7 +204,7 @@ function startPlane(
 function replicasOf({ admin, watches }: ControlPlane) {
   const alive = admin
     .cluster()
-    ?.members.filter(({ state }) => state !== "dead" && state !== "left");
+    ?.members.filter(({ state, isSelf }) => !isSelf && state !== "dead" && state !== "left");
   const addresses = watches.peers().map(({ address }) => address);
   return { ids: (alive ?? []).map(({ id }) => id), addresses };
 }

@@ -47,3 +47,17 @@ export interface RootLink {
 /** Where commands keep and find their identity, and the word that makes them use none. */
 export const DEFAULT_IDENTITY = ".weir/identity";
 export const NO_IDENTITY = "none";
+
+/** What will stop working unless an operator acts, as one replica knows it. */
+export interface CaFacts {
+  readonly rootExpiresAtMs: number;
+  readonly isOwnRoot: boolean;
+  readonly bearerTokens: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly expiresAtMs: number;
+    readonly lifeMs: number;
+  }[];
+  /** This replica and its members, where a renewal fails. */
+  readonly unrenewed: readonly { readonly name: string; readonly problem: string }[];
+}

@@ -11,7 +11,7 @@ export async function catchUp(identity: KeptIdentity): Promise<void> {
   const access = meshAccess(certificateOf(identity));
   const connections = identity.addresses.slice(0, 3).map((one) => connectIdentity(one, access));
   await Promise.any(
-    connections.map(({ api }) => api.getTrust({ knownVersion: 0n }, TIMEOUT_MS)),
+    connections.map(({ api }) => api.getTrust({ knownVersion: 0n, problem: "" }, TIMEOUT_MS)),
   ).then(
     ({ trust, replicas }) => identity.learn(trustFromWire(trust), replicas),
     ({ errors }: AggregateError) => (errors as MeshError[]).some(isDistrust) && identity.refused(),

@@ -33,7 +33,10 @@ export function followTrust(identity: KeptIdentity, clock: Clock): () => void {
     connection = connectIdentity(addresses[turn++ % addresses.length] ?? "", access);
     for (let known = 0; !isStopped; known = identity.trust().version) {
       const timeoutMs = known === 0 ? undefined : POLL_TIMEOUT_MS;
-      const response = await connection.api.getTrust({ knownVersion: BigInt(known) }, timeoutMs);
+      const response = await connection.api.getTrust(
+        { knownVersion: BigInt(known), problem: identity.problem },
+        timeoutMs,
+      );
       identity.learn(trustFromWire(response.trust), response.replicas);
       backoff.reset();
     }

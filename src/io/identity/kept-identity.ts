@@ -29,6 +29,8 @@ export class KeptIdentity implements MeshIdentity {
   readonly #options: KeptIdentityOptions;
   readonly #listeners = new Set<() => void>();
   readonly #backoff = new Backoff(Math.random, { baseMs: 500, capMs: 15_000 });
+  /** A little less than half, so that machines that started together drift apart. */
+  readonly #dueShare = 0.5 - Math.random() * 0.05;
   #saved: SavedIdentity;
   #svids: readonly [Svid, ...Svid[]];
   #saving: Promise<void> = Promise.resolve();
@@ -36,6 +38,7 @@ export class KeptIdentity implements MeshIdentity {
   #notBeforeMs = 0;
   #isRefused = false;
   #problem = "";
+  #unsaved = "";
 
   constructor(saved: SavedIdentity, options: KeptIdentityOptions) {
     this.#options = options;
@@ -56,9 +59,9 @@ export class KeptIdentity implements MeshIdentity {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Why the last renewal failed; `""` when it did not. */
+  /** Why the last renewal or save failed; `""` when neither did. */
   get problem(): string {
-    return this.#problem;
+    return this.#problem || this.#unsaved;
   }
 
   /** The configured addresses, then those that replicas named. */
@@ -68,7 +71,7 @@ export class KeptIdentity implements MeshIdentity {
 
   get isDue(): boolean {
     const { issuedAtMs, generation, trust } = this.#saved;
-    const halfMs = (this.#svids[0].expiresAtMs - issuedAtMs) / 2;
+    const halfMs = (this.#svids[0].expiresAtMs - issuedAtMs) * this.#dueShare;
     const ageMs = this.#options.clock.wallMs() - issuedAtMs;
     return this.#isRefused || generation < trust.generation || Math.abs(ageMs) >= halfMs;
   }
@@ -160,7 +163,15 @@ export class KeptIdentity implements MeshIdentity {
     this.#saved = saved;
     this.#saving = this.#saving
       .then(() => (saved === this.#saved ? saveIdentity(folder, saved) : undefined))
-      .catch((error: Error) => log.warn({}, error.message));
+      .then(
+        () => {
+          this.#unsaved = "";
+        },
+        (error: Error) => {
+          this.#unsaved = error.message;
+          log.warn({}, error.message);
+        },
+      );
     if (isNews) for (const listener of this.#listeners) listener();
   }
 }

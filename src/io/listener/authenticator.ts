@@ -133,7 +133,8 @@ export class Authenticator {
       grant.isRevoked = member.whyRefused() !== undefined;
       if (grant.isRevoked) revoked.push(grant);
     }
-    this.#end(revoked);
+    // Later, so that the call that ended its own credential gets its response.
+    if (revoked.length > 0) setTimeout(() => this.#end(revoked), PAUSE_MS);
   }
 
   #revoke(): void {

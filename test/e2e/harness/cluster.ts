@@ -37,7 +37,7 @@ export interface Replica {
   /** SIGKILL, and waits for the end. */
   kill(): Promise<void>;
   /** On the same ports with the same state, once the former process has ended; waits until it serves. */
-  restart(): Promise<void>;
+  restart(moreArgs?: readonly string[]): Promise<void>;
   /** SIGSTOP: it answers nobody, and its sockets stay open. */
   freeze(): void;
   /** SIGCONT. */
@@ -131,8 +131,8 @@ export async function startReplica(stage: Stage, options: ReplicaOptions): Promi
   args.push("--state-dir", join(stage.directory, id), ...(options.args ?? []));
   if (settleAfter !== undefined) args.push("--settle-after", settleAfter);
   let program: Program;
-  const start = async (): Promise<void> => {
-    program = stage.weir(id, args, options.within);
+  const start = async (more: readonly string[] = []): Promise<void> => {
+    program = stage.weir(id, [...args, ...more], options.within);
     const ended = program.exited.then((exit) => {
       throw new Error(`${id} ended with ${exit} instead of serving`);
     });
@@ -145,7 +145,7 @@ export async function startReplica(stage: Stage, options: ReplicaOptions): Promi
   const { registry, admin } = clientsOf(stage, address);
   return {
     ...{ id, address, adminAddress, registry, admin, cut, heal, program: () => program },
-    restart: () => start().then(() => reconnected(registry, admin)),
+    restart: (more) => start(more).then(() => reconnected(registry, admin)),
     kill: async () => {
       program.signal("SIGKILL");
       await program.exited;

@@ -99,7 +99,9 @@ test("a renewal keeps the identity, needs the former key, and ends with a revoca
   await expect(stolen).rejects.toThrow("its key did not sign");
 
   const api = apiAt(cluster.address, { member });
-  const waiting = api.identity.getTrust({ knownVersion: 1_000n }, 20_000).catch(String);
+  const waiting = api.identity
+    .getTrust({ knownVersion: 1_000n, problem: "" }, 20_000)
+    .catch(String);
   await api.listServices("default");
   await cluster.api().identity.revoke({ name: holder });
   expect(await waiting).toContain("was revoked");

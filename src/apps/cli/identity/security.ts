@@ -1,75 +1,65 @@
 import { Argument, type Command } from "commander";
 import { SECURITY_MODES, type SecurityMode } from "../../../core/identity/trust.ts";
+import { strictObstacles } from "../access/strict-obstacles.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
-import { printJson } from "../output.ts";
+import { counted, printJson } from "../output.ts";
 import { unidentifiedCalls } from "../rights/unidentified-calls.ts";
-import { type Column, printable, table } from "../table.ts";
+import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
+import { parseLife } from "./ca-options.ts";
 
-type SecurityOptions = ConnectionOptions & { readonly force?: boolean };
-
-/** A recent caller without an identity. */
-interface Stranger {
-  readonly caller: string;
-  /** The control plane, or a service. */
-  readonly calls: string;
-  readonly what: string;
-}
-
-const COLUMNS: readonly Column<Stranger>[] = [
-  { title: "STRICT WOULD REFUSE", text: ({ caller }) => caller },
-  { title: "AT", text: ({ calls }) => calls },
-  { title: "RECENTLY", text: ({ what }) => what },
-];
+type SecurityOptions = ConnectionOptions & { readonly force?: boolean; readonly since?: number };
 
 /** `weir security [permissive|strict]`. */
 export function defineSecurity(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
     .addArgument(new Argument("[mode]", "left out, it shows the mode").choices(SECURITY_MODES))
+    .option("--since <duration>", "how far back to look for such callers (default 10m)", parseLife)
     .option("--force", "turn strict although callers without an identity were seen")
     .action(async (wanted: SecurityMode | undefined, options: SecurityOptions) => {
       const { trust } = await withApi(context, options, (api) => api.identity.getAuthority({}));
       const isAsked = trust?.mode === "permissive" && wanted !== "permissive";
-      const { strangers, unknown } = isAsked ? await strangersOf(context, options) : NONE;
-      const isHeld = wanted === "strict" && strangers.length + unknown.length > 0 && !options.force;
+      const obstacles = isAsked ? await obstaclesOf(context, options) : [];
+      const isHeld = wanted === "strict" && obstacles.length > 0 && !options.force;
       const mode = isHeld || wanted === undefined ? trust?.mode : wanted;
       if (wanted !== undefined && !isHeld)
         await withApi(context, options, (api) => api.identity.setMode({ mode: wanted }));
-      print(context, options, { mode, strangers, unknown });
+      print(context, options, { mode, obstacles });
       if (!isHeld) return;
-      context.terminal.say("weir: not changed: let those callers join first, or add --force");
+      context.terminal.say(
+        "weir: not changed: mend those first, or add --force; for callers that have just joined, look back less with --since",
+      );
       verdict.exitCode = EXIT.failed;
     });
 }
 
-interface Strangers {
-  readonly strangers: readonly Stranger[];
-  /** A sentence for each place where they could not be looked for. */
-  readonly unknown: readonly string[];
+interface Obstacles {
+  /** A sentence for each thing that works now and that strict would end, or where it could not be looked for. */
+  readonly obstacles: readonly string[];
 }
 
 function print(
   context: CliContext,
   { output }: ConnectionOptions,
-  result: Strangers & { readonly mode: string | undefined },
+  result: Obstacles & { readonly mode: string | undefined },
 ): void {
-  const { out, say, hasColours } = context.terminal;
-  const list = result.strangers.length > 0 ? table(COLUMNS, result.strangers, hasColours) : "";
+  const { mode, obstacles } = result;
+  const list = obstacles.map((text) => `  ${printable(text)}\n`).join("");
   if (output === "json") printJson(context, result);
-  else out(`${list}the mesh is ${result.mode}\n`);
-  for (const sentence of result.unknown) say(printable(sentence));
+  else context.terminal.out(`${list && `in the way of strict:\n${list}`}the mesh is ${mode}\n`);
 }
 
-const NONE = { strangers: [], unknown: [] } as const;
-
-async function strangersOf(context: CliContext, options: ConnectionOptions): Promise<Strangers> {
-  const { calls, failures } = await unidentifiedCalls(context, options);
-  const strangers = calls.map(({ caller, host, verb, target, count, secondsAgo, replicaId }) => ({
-    caller: `${caller} from ${host}`,
-    calls: `replica ${replicaId}`,
-    what: `${verb} ${target}, ${count} times, ${secondsAgo} s ago`,
-  }));
-  return { strangers, unknown: failures };
+async function obstaclesOf(context: CliContext, options: SecurityOptions): Promise<string[]> {
+  const { since: withinMs = 600_000 } = options;
+  const [{ calls, failures }, between] = await Promise.all([
+    unidentifiedCalls(context, options, Math.ceil(withinMs / 1_000)),
+    withApi(context, options, (api) => strictObstacles(api, withinMs)),
+  ]);
+  const direct = calls.map(
+    ({ caller, host, verb, target, count, secondsAgo, replicaId }) =>
+      `${caller} at ${host} used ${verb} on ${target} at replica ${replicaId} (${counted(count, "call")}, last ${secondsAgo} s ago): give it an identity, or a grant in Rights`,
+  );
+  return [...between.map(({ text }) => text), ...direct, ...failures];
 }

@@ -1,3 +1,4 @@
+import type { CaFacts } from "../../../core/identity/trust.ts";
 import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
 import type { Tally } from "../../../core/model/tally.ts";
 import { DEFAULT_REGISTRY_LIMITS } from "../../../core/registry/admission.ts";
@@ -59,6 +60,7 @@ export interface ServerCounts {
   readonly dnsAnswers: ReadonlyMap<string, number>;
   /** In milliseconds since 1970; `undefined` without TLS. */
   readonly certificateExpiresAtMs: number | undefined;
+  readonly ca: CaFacts | undefined;
 }
 
 /** What operators see of the running server. */
@@ -143,6 +145,7 @@ export class AdminViews {
       finishedCalls: host.finishedCalls(),
       dnsAnswers: host.dnsAnswers(),
       certificateExpiresAtMs: host.certificateExpiresAtMs(),
+      ca: host.ca?.facts(),
     };
   }
 

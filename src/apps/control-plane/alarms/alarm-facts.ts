@@ -60,6 +60,7 @@ export class AlarmSight {
     // Not all resources: asking the operating system every few seconds is only for people.
     const { policyStore } = admin;
     const cluster = admin.cluster();
+    const { certificateExpiresAtMs, ca } = admin.counts();
     return {
       ...{ replicaId, isSettled, frozen, degraded: diskProblems(status, admin) },
       wallMs: this.#clock.wallMs(),
@@ -71,7 +72,7 @@ export class AlarmSight {
       nats: cluster && natsFacts(cluster.bus),
       policyProblem: policyStore.isWritable ? "" : policyStore.problem,
       agents: [...behind(agents), ...missing.map((agent) => lost(agent, nowMs))],
-      certificateExpiresAtMs: admin.counts().certificateExpiresAtMs,
+      ...{ certificateExpiresAtMs, ca },
     };
   }
 

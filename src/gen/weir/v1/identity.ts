@@ -107,6 +107,8 @@ export interface RenewCertificatesResponse {
 export interface GetTrustRequest {
   /** 0 returns at once. */
   knownVersion: bigint;
+  /** Why the caller cannot renew or save its certificate, for an alarm; empty when it can. */
+  problem: string;
 }
 
 /** See IdentityService.GetTrust. */
@@ -792,7 +794,7 @@ export const RenewCertificatesResponse: MessageFns<RenewCertificatesResponse> = 
 };
 
 function createBaseGetTrustRequest(): GetTrustRequest {
-  return { knownVersion: 0n };
+  return { knownVersion: 0n, problem: "" };
 }
 
 export const GetTrustRequest: MessageFns<GetTrustRequest> = {
@@ -802,6 +804,9 @@ export const GetTrustRequest: MessageFns<GetTrustRequest> = {
         throw new globalThis.Error("value provided for field message.knownVersion of type uint64 too large");
       }
       writer.uint32(8).uint64(message.knownVersion);
+    }
+    if (message.problem !== "") {
+      writer.uint32(18).string(message.problem);
     }
     return writer;
   },
@@ -825,6 +830,14 @@ export const GetTrustRequest: MessageFns<GetTrustRequest> = {
             }
 
             message.knownVersion = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.problem = reader.string();
             continue;
           }
         }

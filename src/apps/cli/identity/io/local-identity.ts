@@ -1,3 +1,6 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { hasIdentity, prepareFolder } from "../../../../io/identity/identity-folder.ts";
 import { loadIdentity } from "../../../../io/identity/open-identity.ts";
 import type { Clock } from "../../../../ports/clock.ts";
@@ -19,14 +22,19 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
       prepareFolder(folder);
       const local = await authorityIn(stateDir);
       const isNew = local.read() === undefined;
+      // Strict would ignore the resources and the messages of the replicas that run.
+      if (isNew && wish.mode === "strict" && existsSync(join(stateDir, "policies-last-good"))) {
+        const message = `${stateDir} is that of a cluster that has run; add --permissive, and turn strict when all have joined (docs/security.md)`;
+        throw new MeshError("INVALID_ARGUMENT", message);
+      }
       if (isNew) await local.initialise(wish);
       const { ids, holder, trust } = await local.certifyOperator(name, folder);
       const { trustDomain, mode, pin } = trust;
       return { isNew, trustDomain, mode, pin, holder, operator: ids[0] ?? "" };
     },
     rotate: async (stateDir, rotation) => (await authorityIn(stateDir)).rotate(rotation),
-    async join(join, folder, addresses) {
-      const identity = await loadIdentity({ join, folder, addresses, clock, log });
+    async join(token, folder, addresses) {
+      const identity = await loadIdentity({ join: token, folder, addresses, clock, log });
       return identity.svids().map(({ id }) => id);
     },
   };

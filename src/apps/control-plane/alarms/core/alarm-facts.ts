@@ -1,3 +1,5 @@
+import type { CaFacts } from "../../../../core/identity/trust.ts";
+
 /** What the rules judge, as one replica knows it. */
 export interface AlarmFacts {
   readonly replicaId: string;
@@ -16,6 +18,8 @@ export interface AlarmFacts {
   readonly policyProblem: string;
   /** In milliseconds since 1970; `undefined` without TLS. */
   readonly certificateExpiresAtMs: number | undefined;
+  /** `undefined` in a cluster that was never initialised. */
+  readonly ca?: CaFacts | undefined;
 }
 
 export interface ServiceFacts {

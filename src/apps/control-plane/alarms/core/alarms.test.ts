@@ -12,6 +12,10 @@ const OTHER = { id: "two", isDead: false, address: "", silentMs: 1, clockOffsetM
 
 const NATS = { isConnected: true, server: "nats://n:4222", problem: "", denied: [] };
 
+const CA = { rootExpiresAtMs: 61 * DAY_MS, isOwnRoot: false, bearerTokens: [], unrenewed: [] };
+
+const TOKEN = { id: "a", name: "prometheus", expiresAtMs: DAY_MS, lifeMs: 30 * DAY_MS };
+
 const HEALTHY: AlarmFacts = {
   replicaId: "cp",
   wallMs: 0,
@@ -24,6 +28,7 @@ const HEALTHY: AlarmFacts = {
   nats: NATS,
   policyProblem: "",
   certificateExpiresAtMs: 15 * DAY_MS,
+  ca: CA,
 };
 
 const ORDERS: ServiceFacts = {
@@ -76,6 +81,17 @@ test.each<[string, Partial<AlarmFacts>, string]>([
     "a certificate",
     { certificateExpiresAtMs: 13 * DAY_MS },
     "0 +certificate-expires-soon server cp",
+  ],
+  ["a root", { ca: { ...CA, rootExpiresAtMs: 59 * DAY_MS } }, "0 +ca-expires-soon root"],
+  [
+    "a lasting token, but not one for an afternoon",
+    { ca: { ...CA, bearerTokens: [TOKEN, { ...TOKEN, id: "b", lifeMs: DAY_MS }] } },
+    "0 +token-expires-soon token a",
+  ],
+  [
+    "a failing renewal",
+    { ca: { ...CA, unrenewed: [{ name: "orders", problem: "the disk is full" }] } },
+    "60 +certificate-not-renewed orders",
   ],
   ["self-preservation", { frozen: [{ scope: "fleet", reason: "r" }] }, "60 +expiry-frozen fleet"],
   ["a dead replica", { members: [{ ...OTHER, isDead: true }] }, "30 +member-dead server two"],

@@ -51,6 +51,7 @@ export interface Token {
   readonly used: number;
   /** The key ids of the last joins, so that a repeated request is not counted again. */
   readonly lastKeys: readonly string[];
+  readonly createdAtMs: number;
   readonly expiresAtMs: number;
   readonly createdBy: string;
 }

@@ -7,7 +7,7 @@ import { type Authority, DAY_MS, type Token } from "./authority.ts";
 
 /** Of tokens that can still be used, and of their JSON: the whole state must fit into one resource. */
 export const MAX_TOKENS = 400;
-const MAX_TOKEN_CHARACTERS = 128 * 1024;
+const MAX_TOKEN_CHARACTERS = 100 * 1024;
 
 const MAX_SERVICES = 16;
 const MAX_USES = 1_000_000;
@@ -41,7 +41,7 @@ export function newToken(
     description === "" ? [] : [{ field, description }],
   );
   if (violations.length > 0) throw invalidArgument(violations);
-  const counts = { uses: isBearer ? 0 : wish.uses || 1, used: 0, lastKeys: [] };
+  const counts = { uses: isBearer ? 0 : wish.uses || 1, used: 0, lastKeys: [], createdAtMs: nowMs };
   return { ...made, ...counts, role: role as Role, names, isBearer, expiresAtMs: nowMs + ttlMs };
 }
 

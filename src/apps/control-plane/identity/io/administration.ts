@@ -62,7 +62,7 @@ export interface AdministrationOptions {
   readonly shared: SharedAuthority;
   readonly sign: Signer;
   readonly clock: Clock;
-  /** The ids of the replicas that are alive, and the addresses that they advertise. */
+  /** The ids of the other replicas that are alive, and the addresses that all advertise. */
   readonly replicas: () => {
     readonly ids: readonly string[];
     readonly addresses: readonly string[];
@@ -126,15 +126,17 @@ export class Administration {
   async setMode(text: string): Promise<void> {
     const mode = SECURITY_MODES.find((one) => one === text);
     if (mode === undefined) throw wrong("mode", `${echo(text)} is neither permissive nor strict`);
-    await this.#change((authority) => {
+    const { shared, replicas } = this.#options;
+    const { authority } = shared.current;
+    if (mode === "strict" && authority.mode !== mode) {
       const joined = new Set(authority.replicas.map(({ replicaId }) => replicaId));
-      const others = this.#options.replicas().ids.filter((id) => !joined.has(id));
-      if (mode === "strict" && others.length > 0) {
-        const remedy = "restart each with --join and a token of `weir token create --role replica`";
+      const others = replicas().ids.filter((id) => !joined.has(id));
+      const remedy = "restart each with --join and a token of `weir token create --role replica`";
+      if (others.length > 0)
         throw wrong("mode", `strict would cut off the replicas ${others.join(", ")}; ${remedy}`);
-      }
-      return authority.mode === mode ? authority : { ...authority, mode };
-    });
+      await shared.signResources();
+    }
+    await this.#change((one) => (one.mode === mode ? one : { ...one, mode }));
   }
 
   async #change(change: (authority: Authority, nowMs: number) => Authority): Promise<Authority> {

@@ -1,3 +1,4 @@
+import type { CaFacts } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { publicKeyOf } from "../../../../io/identity/keys.ts";
 import type { Clock } from "../../../../ports/clock.ts";
@@ -6,7 +7,7 @@ import type { MeshCallers } from "../../../../ports/mesh-callers.ts";
 import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
 import { repeat } from "../../../../timing/repeat.ts";
 import type { Resources } from "../../resources/resources.ts";
-import { type Authority, tidied, trustedRoots } from "../core/authority.ts";
+import { type Authority, activeRoot, tidied, trustedRoots } from "../core/authority.ts";
 import { Administration, type AdministrationOptions } from "./administration.ts";
 import type { BusKeys } from "./authenticated-bus.ts";
 import { Enrolment } from "./enrolment.ts";
@@ -16,9 +17,14 @@ import { ReplicaCertificate, type ReplicaName } from "./replica-certificate.ts";
 import type { OpenAuthority } from "./roots.ts";
 import { SharedAuthority, type SharedAuthorityOptions } from "./shared-authority.ts";
 import { ThreadSigner } from "./thread-signer.ts";
+import { valueSigner } from "./value-signer.ts";
 
 /** Deadlines are of the wall clock, so they are polled. */
 const TICK_MS = 1_000;
+
+/** Members repeat a problem with each poll, so one that is not repeated went with its member. */
+const REPORT_LIFE_MS = 60_000;
+const MAX_UNRENEWED = 100;
 
 export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaName {
   readonly allowsStrangers: boolean;
@@ -31,6 +37,7 @@ export class ClusterCa {
   readonly enrolment: Enrolment;
   readonly administration: Administration;
   readonly callers: MeshCallers;
+  readonly valueSigner = valueSigner(() => this.shared.current);
   readonly #options: ClusterCaOptions;
   readonly #clock: Clock;
   readonly #log: Log;
@@ -39,6 +46,7 @@ export class ClusterCa {
   readonly #publicKey: string;
   readonly #stops: (() => void)[] = [];
   readonly #failures = { certificate: "", store: "" };
+  readonly #unrenewed = new Map<string, { readonly problem: string; readonly atMs: number }>();
   readonly #running = new Set<string>();
   #replicas: AdministrationOptions["replicas"] = () => ({ ids: [], addresses: [] });
   #busKeys: { readonly of: OpenAuthority; readonly keys: BusKeys } | undefined;
@@ -79,6 +87,29 @@ export class ClusterCa {
   /** `""` when all is well. */
   get problem(): string {
     return this.shared.problem || this.#failures.certificate;
+  }
+
+  /** @param problem as a member reports it with each poll; `""` for none */
+  noteProblem(member: string, problem: string): void {
+    if (problem === "") this.#unrenewed.delete(member);
+    else if (this.#unrenewed.size < MAX_UNRENEWED || this.#unrenewed.has(member))
+      this.#unrenewed.set(member, { problem, atMs: this.#clock.nowMs() });
+  }
+
+  facts(): CaFacts {
+    const { authority } = this.shared.current;
+    const { expiresAtMs: rootExpiresAtMs, isOwn: isOwnRoot } = activeRoot(authority);
+    const bearerTokens = authority.tokens
+      .filter(({ isBearer }) => isBearer)
+      .map(({ id, names: [name = ""], createdAtMs, expiresAtMs }) => {
+        return { id, name, expiresAtMs, lifeMs: expiresAtMs - createdAtMs };
+      });
+    for (const [name, { atMs }] of this.#unrenewed)
+      if (atMs + REPORT_LIFE_MS < this.#clock.nowMs()) this.#unrenewed.delete(name);
+    const unrenewed = [...this.#unrenewed].map(([name, { problem }]) => ({ name, problem }));
+    const { problem } = this;
+    if (problem !== "") unrenewed.push({ name: `server ${this.#options.replicaId}`, problem });
+    return { rootExpiresAtMs, isOwnRoot, bearerTokens, unrenewed };
   }
 
   /** For this replica's calls to its own port. */

@@ -68,14 +68,14 @@ function memberHandlers(
         throw error;
       });
       log.info({ audit: "join", peer, holder, ids, replicaId }, "a machine joined");
-      const authority = replicaId === "" ? "" : JSON.stringify(ca().shared.signed);
+      const authority = replicaId === "" ? "" : JSON.stringify(ca().shared.signed.stored);
       return { certificates, trust: trustToWire(trust), authority };
     }),
     renewCertificates: unary(async ({ certificate, publicKey, signature }) => {
       const { certificates, trust } = await ca().enrolment.renew(certificate, publicKey, signature);
       return { certificates, trust: trustToWire(trust) };
     }),
-    getTrust: unary(async ({ knownVersion }, context) => {
+    getTrust: unary(async ({ knownVersion, problem }, context) => {
       const { holder } = context.principal;
       waits ??= new TrustWaits(ca());
       if (holder === undefined)
@@ -83,6 +83,7 @@ function memberHandlers(
           "PERMISSION_DENIED",
           "only members follow the trust; join first: weir join TOKEN",
         );
+      ca().noteProblem(`${context.principal.name} (holder ${holder})`, shortened(problem, 400));
       await waits.newerThan(Number(knownVersion), holder, context.signal);
       return { trust: trustToWire(ca().members.trust), replicas: [...ca().addresses] };
     }),

@@ -58,7 +58,7 @@ export function newTokenId(): string {
 export async function founded(wish: Founding): Promise<OpenAuthority> {
   const { trustDomain, mode, leafLifeMs } = wish;
   const { root, key } = await newRoot(trustDomain, wish);
-  const secrets = { rootKey: key, busKeys: { [root.pin]: newBusKey() } };
+  const secrets = { rootKey: key, storeKey: newMacKey(), busKeys: { [root.pin]: newMacKey() } };
   const publicKey = publicKeyOf(wish.replicaKey);
   const holder = holderOf(newTokenId(), publicKey);
   const authority = {
@@ -84,13 +84,13 @@ export async function rotated(
   const cross = needsCross ? (await sign({ type: "cross", by, of: root.cert })) + old.chain : "";
   const succession = signText(former.rootKey, SUCCESSION, root.pin);
   const next = withRoot(authority, { ...root, cross, succession }, nowMs, isCompromised);
-  const busKeys = { [old.pin]: former.busKeys[old.pin] ?? "", [root.pin]: newBusKey() };
-  const secrets = { rootKey: key, busKeys };
+  const busKeys = { [old.pin]: former.busKeys[old.pin] ?? "", [root.pin]: newMacKey() };
+  const secrets = { ...former, rootKey: key, busKeys };
   const replicas = next.replicas.map((one) => ({ ...one, sealed: seal(secrets, one.publicKey) }));
   return { authority: withNewGeneration({ ...next, replicas }, nowMs), secrets };
 }
 
-function newBusKey(): string {
+function newMacKey(): string {
   return randomBytes(32).toString("base64");
 }
 

@@ -13,6 +13,8 @@ import { newKey, publicKeyOf } from "../../../../io/identity/keys.ts";
 export interface Secrets {
   /** Of the active root, as PEM. */
   readonly rootKey: string;
+  /** For resources in JetStream, which outlive any root. */
+  readonly storeKey: string;
   /** For messages on the bus, by the pin of the root that each came with. */
   readonly busKeys: Readonly<Record<string, string>>;
 }

@@ -90,6 +90,22 @@ export class SharedAuthority {
     return resources.store.watch((key) => key === KEY && this.#read());
   }
 
+  /** Writes each resource again, so that it is signed: strict mode ignores those of replicas that had not joined. @throws MeshError */
+  async signResources(): Promise<void> {
+    const store = this.#resources?.store;
+    if (store?.shared === undefined) return;
+    const writes = store.history.list().map(async ({ key, spec, etag: expected, changedBy }) => {
+      if (key === KEY) return;
+      await store
+        .write({ key, spec, expected, changedBy, changeId: crypto.randomUUID() })
+        .catch((error: MeshError) => {
+          // The change that came between is signed.
+          if (error.code !== "ETAG_MISMATCH") throw error;
+        });
+    });
+    await Promise.all(writes);
+  }
+
   /** Changes that arrive during a write share the next one. @throws MeshError */
   update(change: Change): Promise<OpenAuthority> {
     const waiting = { ...Promise.withResolvers<OpenAuthority>(), change };
@@ -149,7 +165,7 @@ export class SharedAuthority {
       ? this.#state
       : signed(numbered(next.authority, former.authority), next.secrets);
     const request = { etag, requestId: "", changedBy: "weir", isValidateOnly: false };
-    await resources.update(AUTHORITY, NAME, () => state, request);
+    await resources.update(AUTHORITY, NAME, () => state.stored, request);
     this.#take(state);
     return failures;
   }
@@ -159,7 +175,7 @@ export class SharedAuthority {
     const stored = this.#resources?.store.history.get(KEY);
     const json = stored?.spec ?? "";
     const { authority } = this.#state;
-    if (json === JSON.stringify(this.#state)) this.#stored = "same";
+    if (json === JSON.stringify(this.#state.stored)) this.#stored = "same";
     else {
       const state = verified(json, activeRoot(authority).pin);
       const isForeign = state === undefined && json !== "" && !json.includes(authority.id);
@@ -173,12 +189,15 @@ export class SharedAuthority {
     const { authority } = state;
     if (authority.version < this.#open.authority.version) return;
     this.#stored = "same";
-    if (state.signature === this.#state.signature) return;
+    if (state.stored.body === this.#state.stored.body) return;
     const { files, save, log } = this.#options;
     const secrets = secretsFor(authority, files.key);
     this.#isRemoved = secrets === undefined;
     this.#state = state;
-    this.#open = { authority, secrets: secrets ?? { rootKey: "", busKeys: {} } };
+    this.#open = {
+      authority,
+      secrets: secrets ?? { ...this.#open.secrets, rootKey: "", busKeys: {} },
+    };
     save(state).catch((error: Error) => log.warn({}, error.message));
     for (const listener of this.#listeners) listener();
   }

@@ -14,7 +14,8 @@ import { type Secrets, unseal } from "./sealed-secrets.ts";
 /** The authority as it is stored and sent. The signature is the active root's, so a store that others can write cannot change it. */
 export interface SignedAuthority {
   readonly authority: Authority;
-  readonly signature: string;
+  /** `authority` as the text that was signed, since stores reorder the fields of JSON. */
+  readonly stored: { readonly body: string; readonly signature: string };
 }
 
 const PURPOSE = "authority";
@@ -22,16 +23,22 @@ const KEY_FILE = "replica-key.pem";
 const FILE = "authority";
 
 export function signed(authority: Authority, { rootKey }: Secrets): SignedAuthority {
-  return { authority, signature: signText(rootKey, PURPOSE, JSON.stringify(authority)) };
+  const body = JSON.stringify(authority);
+  return { authority, stored: { body, signature: signText(rootKey, PURPOSE, body) } };
 }
 
-/** @returns `undefined` unless the text is an authority that the pinned root, or a successor of it, has signed */
-export function verified(json: string, pin: string): SignedAuthority | undefined {
+/**
+ * @param pin left out for a replica's own file, whose root signs itself
+ * @returns `undefined` unless the text is an authority that the pinned root, or a successor of it, has signed
+ */
+export function verified(json: string, pin?: string): SignedAuthority | undefined {
   try {
-    const { authority, signature } = JSON.parse(json) as SignedAuthority;
-    const signer = rootsSince(authority.roots, pin)?.at(-1)?.cert ?? "";
-    const isSigned = isSignedBy(signer, PURPOSE, JSON.stringify(authority), signature);
-    return isSigned ? { authority, signature } : undefined;
+    const { body, signature } = JSON.parse(json) as SignedAuthority["stored"];
+    const authority = JSON.parse(body) as Authority;
+    const signer =
+      rootsSince(authority.roots, pin ?? activeRoot(authority).pin)?.at(-1)?.cert ?? "";
+    const isSigned = isSignedBy(signer, PURPOSE, body, signature);
+    return isSigned ? { authority, stored: { body, signature } } : undefined;
   } catch {
     return undefined;
   }
@@ -60,7 +67,7 @@ export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
   const file = readChecksummed(path, AUTHORITY_FILE);
   if (file.kind === "missing") return undefined;
   const rejoin = `or move ${path} away and start with --join and a token of \`weir token create --role replica\``;
-  const state = file.kind === "ok" ? selfSigned(file.body.toString()) : undefined;
+  const state = file.kind === "ok" ? verified(file.body.toString()) : undefined;
   if (state === undefined) {
     const why = file.kind === "corrupt" ? file.reason : "its signature is wrong";
     throw unusable(
@@ -78,14 +85,6 @@ export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
       `${keyPath} is not the key of a replica of this cluster, or was revoked; put the right one there, ${rejoin}`,
     );
   return { key, state };
-}
-
-function selfSigned(json: string): SignedAuthority | undefined {
-  try {
-    return verified(json, activeRoot((JSON.parse(json) as SignedAuthority).authority).pin);
-  } catch {
-    return undefined;
-  }
 }
 
 function readKey(path: string): string | undefined {
@@ -109,7 +108,7 @@ export async function newReplicaKey(stateDir: string): Promise<string> {
 
 /** @throws MeshError STORAGE_FAILED */
 export function saveAuthority(stateDir: string, state: SignedAuthority): Promise<void> {
-  const body = Buffer.from(JSON.stringify(state));
+  const body = Buffer.from(JSON.stringify(state.stored));
   return writeChecksummed(join(stateDir, FILE), AUTHORITY_FILE, [body]);
 }
 

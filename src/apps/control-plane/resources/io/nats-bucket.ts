@@ -30,6 +30,7 @@ import {
   POLICY_KIND,
   type Revision,
 } from "../core/revision.ts";
+import type { ValueSigner } from "../ports/resource-store.ts";
 import { revisionFromJson, revisionToJson } from "./stored-json.ts";
 
 /** A quorum answers within milliseconds. The election of a leader takes a second or two; a retry then succeeds. */
@@ -50,6 +51,8 @@ export interface BucketOptions {
   readonly replicas: number;
   readonly clock: Clock;
   readonly random: Random;
+  /** Set in an initialised cluster. */
+  readonly signer?: ValueSigner | undefined;
 }
 
 /** Identity and progress of the stream behind a bucket. */
@@ -190,7 +193,7 @@ export class NatsBucket {
   ): Promise<number> {
     const rollUp = headers();
     if (isAlone) rollUp.set(JsHeaders.RollupHdr, JsHeaders.RollupValueSubject);
-    const value = Buffer.from(revisionToJson(change));
+    const value = Buffer.from(revisionToJson(change, this.#options.signer));
     const { seq } = await this.#jetStream.publish(`$KV.${this.#options.bucket}.${key}`, value, {
       headers: rollUp,
       ...(previous !== undefined && { expect: { lastSubjectSequence: previous } }),
@@ -209,7 +212,7 @@ export class NatsBucket {
     }
     const where = `the key ${entry.key} in the NATS bucket ${this.#options.bucket}`;
     try {
-      const change = revisionFromJson(entry.string(), where);
+      const change = revisionFromJson(entry.string(), where, this.#options.signer);
       if (change.key === key) return numbered(change, entry.revision, this.#identity);
     } catch (error) {
       if (error instanceof LaterFormatError) return error;

@@ -21,6 +21,7 @@ import type {
   ResourceStore,
   SavedResources,
   SharedStore,
+  ValueSigner,
 } from "../ports/resource-store.ts";
 import { NatsBucket } from "./nats-bucket.ts";
 import { type FollowerOptions, NatsFollower } from "./nats-follower.ts";
@@ -36,6 +37,7 @@ const MAX_WRITING = 16;
 
 export interface NatsStoreOptions extends SharedBucket, FollowerOptions {
   readonly verifyIntervalMs?: number;
+  readonly signer?: ValueSigner | undefined;
 }
 
 /** Resources of a cluster in JetStream. Reads come from memory. Writes need NATS' quorum and fail without it. */

@@ -4,7 +4,7 @@ import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { SharedBucket } from "../../../../io/cluster-bus.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
-import type { LastGoodCopy, ResourceStore } from "../ports/resource-store.ts";
+import type { LastGoodCopy, ResourceStore, ValueSigner } from "../ports/resource-store.ts";
 import { fileBytes, lastGoodFile, openFileStore } from "./file-store.ts";
 import { memoryStore } from "./local-store.ts";
 import { NatsStore } from "./nats-store.ts";
@@ -18,7 +18,7 @@ const COPY_FILE = "policies-last-good";
 export interface StoreOptions {
   readonly stateDir: string | undefined;
   /** The cluster's store; `undefined` for a single server. */
-  readonly cluster?: Omit<SharedBucket, "clock">;
+  readonly cluster?: Omit<SharedBucket, "clock"> & { readonly signer?: ValueSigner | undefined };
   readonly clock: Clock;
   readonly log: Log;
   /** Gets the reason why the last good copy was set aside. Default: the log. */

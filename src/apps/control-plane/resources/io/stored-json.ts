@@ -4,7 +4,7 @@ import { LaterFormatError } from "../../../../core/model/later-format.ts";
 import { isName } from "../../../../core/model/names.ts";
 import { isKindName, keyOfName, splitResourceKey } from "../../../../core/resources/resource.ts";
 import { isPlainPolicy, type NewRevision, numbered, POLICY_KIND } from "../core/revision.ts";
-import type { SavedResources } from "../ports/resource-store.ts";
+import type { SavedResources, ValueSigner } from "../ports/resource-store.ts";
 
 /** A revision in a store. Fields that only a later version knows are dropped. */
 const stored = z
@@ -27,7 +27,10 @@ const stored = z
 /** Of a revision in JetStream. Values of 0.1 have no `version`, and 0.1 ignores it. */
 const VALUE_VERSION = 1;
 
-const versioned = z.object({ version: z.number().int().positive().default(1) });
+const versioned = z.object({
+  version: z.number().int().positive().default(1),
+  mac: z.string().optional(),
+});
 
 const file = z.object({
   createdMs: z.number().int().nonnegative(),
@@ -59,22 +62,26 @@ export function fileFromJson(text: string): SavedResources {
 }
 
 /** One revision for a shared store, which numbers it itself. */
-export function revisionToJson(revision: NewRevision): string {
-  return JSON.stringify({ version: VALUE_VERSION, ...toStored(revision) });
+export function revisionToJson(revision: NewRevision, signer?: ValueSigner): string {
+  const value = { version: VALUE_VERSION, ...toStored(revision) };
+  // Signed as it will be read.
+  return JSON.stringify({ ...value, mac: signer?.sign(fromStored(stored.parse(value))) });
 }
 
 /**
  * @param where names the value in messages
  * @throws LaterFormatError, or Error for any other text.
  */
-export function revisionFromJson(text: string, where: string): NewRevision {
+export function revisionFromJson(text: string, where: string, signer?: ValueSigner): NewRevision {
   const value: unknown = JSON.parse(text);
-  const { version } = versioned.parse(value);
+  const { version, mac } = versioned.parse(value);
   if (version > VALUE_VERSION) {
     const remedy = "remove it with `nats kv purge` and apply it again";
     throw new LaterFormatError(where, version, VALUE_VERSION, remedy);
   }
-  return fromStored(stored.parse(value));
+  const revision = fromStored(stored.parse(value));
+  if (signer?.accepts(revision, mac) === false) throw new Error("no replica has signed it");
+  return revision;
 }
 
 function toStored(revision: NewRevision): z.input<typeof stored> {

@@ -49,6 +49,13 @@ export interface SharedStore {
   repair(): Promise<number>;
 }
 
+/** Proves that a value in a shared store was written by a replica. */
+export interface ValueSigner {
+  sign(revision: NewRevision): string;
+  /** @param mac `undefined` for a value without one */
+  accepts(revision: NewRevision, mac: string | undefined): boolean;
+}
+
 /** The content of a store. */
 export interface SavedResources {
   /** Distinguishes the store from a later one of the same name. */

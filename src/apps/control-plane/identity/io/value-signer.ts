@@ -1,0 +1,24 @@
+import { createHmac } from "node:crypto";
+import { splitResourceKey } from "../../../../core/resources/resource.ts";
+import { digestOf } from "../../../../io/identity/keys.ts";
+import type { NewRevision } from "../../resources/core/revision.ts";
+import type { ValueSigner } from "../../resources/ports/resource-store.ts";
+import { AUTHORITY } from "../authority-kind.ts";
+import type { OpenAuthority } from "./roots.ts";
+
+/** In strict mode a client of NATS cannot write a resource, such as rights for itself. It can still delete one, or put a former value back. */
+export function valueSigner(current: () => OpenAuthority): ValueSigner {
+  const sign = ({ key, spec, changedBy, changeId }: NewRevision): string =>
+    createHmac("sha256", current().secrets.storeKey)
+      .update(JSON.stringify([key, spec, changedBy, changeId]))
+      .digest("base64url");
+  return {
+    sign,
+    accepts(revision, mac = "") {
+      if (current().authority.mode !== "strict" || revision.spec === undefined) return true;
+      // It has the root's signature, and one of another `weir init` must be seen.
+      if (splitResourceKey(revision.key).kind === AUTHORITY.name) return true;
+      return digestOf(mac) === digestOf(sign(revision));
+    },
+  };
+}

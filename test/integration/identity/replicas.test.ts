@@ -1,0 +1,143 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "nats";
+import { expect, onTestFinished, test } from "vitest";
+import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/local-authority.ts";
+import { catchUp } from "../../../src/io/identity/catch-up.ts";
+import { loadIdentity } from "../../../src/io/identity/open-identity.ts";
+import { NatsServerProcess } from "../../support/nats-server.ts";
+import { apiAt, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+const PATIENCE_MS = 30_000;
+
+async function twoReplicas(mode: "strict" | "permissive", isJoined = true) {
+  const nats = await NatsServerProcess.start({ hasJetStream: true });
+  onTestFinished(() => nats.stop());
+  const client = await connect({ servers: nats.url });
+  onTestFinished(() => client.close());
+  const heard: string[] = [];
+  client.subscribe(">", {
+    callback: (_, { data }) => void heard.push(Buffer.from(data).toString()),
+  });
+  const cluster = await secureCluster({ mode }, { nats: nats.url, replicaId: "one" });
+  const token = await waitUntil("a token is made", PATIENCE_MS, () => cluster.token("replica", []));
+  const flags = { nats: nats.url, replicaId: "two", ...(isJoined && { join: token }) };
+  const second = await replicaIn(join(cluster.folder, "two"), flags);
+  const sees = async () => (await cluster.api().listMembers()).members.length === 2;
+  await waitUntil("the replicas see each other", PATIENCE_MS, sees);
+  const bucket = await client.jetstream().views.kv("weir-weir-policies", { bindOnly: true });
+  return { nats, cluster, second, flags, token, heard, bucket };
+}
+
+test("any replica issues, a token counts once across them, and no key crosses NATS", async () => {
+  const { cluster, second, heard } = await twoReplicas("strict");
+  const token = await cluster.token("service", ["default/orders"]);
+  const joinAt = (address: string, name: string) =>
+    loadIdentity({
+      ...cluster.around,
+      addresses: [address],
+      folder: join(cluster.folder, name),
+      join: token,
+    });
+  const results = await Promise.allSettled([
+    joinAt(cluster.address, "x"),
+    joinAt(second.address, "y"),
+  ]);
+  const members = results.flatMap((result) =>
+    result.status === "fulfilled" ? [result.value] : [],
+  );
+  expect(members).toHaveLength(1);
+
+  await cluster
+    .api()
+    .identity.rotate({ step: "root", caCert: "", caKey: "", certificateTtl: undefined });
+  await cluster.stop();
+  const member = await cluster.identityIn(cluster.operatorFolder, [second.address]);
+  await waitUntil("the other one issues under the new root", PATIENCE_MS, async () => {
+    await catchUp(member);
+    return member.trust().generation === 2 && !member.isDue;
+  });
+  const key = new LocalAuthority(second.stateDir).read()?.secrets.rootKey.split("\n")[1] ?? "";
+  expect(heard.some((text) => text.includes("sealed"))).toBe(true);
+  expect(heard.filter((text) => text.includes(key) || text.includes("PRIVATE KEY"))).toEqual([]);
+}, 180_000);
+
+test("a client of NATS can write neither rights nor the CA", async () => {
+  const { cluster, bucket } = await twoReplicas("strict");
+  const spec = { grants: [{ to: ["caller/anonymous"], verbs: ["list"], on: ["*"] }] };
+  const value = {
+    kind: "Rights",
+    namespace: "default",
+    service: "mine",
+    changedAtMs: 1,
+    changedBy: "x",
+    changeId: "x",
+  };
+  await bucket.put("default.mine.Rights", JSON.stringify({ ...value, spec }));
+  const stored = JSON.parse((await bucket.get("default.mesh.Authority"))?.string() ?? "");
+  stored.spec.body = JSON.stringify({
+    ...JSON.parse(stored.spec.body),
+    mode: "permissive",
+    version: 1e9,
+  });
+  const forged = await bucket.put("default.mesh.Authority", JSON.stringify(stored));
+  const isMended = async () =>
+    ((await bucket.get("default.mesh.Authority"))?.revision ?? 0) > forged;
+  await waitUntil("a replica has written the CA again", PATIENCE_MS, isMended);
+  expect((await cluster.api().identity.getAuthority({})).trust?.mode).toBe("strict");
+  await expect(apiAt(cluster.address).listServices("")).rejects.toThrow("lacks the right");
+  expect((await cluster.api().status()).policyStore?.problem).toContain("Weir did not write");
+}, 180_000);
+
+test("strict waits for every replica, and keeps what those that had not joined wrote", async () => {
+  const { cluster, second, flags, token } = await twoReplicas("permissive", false);
+  const policy = { kind: "Policy", namespace: "default", name: "orders" };
+  const spec = JSON.stringify({ balancing: "round_robin" });
+  const resources = [
+    { name: policy, spec, etag: "", revision: 0n, changedAt: undefined, changedBy: "" },
+  ];
+  const apply = () =>
+    apiAt(second.address).resources.applyResources({
+      resources,
+      validateOnly: false,
+      requestId: "",
+      sources: [],
+    });
+  await waitUntil("the policy is applied", PATIENCE_MS, apply);
+  const turnStrict = () => cluster.api().identity.setMode({ mode: "strict" });
+  await expect(turnStrict()).rejects.toThrow("would cut off the replicas two");
+  await second.stop();
+  await turnStrict();
+  const third = await replicaIn(join(cluster.folder, "three"), {
+    ...flags,
+    replicaId: "three",
+    join: token,
+  });
+  const copy = () => readFileSync(join(third.stateDir, "policies-last-good"), "utf8");
+  await waitUntil("a new replica has the policy", PATIENCE_MS, () =>
+    copy().includes("round_robin"),
+  );
+}, 180_000);
+
+test("a revoked replica cannot open the next root, and a second init is named", async () => {
+  const { nats, cluster, second } = await twoReplicas("strict");
+  const { replicas } = await cluster.api().identity.getAuthority({});
+  const name = replicas.find(({ replicaId }) => replicaId === "two")?.holder ?? "";
+  expect(await cluster.api().identity.revoke({ name })).toEqual({ replicaIds: ["two"] });
+  const isOut = () => {
+    try {
+      return new LocalAuthority(second.stateDir).read() === undefined;
+    } catch (error) {
+      return String(error).includes("was revoked");
+    }
+  };
+  await waitUntil("its files open nothing", PATIENCE_MS, isOut);
+
+  const other = await secureCluster({}, { nats: nats.url, replicaId: "other" });
+  const problem = async () => (await other.api().identity.getAuthority({})).problem;
+  await waitUntil("it names the cause", PATIENCE_MS, async () =>
+    (await problem()).includes("another `weir init`"),
+  );
+  expect((await cluster.api().identity.getAuthority({})).problem).toBe("");
+}, 180_000);

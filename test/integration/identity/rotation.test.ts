@@ -1,0 +1,184 @@
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { connect, createServer, type TLSSocket } from "node:tls";
+import { expect, test } from "vitest";
+import { signCertificate } from "../../../src/apps/control-plane/identity/io/x509-signer.ts";
+import { catchUp } from "../../../src/io/identity/catch-up.ts";
+import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
+import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+const ORDERS = "default/orders";
+
+type Cluster = Awaited<ReturnType<typeof secureCluster>>;
+
+async function rotate(cluster: Cluster, step: string, own = { cert: "", key: "" }) {
+  const request = { step, caCert: own.cert, caKey: own.key, certificateTtl: undefined };
+  await cluster.api().identity.rotate(request);
+  if (step !== "compromised") await isBack(cluster, cluster.operator);
+}
+
+/** The replica changes its own certificate a moment after the CA. */
+function isBack(cluster: Cluster, member: Cluster["operator"]) {
+  return waitUntil("the member is served", 30_000, async () => {
+    await catchUp(member);
+    return apiAt(cluster.address, { member }).listServices("default");
+  });
+}
+
+/** Whether OpenSSL lets each verify the other. */
+async function trustEachOther(one: MeshIdentity, other: MeshIdentity): Promise<boolean> {
+  const options = (of: MeshIdentity) => ({
+    ...of.svids()[0],
+    ca: of.trust().roots,
+    rejectUnauthorized: false,
+  });
+  const server = createServer({ ...options(one), requestCert: true }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const client = connect({
+    ...options(other),
+    host: "127.0.0.1",
+    port,
+    checkServerIdentity: () => undefined,
+  });
+  const [[accepted]] = await Promise.all([
+    once(server, "secureConnection"),
+    once(client, "secureConnect"),
+  ]);
+  const isTrusted = client.authorized && (accepted as TLSSocket).authorized;
+  for (const socket of [client, accepted as TLSSocket]) socket.on("error", () => {}).destroy();
+  server.close();
+  return isTrusted;
+}
+
+/** An intermediate CA of OpenSSL below a root, with its chain. */
+function ownCa(constraints = "CA:TRUE,pathlen:1") {
+  const folder = scratchFolder();
+  const run = (line: string) =>
+    execFileSync("openssl", line.split(" "), { cwd: folder, stdio: "pipe" });
+  writeFileSync(
+    join(folder, "ext"),
+    `basicConstraints=critical,${constraints}\nkeyUsage=keyCertSign\n`,
+  );
+  run(
+    "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-384 -nodes -keyout root.key -out root.crt -subj /CN=team",
+  );
+  run("req -newkey rsa:2048 -nodes -keyout ca.key -out ca.csr -subj /O=team/CN=mesh");
+  run("x509 -req -in ca.csr -CA root.crt -CAkey root.key -CAcreateserial -extfile ext -out ca.crt");
+  const read = (name: string) => readFileSync(join(folder, name), "utf8");
+  return { cert: read("ca.crt") + read("root.crt"), key: read("ca.key"), alone: read("ca.crt") };
+}
+
+test("during a rotation, a member that has not heard of it talks with one that has renewed", async () => {
+  const cluster = await secureCluster();
+  const [cutOff, renewed] = [
+    await cluster.member("service", ORDERS),
+    await cluster.member("service", ORDERS),
+  ];
+  const former = cutOff.trust().roots;
+  await rotate(cluster, "root");
+  await renewed.renew();
+  expect(renewed.trust().roots).not.toBe(former);
+  expect([await trustEachOther(cutOff, renewed), await trustEachOther(renewed, cutOff)]).toEqual([
+    true,
+    true,
+  ]);
+  await expect(rotate(cluster, "root")).rejects.toThrow("has not ended");
+
+  await rotate(cluster, "finish");
+  await renewed.renew();
+  expect(renewed.trust().roots).not.toContain(former);
+  expect(await trustEachOther(renewed, cutOff)).toBe(false);
+  await expect(apiAt(cluster.address, { member: cutOff }).listServices("default")).rejects.toThrow(
+    /root|not signed/,
+  );
+});
+
+test("a member and a token that slept through two rotations find their way back", async () => {
+  const cluster = await secureCluster();
+  const sleeper = await cluster.member("service", ORDERS);
+  const token = await cluster.token("service", [ORDERS]);
+  for (const step of ["root", "finish", "root", "finish"]) await rotate(cluster, step);
+  await cluster.stop();
+  await cluster.start();
+  await isBack(cluster, sleeper);
+  expect(await trustEachOther(sleeper, await cluster.joinWith(token))).toBe(true);
+});
+
+test("after a compromise nothing of the former root is renewed, and the state directory gives a new operator", async () => {
+  const cluster = await secureCluster();
+  const member = await cluster.member("service", ORDERS);
+  const token = await cluster.token("service", [ORDERS]);
+  await rotate(cluster, "compromised");
+  const refusal = async () =>
+    /root was withdrawn; join again/.test(await member.renew().then(String, String));
+  await waitUntil("the renewal is refused", 30_000, refusal);
+  await expect(cluster.joinWith(token)).rejects.toThrow("not known");
+  await cluster.local.certifyOperator("again", join(cluster.folder, "again"));
+  await isBack(cluster, await cluster.identityIn(join(cluster.folder, "again")));
+});
+
+test("a team's own CA is the root, and is replaced by the next one", async () => {
+  const first = ownCa();
+  const cluster = await secureCluster({ own: first });
+  const member = await cluster.member("service", ORDERS);
+  expect(member.trust().roots).toBe(first.cert.slice(first.alone.length));
+  expect(await trustEachOther(member, cluster.operator)).toBe(true);
+  await expect(rotate(cluster, "root")).rejects.toThrow("--ca-cert");
+  await rotate(cluster, "root", ownCa());
+  await isBack(cluster, member);
+  expect(await trustEachOther(member, cluster.operator)).toBe(true);
+}, 120_000);
+
+test("a CA that cannot be used is refused with the reason", async () => {
+  const cluster = await secureCluster();
+  const good = ownCa();
+  const refusals = [
+    [ownCa("CA:TRUE,pathlen:0"), "needs pathlen:1"],
+    [ownCa("CA:FALSE"), "is no CA"],
+    [{ ...good, cert: good.alone }, "must follow it in the file"],
+    [{ ...good, key: newKey() }, "not that of the first certificate"],
+    [{ ...good, key: "x" }, "not a private key"],
+    [{ ...good, cert: "x" }, "holds no certificate"],
+  ] as const;
+  for (const [own, reason] of refusals)
+    await expect(rotate(cluster, "root", own)).rejects.toThrow(reason);
+}, 120_000);
+
+test("a root that has expired is replaced on the replica's machine, and members come back by themselves", async () => {
+  const key = newKey();
+  const notAfterMs = Date.now() + 8_000;
+  const cert = await signCertificate({
+    ...{ type: "root", trustDomain: "weir", commonName: "short", publicKey: publicKeyOf(key) },
+    ...{ by: { cert: "", key }, notBeforeMs: Date.now() - 60_000, notAfterMs },
+  });
+  const cluster = await secureCluster({ own: { cert, key } });
+  await cluster.stop();
+  await waitUntil("the root has expired", 30_000, () => Date.now() > notAfterMs);
+  await expect(cluster.start()).rejects.toThrow("weir ca rotate --state-dir");
+  await cluster.local.rotate({ step: "root", own: ownCa(), leafLifeMs: undefined });
+  await cluster.start();
+  await isBack(cluster, cluster.operator);
+}, 120_000);
+
+test("a cluster with certificates of its own keeps those clients beside its members", async () => {
+  const ca = new TestCa(scratchFolder());
+  const { cert: tlsCert, key: tlsKey } = ca.issue();
+  const cluster = await secureCluster(
+    { mode: "permissive" },
+    { tlsCert, tlsKey, tlsClientCa: ca.path },
+  );
+  const list = (access: object) => apiAt(cluster.address, access).listServices("default");
+  expect(await list({ ca: ca.path, ...ca.issue() })).toEqual([]);
+  expect(await list({ member: await cluster.member("service", ORDERS) })).toEqual([]);
+  await expect(list({ ca: ca.path })).rejects.toThrow("no caller without an identity");
+  const forged = ca.issue({ names: "URI:spiffe://weir/operator/admin" });
+  await expect(list({ ca: ca.path, ...forged })).rejects.toThrow("only this cluster's CA");
+});
