@@ -23,6 +23,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   cli: async (options) => (await import("./cli/cli.ts")).cli(options),
   library: async (options) => (await import("./library/library.ts")).library(options),
   memory: async (options) => (await import("./memory/memory.ts")).memory(options),
+  mtls: async (options) => (await import("./mtls/mtls.ts")).mtls(options),
   pick: async (options) => (await import("./pick/pick.ts")).pick(options),
   propagate: async (options) => (await import("./propagate/propagate.ts")).propagate(options),
   proxy: async (options) => (await import("./proxy/proxy.ts")).proxy(options),
@@ -45,6 +46,7 @@ const LONG_ROUNDS = 21;
 /** Rounds of the other benches, by default and with `--quick`. */
 const ROUNDS: Readonly<Record<string, { readonly usual: number; readonly quick: number }>> = {
   library: { usual: 15, quick: 3 },
+  mtls: { usual: 7, quick: 1 },
   propagate: { usual: 2, quick: 1 },
   proxy: { usual: 5, quick: 1 },
   "proxy-h2": { usual: 5, quick: 1 },

@@ -25,6 +25,12 @@ export const envoyHttp2: ProxySubject = {
   start: async (backends) => startEnvoy(backends, [await freePort()], SPEAKS_HTTP2),
 };
 
+/** Further fields of each filter chain and of its connection manager. */
+interface ListenerOptions {
+  readonly chain?: object;
+  readonly manager?: object;
+}
+
 /**
  * @param ports each gets its own cluster, which counts requests for itself
  * @param clusterOptions in addition to the backends' addresses
@@ -33,11 +39,12 @@ export async function startEnvoy(
   backends: readonly Backend[],
   ports: readonly number[],
   clusterOptions: object = {},
+  listenerOptions: ListenerOptions = {},
 ): Promise<RunningProxy> {
   const binary = await installed();
   const directory = mkdtempSync(join(tmpdir(), "weir-bench-envoy-config-"));
   const config = join(directory, "envoy.json");
-  writeFileSync(config, JSON.stringify(configuration(backends, ports, clusterOptions)));
+  writeFileSync(config, JSON.stringify(configuration(backends, ports, clusterOptions, listenerOptions)));
   const args = ["-c", config, "--concurrency", "1", "--use-dynamic-base-id", "-l", "error"];
   const proxy = await startProgram("envoy", [binary, ...args], `127.0.0.1:${ports[0]}`);
   return {
@@ -60,10 +67,10 @@ async function installed(): Promise<string> {
   return binary;
 }
 
-const EXTENSIONS = "type.googleapis.com/envoy.extensions";
+export const EXTENSIONS = "type.googleapis.com/envoy.extensions";
 const TYPES = `${EXTENSIONS}.filters`;
 
-const SPEAKS_HTTP2 = {
+export const SPEAKS_HTTP2 = {
   typed_extension_protocol_options: {
     "envoy.extensions.upstreams.http.v3.HttpProtocolOptions": {
       "@type": `${EXTENSIONS}.upstreams.http.v3.HttpProtocolOptions`,
@@ -77,8 +84,9 @@ function configuration(
   backends: readonly Backend[],
   ports: readonly number[],
   clusterOptions: object,
+  listenerOptions: ListenerOptions,
 ): object {
-  const parts = ports.map((port) => balancer(backends, port, clusterOptions));
+  const parts = ports.map((port) => balancer(backends, port, clusterOptions, listenerOptions));
   const listeners = parts.map(({ listener }) => listener);
   return { static_resources: { listeners, clusters: parts.map(({ cluster }) => cluster) } };
 }
@@ -87,6 +95,7 @@ function balancer(
   backends: readonly Backend[],
   port: number,
   clusterOptions: object,
+  listenerOptions: ListenerOptions,
 ): { listener: object; cluster: object } {
   const name = `out-${port}`;
   const route = { match: { prefix: "/" }, route: { cluster: name, timeout: "15s" } };
@@ -95,6 +104,7 @@ function balancer(
     stat_prefix: "in",
     codec_type: "AUTO",
     generate_request_id: false,
+    ...listenerOptions.manager,
     route_config: { virtual_hosts: [{ name: "all", domains: ["*"], routes: [route] }] },
     http_filters: [
       {
@@ -108,7 +118,7 @@ function balancer(
   }));
   const filter = { name: "envoy.filters.network.http_connection_manager", typed_config: manager };
   return {
-    listener: { address: socketAddress(port), filter_chains: [{ filters: [filter] }] },
+    listener: { address: socketAddress(port), filter_chains: [{ filters: [filter], ...listenerOptions.chain }] },
     cluster: {
       name,
       type: "STATIC",

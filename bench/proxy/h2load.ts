@@ -4,9 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { cpuMs } from "../processes.ts";
 import type { Round } from "./rounds.ts";
-import { HOST, type RunningProxy } from "./subject.ts";
+import { HOST, proxyCpuMs, type RunningProxy } from "./subject.ts";
 
 /** Typical for a busy program, with several requests at once on each connection. */
 export const CONNECTIONS = 16;
@@ -16,7 +15,7 @@ export const ROUND_SECONDS = 2;
 
 /** @param paths that each connection requests in turn. @throws Error after a failed request or without h2load. */
 export async function h2loadRound(
-  proxy: Pick<RunningProxy, "address" | "pid">,
+  proxy: Pick<RunningProxy, "address" | "pid" | "secondPid">,
   paths: readonly string[],
   { connections, streams } = { connections: CONNECTIONS, streams: STREAMS },
 ): Promise<Round> {
@@ -25,10 +24,10 @@ export async function h2loadRound(
     const list = join(folder, "paths");
     const log = join(folder, "log");
     writeFileSync(list, paths.map((path) => `http://${proxy.address}${path}\n`).join(""));
-    const before = cpuMs(proxy.pid);
+    const before = proxyCpuMs(proxy);
     const shape = [`-c${connections}`, `-m${streams}`];
     const output = await h2load([...shape, `--input-file=${list}`, `--log-file=${log}`]);
-    const spent = cpuMs(proxy.pid) - before;
+    const spent = proxyCpuMs(proxy) - before;
     const answers = readFileSync(log, "utf8").trimEnd().split("\n");
     if (!output.includes(" 0 failed, 0 errored, 0 timeout") || !answers.every(isGood))
       throw new Error(`requests failed:\n${output}`);

@@ -14,11 +14,19 @@ export const haproxy: ProxySubject = {
   start: async (backends) => startHaproxy(backends, [await freePort()], "roundrobin"),
 };
 
+/** Further words for these lines, and a further line of each frontend. */
+interface MoreOptions {
+  readonly bind?: string;
+  readonly server?: string;
+  readonly frontend?: string;
+}
+
 /** @param ports each gets its own backend section, which counts connections for itself */
 export async function startHaproxy(
   backends: readonly Backend[],
   ports: readonly number[],
   balance: "roundrobin" | "leastconn",
+  more: MoreOptions = {},
 ): Promise<RunningProxy> {
   const binary = BINARIES.find((path) => existsSync(path));
   if (binary === undefined)
@@ -26,7 +34,7 @@ export async function startHaproxy(
   const address = `127.0.0.1:${ports[0]}`;
   const directory = mkdtempSync(join(tmpdir(), "weir-bench-haproxy-"));
   const config = join(directory, "haproxy.cfg");
-  writeFileSync(config, configuration(backends, ports, balance));
+  writeFileSync(config, configuration(backends, ports, balance, more));
   const proxy = await startProgram("haproxy", [binary, "-db", "-q", "-f", config], address);
   return {
     ...proxy,
@@ -41,11 +49,13 @@ function configuration(
   backends: readonly Backend[],
   ports: readonly number[],
   balance: string,
+  { bind = "", frontend = "", server = "" }: MoreOptions,
 ): string {
-  const servers = backends.map((backend, index) => `  server backend-${index} ${backend}`);
+  const servers = backends.map((backend, index) => `  server backend-${index} ${backend} ${server}`);
   const sections = ports.map(
     (port) => `frontend in-${port}
-  bind 127.0.0.1:${port}
+  bind 127.0.0.1:${port} ${bind}
+  ${frontend}
   default_backend out-${port}
 backend out-${port}
   balance ${balance}

@@ -1,10 +1,9 @@
 /** One round of load on one proxy, and its cost. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { cpuMs } from "../processes.ts";
 import { type Load, wrkArguments } from "./loads.ts";
 import type { Round } from "./rounds.ts";
-import type { RunningProxy } from "./subject.ts";
+import { proxyCpuMs, type RunningProxy } from "./subject.ts";
 
 export const ROUND_SECONDS = 2;
 
@@ -14,9 +13,9 @@ export async function loadRound(
   load: Load,
   seconds = ROUND_SECONDS,
 ): Promise<Round> {
-  const before = cpuMs(proxy.pid);
+  const before = proxyCpuMs(proxy);
   const output = await wrk(wrkArguments(load, proxy.address), seconds);
-  const spent = cpuMs(proxy.pid) - before;
+  const spent = proxyCpuMs(proxy) - before;
   if (/Non-2xx|Socket errors/.test(output)) throw new Error(`requests failed:\n${output}`);
   const requests = Number(/(\d+) requests in/.exec(output)?.[1]);
   return {

@@ -44,12 +44,12 @@ export async function withProxies<T>(
 export async function inTurn(
   contestants: readonly Contestant[],
   load: (proxy: RunningProxy) => Promise<Round>,
-  { name, rounds, say }: { name: string; rounds: number; say: (line: string) => void },
+  { name, rounds, say, warmUps = WARM_UP_ROUNDS }: { name: string; rounds: number; say: (line: string) => void; warmUps?: number },
 ): Promise<ReadonlyMap<string, Round>> {
   const seen = new Map(contestants.map((contestant) => [contestant.name, [] as Round[]]));
-  for (let number = -WARM_UP_ROUNDS; number < rounds; number++) {
+  for (let number = -warmUps; number < rounds; number++) {
     if (number < 0)
-      say(`${name} warm-up ${number + WARM_UP_ROUNDS + 1} of ${WARM_UP_ROUNDS}`.trim());
+      say(`${name} warm-up ${number + warmUps + 1} of ${warmUps}`.trim());
     for (const contestant of contestants) {
       const figures = await load(contestant.proxy);
       if (number < 0) continue;

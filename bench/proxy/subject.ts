@@ -1,3 +1,4 @@
+import { cpuMs } from "../processes.ts";
 import type { Backend } from "./backends.ts";
 
 /** A running proxy. */
@@ -6,7 +7,13 @@ export interface RunningProxy {
   readonly address: string;
   /** The single process that forwards them. */
   readonly pid: number;
+  /** A second one behind it, whose processor time counts too. */
+  readonly secondPid?: number;
   stop(): Promise<void>;
+}
+
+export function proxyCpuMs({ pid, secondPid }: Pick<RunningProxy, "pid" | "secondPid">): number {
+  return cpuMs(pid) + (secondPid === undefined ? 0 : cpuMs(secondPid));
 }
 
 /** A kind of proxy that the bench can start. */
