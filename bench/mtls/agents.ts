@@ -32,25 +32,51 @@ export async function startAgentPair(
   const run = async (...args: string[]) =>
     (await promisify(execFile)(process.execPath, [...weir.slice(1), ...args])).stdout.trim();
   const any = async () => `127.0.0.1:${await freePort()}`;
-  const [address, state, identity] = [await any(), join(folder, "server"), join(folder, "operator")];
+  const [address, state, identity] = [
+    await any(),
+    join(folder, "server"),
+    join(folder, "operator"),
+  ];
   await run("init", "--state-dir", state, "--identity", identity);
   const flags = ["--state-dir", state, "--listen", address, "--admin", await any()];
-  const server = await startProgram("weir", [...weir, "server", ...flags, "--settle-after", "0s"], address);
+  const server = await startProgram(
+    "weir",
+    [...weir, "server", ...flags, "--settle-after", "0s"],
+    address,
+  );
   const operate = (...args: string[]) => run(...args, "--server", address, "--identity", identity);
   writeFileSync(join(folder, "access.json"), JSON.stringify(ACCESS));
   await operate("apply", "-f", join(folder, "access.json"));
-  const agent = async (service: string, instances: object[], isUp?: (port: number) => Promise<boolean>) => {
+  const agent = async (
+    service: string,
+    instances: object[],
+    isUp?: (port: number) => Promise<boolean>,
+  ) => {
     const [listen, admin, config] = [await any(), await any(), join(folder, `${service}.json`)];
     const stateDir = join(folder, service);
-    writeFileSync(config, JSON.stringify({ controlPlane: [address], listen, admin, stateDir, instances }));
+    writeFileSync(
+      config,
+      JSON.stringify({ controlPlane: [address], listen, admin, stateDir, instances }),
+    );
     const token = await operate("token", "create", "--service", service);
     const command = [...weir, "agent", "--config", config, "--join", token];
-    return startProgram(service, command, listen, isUp && (() => isUp(Number(listen.split(":")[1]))));
+    return startProgram(
+      service,
+      command,
+      listen,
+      isUp && (() => isUp(Number(listen.split(":")[1]))),
+    );
   };
   const inboundPort = await freePort();
   const ports = [{ name: "main", port: Number(backend.split(":")[1]), protocol }];
-  const second = await agent("echo", [{ service: "echo", id: "echo", ports, inbound: `127.0.0.1:${inboundPort}` }]);
-  const first = await agent("web", [], async (port) => (await ask({ port }, { headers: { host: HOST } })).status === 200);
+  const second = await agent("echo", [
+    { service: "echo", id: "echo", ports, inbound: `127.0.0.1:${inboundPort}` },
+  ]);
+  const first = await agent(
+    "web",
+    [],
+    async (port) => (await ask({ port }, { headers: { host: HOST } })).status === 200,
+  );
   const both = pair(first, second);
   return {
     ...both,

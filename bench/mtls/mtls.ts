@@ -30,7 +30,11 @@ const wrk = (path: string) => (proxy: RunningProxy) =>
   loadRound(proxy, { name: "", path, uploadBytes: 0, idleConnections: 0, connections: 64 }, 1);
 
 const PARTS: readonly Part[] = [
-  { protocol: "http1", startBackend: () => startBackends(1), loads: { h1: wrk("/"), "64k": wrk("/64k") } },
+  {
+    protocol: "http1",
+    startBackend: () => startBackends(1),
+    loads: { h1: wrk("/"), "64k": wrk("/64k") },
+  },
   {
     protocol: "http2",
     startBackend: () => startHttp2Backends({ count: 1, bodyBytes: BODY_BYTES }),

@@ -43,7 +43,10 @@ export async function peerPairs(folder: string, isHttp2: boolean): Promise<Proxy
         server: isHttp2 ? "proto h2" : "",
       });
       const more = { server: ssl("web.pem", web) };
-      return pair(await startHaproxy([second.address], [await freePort()], "roundrobin", more), second);
+      return pair(
+        await startHaproxy([second.address], [await freePort()], "roundrobin", more),
+        second,
+      );
     },
   };
   return [envoy, haproxy];
@@ -62,7 +65,10 @@ function envoyTls(
   more: object = {},
 ): object {
   const common_tls_context = {
-    tls_params: { tls_minimum_protocol_version: "TLSv1_3", tls_maximum_protocol_version: "TLSv1_3" },
+    tls_params: {
+      tls_minimum_protocol_version: "TLSv1_3",
+      tls_maximum_protocol_version: "TLSv1_3",
+    },
     tls_certificates: [
       { certificate_chain: { inline_string: cert }, private_key: { inline_string: key } },
     ],

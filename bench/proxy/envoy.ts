@@ -44,7 +44,10 @@ export async function startEnvoy(
   const binary = await installed();
   const directory = mkdtempSync(join(tmpdir(), "weir-bench-envoy-config-"));
   const config = join(directory, "envoy.json");
-  writeFileSync(config, JSON.stringify(configuration(backends, ports, clusterOptions, listenerOptions)));
+  writeFileSync(
+    config,
+    JSON.stringify(configuration(backends, ports, clusterOptions, listenerOptions)),
+  );
   const args = ["-c", config, "--concurrency", "1", "--use-dynamic-base-id", "-l", "error"];
   const proxy = await startProgram("envoy", [binary, ...args], `127.0.0.1:${ports[0]}`);
   return {
@@ -118,7 +121,10 @@ function balancer(
   }));
   const filter = { name: "envoy.filters.network.http_connection_manager", typed_config: manager };
   return {
-    listener: { address: socketAddress(port), filter_chains: [{ filters: [filter], ...listenerOptions.chain }] },
+    listener: {
+      address: socketAddress(port),
+      filter_chains: [{ filters: [filter], ...listenerOptions.chain }],
+    },
     cluster: {
       name,
       type: "STATIC",

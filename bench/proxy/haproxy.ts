@@ -51,7 +51,9 @@ function configuration(
   balance: string,
   { bind = "", frontend = "", server = "" }: MoreOptions,
 ): string {
-  const servers = backends.map((backend, index) => `  server backend-${index} ${backend} ${server}`);
+  const servers = backends.map(
+    (backend, index) => `  server backend-${index} ${backend} ${server}`,
+  );
   const sections = ports.map(
     (port) => `frontend in-${port}
   bind 127.0.0.1:${port} ${bind}

@@ -44,12 +44,16 @@ export async function withProxies<T>(
 export async function inTurn(
   contestants: readonly Contestant[],
   load: (proxy: RunningProxy) => Promise<Round>,
-  { name, rounds, say, warmUps = WARM_UP_ROUNDS }: { name: string; rounds: number; say: (line: string) => void; warmUps?: number },
+  {
+    name,
+    rounds,
+    say,
+    warmUps = WARM_UP_ROUNDS,
+  }: { name: string; rounds: number; say: (line: string) => void; warmUps?: number },
 ): Promise<ReadonlyMap<string, Round>> {
   const seen = new Map(contestants.map((contestant) => [contestant.name, [] as Round[]]));
   for (let number = -warmUps; number < rounds; number++) {
-    if (number < 0)
-      say(`${name} warm-up ${number + warmUps + 1} of ${warmUps}`.trim());
+    if (number < 0) say(`${name} warm-up ${number + warmUps + 1} of ${warmUps}`.trim());
     for (const contestant of contestants) {
       const figures = await load(contestant.proxy);
       if (number < 0) continue;

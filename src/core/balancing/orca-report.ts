@@ -18,6 +18,15 @@ const MAX_UTILIZATION = 0.99;
 
 /** `TEXT application_utilization:0.8,rps_fractional:200,eps:0,named_metrics.in_flight:3.25,named_metrics.idle_ms:20.1,..`. */
 export function orcaReport(report: ServedReport): string {
+  if (report !== written.report) written = { report, text: textOf(report) };
+  return written.text;
+}
+
+/** The last of each, because a busy instance repeats its report. */
+let written: { readonly report?: ServedReport; readonly text: string } = { text: "" };
+let read: { readonly text: string; readonly report?: LoadReport | undefined } = { text: "" };
+
+function textOf(report: ServedReport): string {
   const { inFlight, idleMs, errorRate, requestsPerSecond, failuresPerSecond } = report;
   // An instance with a utilisation of 0 has no weight, so this one keeps more decimals.
   const utilization = Math.round(utilizationAt(report.meanInFlight) * 1e6) / 1e6;
@@ -32,11 +41,13 @@ export function orcaReport(report: ServedReport): string {
  * @returns `undefined` for one that says nothing about load, and for an invalid one
  */
 export function readOrcaReport(text: string): LoadReport | undefined {
+  if (text === read.text) return read.report;
   if (text.length > MAX_LENGTH) return undefined;
   const metrics = new OrcaMetrics();
   if (text.startsWith(TEXT)) readText(text, metrics);
   else if (text.startsWith(JSON_TEXT)) readJson(text.slice(JSON_TEXT.length), metrics);
-  return metrics.report();
+  read = { text, report: metrics.report() };
+  return read.report;
 }
 
 /** What a program reports, by the names of the text form. */

@@ -40,8 +40,16 @@ export interface AccessGateWorld {
   readonly identity: MeshIdentity;
 }
 
-/** The target for the program, or why the request is refused. */
-export type Admission = string | { readonly refusal: string };
+/** A request that passed, for as long as it is open. */
+export interface Admitted {
+  readonly exchange: Exchange;
+  /** The path and query for the program. */
+  readonly target: string;
+  /** Among the open ones. */
+  index: number;
+  /** When it was first found to be no longer allowed. */
+  refusedAtMs: number | undefined;
+}
 
 interface CallerRow extends CallerTraffic {
   allowed: number;
@@ -60,9 +68,8 @@ export class AccessGate {
   #json: string | undefined;
   /** By identity, or by address without one. */
   #rows = new Map<string, CallerRow>();
-  readonly #open = new Set<Exchange>();
-  /** When open requests were first found to be refused. */
-  readonly #refusedAtMs = new WeakMap<Exchange, number>();
+  /** Not a Set: its discarded tables would keep ended requests alive until a full collection. */
+  readonly #open: Admitted[] = [];
   readonly #waiting = new Set<() => void>();
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -113,7 +120,7 @@ export class AccessGate {
   }
 
   /** Call it when `isReady`, and `ended` after a request that was admitted. */
-  admit(exchange: Exchange): Admission {
+  admit(exchange: Exchange): Admitted | { readonly refusal: string } {
     const row = this.#rowOf(exchange);
     const target = this.#judge(exchange, row);
     if (typeof target !== "string") {
@@ -127,12 +134,21 @@ export class AccessGate {
       this.#warn(fields, "a caller would be refused without audit mode");
     }
     row.allowed += 1;
-    this.#open.add(exchange);
-    return typeof target === "string" ? target : exchange.path;
+    const admitted = {
+      exchange,
+      target: typeof target === "string" ? target : exchange.path,
+      index: this.#open.length,
+      refusedAtMs: undefined,
+    };
+    this.#open.push(admitted);
+    return admitted;
   }
 
-  ended(exchange: Exchange): void {
-    this.#open.delete(exchange);
+  ended(admitted: Admitted): void {
+    const last = this.#open.pop();
+    if (last === undefined || last === admitted) return;
+    last.index = admitted.index;
+    this.#open[last.index] = last;
   }
 
   /**
@@ -141,16 +157,16 @@ export class AccessGate {
    */
   review(): void {
     const nowMs = this.#world.clock.nowMs();
-    for (const exchange of [...this.#open]) {
+    for (const admitted of [...this.#open]) {
+      const { exchange } = admitted;
       const verdict = this.#judge(exchange, this.#rowOf(exchange));
       if (typeof verdict === "string" || verdict.isAudit) {
-        this.#refusedAtMs.delete(exchange);
+        admitted.refusedAtMs = undefined;
         continue;
       }
-      const sinceMs = this.#refusedAtMs.get(exchange) ?? nowMs;
-      this.#refusedAtMs.set(exchange, sinceMs);
+      admitted.refusedAtMs ??= nowMs;
       const isTunnel = exchange.traffic === "tcp" || exchange.header("upgrade") !== "";
-      if (!isTunnel && nowMs - sinceMs < REQUEST_GRACE_MS) continue;
+      if (!isTunnel && nowMs - admitted.refusedAtMs < REQUEST_GRACE_MS) continue;
       this.#warn({ service: this.service, why: verdict.refusal }, "an open connection was ended");
       exchange.revoke?.(`403: ${verdict.refusal}.`);
     }

@@ -24,7 +24,7 @@ import type {
 } from "../../ports/exchange.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
-import type { AccessGate } from "./access-gate.ts";
+import type { AccessGate, Admitted } from "./access-gate.ts";
 import { FAILURES } from "./failures.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 
@@ -38,6 +38,13 @@ export interface InboundPathOptions {
 
 /** Long, because callers have timeouts of their own, which break off a request here as well. */
 const IDLE_TIMEOUT_MS = 3_600_000;
+
+/**
+ * Above this rate, responses within that time carry the same report. Writing and reading one costs a tenth of a request's
+ * way, and none would be fresher when it arrives.
+ */
+const BUSY_PER_SECOND = 1_000;
+const SAME_REPORT_MS = 2;
 
 /** Failures after which a caller may ask another instance. */
 const SEEN_AS: { readonly [End in AttemptEnd]?: SeenFailure } = {
@@ -63,6 +70,8 @@ export class InboundPath implements ExchangeHandler {
   readonly #gate: AccessGate | undefined;
   #targets: ProgramTargets;
   #inFlight = 0;
+  #lastReport: ServedReport | undefined;
+  #reportedAtMs = 0;
 
   /**
    * @param program with one port: the one on which the program itself listens
@@ -94,7 +103,7 @@ export class InboundPath implements ExchangeHandler {
     // Through a tunnel to a port of HTTP, a caller could claim any identity.
     if (exchange.traffic === "tcp" && this.#targets.http.protocol !== "tcp")
       exchange.reject(405, "BR", `This is the port of ${this.program.key}, and no proxy.`);
-    else if (gate === undefined) this.#send(exchange, exchange.path);
+    else if (gate === undefined) this.#send(exchange, undefined);
     else if (gate.isReady) this.#admit(exchange, gate);
     else gate.whenReady(() => this.#admit(exchange, gate));
   }
@@ -107,22 +116,22 @@ export class InboundPath implements ExchangeHandler {
       return;
     }
     const admission = gate.admit(exchange);
-    if (typeof admission === "string") this.#send(exchange, admission);
+    if ("target" in admission) this.#send(exchange, admission);
     else {
       exchange.reject(403, "AD", `403: ${admission.refusal}.`);
       this.record(exchange, 403, "AD", 0);
     }
   }
 
-  #send(exchange: Exchange, path: string): void {
+  #send(exchange: Exchange, admitted: Admitted | undefined): void {
     this.#inFlight += 1;
-    const request = new InboundRequest(this, exchange);
+    const request = new InboundRequest(this, exchange, admitted);
     if (this.#inFlight > DEFAULT_MAX_IN_FLIGHT) {
       request.attemptEnded("pool-full", 0, `${DEFAULT_MAX_IN_FLIGHT} requests are in flight`);
       return;
     }
     const target = this.#targets[exchange.traffic];
-    const route = { path, strippedPrefix: "" };
+    const route = { path: admitted?.target ?? exchange.path, strippedPrefix: "" };
     request.sentTo(target);
     exchange.attempt(target, this.limits, route, Number.POSITIVE_INFINITY, request);
   }
@@ -132,8 +141,8 @@ export class InboundPath implements ExchangeHandler {
     return Promise.resolve(undefined);
   }
 
-  ended(exchange: Exchange): void {
-    this.#gate?.ended(exchange);
+  ended(admitted: Admitted | undefined): void {
+    if (admitted !== undefined) this.#gate?.ended(admitted);
     this.#inFlight -= 1;
   }
 
@@ -164,8 +173,15 @@ export class InboundPath implements ExchangeHandler {
   }
 
   /** Shared by all requests. */
-  readonly report = (status: number): ServedReport =>
-    this.served.report(this.clock.nowMs(), outcomeOfStatus(status));
+  readonly report = (status: number): ServedReport => {
+    const nowMs = this.clock.nowMs();
+    const last = this.#lastReport;
+    const isBusy = last !== undefined && last.requestsPerSecond >= BUSY_PER_SECOND;
+    if (isBusy && status < 400 && nowMs - this.#reportedAtMs < SAME_REPORT_MS) return last;
+    this.#reportedAtMs = nowMs;
+    this.#lastReport = this.served.report(nowMs, outcomeOfStatus(status));
+    return this.#lastReport;
+  };
 }
 
 type ProgramTargets = Readonly<Record<Traffic, AttemptTarget>>;
@@ -192,10 +208,12 @@ class InboundRequest implements AttemptListener {
   readonly ownReport: (status: number) => ServedReport;
   readonly #path: InboundPath;
   readonly #exchange: Exchange;
+  readonly #admitted: Admitted | undefined;
   readonly #served: ServedRequest;
   readonly #trace: RequestTrace | undefined;
 
-  constructor(path: InboundPath, exchange: Exchange) {
+  constructor(path: InboundPath, exchange: Exchange, admitted: Admitted | undefined) {
+    this.#admitted = admitted;
     this.#path = path;
     this.#exchange = exchange;
     this.#served = path.served.begin(path.clock.nowMs());
@@ -229,7 +247,7 @@ class InboundRequest implements AttemptListener {
     const outcome = outcomeOfAttempt(end, status, timeoutMs, elapsedMs);
     served.end(this.#served, outcome, nowMs);
     counter.end(outcome, elapsedMs);
-    this.#path.ended(this.#exchange);
+    this.#path.ended(this.#admitted);
     if (end === "responded") {
       this.#end(status, undefined, nowMs);
       return;

@@ -1,3 +1,4 @@
+import type { OnReadOpts } from "node:net";
 import {
   type ConnectionOptions,
   checkServerIdentity,
@@ -23,7 +24,7 @@ export interface TlsDial {
   /** For ALPN. */
   readonly protocols: readonly string[];
   /** Where to connect, or a socket that is connected. */
-  readonly options: ConnectionOptions;
+  readonly options: ConnectionOptions & { readonly onread?: OnReadOpts };
   /** Called when new requests should use another connection, because a certificate ends. */
   readonly replace: () => void;
 }

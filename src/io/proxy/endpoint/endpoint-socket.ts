@@ -4,6 +4,7 @@ import type { AttemptTarget } from "../../../ports/exchange.ts";
 import type { TlsDialer } from "../../identity/endpoint-tls.ts";
 import { dialOptions } from "../../listener/dial.ts";
 import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
+import { RecordGatherer } from "./record-gatherer.ts";
 
 /** TCP keep-alive detects dead machines, because streams may be silent for hours. */
 export const KEEP_ALIVE_DELAY_MS = 30_000;
@@ -46,7 +47,15 @@ export function openEndpointSocket(
   if (!isTunnel) {
     const version = protocol === "http2" || protocol === "grpc" ? "h2" : "http/1.1";
     const protocols = isOpaque ? [] : [version];
-    const socket = pool.dialer.connect({ ...dial, protocols, options: reading });
+    const records = new RecordGatherer(received, () => socket.pause());
+    const gather = (length: number): boolean => records.add(READ_BUFFER.subarray(0, length));
+    const onread = { buffer: READ_BUFFER, callback: gather };
+    const socket: Socket = pool.dialer.connect({
+      ...dial,
+      protocols,
+      options: { ...reading, onread },
+    });
+    for (const event of ["end", "error", "close"]) socket.on(event, () => records.flush());
     // Node's TLS sockets ignore these two options.
     return socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
   }

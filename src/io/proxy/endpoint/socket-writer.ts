@@ -21,13 +21,23 @@ export function writeLent(socket: Socket, head: string, part: Buffer): void {
     return;
   }
   const size = head.length + part.length;
-  const buffer = size <= BUFFER_BYTES ? (spare ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)) : undefined;
-  spare = undefined;
+  // Behind other bytes it would wait in a queue, and hold the whole buffer.
+  const fits = size <= BUFFER_BYTES && socket.writableLength === 0;
+  const buffer = fits ? (spare ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)) : undefined;
   const bytes = buffer?.subarray(0, size) ?? Buffer.allocUnsafeSlow(size);
   bytes.write(head, "latin1");
   part.copy(bytes, head.length);
+  const isFree = writeOut(socket, bytes);
+  if (fits) spare = isFree ? buffer : undefined;
+}
+
+/** @returns whether the bytes may be overwritten at once, because the kernel or TLS has copied them. */
+export function writeOut(socket: Socket, bytes: Buffer): boolean {
+  // TLS encrypts within the call unless the write is queued, but reports its end only in the next turn of the event loop.
+  const isEncryptedNow =
+    "encrypted" in socket && socket.writableLength === 0 && socket.writableCorked === 0;
   socket.write(bytes);
-  if (socket.writableLength === 0) spare = buffer;
+  return isEncryptedNow || socket.writableLength === 0;
 }
 
 /**
@@ -35,5 +45,8 @@ export function writeLent(socket: Socket, head: string, part: Buffer): void {
  * large piece, even if the kernel took all of it.
  */
 export function isFull(socket: Socket): boolean {
-  return socket.writableLength >= socket.writableHighWaterMark;
+  const { writableLength, writableHighWaterMark } = socket;
+  if (writableLength < writableHighWaterMark) return false;
+  // TLS counts its last write until the next turn of the event loop.
+  return !("encrypted" in socket) || writableLength >= writableHighWaterMark + BUFFER_BYTES;
 }

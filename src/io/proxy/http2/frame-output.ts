@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { isFull } from "../endpoint/socket-writer.ts";
+import { isFull, writeOut } from "../endpoint/socket-writer.ts";
 import { copyBytes } from "./copy-bytes.ts";
 import { CONTINUATION, END_HEADERS, FRAME_HEAD_BYTES, HEADERS, MAX_FRAME_BYTES } from "./frames.ts";
 
@@ -108,9 +108,9 @@ export class FrameOutput {
     this.#buffer = undefined;
     this.#length = 0;
     if (!this.#socket.writable) return;
-    this.#socket.write(buffer.subarray(0, length));
+    const isFree = writeOut(this.#socket, buffer.subarray(0, length));
     this.isBlocked = isFull(this.#socket);
-    if (this.#socket.writableLength === 0 && spares.length < MAX_SPARES) spares.push(buffer);
+    if (isFree && spares.length < MAX_SPARES) spares.push(buffer);
   }
 
   /** @returns the buffer, with room for `bytes` after `#length`. */
