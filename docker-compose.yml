@@ -15,6 +15,12 @@
 #
 # Inside the network of this file, everything listens on all addresses in plaintext; --insecure allows
 # this. docs/operating.md describes what a cluster on several machines needs.
+#
+# The profile `secure` is a second cluster on the same NATS, with identities and mutual TLS (docs/security.md):
+#
+#   docker compose --profile secure up --build --wait secure-web
+#   curl -H 'Host: echo.weir' http://127.0.0.1:15201/       the response shows x-weir-caller
+#   docker compose exec secure-1 weir ca status             secure-1 also holds the operator's identity
 x-hardened: &hardened
   read_only: true
   cap_drop: [ALL]
@@ -90,6 +96,29 @@ x-node: &node
     interval: 2s
     start_period: 2s
 
+x-secure: &secure
+  <<: *weir
+  profiles: [secure]
+
+x-secure-environment: &secure-environment
+  WEIR_LISTEN: 0.0.0.0:7400
+  WEIR_ADMIN: 0.0.0.0:7401
+  WEIR_CLUSTER: secure
+  WEIR_NATS: nats://nats-1:4222,nats://nats-2:4222,nats://nats-3:4222
+
+# Joins with the token that secure-tokens left for its role. On real machines, each gets only its own.
+x-secure-member: &secure-member
+  <<: *secure
+  entrypoint: ["sh", "-c", 'WEIR_JOIN=$$(cat /tokens/$$0) exec weir "$$@"']
+  depends_on:
+    secure-tokens: { condition: service_completed_successfully }
+
+# The program runs beside its agent, as its command.
+x-secure-echo: &secure-echo
+  <<: *secure-member
+  command: [echo, agent, --service, echo, --port, "8080", --health, /, --, node, /srv/echo.mjs]
+  environment: { ECHO_HOST: 127.0.0.1 }
+
 services:
   nats-1: { <<: *nats, hostname: nats-1, command: ["--name", "nats-1"], volumes: ["nats-1:/data"] }
   nats-2: { <<: *nats, hostname: nats-2, command: ["--name", "nats-2"], volumes: ["nats-2:/data"] }
@@ -149,6 +178,65 @@ services:
   echo-1: { <<: *node, hostname: echo-1 }
   echo-2: { <<: *node, hostname: echo-2 }
 
+  secure-init:
+    <<: *secure
+    restart: "no"
+    entrypoint: ["sh", "-c", "cd /var/lib/weir; test -e authority || weir init --state-dir . --identity operator"]
+    healthcheck: { disable: true }
+    volumes: ["secure-1:/var/lib/weir"]
+  secure-1:
+    <<: *secure
+    hostname: secure-1
+    command: ["server", "--advertise", "secure-1:7400"]
+    environment: { <<: *secure-environment, WEIR_IDENTITY: /var/lib/weir/operator }
+    volumes: ["secure-1:/var/lib/weir"]
+    depends_on:
+      secure-init: { condition: service_completed_successfully }
+      nats-1: { condition: service_healthy }
+      nats-2: { condition: service_healthy }
+      nats-3: { condition: service_healthy }
+  secure-tokens:
+    <<: *secure
+    restart: "no"
+    entrypoint: ["sh", "/srv/tokens.sh"]
+    environment: { WEIR_SERVER: "secure-1:7400", WEIR_IDENTITY: /replica/operator }
+    healthcheck: { disable: true }
+    volumes: ["secure-tokens:/var/lib/weir", "secure-1:/replica", "./packaging/compose:/srv:ro"]
+    depends_on:
+      secure-1: { condition: service_healthy }
+  secure-2:
+    <<: *secure-member
+    hostname: secure-2
+    command: [replica, server, --advertise, "secure-2:7400"]
+    environment: *secure-environment
+    volumes: ["secure-2:/var/lib/weir", "secure-tokens:/tokens:ro"]
+  secure-3:
+    <<: *secure-member
+    hostname: secure-3
+    command: [replica, server, --advertise, "secure-3:7400"]
+    environment: *secure-environment
+    volumes: ["secure-3:/var/lib/weir", "secure-tokens:/tokens:ro"]
+  secure-echo-1:
+    <<: *secure-echo
+    hostname: secure-echo-1
+    volumes: ["secure-echo-1:/var/lib/weir", "secure-tokens:/tokens:ro", "./packaging/compose:/srv:ro"]
+  secure-echo-2:
+    <<: *secure-echo
+    hostname: secure-echo-2
+    volumes: ["secure-echo-2:/var/lib/weir", "secure-tokens:/tokens:ro", "./packaging/compose:/srv:ro"]
+  # --insecure is for the published port, where requests enter the mesh in plaintext.
+  secure-web:
+    <<: *secure-member
+    hostname: secure-web
+    command: [web, agent, --listen, "0.0.0.0:15001", --insecure]
+    volumes: ["secure-web:/var/lib/weir", "secure-tokens:/tokens:ro"]
+    ports: ["127.0.0.1:${WEIR_PROXY_PORT_3-15201}:15001"]
+    depends_on:
+      secure-2: { condition: service_healthy }
+      secure-3: { condition: service_healthy }
+      secure-echo-1: { condition: service_healthy }
+      secure-echo-2: { condition: service_healthy }
+
 volumes:
   nats-1:
   nats-2:
@@ -158,3 +246,10 @@ volumes:
   server-3:
   agent-1:
   agent-2:
+  secure-1:
+  secure-2:
+  secure-3:
+  secure-tokens:
+  secure-echo-1:
+  secure-echo-2:
+  secure-web:

@@ -63,16 +63,23 @@ export class ComposeProject {
     return this.#engine.name;
   }
 
-  up() {
-    return this.compose("up", "--build", "--wait", "--wait-timeout", String(UP_TIMEOUT_S));
+  /** @param services with those that they depend on. Default: all that have no profile. */
+  up(...services) {
+    const wait = ["--wait", "--wait-timeout", String(UP_TIMEOUT_S)];
+    const profile = services.length === 0 ? [] : ["--profile", "secure"];
+    return this.compose(...profile, "up", "--build", ...wait, ...services);
   }
 
   down() {
-    return this.compose("down", "--volumes", "--timeout", "10").catch(() => undefined);
+    return this.compose("--profile", "secure", "down", "--volumes", "--timeout", "10").catch(
+      () => undefined,
+    );
   }
 
   lastLogs() {
-    return this.compose("logs", "--no-color", "--tail", "15").catch(() => "");
+    return this.compose("--profile", "secure", "logs", "--no-color", "--tail", "15").catch(
+      () => "",
+    );
   }
 
   /** @returns standard output. @throws Error with both streams when it fails. */

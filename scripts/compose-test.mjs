@@ -3,7 +3,7 @@
  * from outside: requests through both agents to all services, privileges of the processes, drains at every
  * replica, policies, every kind of fault under load, and a clean end. Uses the running engine, Docker or Podman,
  * also on another machine. `--keep` leaves the containers running; `--json` ends with one line of figures;
- * `--only drains,policies,faults` runs only those parts.
+ * `--only drains,policies,faults,secure` runs only those parts.
  */
 import { availableParallelism } from "node:os";
 import { agreement, runFaults, runPolicies } from "./compose-faults.mjs";
@@ -121,6 +121,32 @@ async function programsEndCleanly(project) {
   }
 }
 
+async function secureProfile(project) {
+  await project.up("secure-web");
+  const weir = (...args) => project.weir("secure-1", args);
+  await weir("endpoints", "echo", "--wait", "2");
+  const callerIsNamed = async (when) => {
+    const { status, body } = await project.request("secure-web", "echo");
+    const isNamed = body.includes('"x-weir-caller":"spiffe://weir/ns/default/svc/web"');
+    report(status === 200 && isNamed, `secure: echo knows its caller ${when}`, status);
+  };
+  await callerIsNamed("at first");
+  const { replicas } = JSON.parse(await weir("ca", "status", "-o", "json"));
+  report(replicas.length === 3, "secure: three replicas hold the CA", replicas.length);
+  const asked = ["services", "--server", "secure-2:7400", "--identity", "none"];
+  const refusal = await weir(...asked).catch(({ message }) => message);
+  report(
+    /no caller without an identity/.test(refusal),
+    "secure: a stranger is refused",
+    "by secure-2",
+  );
+  await weir("ca", "rotate");
+  await project.kill("secure-1");
+  await project.compose("restart", "secure-web");
+  await project.up("secure-web");
+  await callerIsNamed("after a new root, a killed replica and a restart");
+}
+
 async function main() {
   const project = new ComposeProject(composeEngine());
   process.stdout.write(`${project.engineName}; building the images and starting them\n`);
@@ -138,6 +164,7 @@ async function main() {
     if (isWanted("faults")) figures = await runFaults(project, report);
     await checkFindsNothing(project);
     await programsEndCleanly(project);
+    if (isWanted("secure")) await secureProfile(project);
   } catch (error) {
     report(false, "the test ran to its end", error.message);
   }

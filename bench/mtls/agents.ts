@@ -21,17 +21,14 @@ export interface AgentPair extends RunningProxy {
 
 const ACCESS = { kind: "Access", name: "echo", spec: { allow: [{ callers: ["web"] }] } };
 
+const any = async () => `127.0.0.1:${await freePort()}`;
+
 /** @param home of the built package, which also takes the state */
-export async function startAgentPair(
-  home: string,
-  [backend = ""]: readonly Backend[],
-  protocol: Protocol,
-): Promise<AgentPair> {
+export async function startSecureServer(home: string) {
   const folder = mkdtempSync(join(home, "cluster-"));
   const weir = [process.execPath, join(home, "dist/apps/cli/main.js")];
   const run = async (...args: string[]) =>
     (await promisify(execFile)(process.execPath, [...weir.slice(1), ...args])).stdout.trim();
-  const any = async () => `127.0.0.1:${await freePort()}`;
   const [address, state, identity] = [
     await any(),
     join(folder, "server"),
@@ -45,6 +42,15 @@ export async function startAgentPair(
     address,
   );
   const operate = (...args: string[]) => run(...args, "--server", address, "--identity", identity);
+  return { folder, weir, address, server, operate };
+}
+
+export async function startAgentPair(
+  home: string,
+  [backend = ""]: readonly Backend[],
+  protocol: Protocol,
+): Promise<AgentPair> {
+  const { folder, weir, address, server, operate } = await startSecureServer(home);
   writeFileSync(join(folder, "access.json"), JSON.stringify(ACCESS));
   await operate("apply", "-f", join(folder, "access.json"));
   const agent = async (

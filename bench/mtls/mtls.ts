@@ -10,12 +10,13 @@ import { addRound, type Figures, inTurn, type Round, withProxies } from "../prox
 import type { RunningProxy } from "../proxy/subject.ts";
 import type { BenchResult } from "../result.ts";
 import { type AgentPair, startAgentPair } from "./agents.ts";
+import { certificates } from "./certificates.ts";
 import { idleMemory, largerAgentMb } from "./memory.ts";
 import { peerPairs } from "./peers.ts";
 
 export interface MtlsOptions {
   readonly rounds: number;
-  /** Only the loads whose name contains this: h1, 64k, h2 or memory. */
+  /** Only the loads whose name contains this: h1, 64k, h2, memory or certificates. */
   readonly only: string;
   readonly say: (line: string) => void;
 }
@@ -48,6 +49,8 @@ export async function mtls(options: MtlsOptions): Promise<BenchResult> {
   const result = { figures: {}, peers: {} };
   try {
     if ("memory".includes(options.only)) Object.assign(result.figures, await memory(home));
+    if ("certificates".includes(options.only))
+      Object.assign(result.figures, await certificates(home));
     for (const part of PARTS) await measure(part, home, options, result);
   } finally {
     rmSync(home, { recursive: true, force: true });

@@ -7,7 +7,7 @@ const server = createServer((request, response) => {
   response.setHeader("content-type", "application/json");
   response.end(`${JSON.stringify({ copy: hostname(), method, url, headers })}\n`);
 });
-server.listen(8080);
+server.listen(8080, process.env.ECHO_HOST);
 
 process.on("SIGTERM", () => {
   server.close();

@@ -5,7 +5,7 @@
  * `--server weir.example:7400 --ca /etc/weir/ca.pem`.
  */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 
 /** The command line of process 1; that of an init ends with the same words. */
 const words = readFileSync("/proc/1/cmdline", "utf8").split("\0");
@@ -27,6 +27,17 @@ const asks = {
 
 const main = new URL("dist/apps/cli/main.js", import.meta.url).pathname;
 const said = process.env.WEIR_HEALTH?.trim();
+// A replica of an initialised cluster tells a caller without an identity only that it is alive.
+if (
+  !said &&
+  role === "server" &&
+  existsSync(`${setting("--state-dir", "WEIR_STATE_DIR", ".")}/authority`)
+) {
+  const response = await fetch(
+    `http://${setting("--admin", "WEIR_ADMIN", "127.0.0.1:7401")}/healthz`,
+  );
+  process.exit(response.ok ? 0 : 1);
+}
 const args = said ? said.split(/\s+/) : asks[role]();
 const { status } = spawnSync(process.execPath, [main, "health", ...args], { stdio: "inherit" });
 process.exitCode = status === 0 ? 0 : 1;

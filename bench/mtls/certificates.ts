@@ -1,0 +1,37 @@
+/** A fleet that starts at once: each machine joins with its own key and its own connections. */
+import { readJoinToken } from "../../src/core/identity/token-text.ts";
+import { joined, renewed } from "../../src/io/identity/enrol.ts";
+import { pinoLog } from "../../src/io/pino-log.ts";
+import { systemClock as clock } from "../../src/io/system-clock.ts";
+import { round } from "../median.ts";
+import type { Figures } from "../proxy/rounds.ts";
+import { startSecureServer } from "./agents.ts";
+
+const MACHINES = 1_000;
+const AT_ONCE = 100;
+
+/** The clients share the machine with the server, and need about as much CPU. */
+export async function certificates(home: string): Promise<Figures> {
+  const { address, server, operate } = await startSecureServer(home);
+  try {
+    const text = await operate("token", "create", "--service", "echo", "--uses", String(MACHINES));
+    const token = readJoinToken(text);
+    const around = { addresses: [address], clock, log: pinoLog("warn", "bench") };
+    const fleet = await timed(Array(MACHINES).fill(token), (one) => joined(one, around));
+    const again = await timed(fleet.results, (saved) => renewed(saved, around));
+    return { seconds_1000_certificates: fleet.seconds, seconds_1000_renewals: again.seconds };
+  } finally {
+    await server.stop();
+  }
+}
+
+async function timed<In, Out>(inputs: readonly In[], work: (input: In) => Promise<Out>) {
+  const results: Out[] = [];
+  const waiting = inputs.values();
+  const startedAtMs = performance.now();
+  const lane = async (): Promise<void> => {
+    for (const input of waiting) results.push(await work(input));
+  };
+  await Promise.all(Array.from({ length: AT_ONCE }, lane));
+  return { results, seconds: round((performance.now() - startedAtMs) / 1_000) };
+}

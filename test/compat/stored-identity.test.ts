@@ -1,0 +1,26 @@
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { LocalAuthority } from "../../src/apps/control-plane/identity/io/local-authority.ts";
+import { readIdentity } from "../../src/io/identity/identity-folder.ts";
+import { identityIn } from "../../src/io/identity/peer-identity.ts";
+
+/** Of `weir init` and `weir ca rotate --state-dir`. Its keys protect nothing. */
+const FOLDER = fileURLToPath(new URL("fixtures/e864216", import.meta.url));
+
+test("authority 1 opens with its roots and their sealed key", () => {
+  const { authority, secrets } = new LocalAuthority(FOLDER).read() ?? expect.unreachable();
+  expect(authority).toMatchObject({ trustDomain: "example.test", mode: "strict", generation: 2 });
+  expect(authority.roots.map(({ state }) => state)).toEqual(["trusted", "active"]);
+  const root = new X509Certificate(authority.roots[1]?.cert ?? "");
+  expect(root.checkPrivateKey(createPrivateKey(secrets.rootKey))).toBe(true);
+  expect(Object.keys(secrets.busKeys)).toEqual(authority.roots.map(({ pin }) => pin));
+});
+
+test("identity 1 opens with its key, certificate and trust", () => {
+  const { key, certificates, trust } = readIdentity(FOLDER) ?? expect.unreachable();
+  const leaf = new X509Certificate(certificates[0] ?? "");
+  expect(identityIn(leaf)?.id).toBe("spiffe://example.test/operator/admin");
+  expect(leaf.checkPrivateKey(createPrivateKey(key))).toBe(true);
+  expect(trust).toMatchObject({ trustDomain: "example.test", mode: "strict", generation: 2 });
+});

@@ -1,0 +1,64 @@
+import { cpSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+test("init, token and join make a mesh that a backup brings back, and no output has a secret", async () => {
+  const cwd = scratchFolder();
+  const env = { WEIR_SERVER: `127.0.0.1:${await freePort()}` };
+  const start = (line: string) => {
+    const weir = new WeirProcess(line.split(" "), { cwd, env });
+    onTestFinished(() => weir.end());
+    return weir;
+  };
+  const run = async (line: string) => {
+    const weir = start(line);
+    return { code: await weir.exited, out: weir.stdout.trim(), err: weir.stderr };
+  };
+  const serve = async (folder: string) => {
+    const server = start(
+      `server --state-dir ${folder} --listen ${env.WEIR_SERVER} --admin 127.0.0.1:0`,
+    );
+    await server.line(/weir agent --join/);
+    return server;
+  };
+  expect((await run("init --state-dir first")).out).toContain("spiffe://weir/operator/admin");
+  expect((await run("init --state-dir first")).err).toContain("already holds an identity");
+  const server = await serve("first");
+  const { out: token } = await run("token create --service orders");
+  const agent = start(`agent --join ${token} --listen 127.0.0.1:0 --admin 127.0.0.1:0`);
+  await waitUntil("the agent is connected", 60_000, async () =>
+    (await run("agents")).out.includes("SYNCED"),
+  );
+  expect((await run("token list")).out).toMatch(/default\/orders +1 of 1/);
+  expect((await run("services --identity none")).code).toBe(5);
+  expect((await run("token create --service orders --identity .weir/agent/identity")).code).toBe(5);
+
+  const [, , secret = ""] = token.split(".");
+  const settings = await run(`config agent --join ${token}`);
+  expect(settings.out).toContain("weir-join-1.");
+  await run("backup saved");
+  const [replica = ""] = readdirSync(join(cwd, "saved"));
+  const saved = readdirSync(join(cwd, "saved", replica)).map((name) =>
+    readFileSync(join(cwd, "saved", replica, name)),
+  );
+  const everything = [
+    settings.out,
+    server.stdout,
+    server.stderr,
+    agent.stdout,
+    agent.stderr,
+    ...saved,
+  ].join();
+  expect([everything.includes(secret), everything.includes("PRIVATE KEY")]).toEqual([false, false]);
+
+  await server.end();
+  await run("restore saved --state-dir second");
+  expect((await run("server --state-dir second")).err).toContain("replica-key.pem is missing");
+  cpSync(join(cwd, "first/replica-key.pem"), join(cwd, "second/replica-key.pem"));
+  await serve("second");
+  expect((await run("whoami --identity .weir/agent/identity")).out).toContain("svc/orders");
+}, 180_000);
