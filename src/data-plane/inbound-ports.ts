@@ -30,8 +30,9 @@ export class InboundPorts {
     }
     security?.watchPorts(local);
     const gate = security?.gateOf(service);
+    const former = security?.formerPorts(service, instance.id) ?? [];
     this.entrances = instance.ports.map((port) => ({
-      listen,
+      ...placeOf(listen, former.find(({ name }) => name === port.name)?.port),
       service,
       isTcp: port.protocol === "tcp",
       isStrict: () => gate?.isStrict === true,
@@ -64,4 +65,10 @@ export class InboundPorts {
   takeServed(): ServiceTraffic[] {
     return this.entrances.flatMap(({ handler }) => servedTraffic(handler.program, handler.counter));
   }
+}
+
+/** A port that the system chose is taken again after a restart, because callers learn of no other while the control plane is down. */
+function placeOf(listen: string, formerPort: number | undefined) {
+  if (formerPort === undefined || !listen.endsWith(":0")) return { listen };
+  return { listen: `${listen.slice(0, -1)}${formerPort}`, mayMove: true };
 }

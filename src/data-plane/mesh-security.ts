@@ -1,4 +1,6 @@
 import type { LocalInstance } from "../client/local-instance.ts";
+import type { Port } from "../core/model/instance.ts";
+import { speaksMeshTls } from "../core/model/mesh-tls.ts";
 import { type ServiceKey, splitServiceKey } from "../core/model/names.ts";
 import { SERVED_NOTHING, type ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
@@ -54,6 +56,13 @@ export class MeshSecurity {
     this.#table.follow(entry, () => gate.update(entry));
     gate.update(entry);
     return gate;
+  }
+
+  /** The inbound ports of an instance as an earlier run saved them. Call it after `gateOf`. */
+  formerPorts(service: ServiceKey, id: string): readonly Port[] {
+    const entry = this.#table.entry(service);
+    const saved = entry?.origin === "saved" ? entry.upstream.loadOf(id)?.endpoint : undefined;
+    return saved !== undefined && speaksMeshTls(saved) ? saved.ports : [];
   }
 
   /** Reports the program while other machines can reach it around its inbound port. */

@@ -5,6 +5,8 @@ import type { ExchangeHandler } from "./exchange.ts";
 export interface InboundEntrance {
   /** `10.0.0.7:18081`; port 0 lets the system choose. */
   readonly listen: string;
+  /** Any free port will do if that one is in use. */
+  readonly mayMove?: boolean;
   readonly service: ServiceKey;
   /** Whether it relays connections, and not requests. */
   readonly isTcp: boolean;

@@ -1,15 +1,21 @@
 import { onTestFinished } from "vitest";
 import type { Protocol } from "../../src/core/model/instance.ts";
+import { serviceKey } from "../../src/core/model/names.ts";
 import { InboundPath } from "../../src/data-plane/request/inbound-path.ts";
 import { AccessLog } from "../../src/data-plane/telemetry/access-log.ts";
 import { EndpointPools } from "../../src/io/proxy/endpoint-pools.ts";
-import { ProxyListener } from "../../src/io/proxy/proxy-listener.ts";
+import { openInbound } from "../../src/io/proxy/inbound-listener.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
+import type { MeshIdentity } from "../../src/ports/mesh-identity.ts";
 import { anInstance } from "./builders.ts";
 import { quietLog } from "./control-plane.ts";
 
 /** The port of an agent that hands its requests to the program at `port`. */
-export async function inboundTo(port: number, protocol: Protocol = "http1"): Promise<number> {
+export async function inboundTo(
+  port: number,
+  protocol: Protocol = "http1",
+  identity?: MeshIdentity,
+): Promise<number> {
   const instance = anInstance({ service: "orders", ports: [{ name: "http", port, protocol }] });
   const local = { key: "default/orders/o-1", instance, defaults: undefined, probe: undefined };
   const accessLog = new AccessLog(quietLog);
@@ -19,11 +25,12 @@ export async function inboundTo(port: number, protocol: Protocol = "http1"): Pro
     connectTimeoutMs: 1_000,
   });
   const pools = new EndpointPools();
-  const listener = new ProxyListener({ handler, pools });
+  const service = serviceKey("default", "orders");
+  const entrance = { listen: "127.0.0.1:0", service, handler, isTcp: false, isStrict: () => false };
+  const { address, stop } = await openInbound(entrance, { pools, identity });
   onTestFinished(async () => {
-    await listener.stop(0);
+    await stop(0);
     pools.destroy();
   });
-  const address = await listener.listen("127.0.0.1:0");
   return Number(address.slice(address.lastIndexOf(":") + 1));
 }

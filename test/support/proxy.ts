@@ -7,6 +7,7 @@ import {
   NO_METADATA,
   type Protocol,
 } from "../../src/core/model/instance.ts";
+import { withMeshTlsMark } from "../../src/core/model/mesh-tls.ts";
 import { type InstanceId, type RegistrationId, serviceKey } from "../../src/core/model/names.ts";
 import { type PathRoute, routeTable } from "../../src/core/routing/match.ts";
 import { RequestPath, type ServiceLookup } from "../../src/data-plane/request/request-path.ts";
@@ -24,6 +25,7 @@ import { EndpointPools } from "../../src/io/proxy/endpoint-pools.ts";
 import { ProxyListener, type ProxyListenerOptions } from "../../src/io/proxy/proxy-listener.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import { sessionSigner } from "../../src/io/tls/session-signer.ts";
+import type { MeshIdentity } from "../../src/ports/mesh-identity.ts";
 import { seededRandom } from "./seeded-random.ts";
 
 /** A real agent data path over loopback sockets, with one service, `orders`. */
@@ -46,6 +48,8 @@ export interface TestProxyOptions {
   readonly maxInFlight?: number;
   readonly listen?: string;
   readonly takeOver?: boolean;
+  /** Calls all endpoints by mutual TLS. */
+  readonly identity?: MeshIdentity | undefined;
   readonly listener?: Partial<ProxyListenerOptions>;
 }
 
@@ -65,10 +69,13 @@ export async function startProxy(
   const settings = { ...SETTINGS, ...options.settings };
   const sockets = new AllowedSockets(["/"]);
   const service = new UpstreamService(serviceKey("default", "orders"), settings, sockets);
-  service.update(endpoints);
+  const { identity } = options;
+  service.transport.update(identity?.trust().mode);
+  const marked = (one: Endpoint) => ({ ...one, metadata: withMeshTlsMark(one.metadata) });
+  service.update(identity === undefined ? endpoints : endpoints.map(marked));
   const accessLines: object[] = [];
   const random = seededRandom(7);
-  const pools = new EndpointPools();
+  const pools = new EndpointPools(identity);
   const ejections = new Ejections({
     clock: systemClock,
     random,

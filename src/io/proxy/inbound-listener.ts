@@ -28,7 +28,7 @@ const MAX_LINGER_MS = 5_000;
 
 const NOTHING = Buffer.alloc(0);
 
-export interface InboundListenerOptions extends BindOptions {
+export interface InboundListenerOptions extends Pick<BindOptions, "takeOver"> {
   readonly pools: EndpointPools;
   /** Adds mutual TLS to the port. */
   readonly identity?: MeshIdentity | undefined;
@@ -44,9 +44,9 @@ export interface InboundListener {
 /** Opens the port by which callers reach one port of a local program. @throws MeshError */
 export async function openInbound(
   entrance: InboundEntrance,
-  { pools, identity, takeOver = false, mayMove = false }: InboundListenerOptions,
+  { pools, identity, takeOver = false }: InboundListenerOptions,
 ): Promise<InboundListener> {
-  const { service, handler } = entrance;
+  const { service, handler, mayMove = false } = entrance;
   const mesh = identity && new MeshPort(identity, service);
   const port = { takeOver, mayMove, name: service, flag: "--inbound" };
   if (!entrance.isTcp) {

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { ExchangeHandler } from "../../ports/exchange.ts";
+import type { Caller, ExchangeHandler } from "../../ports/exchange.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { MeshPort } from "../identity/mesh-port.ts";
 import { type Listener, type ListenOptions, listen, sweepEvery } from "../listener/listen.ts";
@@ -7,6 +7,8 @@ import { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
 import { ClientConnection, KEEP_ALIVE_SECONDS } from "./http1/client-connection.ts";
 import { Http2ClientConnection } from "./http2/client-connection.ts";
+import { MUX_PROTOCOL } from "./mux/frames.ts";
+import { MuxServer } from "./mux/mux-server.ts";
 import type { ClientRelay, RelayContext } from "./relay-context.ts";
 import { TunnelConnection } from "./tcp/tunnel-connection.ts";
 
@@ -76,7 +78,8 @@ export class ProxyListener {
    * @throws MeshError when it cannot be bound.
    */
   async listen(address: string, options: Partial<ListenOptions> = {}): Promise<string> {
-    const port = { ...PORT, certificates: this.#certificates, ...options };
+    const protocols = this.#mesh === undefined ? PORT.protocols : [MUX_PROTOCOL, ...PORT.protocols];
+    const port = { ...PORT, protocols, certificates: this.#certificates, ...options };
     this.#listener = await listen(address, port, (socket) => this.#accept(socket));
     this.#stopSweep = sweepEvery(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));
     return this.#listener.bound;
@@ -106,8 +109,20 @@ export class ProxyListener {
   }
 
   #accept(socket: Socket): void {
+    const drain = (one: Socket): void => this.#relays.get(one)?.drain();
+    const caller = this.#mesh?.accepted(socket, () => drain(socket));
+    if (!("alpnProtocol" in socket) || socket.alpnProtocol !== MUX_PROTOCOL) {
+      this.#serve(socket, caller);
+      return;
+    }
+    const isVerified = caller !== undefined && caller.distrust === undefined;
+    const accept = (stream: Socket): void => this.#serve(stream, caller);
     socket.once("close", () => this.#relays.delete(socket));
-    const caller = this.#mesh?.accepted(socket, () => this.#relays.get(socket)?.drain());
+    this.#relays.set(socket, new MuxServer(this.#context, socket, { isVerified, accept, drain }));
+  }
+
+  #serve(socket: Socket, caller: Caller | undefined): void {
+    socket.once("close", () => this.#relays.delete(socket));
     this.#relays.set(socket, new ClientConnection(this.#context, socket, caller));
   }
 

@@ -7,6 +7,7 @@ import { startHttp2Server } from "../../support/http2-programs.ts";
 import { inboundTo } from "../../support/inbound.ts";
 import { endpointAt, startProxy, startServer, type TestProxyOptions } from "../../support/proxy.ts";
 import { type CallOptions, grpcStatusOf, startCall } from "../../support/relay-call.ts";
+import { testAuthority } from "../../support/test-identity.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { echoOnce, type Upgrades, webSocketInstance } from "../../support/web-sockets.ts";
 
@@ -14,7 +15,7 @@ import { echoOnce, type Upgrades, webSocketInstance } from "../../support/web-so
 
 const PATIENCE_MS = 20_000;
 
-const WAYS = [1, 2].flatMap((agents) =>
+const WAYS = ([1, 2, "2 joined"] as const).flatMap((agents) =>
   (
     [
       ["http1", "http1"],
@@ -26,6 +27,8 @@ const WAYS = [1, 2].flatMap((agents) =>
   ).map(([client, instance]) => ({ client, instance, agents })),
 );
 
+const ORDERS = await (await testAuthority()).identity("orders");
+
 type Way = (typeof WAYS)[number];
 
 /** Node's two servers have the same interface, except for `stream`. */
@@ -33,8 +36,12 @@ type Response = ServerResponse & { readonly stream?: ServerHttp2Stream };
 type Listener = (request: IncomingMessage, response: Response) => void;
 
 async function proxyTo({ instance, agents }: Way, port: number, options?: TestProxyOptions) {
-  const first = agents === 2 ? await inboundTo(port, instance) : port;
-  const proxy = await startProxy([endpointAt("orders-0", first, undefined, instance)], options);
+  const identity = agents === "2 joined" ? ORDERS : undefined;
+  const first = agents === 1 ? port : await inboundTo(port, instance, identity);
+  const proxy = await startProxy([endpointAt("orders-0", first, undefined, instance)], {
+    ...options,
+    identity,
+  });
   onTestFinished(() => proxy.stop());
   return proxy;
 }

@@ -97,17 +97,19 @@ test("an open WebSocket is judged again when the rules change", async () => {
   await Promise.all([closed(socket), mesh.apply("Access", ONLY_WEB)]);
 });
 
-test("rules hold from the disk without a control plane, and without either nothing passes", async () => {
+test("rules and the inbound port hold from the disk without a control plane, and without either nothing passes", async () => {
   const { port } = await aServer(echo);
-  const inbound = `inbound: "127.0.0.1:${await freePort()}"`;
-  const { mesh, orders, web, carts } = await twoCallers(port, inbound);
+  const { mesh, orders, web, carts, inbound } = await twoCallers(port);
   await mesh.apply("Access", ONLY_WEB);
   await mesh.stop();
   await orders.stop();
-  const again = await mesh.beside(await ca.identity("orders"), port, inbound, orders.stateDir);
+  const again = await mesh.beside(await ca.identity("orders"), port, "", orders.stateDir);
   expect([(await web.ask()).status, (await carts.ask()).status]).toEqual([200, 403]);
   await again.stop();
-  await mesh.beside(await ca.identity("orders"), port, inbound);
+  await mesh.beside(await ca.identity("orders"), port, `inbound: "127.0.0.1:${inbound}"`);
+  expect((await ask({ port: inbound })).body).toContain(
+    "rules of default/orders are not known yet",
+  );
   expect((await carts.ask()).status).toBeGreaterThan(500);
 }, 60_000);
 

@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { AttemptTarget } from "../../../ports/exchange.ts";
+import type { MuxStream } from "../mux/mux-stream.ts";
 import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
 import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
@@ -55,6 +56,24 @@ export interface ConnectionOwner {
 /** A handshake costs both sides a millisecond or two, and many may wait for one CPU. */
 const HANDSHAKE_FACTOR = 4;
 
+/** How a connection is opened. */
+interface ConnectionWay {
+  /** Needed for targets with TLS. */
+  readonly tls?: PoolTls | undefined;
+  /** It carries one client's TCP connection. */
+  readonly isTunnel?: boolean;
+  /** Of a shared connection, in place of a socket. */
+  readonly stream?: MuxStream | undefined;
+}
+
+function readFrom(stream: MuxStream, received: (bytes: Buffer) => boolean): Socket {
+  stream.onBytes = received;
+  return stream.on(
+    "data",
+    (bytes: Buffer) => received(bytes) || stream.pause(),
+  ) as unknown as Socket;
+}
+
 /** A connection to one process of an endpoint, for any protocol. */
 export class EndpointConnection implements RequestCarrier {
   user: ConnectionUser | undefined;
@@ -74,24 +93,25 @@ export class EndpointConnection implements RequestCarrier {
   #connectTimer: NodeJS.Timeout;
   #error: Error | undefined;
 
-  /**
-   * @param tls needed for targets with TLS
-   * @param isTunnel it carries one client's TCP connection
-   */
   constructor(
     target: AttemptTarget,
     connectTimeoutMs: number,
     owner: ConnectionOwner,
-    tls?: PoolTls,
-    isTunnel = false,
+    { tls, isTunnel = false, stream }: ConnectionWay = {},
   ) {
     this.#owner = owner;
     const received = (bytes: Buffer): boolean => this.#received(bytes);
-    this.socket = openEndpointSocket(target, { tls, isTunnel, received });
-    this.#connectTimer = this.#limit(connectTimeoutMs, "connection");
+    this.socket = stream
+      ? readFrom(stream, received)
+      : openEndpointSocket(target, { tls, isTunnel, received });
+    // A stream is accepted by the other agent, and not by its kernel.
+    this.#connectTimer = this.#limit(
+      connectTimeoutMs * (stream ? HANDSHAKE_FACTOR : 1),
+      "connection",
+    );
     this.socket.on("connect", () => {
       clearTimeout(this.#connectTimer);
-      if (target.tls === undefined) this.#connected();
+      if (target.tls === undefined || stream !== undefined) this.#connected();
       else this.#connectTimer = this.#limit(connectTimeoutMs * HANDSHAKE_FACTOR, "TLS handshake");
     });
     this.socket.on("secureConnect", () => {

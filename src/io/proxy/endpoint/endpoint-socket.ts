@@ -3,6 +3,7 @@ import { invariant } from "../../../core/model/invariant.ts";
 import type { AttemptTarget } from "../../../ports/exchange.ts";
 import type { TlsDialer } from "../../identity/endpoint-tls.ts";
 import { dialOptions } from "../../listener/dial.ts";
+import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
 import { RecordGatherer } from "./record-gatherer.ts";
 
@@ -46,7 +47,8 @@ export function openEndpointSocket(
   const isOpaque = tls.kind === "mesh" && tls.isTcp;
   if (!isTunnel) {
     const version = protocol === "http2" || protocol === "grpc" ? "h2" : "http/1.1";
-    const protocols = isOpaque ? [] : [version];
+    const offered = tls.kind === "mesh" && version !== "h2" ? [MUX_PROTOCOL, version] : [version];
+    const protocols = isOpaque ? [] : offered;
     const records = new RecordGatherer(received, () => socket.pause());
     const gather = (length: number): boolean => records.add(READ_BUFFER.subarray(0, length));
     const onread = { buffer: READ_BUFFER, callback: gather };

@@ -6,6 +6,8 @@ import {
 } from "../endpoint/endpoint-connection.ts";
 import type { PoolTls } from "../endpoint/endpoint-socket.ts";
 import type { ConnectionPool } from "../endpoint/pools-by-process.ts";
+import { MUX_PROTOCOL } from "../mux/frames.ts";
+import { MuxClient } from "../mux/mux-client.ts";
 import { ResponseHeads } from "./response-head.ts";
 
 /** A request that waits for a connection to an endpoint. */
@@ -53,6 +55,10 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   readonly #all = new Set<EndpointConnection>();
   /** These of `#all` never carry a request again, and do not count against the limit. */
   readonly #upgraded = new Set<EndpointConnection>();
+  /** TLS connections to an agent, each of which carries many of `#all`. */
+  readonly #shared = new Map<EndpointConnection, MuxClient>();
+  /** Whether the next TLS connection is expected to be such a one, so that one handshake is enough. */
+  #mayShare: boolean;
   /** In order of arrival. */
   readonly #waiting = new Set<ConnectionWaiter<EndpointConnection>>();
   #connecting = 0;
@@ -66,6 +72,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
 
   constructor(target: AttemptTarget, tls?: PoolTls) {
     this.#tls = tls;
+    this.#mayShare = target.tls?.kind === "mesh";
     this.target = target;
   }
 
@@ -79,7 +86,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   }
 
   get isUnused(): boolean {
-    return this.#all.size === 0 && this.#waiting.size === 0;
+    return this.#all.size === 0 && this.#waiting.size === 0 && this.#shared.size === 0;
   }
 
   /** @returns a connection, or `undefined`: then `waiter` is called when there is one, or when connecting failed. */
@@ -128,6 +135,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   /** Closes connections that were idle for too long. */
   sweep(): void {
     if (this.#distrustSweeps > 0) this.#distrustSweeps--;
+    for (const shared of this.#shared.values()) shared.closeIfUnused();
     for (const connection of this.#idle.splice(0)) {
       connection.idleSweeps++;
       if (connection.idleSweeps >= connection.maxIdleSweeps) connection.destroy();
@@ -137,13 +145,19 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
 
   /** Closes all connections at once. */
   destroy(): void {
-    for (const connection of this.#all) connection.destroy();
+    for (const connection of [...this.#all, ...this.#shared.keys()]) connection.destroy();
   }
 
   connected(connection: EndpointConnection): void {
     this.#connecting--;
     connection.maxIdleSweeps = MAX_IDLE_SWEEPS;
-    this.#offer(connection);
+    const { socket } = connection;
+    const isTls = "alpnProtocol" in socket;
+    if (isTls) this.#mayShare = socket.alpnProtocol === MUX_PROTOCOL;
+    if (isTls && this.#mayShare) {
+      this.#all.delete(connection);
+      this.#shared.set(connection, new MuxClient(connection));
+    } else this.#offer(connection);
     this.#connect();
   }
 
@@ -154,7 +168,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
 
   closed(connection: EndpointConnection, error: Error | undefined): void {
     this.#all.delete(connection);
-    if (this.#upgraded.delete(connection)) return;
+    if (this.#upgraded.delete(connection) || this.#shared.delete(connection)) return;
     const index = this.#idle.indexOf(connection);
     if (index >= 0) this.#idle.splice(index, 1);
     // Some servers close after every response without announcing it, which would fail the next request.
@@ -162,22 +176,29 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     if (isEnded && answeredCount === 1 && idleSweeps === 0) this.#distrustSweeps = DISTRUST_SWEEPS;
     if (!connection.isConnected) {
       this.#connecting--;
-      // Only one waiter fails, because each of the others has its own pending connection.
-      const waiter = this.#nextWaiter();
-      waiter?.connectFailed(error ?? new Error("the connection was closed before it was open"));
+      // Only one waiter fails, because each of the others has its own pending connection; unless they were to share this one.
+      const isForAll = this.#mayShare && "encrypted" in connection.socket;
+      const failed = isForAll ? [...this.#waiting] : [this.#nextWaiter()];
+      if (isForAll) this.#waiting.clear();
+      const why = error ?? new Error("the connection was closed before it was open");
+      for (const waiter of failed) waiter?.connectFailed(why);
     }
     this.#connect();
   }
 
-  /** Opens a connection if there are more waiting requests than pending connections. */
+  /** Opens connections while there are more waiting requests than pending connections. */
   #connect(): void {
     const limits = this.#limits;
-    if (limits === undefined || this.#connecting >= this.#waiting.size) return;
-    if (this.#all.size - this.#upgraded.size >= limits.maxConnectionsPerEndpoint) return;
-    if (this.target.tls !== undefined && this.#connecting >= MAX_HANDSHAKES) return;
-    this.#connecting++;
-    const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
-    this.#all.add(new EndpointConnection(this.target, timeoutMs, this, this.#tls));
+    while (limits !== undefined && this.#connecting < this.#waiting.size) {
+      if (this.#all.size - this.#upgraded.size >= limits.maxConnectionsPerEndpoint) return;
+      const stream = [...this.#shared.values()].find(({ hasRoom }) => hasRoom)?.open();
+      const isHandshake = stream === undefined && this.target.tls !== undefined;
+      if (isHandshake && this.#connecting >= (this.#mayShare ? 1 : MAX_HANDSHAKES)) return;
+      this.#connecting++;
+      const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
+      const way = { tls: this.#tls, stream };
+      this.#all.add(new EndpointConnection(this.target, timeoutMs, this, way));
+    }
   }
 
   #offer(connection: EndpointConnection): void {

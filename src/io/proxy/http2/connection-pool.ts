@@ -122,6 +122,6 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     if (this.#all.size >= limits.maxConnectionsPerEndpoint) return;
     for (const { isShut } of this.#open.values()) if (isShut) return;
     const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
-    this.#all.add(new EndpointConnection(this.target, timeoutMs, this, this.#tls));
+    this.#all.add(new EndpointConnection(this.target, timeoutMs, this, { tls: this.#tls }));
   }
 }

@@ -15,8 +15,8 @@ const NO_TABLE = Buffer.from([0x20]);
 /** Free buffers. They return as soon as the kernel has taken their bytes, which is usually at once. */
 const spares: Buffer[] = [];
 
-/** As many as the connections that write in one turn of the event loop under load. */
-const MAX_SPARES = 32;
+/** As many as one turn of the event loop fills under load. */
+const MAX_SPARES = 96;
 
 /** Outputs that were written to in this turn of the event loop. */
 let waiting: FrameOutput[] = [];
@@ -108,9 +108,12 @@ export class FrameOutput {
     this.#buffer = undefined;
     this.#length = 0;
     if (!this.#socket.writable) return;
-    const isFree = writeOut(this.#socket, buffer.subarray(0, length));
+    const bytes = buffer.subarray(0, length);
+    const release = (): void => void (spares.length < MAX_SPARES && spares.push(buffer));
+    // Behind other bytes it waits in a queue, which TLS makes common.
+    if (this.#socket.writableLength > 0) this.#socket.write(bytes, (error) => error || release());
+    else if (writeOut(this.#socket, bytes)) release();
     this.isBlocked = isFull(this.#socket);
-    if (isFree && spares.length < MAX_SPARES) spares.push(buffer);
   }
 
   /** @returns the buffer, with room for `bytes` after `#length`. */

@@ -94,7 +94,10 @@ export class TcpExchange implements Exchange, ConnectionOwner {
     this.#target = target;
     this.#listener = listener;
     const allowedMs = Math.min(handshakeTimeoutMs ?? connectTimeoutMs, timeoutMs);
-    this.#connection = new EndpointConnection(target, allowedMs, this, this.#tls, true);
+    this.#connection = new EndpointConnection(target, allowedMs, this, {
+      tls: this.#tls,
+      isTunnel: true,
+    });
     this.#open.add(target.key, this.#connection);
   }
 

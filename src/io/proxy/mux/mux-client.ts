@@ -1,0 +1,63 @@
+import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-connection.ts";
+import { MAX_STREAM_ID } from "../http2/frames.ts";
+import { GO_AWAY, MAX_STREAMS, OPEN } from "./frames.ts";
+import { MuxConnection } from "./mux-connection.ts";
+import { MuxStream } from "./mux-stream.ts";
+
+/** The caller's end of a shared connection. */
+export class MuxClient extends MuxConnection implements ConnectionUser {
+  readonly connection: EndpointConnection;
+  #lastId = 0;
+  #isLeaving = false;
+
+  constructor(connection: EndpointConnection) {
+    super(connection.socket);
+    this.connection = connection;
+    connection.user = this;
+  }
+
+  get hasRoom(): boolean {
+    const hasIds = this.#lastId < MAX_STREAM_ID;
+    return (
+      !this.#isLeaving && hasIds && this.streams.size < MAX_STREAMS && this.connection.isUsable
+    );
+  }
+
+  /** The stream emits `connect` when the other agent has accepted it, so that a dead machine shows as it does with TCP. */
+  open(): MuxStream {
+    const stream = new MuxStream(++this.#lastId, this);
+    this.streams.set(stream.id, stream);
+    this.signal(OPEN, stream.id);
+    return stream;
+  }
+
+  closeIfUnused(): void {
+    if (this.streams.size > 0) return;
+    this.output.flush();
+    this.connection.destroy();
+  }
+
+  override forget(stream: MuxStream): void {
+    super.forget(stream);
+    if (!stream.isAccepted) this.#isLeaving = true;
+  }
+
+  received(bytes: Buffer): boolean {
+    this.read(bytes, true);
+    return true;
+  }
+
+  endpointEnded(): void {
+    this.connection.breakOff("it closed the connection");
+  }
+
+  protected control(type: number, id: number): boolean {
+    const stream = this.streams.get(id);
+    if (type === GO_AWAY) this.#isLeaving = true;
+    else if (type === OPEN && stream?.isAccepted === false) {
+      stream.isAccepted = true;
+      stream.emit("connect");
+    }
+    return type === GO_AWAY || type === OPEN;
+  }
+}

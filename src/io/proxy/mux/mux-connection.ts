@@ -1,0 +1,114 @@
+import type { Socket } from "node:net";
+import { FrameOutput } from "../http2/frame-output.ts";
+import { CLOSE, CREDIT, DATA, END, HEAD_BYTES, MAX_PAYLOAD_BYTES, RESET } from "./frames.ts";
+import type { MuxStream, StreamHome } from "./mux-stream.ts";
+
+/** With more unsent bytes, streams wait. */
+const MAX_QUEUED_BYTES = 6 * 1024 * 1024;
+
+/** More can only be responses to frames of a peer that does not read. */
+const MAX_UNREAD_BYTES = 2 * MAX_QUEUED_BYTES;
+
+/** For the windows of all streams together, beyond their first ones. */
+const SPARE_WINDOW_BYTES = 32 * 1024 * 1024;
+
+const NOTHING = Buffer.alloc(0);
+
+/** Either end of a shared connection: reads its frames, and hands them to their streams. */
+export abstract class MuxConnection implements StreamHome {
+  readonly output: FrameOutput;
+  readonly remoteAddress: string | undefined;
+  spareBytes = SPARE_WINDOW_BYTES;
+  protected readonly streams = new Map<number, MuxStream>();
+  protected readonly socket: Socket;
+  /** The head of the current frame, followed by the payload of a CREDIT. */
+  readonly #head = Buffer.alloc(HEAD_BYTES + 4);
+  #headLength = 0;
+  /** Missing bytes of the current DATA frame, and its stream. */
+  #dataLeft = 0;
+  #dataId = 0;
+
+  constructor(socket: Socket) {
+    this.socket = socket;
+    this.output = new FrameOutput(socket);
+    this.remoteAddress = socket.remoteAddress;
+  }
+
+  get isBlocked(): boolean {
+    return this.output.unreadBytes > MAX_QUEUED_BYTES;
+  }
+
+  signal(type: number, id: number): void {
+    this.output.frame(type, 0, id, NOTHING, 0, 0);
+  }
+
+  forget(stream: MuxStream): void {
+    this.streams.delete(stream.id);
+  }
+
+  drained(): void {
+    for (const stream of this.streams.values()) stream.credited(0);
+  }
+
+  /** Fails all streams. */
+  closed(error: Error | undefined): void {
+    const why = error ?? new Error("the connection was closed");
+    for (const stream of this.streams.values()) stream.peerLeft(why);
+  }
+
+  /** @returns whether the frame is valid */
+  protected abstract control(type: number, id: number): boolean;
+
+  protected read(bytes: Buffer, isBorrowed: boolean): void {
+    let at = 0;
+    while (at < bytes.length && !this.socket.destroyed) {
+      at = this.#dataLeft > 0 ? this.#readData(bytes, at, isBorrowed) : this.#readHead(bytes, at);
+    }
+    if (this.output.unreadBytes > MAX_UNREAD_BYTES) this.#breakOff();
+  }
+
+  #readData(bytes: Buffer, at: number, isBorrowed: boolean): number {
+    const end = Math.min(bytes.length, at + this.#dataLeft);
+    this.#dataLeft -= end - at;
+    // Frames may cross the end of their stream on the wire.
+    const stream = this.streams.get(this.#dataId);
+    if (stream?.received(bytes.subarray(at, end), isBorrowed) === false) this.#breakOff();
+    return end;
+  }
+
+  #readHead(bytes: Buffer, from: number): number {
+    const head = this.#head;
+    let at = from;
+    for (;;) {
+      const wanted =
+        this.#headLength >= HEAD_BYTES && head[3] === CREDIT ? head.length : HEAD_BYTES;
+      if (this.#headLength === wanted) break;
+      if (at === bytes.length) return at;
+      head[this.#headLength++] = bytes[at++] ?? 0;
+    }
+    this.#headLength = 0;
+    if (!this.#frame(head[3] ?? 0, head.readUInt32BE(5), head.readUIntBE(0, 3))) this.#breakOff();
+    return at;
+  }
+
+  /** @returns whether it is valid */
+  #frame(type: number, id: number, length: number): boolean {
+    if (type === DATA) {
+      this.#dataId = id;
+      this.#dataLeft = length;
+      return length <= MAX_PAYLOAD_BYTES;
+    }
+    if (length !== (type === CREDIT ? 4 : 0)) return false;
+    const stream = this.streams.get(id);
+    if (type === CREDIT) stream?.credited(this.#head.readUInt32BE(HEAD_BYTES));
+    else if (type === END) stream?.peerEnded();
+    else if (type === CLOSE) stream?.peerLeft();
+    else if (type === RESET) stream?.peerLeft(new Error("the connection was reset"));
+    else return this.control(type, id);
+    return true;
+  }
+
+  #breakOff(): void {
+    this.socket.destroy(new Error("it violated the protocol of shared connections"));
+  }
+}

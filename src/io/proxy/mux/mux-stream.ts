@@ -1,0 +1,183 @@
+import { Duplex } from "node:stream";
+import type { FrameOutput } from "../http2/frame-output.ts";
+import {
+  CLOSE,
+  CREDIT,
+  DATA,
+  END,
+  FIRST_WINDOW_BYTES,
+  MAX_PAYLOAD_BYTES,
+  RESET,
+} from "./frames.ts";
+
+/** Allows 200 MB/s at a round trip of 20 ms. */
+const MAX_WINDOW_BYTES = 8 * 1024 * 1024;
+
+/** A stream that has carried this many windows is limited by its window, and not by its reader. */
+const WINDOWS_TO_GROW = 2;
+
+const TEXT = Buffer.allocUnsafeSlow(MAX_PAYLOAD_BYTES);
+
+/** A stream's connection, as the stream uses it. */
+export interface StreamHome {
+  readonly output: FrameOutput;
+  readonly remoteAddress: string | undefined;
+  /** Whether data must wait, because the peer does not read. */
+  readonly isBlocked: boolean;
+  /** By how much the windows of all streams may still grow. */
+  spareBytes: number;
+  signal(type: number, id: number): void;
+  forget(stream: MuxStream): void;
+}
+
+/** One connection inside a shared one. It has what the relay uses of a socket. */
+export class MuxStream extends Duplex {
+  readonly id: number;
+  readonly remoteAddress: string | undefined;
+  readonly remoteFamily = "mux";
+  bytesRead = 0;
+  isAccepted = false;
+  /** The peer has left, so writes are dropped. */
+  isDeaf = false;
+  /** Gets borrowed bytes without a copy while the stream flows. Returns `false` to pause. */
+  onBytes: ((bytes: Buffer) => boolean) | undefined;
+  readonly #home: StreamHome;
+  #sendable = FIRST_WINDOW_BYTES;
+  #window = FIRST_WINDOW_BYTES;
+  /** Received since the last credit, and since the last write: a long run is one large body. */
+  #uncredited = 0;
+  #runBytes = 0;
+  #waiting: { readonly bytes: Buffer; readonly done: () => void } | undefined;
+  #hasPeerEnded = false;
+  #farewell = CLOSE;
+
+  constructor(id: number, home: StreamHome) {
+    super({ decodeStrings: false });
+    this.id = id;
+    this.#home = home;
+    this.remoteAddress = home.remoteAddress;
+  }
+
+  /** @param isBorrowed the bytes are overwritten after the call. @returns `false` when the peer has broken the protocol */
+  received(bytes: Buffer, isBorrowed: boolean): boolean {
+    this.bytesRead += bytes.length;
+    this.#runBytes += bytes.length;
+    this.#uncredited += bytes.length;
+    if (this.#uncredited > this.#window || this.#hasPeerEnded) return false;
+    const isDirect =
+      this.onBytes !== undefined && this.readableFlowing && this.readableLength === 0;
+    const goesOn = isDirect
+      ? this.onBytes?.(bytes)
+      : this.push(isBorrowed ? Buffer.from(bytes) : bytes);
+    if (isDirect && !goesOn) this.pause();
+    else if (goesOn) this.#credit();
+    return true;
+  }
+
+  credited(byteCount: number): void {
+    this.#sendable += byteCount;
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
+    if (waiting !== undefined) this.#send(waiting.bytes, waiting.done);
+  }
+
+  peerEnded(): void {
+    if (!this.#hasPeerEnded) this.push(null);
+    this.#hasPeerEnded = true;
+  }
+
+  /** @param error without it, what has arrived is still read */
+  peerLeft(error?: Error): void {
+    this.#leave();
+    if (error !== undefined || this.readableEnded) this.destroy(error);
+    else {
+      this.once("end", () => this.destroy());
+      this.peerEnded();
+      this.credited(0);
+    }
+  }
+
+  override resume(): this {
+    // A pause by `onBytes` leaves nothing in the buffer, so no `_read` would follow.
+    if (this.readableLength === 0) this.#credit();
+    return super.resume();
+  }
+
+  destroySoon(): void {
+    if (this.writable) this.end();
+    if (this.writableFinished) this.destroy();
+    else this.once("finish", () => this.destroy());
+  }
+
+  resetAndDestroy(): void {
+    this.#farewell = RESET;
+    this.destroy();
+  }
+
+  /** Nothing to do: the shared connection has it. */
+  setKeepAlive(): void {}
+
+  override _read(): void {
+    this.#credit();
+  }
+
+  override _write(chunk: Buffer | string, encoding: BufferEncoding, done: () => void): void {
+    this.#runBytes = 0;
+    if (typeof chunk !== "string") this.#send(chunk, done);
+    else if (encoding !== "latin1" || !this.#takesAtOnce(chunk.length))
+      this.#send(Buffer.from(chunk, encoding), done);
+    else {
+      this.#sendable -= chunk.length;
+      this.#home.output.frame(DATA, 0, this.id, TEXT, 0, TEXT.write(chunk, "latin1"));
+      done();
+    }
+  }
+
+  override _final(done: () => void): void {
+    if (!this.isDeaf) this.#home.signal(END, this.id);
+    done();
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    if (!this.isDeaf) this.#home.signal(this.#farewell, this.id);
+    this.#leave();
+    this.#waiting = undefined;
+    done(error);
+  }
+
+  #takesAtOnce(length: number): boolean {
+    return (
+      length <= TEXT.length && length <= this.#sendable && !this.isDeaf && !this.#home.isBlocked
+    );
+  }
+
+  #send(bytes: Buffer, done: () => void): void {
+    let at = this.isDeaf ? bytes.length : 0;
+    while (at < bytes.length && this.#sendable > 0 && !this.#home.isBlocked) {
+      const size = Math.min(bytes.length - at, this.#sendable, MAX_PAYLOAD_BYTES);
+      this.#home.output.frame(DATA, 0, this.id, bytes, at, at + size);
+      this.#sendable -= size;
+      at += size;
+    }
+    if (at === bytes.length) done();
+    else this.#waiting = { bytes: bytes.subarray(at), done };
+  }
+
+  #credit(): void {
+    if (this.#uncredited < this.#window / 2 || this.isDeaf) return;
+    const isLong =
+      this.#runBytes >= WINDOWS_TO_GROW * this.#window && this.#window < MAX_WINDOW_BYTES;
+    const growth = isLong ? Math.min(this.#window, this.#home.spareBytes) : 0;
+    this.#home.spareBytes -= growth;
+    this.#window += growth;
+    this.#home.output.number(CREDIT, this.id, this.#uncredited + growth);
+    this.#uncredited = 0;
+  }
+
+  #leave(): void {
+    if (this.isDeaf) return;
+    this.isDeaf = true;
+    this.#home.spareBytes += this.#window - FIRST_WINDOW_BYTES;
+    this.#home.forget(this);
+  }
+}
