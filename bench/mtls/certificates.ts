@@ -1,6 +1,6 @@
 /** A fleet that starts at once: each machine joins with its own key and its own connections. */
 import { readJoinToken } from "../../src/core/identity/token-text.ts";
-import { joined, renewed } from "../../src/io/identity/enrol.ts";
+import { joined, renewed } from "../../src/io/member/enrol.ts";
 import { pinoLog } from "../../src/io/pino-log.ts";
 import { systemClock as clock } from "../../src/io/system-clock.ts";
 import { round } from "../median.ts";

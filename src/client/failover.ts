@@ -1,5 +1,5 @@
 import { MeshError } from "../core/model/mesh-error.ts";
-import { isTransient } from "../core/model/transient-error.ts";
+import { allFailed, isTransient } from "../core/model/transient-error.ts";
 import type { ControlPlaneApi } from "../ports/control-plane-api.ts";
 
 /** Methods whose repetition is harmless. Any other one may have been applied when its response was lost. */
@@ -87,12 +87,4 @@ export async function whyAway(api: ControlPlaneApi): Promise<MeshError | undefin
     if (!(error instanceof MeshError)) throw error;
     return isTransient(error) ? error : undefined;
   }
-}
-
-/** One error for the failures at all replicas. Advice that several of them give is given once, at the end. */
-export function allFailed(failures: readonly MeshError[]): MeshError {
-  const { code = "UNREACHABLE" } = failures.find((one) => one.code !== "UNREACHABLE") ?? {};
-  const clauses = failures.flatMap(({ message }) => message.split("; "));
-  const distinct = clauses.filter((clause, i) => clauses.lastIndexOf(clause) === i);
-  return new MeshError(code, distinct.join("; "));
 }

@@ -5,7 +5,7 @@ import type { Log } from "../ports/log.ts";
 import type { MeshIdentity } from "../ports/mesh-identity.ts";
 import { ACCESS_NAMES } from "./grpc/client/access-names.ts";
 import { type ChannelAccess, channelAccess } from "./grpc/client/channel-access.ts";
-import { certificateOf, meshAccess } from "./identity/member-certificate.ts";
+import { certificateOf, meshAccess } from "./grpc/client/member-certificate.ts";
 import { ClientCertificateFiles, SYSTEM_CA } from "./tls/client-certificates.ts";
 import { tokenSource } from "./tls/token-files.ts";
 

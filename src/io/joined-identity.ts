@@ -3,7 +3,7 @@ import { join as joinPath } from "node:path";
 import { NO_IDENTITY } from "../core/identity/trust.ts";
 import { MeshError } from "../core/model/mesh-error.ts";
 import type { Log } from "../ports/log.ts";
-import type { OpenIdentity } from "./identity/open-identity.ts";
+import type { OpenIdentity } from "./member/open-identity.ts";
 import { systemClock as clock } from "./system-clock.ts";
 
 export interface IdentitySettings {
@@ -33,6 +33,6 @@ export async function joinedIdentity(
   }
   if ((join ?? identity) === undefined && !existsSync(joinPath(folder, "identity")))
     return undefined;
-  const { openIdentity } = await import("./identity/open-identity.ts");
+  const { openIdentity } = await import("./member/open-identity.ts");
   return openIdentity({ folder, join, addresses, clock, log, patienceMs });
 }

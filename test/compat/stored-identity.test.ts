@@ -2,8 +2,8 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { LocalAuthority } from "../../src/apps/control-plane/identity/io/local-authority.ts";
-import { readIdentity } from "../../src/io/identity/identity-folder.ts";
 import { identityIn } from "../../src/io/identity/peer-identity.ts";
+import { readIdentity } from "../../src/io/member/identity-folder.ts";
 
 /** Of `weir init` and `weir ca rotate --state-dir`. Its keys protect nothing. */
 const FOLDER = fileURLToPath(new URL("fixtures/e864216", import.meta.url));

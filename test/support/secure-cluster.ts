@@ -10,7 +10,7 @@ import { runServer } from "../../src/apps/control-plane/main.ts";
 import type { CreateTokenRequest } from "../../src/gen/weir/v1/identity.ts";
 import { controlPlaneAccess } from "../../src/io/control-plane-access.ts";
 import { connectApi } from "../../src/io/grpc/client/api-client.ts";
-import { loadIdentity } from "../../src/io/identity/open-identity.ts";
+import { loadIdentity } from "../../src/io/member/open-identity.ts";
 import { systemClock as clock } from "../../src/io/system-clock.ts";
 import type { ControlPlaneAccessSettings } from "../../src/ports/control-plane-access.ts";
 import type { Log } from "../../src/ports/log.ts";
@@ -64,7 +64,7 @@ export async function secureCluster(
   const api = () => apiAt(replica.address, { member: operator });
   /** @param names `default/orders` for a service */
   const token = async (role: string, names: string[], more: Partial<CreateTokenRequest> = {}) => {
-    const request = { role, names, bearer: false, uses: 0, ttl: undefined, addresses: [] };
+    const request = { role, names, bearer: false, uses: 0, ttlSeconds: 0, addresses: [] };
     return (await api().identity.createToken({ ...request, ...more })).token;
   };
   /** Joins in a new folder. The identity is renewed only when the test says so. */

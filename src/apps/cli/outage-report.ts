@@ -1,6 +1,6 @@
 import type { ConnectionNews } from "../../client/connection-loop.ts";
-import { allFailed } from "../../client/failover.ts";
 import type { MeshError } from "../../core/model/mesh-error.ts";
+import { allFailed } from "../../core/model/transient-error.ts";
 import type { Terminal } from "./context.ts";
 import { printable } from "./table.ts";
 

@@ -37,6 +37,7 @@ import { backupService } from "./backup/io/backup-server.ts";
 import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
 import { openDoors } from "./compat/main.ts";
 import type { ServerConfig } from "./config.ts";
+import { authorityStore } from "./identity/authority-store.ts";
 import type { ClusterCa } from "./identity/io/cluster-ca.ts";
 import { type IdentityServerOptions, identityService } from "./identity/io/identity-server.ts";
 import { authenticated, openClusterCa } from "./identity/main.ts";
@@ -191,7 +192,7 @@ function startPlane(
       },
     }),
   });
-  ca?.start(plane.resources, () => replicasOf(plane));
+  ca?.start(authorityStore(plane.resources), () => replicasOf(plane));
   const stop = async (): Promise<void> => {
     await plane.stop();
     await cluster?.bus.close();

@@ -11,3 +11,11 @@ const TRANSIENT: ReadonlySet<MeshErrorCode> = new Set([
 export function isTransient(error: unknown): error is MeshError {
   return error instanceof MeshError && TRANSIENT.has(error.code);
 }
+
+/** One error for the failures at all replicas. Advice that several of them give is given once, at the end. */
+export function allFailed(failures: readonly MeshError[]): MeshError {
+  const { code = "UNREACHABLE" } = failures.find((one) => one.code !== "UNREACHABLE") ?? {};
+  const clauses = failures.flatMap(({ message }) => message.split("; "));
+  const distinct = clauses.filter((clause, i) => clauses.lastIndexOf(clause) === i);
+  return new MeshError(code, distinct.join("; "));
+}

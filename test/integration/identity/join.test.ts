@@ -3,11 +3,11 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readJoinToken } from "../../../src/core/identity/token-text.ts";
-import { redeem } from "../../../src/io/identity/enrol.ts";
-import { callWith } from "../../../src/io/identity/identity-client.ts";
+import { callWith } from "../../../src/io/grpc/client/identity-client.ts";
 import { newKey, publicKeyOf, signText } from "../../../src/io/identity/keys.ts";
-import { openIdentity } from "../../../src/io/identity/open-identity.ts";
 import { identityIn } from "../../../src/io/identity/peer-identity.ts";
+import { redeem } from "../../../src/io/member/enrol.ts";
+import { openIdentity } from "../../../src/io/member/open-identity.ts";
 import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 

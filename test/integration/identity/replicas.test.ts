@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { connect } from "nats";
 import { expect, onTestFinished, test } from "vitest";
 import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/local-authority.ts";
-import { catchUp } from "../../../src/io/identity/catch-up.ts";
-import { loadIdentity } from "../../../src/io/identity/open-identity.ts";
+import { catchUp } from "../../../src/io/member/catch-up.ts";
+import { loadIdentity } from "../../../src/io/member/open-identity.ts";
 import { NatsServerProcess } from "../../support/nats-server.ts";
 import { apiAt, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -51,7 +51,7 @@ test("any replica issues, a token counts once across them, and no key crosses NA
 
   await cluster
     .api()
-    .identity.rotate({ step: "root", caCert: "", caKey: "", certificateTtl: undefined });
+    .identity.rotate({ step: "root", caCert: "", caKey: "", certificateTtlSeconds: 0 });
   await cluster.stop();
   const member = await cluster.identityIn(cluster.operatorFolder, [second.address]);
   await waitUntil("the other one issues under the new root", PATIENCE_MS, async () => {

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { expect, test } from "vitest";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/x509-signer.ts";
-import { catchUp } from "../../../src/io/identity/catch-up.ts";
 import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
+import { catchUp } from "../../../src/io/member/catch-up.ts";
 import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
 import { TestCa } from "../../support/certificates.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
@@ -19,7 +19,7 @@ const ORDERS = "default/orders";
 type Cluster = Awaited<ReturnType<typeof secureCluster>>;
 
 async function rotate(cluster: Cluster, step: string, own = { cert: "", key: "" }) {
-  const request = { step, caCert: own.cert, caKey: own.key, certificateTtl: undefined };
+  const request = { step, caCert: own.cert, caKey: own.key, certificateTtlSeconds: 0 };
   await cluster.api().identity.rotate(request);
   if (step !== "compromised") await isBack(cluster, cluster.operator);
 }

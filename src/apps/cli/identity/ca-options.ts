@@ -21,8 +21,8 @@ export function withCaOptions(command: Command): Command {
 /** Also takes days: `30d`. @throws InvalidArgumentError */
 export function parseLife(text: string): number {
   const ms = /^\d{1,6}d$/.test(text) ? Number.parseInt(text, 10) * 86_400_000 : parseDuration(text);
-  if (ms === undefined || ms > 1e15)
-    throw new InvalidArgumentError("Write it like 90s, 1h or 30d.");
+  if (ms === undefined || ms % 1_000 !== 0 || ms < 1_000 || ms > 1e12)
+    throw new InvalidArgumentError("Write whole seconds, like 90s, 1h or 30d.");
   return ms;
 }
 

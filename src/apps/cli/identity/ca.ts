@@ -1,6 +1,5 @@
 import { type Command, Option } from "commander";
 import type { GetAuthorityResponse, RootView } from "../../../gen/weir/v1/identity.ts";
-import { durationToMs, msToDuration } from "../../../io/wire/duration.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { formatDuration } from "../duration.ts";
@@ -55,23 +54,28 @@ async function rotate(context: CliContext, options: RotateOptions): Promise<void
   const step = STEPS.find((one) => options[one] === true) ?? "root";
   const { own, leafLifeMs } = await caFilesOf(context, options);
   if (options.stateDir === undefined) {
-    const certificateTtl = leafLifeMs === undefined ? undefined : msToDuration(leafLifeMs);
-    const request = { step, caCert: own?.cert ?? "", caKey: own?.key ?? "", certificateTtl };
+    const certificateTtlSeconds = (leafLifeMs ?? 0) / 1_000;
+    const request = { step, caCert: own?.cert ?? "", caKey: own?.key ?? "", certificateTtlSeconds };
     await withApi(context, options, (api) => api.identity.rotate(request));
   } else await (await context.localIdentity()).rotate(options.stateDir, { step, own, leafLifeMs });
   if (options.output === "json") printJson(context, { step });
   else context.terminal.out(`${DONE[step]}\n`);
 }
 
-function asJson({ trust, certificateTtl, roots, replicas, problem }: GetAuthorityResponse): object {
+function asJson({
+  trust,
+  certificateTtlSeconds,
+  roots,
+  replicas,
+  problem,
+}: GetAuthorityResponse): object {
   const { trustDomain, mode, revoked } = trust ?? {};
-  const certificateTtlMs = durationToMs(certificateTtl);
-  return { trustDomain, mode, certificateTtlMs, roots, replicas, revoked, problem };
+  return { trustDomain, mode, certificateTtlSeconds, roots, replicas, revoked, problem };
 }
 
 function statusLines({
   trust,
-  certificateTtl,
+  certificateTtlSeconds,
   roots,
   replicas,
   problem,
@@ -79,7 +83,7 @@ function statusLines({
   const revoked = trust?.revoked ?? [];
   return [
     `trust domain   ${trust?.trustDomain}, ${trust?.mode}`,
-    `certificates   live ${formatDuration(durationToMs(certificateTtl) ?? 0)}`,
+    `certificates   live ${formatDuration(certificateTtlSeconds * 1_000)}`,
     ...roots.toReversed().map((root) => `root           ${root.pin.slice(0, 12)} ${stateOf(root)}`),
     ...replicas.map(({ replicaId, holder }) => `replica        ${replicaId}, holder ${holder}`),
     ...(revoked.length === 0 ? [] : [`revoked        ${revoked.join(", ")}`]),

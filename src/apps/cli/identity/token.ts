@@ -2,7 +2,6 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { ROLES } from "../../../core/identity/spiffe-id.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { TokenView } from "../../../gen/weir/v1/identity.ts";
-import { msToDuration } from "../../../io/wire/duration.ts";
 import {
   type ConnectionOptions,
   serversOf,
@@ -90,7 +89,7 @@ async function create(context: CliContext, options: CreateOptions): Promise<void
   const { role, uses = 0, ttl, bearer = false } = options;
   const request = {
     ...{ role, uses, bearer, names: namesOf(context, options) },
-    ttl: ttl === undefined ? undefined : msToDuration(ttl),
+    ttlSeconds: (ttl ?? 0) / 1_000,
     addresses: [...serversOf(context, options)],
   };
   const { token, view } = await withApi(context, options, (api) =>

@@ -67,6 +67,12 @@ export class Guard {
     this.allow(caller, verb, lease.service, `${action} ${lease.instanceId}`);
   }
 
+  /** Joining needs no right, but its failures belong in the audit log. */
+  refusedJoin(peer: string, why: string): void {
+    const caller = { identity: "anonymous", holder: undefined, peer };
+    this.rights.audit.refused({ ...caller, verb: "join", target: "*" }, why);
+  }
+
   /** The refusal of `allow`, for a stream that goes on after it. */
   refusal(caller: Principal, verb: Verb, key: ServiceKey): MeshError | undefined {
     try {

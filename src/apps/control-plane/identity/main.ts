@@ -2,7 +2,7 @@ import { hostname } from "node:os";
 import { readJoinToken } from "../../../core/identity/token-text.ts";
 import { hostOf } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { redeem } from "../../../io/identity/enrol.ts";
+import { redeem } from "../../../io/member/enrol.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
 import type { Bus } from "../../../ports/bus.ts";
 import type { Log } from "../../../ports/log.ts";

@@ -1,4 +1,4 @@
-import { AUTHORITY } from "../identity/authority-kind.ts";
+import { AUTHORITY } from "../identity/authority-store.ts";
 import { POLICY } from "../policies/policy-kind.ts";
 import { RIGHTS } from "../rights/rights-kind.ts";
 import { ROUTE } from "../routes/route-kind.ts";

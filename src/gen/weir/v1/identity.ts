@@ -18,7 +18,6 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { Duration } from "../../google/protobuf/duration.ts";
 import { Timestamp } from "../../google/protobuf/timestamp.ts";
 
 export const protobufPackage = "weir.v1";
@@ -153,10 +152,8 @@ export interface CreateTokenRequest {
   bearer: boolean;
   /** 1 when 0. */
   uses: number;
-  /** Default: an hour, and 30 days for a bearer token. */
-  ttl:
-    | Duration
-    | undefined;
+  /** When 0, an hour, and 30 days for a bearer token. */
+  ttlSeconds: number;
   /** Addresses of the control plane for a join token, used when no replica advertises its own. */
   addresses: string[];
 }
@@ -202,8 +199,8 @@ export interface RotateRequest {
   caCert: string;
   /** Its key. */
   caKey: string;
-  /** The life of leaves from now on; unchanged when not set. */
-  certificateTtl: Duration | undefined;
+  /** The life of leaves from now on; unchanged when 0. */
+  certificateTtlSeconds: number;
 }
 
 /** See IdentityService.Rotate. */
@@ -255,9 +252,7 @@ export interface GetAuthorityResponse {
     | MeshTrust
     | undefined;
   /** The life of leaves. */
-  certificateTtl:
-    | Duration
-    | undefined;
+  certificateTtlSeconds: number;
   /** Oldest first. */
   roots: RootView[];
   /** Those that have joined. */
@@ -1034,7 +1029,7 @@ export const TokenView: MessageFns<TokenView> = {
 };
 
 function createBaseCreateTokenRequest(): CreateTokenRequest {
-  return { role: "", names: [], bearer: false, uses: 0, ttl: undefined, addresses: [] };
+  return { role: "", names: [], bearer: false, uses: 0, ttlSeconds: 0, addresses: [] };
 }
 
 export const CreateTokenRequest: MessageFns<CreateTokenRequest> = {
@@ -1051,8 +1046,8 @@ export const CreateTokenRequest: MessageFns<CreateTokenRequest> = {
     if (message.uses !== 0) {
       writer.uint32(32).uint32(message.uses);
     }
-    if (message.ttl !== undefined) {
-      Duration.encode(message.ttl, writer.uint32(42).fork()).join();
+    if (message.ttlSeconds !== 0) {
+      writer.uint32(40).uint32(message.ttlSeconds);
     }
     for (const v of message.addresses) {
       writer.uint32(50).string(v!);
@@ -1106,11 +1101,11 @@ export const CreateTokenRequest: MessageFns<CreateTokenRequest> = {
             continue;
           }
           case 5: {
-            if (tag !== 42) {
+            if (tag !== 40) {
               break;
             }
 
-            message.ttl = Duration.decode(reader, reader.uint32());
+            message.ttlSeconds = reader.uint32();
             continue;
           }
           case 6: {
@@ -1365,7 +1360,7 @@ export const RevokeResponse: MessageFns<RevokeResponse> = {
 };
 
 function createBaseRotateRequest(): RotateRequest {
-  return { step: "", caCert: "", caKey: "", certificateTtl: undefined };
+  return { step: "", caCert: "", caKey: "", certificateTtlSeconds: 0 };
 }
 
 export const RotateRequest: MessageFns<RotateRequest> = {
@@ -1379,8 +1374,8 @@ export const RotateRequest: MessageFns<RotateRequest> = {
     if (message.caKey !== "") {
       writer.uint32(26).string(message.caKey);
     }
-    if (message.certificateTtl !== undefined) {
-      Duration.encode(message.certificateTtl, writer.uint32(34).fork()).join();
+    if (message.certificateTtlSeconds !== 0) {
+      writer.uint32(32).uint32(message.certificateTtlSeconds);
     }
     return writer;
   },
@@ -1423,11 +1418,11 @@ export const RotateRequest: MessageFns<RotateRequest> = {
             continue;
           }
           case 4: {
-            if (tag !== 34) {
+            if (tag !== 32) {
               break;
             }
 
-            message.certificateTtl = Duration.decode(reader, reader.uint32());
+            message.certificateTtlSeconds = reader.uint32();
             continue;
           }
         }
@@ -1742,7 +1737,7 @@ export const AuthorityReplica: MessageFns<AuthorityReplica> = {
 };
 
 function createBaseGetAuthorityResponse(): GetAuthorityResponse {
-  return { trust: undefined, certificateTtl: undefined, roots: [], replicas: [], tokens: [], problem: "" };
+  return { trust: undefined, certificateTtlSeconds: 0, roots: [], replicas: [], tokens: [], problem: "" };
 }
 
 export const GetAuthorityResponse: MessageFns<GetAuthorityResponse> = {
@@ -1750,8 +1745,8 @@ export const GetAuthorityResponse: MessageFns<GetAuthorityResponse> = {
     if (message.trust !== undefined) {
       MeshTrust.encode(message.trust, writer.uint32(10).fork()).join();
     }
-    if (message.certificateTtl !== undefined) {
-      Duration.encode(message.certificateTtl, writer.uint32(18).fork()).join();
+    if (message.certificateTtlSeconds !== 0) {
+      writer.uint32(16).uint32(message.certificateTtlSeconds);
     }
     for (const v of message.roots) {
       RootView.encode(v!, writer.uint32(26).fork()).join();
@@ -1790,11 +1785,11 @@ export const GetAuthorityResponse: MessageFns<GetAuthorityResponse> = {
             continue;
           }
           case 2: {
-            if (tag !== 18) {
+            if (tag !== 16) {
               break;
             }
 
-            message.certificateTtl = Duration.decode(reader, reader.uint32());
+            message.certificateTtlSeconds = reader.uint32();
             continue;
           }
           case 3: {

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { hasIdentity, prepareFolder } from "../../../../io/identity/identity-folder.ts";
-import { loadIdentity } from "../../../../io/identity/open-identity.ts";
+import { hasIdentity, prepareFolder } from "../../../../io/member/identity-folder.ts";
+import { loadIdentity } from "../../../../io/member/open-identity.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { isInitialised } from "../../../control-plane/identity/io/signed-authority.ts";

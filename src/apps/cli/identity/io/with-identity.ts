@@ -1,7 +1,7 @@
 import { DEFAULT_IDENTITY, NO_IDENTITY } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { hasIdentity } from "../../../../io/identity/identity-folder.ts";
-import type { KeptIdentity } from "../../../../io/identity/kept-identity.ts";
+import { hasIdentity } from "../../../../io/member/identity-folder.ts";
+import type { KeptIdentity } from "../../../../io/member/kept-identity.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { ControlPlaneAccessSettings } from "../../../../ports/control-plane-access.ts";
 import type { Log } from "../../../../ports/log.ts";
@@ -36,9 +36,9 @@ async function fresh(
   around: Parameters<typeof withIdentity>[1],
 ): Promise<KeptIdentity> {
   const [{ loadIdentity }, { followTrust }, { catchUp }] = await Promise.all([
-    import("../../../../io/identity/open-identity.ts"),
-    import("../../../../io/identity/follow-trust.ts"),
-    import("../../../../io/identity/catch-up.ts"),
+    import("../../../../io/member/open-identity.ts"),
+    import("../../../../io/member/follow-trust.ts"),
+    import("../../../../io/member/catch-up.ts"),
   ]);
   const identity = await loadIdentity({ ...around, folder });
   await catchUp(identity).catch((error: unknown) => {

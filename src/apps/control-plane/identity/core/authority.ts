@@ -7,6 +7,8 @@ import {
 } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 
+export const AUTHORITY_KIND = "Authority";
+
 export const DAY_MS = 86_400_000;
 
 /** A holder may renew a certificate for this long after it expired: a laptop in a drawer, a stopped machine. */

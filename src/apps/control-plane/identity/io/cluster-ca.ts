@@ -6,8 +6,8 @@ import type { Log } from "../../../../ports/log.ts";
 import type { MeshCallers } from "../../../../ports/mesh-callers.ts";
 import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
 import { repeat } from "../../../../timing/repeat.ts";
-import type { Resources } from "../../resources/resources.ts";
 import { type Authority, activeRoot, tidied, trustedRoots } from "../core/authority.ts";
+import type { AuthorityStore } from "../ports/authority-store.ts";
 import { Administration, type AdministrationOptions } from "./administration.ts";
 import type { BusKeys } from "./authenticated-bus.ts";
 import { Enrolment } from "./enrolment.ts";
@@ -138,10 +138,10 @@ export class ClusterCa {
     return this.#certificate.refresh(this.shared.current);
   }
 
-  start(resources: Resources, replicas: AdministrationOptions["replicas"]): void {
+  start(store: AuthorityStore, replicas: AdministrationOptions["replicas"]): void {
     this.#replicas = replicas;
     this.#stops.push(
-      this.shared.follow(resources),
+      this.shared.follow(store),
       repeat(this.#clock, TICK_MS, () => this.#tick()),
     );
     this.#tick();

@@ -11,10 +11,9 @@ import {
 } from "../../../../gen/weir/v1/identity.ts";
 import { type CallContext, unary } from "../../../../io/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import { durationToMs, msToDuration } from "../../../../io/wire/duration.ts";
 import type { Log } from "../../../../ports/log.ts";
-import type { Guard } from "../../access/guard.ts";
 import type { Token } from "../core/authority.ts";
+import type { IdentityGuard } from "../ports/identity-guard.ts";
 import type { Administration } from "./administration.ts";
 import type { ClusterCa } from "./cluster-ca.ts";
 import { TrustWaits } from "./trust-waits.ts";
@@ -22,11 +21,9 @@ import { TrustWaits } from "./trust-waits.ts";
 export interface IdentityServerOptions {
   /** `undefined` in a cluster that was never initialised. */
   readonly ca: ClusterCa | undefined;
-  readonly guard: Guard;
+  readonly guard: IdentityGuard;
   readonly log: Log;
 }
-
-const JOINING = { identity: "anonymous", holder: undefined, verb: "join", target: "*" };
 
 const NOT_INITIALISED =
   "this replica has no certificate authority; run `weir init --state-dir FOLDER` for one replica and restart it, and start the others with --join";
@@ -64,7 +61,7 @@ function memberHandlers(
     join: unary(async ({ token, publicKey, replicaId }, { principal: { peer } }) => {
       const joined = ca().enrolment.join(token, publicKey, replicaId);
       const { holder, ids, certificates, trust } = await joined.catch((error: Error) => {
-        guard.rights.audit.refused({ ...JOINING, peer }, error.message);
+        guard.refusedJoin(peer, error.message);
         throw error;
       });
       log.info({ audit: "join", peer, holder, ids, replicaId }, "a machine joined");
@@ -101,8 +98,8 @@ function operatorHandlers(
     return administration;
   };
   return {
-    createToken: unary(async ({ role, names, bearer, uses, ttl, addresses }, context) => {
-      const wish = { role, names, isBearer: bearer, uses, ttlMs: durationToMs(ttl) };
+    createToken: unary(async ({ role, names, bearer, uses, ttlSeconds, addresses }, context) => {
+      const wish = { role, names, isBearer: bearer, uses, ttlMs: ttlSeconds * 1_000 || undefined };
       const principal = context.principal.name;
       const administration = allowed(context, `create a token for ${role} ${names.join(",")}`);
       const { text, token } = await administration.createToken(wish, addresses, principal);
@@ -116,9 +113,9 @@ function operatorHandlers(
     revoke: unary(async ({ name }, context) => ({
       replicaIds: await allowed(context, `revoke ${textWithoutSecrets(name)}`).revoke(name),
     })),
-    rotate: unary(async ({ step, caCert: cert, caKey: key, certificateTtl }, context) => {
+    rotate: unary(async ({ step, caCert: cert, caKey: key, certificateTtlSeconds }, context) => {
       const own = cert === "" && key === "" ? undefined : { cert, key };
-      const leafLifeMs = durationToMs(certificateTtl);
+      const leafLifeMs = certificateTtlSeconds * 1_000 || undefined;
       await allowed(context, `rotate the CA: ${step}`).rotate({ step, own, leafLifeMs });
       return {};
     }),
@@ -155,7 +152,7 @@ function authorityToWire({ shared, members, problem }: ClusterCa): GetAuthorityR
   const { roots, replicas, tokens, leafLifeMs } = shared.current.authority;
   return {
     trust: trustToWire(members.trust),
-    certificateTtl: msToDuration(leafLifeMs),
+    certificateTtlSeconds: Math.round(leafLifeMs / 1_000),
     roots: roots
       .filter(({ state }) => state !== "dead")
       .map(({ pin, state, isOwn: own, expiresAtMs, untilMs }) => ({

@@ -1,8 +1,8 @@
 import type { SecurityMode } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { lockFolder } from "../../../../io/file/folder-lock.ts";
-import { prepareFolder, saveIdentity } from "../../../../io/identity/identity-folder.ts";
 import { newKey, publicKeyOf } from "../../../../io/identity/keys.ts";
+import { prepareFolder, saveIdentity } from "../../../../io/member/identity-folder.ts";
 import { type Authority, LEAF_LIFE, numbered } from "../core/authority.ts";
 import type { SigningPair } from "../ports/signer.ts";
 import { afterRotation, checkLeafLife, type Rotation } from "./administration.ts";

@@ -1,12 +1,9 @@
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { serviceKey } from "../../../../core/model/names.ts";
-import { ETAG_OF_NONE, resourceKey } from "../../../../core/resources/resource.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { pause } from "../../../../timing/pause.ts";
-import type { Resources } from "../../resources/resources.ts";
-import { AUTHORITY } from "../authority-kind.ts";
 import { activeRoot, numbered } from "../core/authority.ts";
+import type { AuthorityStore } from "../ports/authority-store.ts";
 import type { OpenAuthority } from "./roots.ts";
 import {
   type ReplicaFiles,
@@ -15,9 +12,6 @@ import {
   signed,
   verified,
 } from "./signed-authority.ts";
-
-const NAME = serviceKey("default", "mesh");
-const KEY = resourceKey(AUTHORITY.name, NAME);
 
 /** All replicas write one resource when a fleet starts. */
 const MAX_ATTEMPTS = 30;
@@ -43,7 +37,7 @@ export class SharedAuthority {
   readonly #listeners = new Set<() => void>();
   #state: SignedAuthority;
   #open: OpenAuthority;
-  #resources: Resources | undefined;
+  #store: AuthorityStore | undefined;
   #queue: Waiting[] = [];
   #isWriting = false;
   #isRemoved = false;
@@ -84,26 +78,14 @@ export class SharedAuthority {
   }
 
   /** @returns stops following */
-  follow(resources: Resources): () => void {
-    this.#resources = resources;
+  follow(store: AuthorityStore): () => void {
+    this.#store = store;
     this.#read();
-    return resources.store.watch((key) => key === KEY && this.#read());
+    return store.watch(() => this.#read());
   }
 
-  /** Writes each resource again, so that it is signed: strict mode ignores those of replicas that had not joined. @throws MeshError */
   async signResources(): Promise<void> {
-    const store = this.#resources?.store;
-    if (store?.shared === undefined) return;
-    const writes = store.history.list().map(async ({ key, spec, etag: expected, changedBy }) => {
-      if (key === KEY) return;
-      await store
-        .write({ key, spec, expected, changedBy, changeId: crypto.randomUUID() })
-        .catch((error: MeshError) => {
-          // The change that came between is signed.
-          if (error.code !== "ETAG_MISMATCH") throw error;
-        });
-    });
-    await Promise.all(writes);
+    await this.#store?.signResources();
   }
 
   /** Changes that arrive during a write share the next one. @throws MeshError */
@@ -145,8 +127,8 @@ export class SharedAuthority {
   }
 
   async #write(batch: readonly Waiting[]): Promise<Map<Waiting, unknown>> {
-    const resources = this.#resources;
-    if (resources === undefined) throw new MeshError("NOT_SYNCED", "this replica is starting");
+    const store = this.#store;
+    if (store === undefined) throw new MeshError("NOT_SYNCED", "this replica is starting");
     const etag = this.#read();
     if (this.problem !== "") throw new MeshError("STORAGE_FAILED", this.problem);
     const former = this.#open;
@@ -164,16 +146,14 @@ export class SharedAuthority {
     const state = isSame
       ? this.#state
       : signed(numbered(next.authority, former.authority), next.secrets);
-    const request = { etag, requestId: "", changedBy: "weir", isValidateOnly: false };
-    await resources.update(AUTHORITY, NAME, () => state.stored, request);
+    await store.write(state.stored, etag);
     this.#take(state);
     return failures;
   }
 
   /** @returns the etag of what was read */
   #read(): string {
-    const stored = this.#resources?.store.history.get(KEY);
-    const json = stored?.spec ?? "";
+    const { json = "", etag = "" } = this.#store?.read() ?? {};
     const { authority } = this.#state;
     if (json === JSON.stringify(this.#state.stored)) this.#stored = "same";
     else {
@@ -182,7 +162,7 @@ export class SharedAuthority {
       this.#stored = isForeign ? "foreign" : "stale";
       if (state !== undefined) this.#take(state);
     }
-    return stored?.etag ?? ETAG_OF_NONE;
+    return etag;
   }
 
   #take(state: SignedAuthority): void {

@@ -3,7 +3,7 @@ import { splitResourceKey } from "../../../../core/resources/resource.ts";
 import { digestOf } from "../../../../io/identity/keys.ts";
 import type { NewRevision } from "../../resources/core/revision.ts";
 import type { ValueSigner } from "../../resources/ports/resource-store.ts";
-import { AUTHORITY } from "../authority-kind.ts";
+import { AUTHORITY_KIND } from "../core/authority.ts";
 import type { OpenAuthority } from "./roots.ts";
 
 /** In strict mode a client of NATS cannot write a resource, such as rights for itself. It can still delete one, or put a former value back. */
@@ -17,7 +17,7 @@ export function valueSigner(current: () => OpenAuthority): ValueSigner {
     accepts(revision, mac = "") {
       if (current().authority.mode !== "strict" || revision.spec === undefined) return true;
       // It has the root's signature, and one of another `weir init` must be seen.
-      if (splitResourceKey(revision.key).kind === AUTHORITY.name) return true;
+      if (splitResourceKey(revision.key).kind === AUTHORITY_KIND) return true;
       return digestOf(mac) === digestOf(sign(revision));
     },
   };

@@ -6,9 +6,9 @@ import {
   type IdentityConnection,
   isDistrust,
   trustFromWire,
-} from "./identity-client.ts";
+} from "../grpc/client/identity-client.ts";
+import { certificateOf, meshAccess } from "../grpc/client/member-certificate.ts";
 import type { KeptIdentity } from "./kept-identity.ts";
-import { certificateOf, meshAccess } from "./member-certificate.ts";
 
 /** A replica answers within 25 s. */
 const POLL_TIMEOUT_MS = 35_000;

@@ -2,6 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
 import { type JoinToken, readJoinToken } from "../../core/identity/token-text.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import { identityIn } from "../identity/peer-identity.ts";
 import { type Enrolling, joined } from "./enrol.ts";
 import { followTrust } from "./follow-trust.ts";
 import {
@@ -11,7 +12,6 @@ import {
   saveIdentity,
 } from "./identity-folder.ts";
 import { KeptIdentity } from "./kept-identity.ts";
-import { identityIn } from "./peer-identity.ts";
 
 export interface IdentitySource extends Enrolling {
   readonly folder: string;

@@ -1,15 +1,19 @@
-import { allFailed } from "../../client/failover.ts";
 import { type JoinToken, joinTokenText } from "../../core/identity/token-text.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import { isTransient } from "../../core/model/transient-error.ts";
+import { allFailed, isTransient } from "../../core/model/transient-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
 import type { JoinResponse, RenewCertificatesResponse } from "../../gen/weir/v1/identity.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import { pause } from "../../timing/pause.ts";
-import { callWith, type IdentityApi, pinnedRoots, trustFromWire } from "./identity-client.ts";
+import {
+  callWith,
+  type IdentityApi,
+  pinnedRoots,
+  trustFromWire,
+} from "../grpc/client/identity-client.ts";
+import { newKey, publicKeyOf, signText } from "../identity/keys.ts";
 import type { SavedIdentity } from "./identity-folder.ts";
-import { newKey, publicKeyOf, signText } from "./keys.ts";
 
 /** A fleet that starts at once waits in the signer's queue. */
 const ISSUE_TIMEOUT_MS = 15_000;

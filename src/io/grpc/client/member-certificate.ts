@@ -1,7 +1,7 @@
-import { CONTROL_PLANE_NAME } from "../../core/identity/trust.ts";
-import type { ClientCertificate } from "../../ports/certificates.ts";
-import type { MeshIdentity } from "../../ports/mesh-identity.ts";
-import { type ChannelAccess, channelAccess } from "../grpc/client/channel-access.ts";
+import { CONTROL_PLANE_NAME } from "../../../core/identity/trust.ts";
+import type { ClientCertificate } from "../../../ports/certificates.ts";
+import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
+import { type ChannelAccess, channelAccess } from "./channel-access.ts";
 
 /** @returns gives what a member shows to the control plane: the same object until it changes */
 export function certificateOf(identity: MeshIdentity): () => ClientCertificate {

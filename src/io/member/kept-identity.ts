@@ -5,9 +5,9 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import { repeat } from "../../timing/repeat.ts";
+import { identityIn } from "../identity/peer-identity.ts";
 import { type Enrolling, joined, renewed } from "./enrol.ts";
 import { type SavedIdentity, saveIdentity } from "./identity-folder.ts";
-import { identityIn } from "./peer-identity.ts";
 
 /** Renewal goes by the wall clock, which a timer would not follow through a sleep. */
 const CHECK_MS = 1_000;

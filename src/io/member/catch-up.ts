@@ -1,7 +1,7 @@
 import type { MeshError } from "../../core/model/mesh-error.ts";
-import { connectIdentity, isDistrust, trustFromWire } from "./identity-client.ts";
+import { connectIdentity, isDistrust, trustFromWire } from "../grpc/client/identity-client.ts";
+import { certificateOf, meshAccess } from "../grpc/client/member-certificate.ts";
 import type { KeptIdentity } from "./kept-identity.ts";
-import { certificateOf, meshAccess } from "./member-certificate.ts";
 
 /** A dead replica must not hold up a command that can use another one. */
 const TIMEOUT_MS = 1_500;

@@ -1,25 +1,25 @@
 import { Metadata } from "@grpc/grpc-js";
-import type { JoinToken } from "../../core/identity/token-text.ts";
+import type { JoinToken } from "../../../core/identity/token-text.ts";
 import {
   CONTROL_PLANE_NAME,
   type MemberTrust,
   type SecurityMode,
-} from "../../core/identity/trust.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
+} from "../../../core/identity/trust.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
 import {
   IdentityServiceClient,
   IdentityServiceService,
   type MeshTrust,
-} from "../../gen/weir/v1/identity.ts";
-import type { ClientCertificate } from "../../ports/certificates.ts";
-import type { UnaryApi } from "../../ports/unary-api.ts";
-import { caller, unaryApi } from "../grpc/client/api-call.ts";
-import type { ChannelAccess } from "../grpc/client/channel-access.ts";
-import { OwnedSockets } from "../grpc/client/owned-sockets.ts";
-import { STREAM_CHANNEL_OPTIONS } from "../grpc/client/stream-client.ts";
-import { TlsCredentials } from "../grpc/client/tls-credentials.ts";
+} from "../../../gen/weir/v1/identity.ts";
+import type { ClientCertificate } from "../../../ports/certificates.ts";
+import type { UnaryApi } from "../../../ports/unary-api.ts";
+import { rootsSince } from "../../identity/root-succession.ts";
+import { caller, unaryApi } from "./api-call.ts";
+import type { ChannelAccess } from "./channel-access.ts";
 import { meshAccess } from "./member-certificate.ts";
-import { rootsSince } from "./root-succession.ts";
+import { OwnedSockets } from "./owned-sockets.ts";
+import { STREAM_CHANNEL_OPTIONS } from "./stream-client.ts";
+import { TlsCredentials } from "./tls-credentials.ts";
 
 export type IdentityApi = UnaryApi<typeof IdentityServiceService>;
 
