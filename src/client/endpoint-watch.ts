@@ -6,6 +6,7 @@ import type {
   ResourceAck,
   Update,
 } from "../core/discovery/update.ts";
+import type { LimitDemand, LimitShares } from "../core/limits/limit-spec.ts";
 import type { Endpoint } from "../core/model/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
@@ -76,6 +77,7 @@ export interface EndpointWatchOptions extends LoopDependencies {
   readonly requests?: Requests;
   /** Positions of the replicas behind the endpoints that are known already. Default: none. */
   readonly seen?: VersionVector;
+  readonly onLimits?: (limits: LimitShares) => void;
   /** Called after each successful connect and each failure. */
   readonly onConnection?: ((news: ConnectionNews) => void) | undefined;
 }
@@ -185,6 +187,12 @@ export class EndpointWatch {
     }
   }
 
+  /** @param take is called only while there is a stream */
+  reportDemand(take: () => readonly LimitDemand[]): void {
+    const demands = this.#loop.isConnected ? take() : [];
+    if (demands.length > 0) this.#stream?.reportDemand?.(demands);
+  }
+
   #open(destination: Destination, events: ConnectionEvents): { close(): void } {
     const hello = { ...this.#options.hello, seen: this.#seen.list() };
     const stream = this.#options.source.open(destination, hello, {
@@ -201,6 +209,7 @@ export class EndpointWatch {
         this.#lastUpdateAtMs = this.#options.clock.nowMs();
         events.alive();
       },
+      limits: (limits) => this.#options.onLimits?.(limits),
       refused: (services, reason) => {
         const names = services.map((name) => serviceKey(name.namespace, name.service));
         const fields = { services: names, reason };

@@ -121,6 +121,10 @@ const match = z
     error: "has both path and grpc, which is a path too",
   });
 
+export const matchesField = z
+  .array(match)
+  .min(1, { error: "is empty; leave it out to match every request" });
+
 const headerValue = text.max(4_096).regex(/^[!-~]([ -~]*[!-~])?$/, {
   error: "must be printable ASCII, without spaces at its ends",
 });
@@ -162,7 +166,7 @@ const rule = z
     name: text.regex(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/, {
       error: "must be 1 to 63 of a-z, 0-9 and hyphens",
     }),
-    matches: z.array(match).min(1, { error: "is empty; leave it out to match every request" }),
+    matches: matchesField,
     backends: backends(backend),
     sticky: stickyField,
     whenEmpty,

@@ -20,6 +20,7 @@ import type { LocalNetwork } from "../ports/local-network.ts";
 import type { MeshIdentity } from "../ports/mesh-identity.ts";
 import type { Prober } from "../ports/prober.ts";
 import { repeat } from "../timing/repeat.ts";
+import { SharedLimits } from "./limits/shared-limits.ts";
 import { MeshSecurity } from "./mesh-security.ts";
 import { TrustedProxies } from "./request/client-address.ts";
 import { OutsideHosts } from "./request/outside-hosts.ts";
@@ -171,6 +172,8 @@ export class DataPlane {
     return this.#watch?.lastHeardAtMs;
   }
 
+  readonly limitsOf = (service: ServiceKey) => this.table.entry(service)?.upstream.limits;
+
   /** The local instances and the state of their registrations. */
   instances(): RegistrationView[] {
     return this.#registrations?.views() ?? [];
@@ -181,9 +184,11 @@ export class DataPlane {
     const { config, id, onConnection, onRegistration, metricsAddress } = this.#options;
     const { clock, newId } = this.#world;
     const about = { locality: config.locality, metricsAddress: metricsAddress?.() ?? "" };
+    const limits = new SharedLimits(this.table, clock);
+    const onLimits = limits.apply.bind(limits);
     this.#watch = this.#client.watch(
       { agentId: id(), runId: newId(), isDataPlane: true, ...about },
-      { services: this.table, requests: this.table, seen: this.#seen, onConnection },
+      { services: this.table, requests: this.table, seen: this.#seen, onConnection, onLimits },
     );
     this.#registrations = this.#client.registrations({
       clientId: id(),
@@ -200,6 +205,7 @@ export class DataPlane {
       const callers = this.security?.secondPassed() ?? [];
       const sent = () => this.#traffic.take(this.table.upstreams(), this.#source());
       this.#watch?.reportTraffic(() => [...sent(), ...served, ...callers]);
+      this.#watch?.reportDemand(() => limits.takeDemand());
       this.table.forgetUnused();
       this.#caller = undefined;
     });

@@ -111,6 +111,8 @@ export type ReasonFlag =
   | "FI"
   /** A rule redirects the request. */
   | "RD"
+  /** A limit of rate or concurrency was reached. */
+  | "RL"
   /** The request is invalid. */
   | "BR";
 

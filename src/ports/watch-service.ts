@@ -1,4 +1,5 @@
 import type { InFlightReport, ResourceAck, ResumeToken } from "../core/discovery/update.ts";
+import type { LimitDemand, LimitShares } from "../core/limits/limit-spec.ts";
 import type { Locality } from "../core/model/instance.ts";
 import type { MeshError } from "../core/model/mesh-error.ts";
 import type { OriginPosition } from "../core/model/version-vector.ts";
@@ -13,6 +14,7 @@ export interface WatchSink {
   heartbeat(): void;
   /** Asks the agent to go elsewhere. @param moveTo the id of the replica to try first; `""` for any */
   drain(retryAfterMs: number, reason: string, moveTo: string): void;
+  limits?(limits: LimitShares): void;
   /** Tells the agent that it gets nothing about these services. */
   refuse?(requests: readonly SubscriptionRequest[], reason: string): void;
   /** Ends the stream; without an error with status OK. */
@@ -55,6 +57,7 @@ export interface WatchSession {
   acknowledge(acks: readonly ResourceAck[]): void;
   reportInFlight(reports: readonly InFlightReport[]): void;
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
+  reportDemand(demands: readonly LimitDemand[]): void;
   /** The stream takes messages again. */
   writable(): void;
   /** The stream is gone. `isGoodbye` when the agent ended it deliberately and sends no more requests. */

@@ -1,4 +1,5 @@
 import type { InFlightReport, ResourceAck, ResumeToken, Update } from "../core/discovery/update.ts";
+import type { LimitDemand, LimitShares } from "../core/limits/limit-spec.ts";
 import type { Locality } from "../core/model/instance.ts";
 import type { OriginPosition } from "../core/model/version-vector.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
@@ -44,6 +45,7 @@ export interface WatchListener {
   welcome(welcome: WatchWelcome): void;
   update(update: Update): void;
   heartbeat(): void;
+  limits?(limits: LimitShares): void;
   /** The server did not take some subscriptions; the stream continues. */
   refused?(services: readonly ServiceName[], reason: string): void;
   /** The server will end the stream soon. @param moveTo the id of the replica to try first, if it names one */
@@ -66,6 +68,7 @@ export interface WatchStream {
   acknowledge(acks: readonly ResourceAck[]): void;
   reportInFlight(reports: readonly InFlightReport[]): void;
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
+  reportDemand?(demands: readonly LimitDemand[]): void;
   heartbeat(sequence: number): void;
   /** Announces that this agent sends no more requests, so that drains stop waiting for it; `end` follows. */
   goodbye(): void;

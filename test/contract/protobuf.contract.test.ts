@@ -7,6 +7,7 @@ import * as replication from "../../src/gen/weir/replication/v1/replication.ts";
 import * as admin from "../../src/gen/weir/v1/admin.ts";
 import * as backup from "../../src/gen/weir/v1/backup.ts";
 import * as discovery from "../../src/gen/weir/v1/discovery.ts";
+import * as identity from "../../src/gen/weir/v1/identity.ts";
 import * as policy from "../../src/gen/weir/v1/policy.ts";
 import * as registry from "../../src/gen/weir/v1/registry.ts";
 import * as resource from "../../src/gen/weir/v1/resource.ts";
@@ -41,6 +42,7 @@ const OURS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     ...types,
     ...backup,
     ...resource,
+    ...identity,
     ...rights,
     ...weight,
   },
@@ -53,6 +55,7 @@ const THEIRS = loadSync(
     "weir/v1/policy.proto",
     "weir/v1/backup.proto",
     "weir/v1/resource.proto",
+    "weir/v1/identity.proto",
     "weir/v1/rights.proto",
     "weir/v1/weight.proto",
     "weir/replication/v1/replication.proto",

@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|identity-clients|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|identity-clients|rate-limit|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 import { differential } from "../conformance/differential/differential.ts";
 import { relayConformance } from "../conformance/relay.ts";
@@ -20,6 +20,7 @@ import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./harness/scale.t
 import { identityClients } from "./identity/identity-clients.ts";
 import { rotate } from "./identity/rotate.ts";
 import { library } from "./library/library.ts";
+import { rateLimit } from "./limits/rate-limit.ts";
 import { leave } from "./programs/leave.ts";
 import { programs } from "./programs/programs.ts";
 import { registryFailover } from "./registries/registry-failover.ts";
@@ -49,6 +50,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     xds,
     "xds-deploy": xdsDeploy,
     "identity-clients": identityClients,
+    "rate-limit": (_, say) => rateLimit(say),
     haproxy,
     dashboard,
     alarms,
@@ -63,7 +65,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|identity-clients|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|identity-clients|rate-limit|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

@@ -83,8 +83,8 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
       return { kill };
     },
     /** Returns when every agent has it. */
-    async route(spec: object, name = "orders") {
-      const key = { kind: "Route", namespace: "default", name };
+    async route(spec: object, name = "orders", kind = "Route") {
+      const key = { kind, namespace: "default", name };
       const unstored = { etag: "", revision: 0n, changedAt: undefined, changedBy: "" };
       const resources = [{ name: key, spec: JSON.stringify(spec), ...unstored }];
       const request = { resources, validateOnly: false, requestId: "", sources: [] };

@@ -44,6 +44,7 @@ export function agentMetrics(input: MetricsInput): string {
   attempts(text, services);
   counters(text, services);
   endpoints(text, services);
+  limited(text, services);
   text.gauge("weir_agent_in_flight", "Requests in flight.", one(input.inFlight));
   text.gauge(
     "weir_agent_certificate_expiry_timestamp_seconds",
@@ -108,6 +109,21 @@ function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
     services.map(({ key, upstream }) => {
       const { counts, sumMs } = upstream.stats.latency;
       return { labels: { service: key }, counts, sum: sumMs / 1_000 };
+    }),
+  );
+}
+
+function limited(text: MetricsText, services: readonly ServiceEntry[]): void {
+  text.counter(
+    "weir_agent_limited_total",
+    "Requests that a service's Limits refused, by the name of the rate, or `(concurrency)`.",
+    services.flatMap(({ key: service, upstream: { limits } }) => {
+      const rates = (limits?.rates ?? []).map(({ limiter }) => ({
+        labels: { service, limit: limiter.spec.name },
+        value: limiter.refusedCount,
+      }));
+      const labels = { service, limit: "(concurrency)" };
+      return limits?.concurrency ? [...rates, { labels, value: limits.overflowCount }] : rates;
     }),
   );
 }

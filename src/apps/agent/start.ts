@@ -72,7 +72,7 @@ export function assembleAgent(
   const plane = new DataPlane({ ...options, takeServed }, world);
   const serving = { clock, accessLog, tracing, connectTimeoutMs: config.timeouts.connect };
   const inbound: InboundPorts[] = config.instances.map(
-    (local) => new InboundPorts(local, serving, plane.security),
+    (local) => new InboundPorts(local, { ...serving, limitsOf: plane.limitsOf }, plane.security),
   );
   const entrances = inbound.flatMap((ports) => ports.entrances);
   const pages = adminPages({

@@ -18,6 +18,7 @@ import { Discovery } from "./discovery/discovery.ts";
 import { DrainWaits } from "./drains/drain-waits.ts";
 import { OperatorDrains } from "./drains/operator-drains.ts";
 import { MeshEvents } from "./events/mesh-events.ts";
+import { LimitDivider } from "./limits/limit-divider.ts";
 import { NO_PEERS } from "./peers.ts";
 import { POLICY } from "./policies/policy-kind.ts";
 import { AttachSessions } from "./registry/attach-sessions.ts";
@@ -114,10 +115,12 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   registry.observe(weights);
   const told = (one: ServiceTraffic) => traffic.reported(one);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
-  const watches = new WatchSessions({ ...streams, ...others });
+  const limits = limitsOf(options, discovery, others.hearsAll);
+  const watches = new WatchSessions({ ...streams, ...others, limits });
   const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover, trust: options.trust });
   const { resources, delivery } = resourcesOf(options, discovery, cluster);
   followResources(delivery, weights);
+  limits.follow(delivery);
   const peers = cluster?.calls ?? NO_PEERS;
   const renewals = new Renewals(registry, clock, peers);
   const operatorDrains = new OperatorDrains(registry, peers);
@@ -136,6 +139,7 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
     events,
     traffic,
     weights,
+    limits,
     watches,
     xds,
     resources,
@@ -157,6 +161,11 @@ function resourcesOf(
     discovery.overrule(service, balancing === undefined ? undefined : { balancing });
   });
   return { resources: new Resources({ store, kinds, waitingFor }), delivery };
+}
+
+function limitsOf(options: ControlPlaneOptions, discovery: Discovery, hearsAll: () => boolean) {
+  const isComplete = (): boolean => discovery.isComplete && hearsAll();
+  return new LimitDivider({ ...options, isComplete, peers: options.cluster });
 }
 
 function trafficPeers(cluster: ClusterOptions | undefined): TrafficPeers | undefined {

@@ -87,7 +87,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const ends = [
     storeHealth.start(),
     parts.delivery.stop,
-    ...[parts.traffic, parts.weights, parts.rights].map((part) => part.start()),
+    ...[parts.traffic, parts.weights, parts.rights, parts.limits].map((part) => part.start()),
   ];
   const cancelSettle = settleWhen(parts, clock, log, settlesAtMs - startedAtMs);
   let isDraining = false;

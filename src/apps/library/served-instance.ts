@@ -36,7 +36,7 @@ export async function serve(
   const placed = await withInboundAddress(given, around);
   if (placed.inbound === undefined) return undefined;
   const options = { clock, accessLog: new AccessLog(log), connectTimeoutMs: timeouts.connect };
-  const ports = new InboundPorts(placed, options, plane.security);
+  const ports = new InboundPorts(placed, { ...options, limitsOf: plane.limitsOf }, plane.security);
   const { addresses, stop } = await openEntrances(ports.entrances).catch((error: unknown) => {
     plane.security?.forget(given.key);
     throw error;

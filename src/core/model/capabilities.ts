@@ -9,6 +9,7 @@ export const REPLICA_FEATURES = {
   "stray-guard": "the tolerance of incompatible replicas",
   resources: "every resource but a Policy with only `balancing`, and waiting for agents",
   routes: "routing by a Route or a Rollout",
+  limits: "the limits of rate and concurrency",
 } as const;
 
 export type ReplicaCapability = keyof typeof REPLICA_FEATURES;
@@ -18,9 +19,15 @@ export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly Re
 /**
  * `format-guard`: it leaves a last-known-good file of a later release untouched.
  * `resources`: it reads the resources in a service's record.
+ * `limits`: it applies the kind `Limits`.
  * `routes`: it applies the kinds `Route` and `Rollout`.
  */
-export const AGENT_CAPABILITIES: readonly string[] = ["format-guard", "resources", "routes"];
+export const AGENT_CAPABILITIES: readonly string[] = [
+  "format-guard",
+  "resources",
+  "routes",
+  "limits",
+];
 
 /** Far more than any release has: a peer chooses the list, and it is kept. */
 const MAX_CAPABILITIES = 128;

@@ -16,6 +16,7 @@ export const ONLY_SHARD = "0";
 /**
  * `delta`: batches of changes. `hb`: heartbeats. `pull`: requests for an origin's records. `ctl`: goodbyes.
  * `call`: requests that only the addressed replica can answer. `traffic`: what agents see of their requests.
+ * `limits`: the demand for shared rates.
  * `consul`: TTL reports for the replica that runs the check.
  * `resources`: digests of the resources in force.
  * `alarms`: problems that only one replica sees, and what people were told. `weights`: the factors of `weights: auto`.
@@ -30,6 +31,7 @@ export type SubjectKind =
   | "alarms"
   | "resources"
   | "consul"
+  | "limits"
   | "weights";
 
 const SUBJECT = /^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$/;

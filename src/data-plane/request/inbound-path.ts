@@ -4,7 +4,7 @@ import { LOOPBACK } from "../../client/own-address.ts";
 import type { ServedReport } from "../../core/balancing/load-report.ts";
 import { ServedLoad, type ServedRequest } from "../../core/balancing/served-load.ts";
 import { invariant } from "../../core/model/invariant.ts";
-import { serviceKey } from "../../core/model/names.ts";
+import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
 import {
   type AttemptEnd,
   outcomeOfAttempt,
@@ -19,9 +19,12 @@ import type {
   AttemptTarget,
   Exchange,
   ExchangeHandler,
+  OwnResponse,
   ReasonFlag,
   SeenFailure,
 } from "../../ports/exchange.ts";
+import { InboundLimiter } from "../limits/inbound-limiter.ts";
+import type { ServiceLimits } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
 import type { AccessGate, Admitted } from "./access-gate.ts";
@@ -32,6 +35,8 @@ export interface InboundPathOptions {
   readonly clock: Clock;
   readonly accessLog: AccessLog;
   readonly connectTimeoutMs: number;
+  /** Default: there are none. */
+  readonly limitsOf?: (service: ServiceKey) => ServiceLimits | undefined;
   /** Writes spans of requests. Default: none are written. */
   readonly tracing?: Tracing | undefined;
 }
@@ -68,6 +73,7 @@ export class InboundPath implements ExchangeHandler {
   readonly counter = new ServedCounter();
   readonly tracing: Tracing | undefined;
   readonly #gate: AccessGate | undefined;
+  readonly #limiter: InboundLimiter;
   #targets: ProgramTargets;
   #inFlight = 0;
   #lastReport: ServedReport | undefined;
@@ -82,6 +88,8 @@ export class InboundPath implements ExchangeHandler {
     this.program = program;
     this.#gate = gate;
     this.clock = clock;
+    const service = serviceKey(program.instance.namespace, program.instance.service);
+    this.#limiter = new InboundLimiter(() => options.limitsOf?.(service), this, clock);
     this.accessLog = accessLog;
     this.tracing = tracing;
     this.served = new ServedLoad(clock.nowMs());
@@ -103,7 +111,7 @@ export class InboundPath implements ExchangeHandler {
     // Through a tunnel to a port of HTTP, a caller could claim any identity.
     if (exchange.traffic === "tcp" && this.#targets.http.protocol !== "tcp")
       exchange.reject(405, "BR", `This is the port of ${this.program.key}, and no proxy.`);
-    else if (gate === undefined) this.#send(exchange, undefined);
+    else if (gate === undefined) this.#limiter.admit(exchange, undefined);
     else if (gate.isReady) this.#admit(exchange, gate);
     else gate.whenReady(() => this.#admit(exchange, gate));
   }
@@ -116,14 +124,26 @@ export class InboundPath implements ExchangeHandler {
       return;
     }
     const admission = gate.admit(exchange);
-    if ("target" in admission) this.#send(exchange, admission);
+    if ("target" in admission) this.#limiter.admit(exchange, admission);
     else {
       exchange.reject(403, "AD", `403: ${admission.refusal}.`);
       this.record(exchange, 403, "AD", 0);
     }
   }
 
-  #send(exchange: Exchange, admitted: Admitted | undefined): void {
+  refuse(exchange: Exchange, response: OwnResponse, admitted: Admitted | undefined): void {
+    const { status, reason, message } = response;
+    if (admitted !== undefined) this.#gate?.ended(admitted);
+    if (exchange.respond === undefined) exchange.reject(status, reason, message);
+    else exchange.respond(response);
+    this.record(exchange, status, reason, 0);
+  }
+
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  send(exchange: Exchange, admitted: Admitted | undefined): void {
     this.#inFlight += 1;
     const request = new InboundRequest(this, exchange, admitted);
     if (this.#inFlight > DEFAULT_MAX_IN_FLIGHT) {
@@ -144,6 +164,7 @@ export class InboundPath implements ExchangeHandler {
   ended(admitted: Admitted | undefined): void {
     if (admitted !== undefined) this.#gate?.ended(admitted);
     this.#inFlight -= 1;
+    this.#limiter.slotFreed();
   }
 
   record(

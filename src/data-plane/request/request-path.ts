@@ -12,6 +12,7 @@ import {
 } from "../../core/routing/match.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, ExchangeHandler } from "../../ports/exchange.ts";
+import type { Origins } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import type { Tracing } from "../telemetry/request-trace.ts";
 import type { Ejections } from "../upstream/ejections.ts";
@@ -80,6 +81,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
   readonly #table: ServiceLookup;
   readonly #router: Router<Exchange>;
   readonly #copies: ShadowCopies;
+  readonly #origins: Origins;
   #routes: RouteTable;
   readonly #maxInFlight: number;
   readonly #outside: OutsideHosts | undefined;
@@ -104,6 +106,9 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
         : affinityKey(exchange, field as HashOn, this.trustedProxies);
     this.#router = new Router({ table, random, caller, stickyKey });
     this.#copies = new ShadowCopies(this.#router, this.clock);
+    const addressOf = (exchange: Exchange): string =>
+      affinityKey(exchange, "ip", this.trustedProxies);
+    this.#origins = { place: "callers", callerOf: caller, addressOf };
     this.#routes = options.routes;
     this.#outside = options.outside;
     this.#maxInFlight = options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT;
@@ -149,12 +154,24 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       return;
     }
 
-    if (service !== undefined) this.#start(request, exchange, route, service, nowMs);
+    if (service !== undefined) this.#admit(request, exchange, route, service, nowMs);
     else {
       this.#wait(request, route, (found) =>
-        this.#start(request, exchange, route, found, this.clock.nowMs()),
+        this.#admit(request, exchange, route, found, this.clock.nowMs()),
       );
     }
+  }
+
+  #admit(
+    request: ProxiedRequest,
+    exchange: Exchange,
+    route: RouteMatch,
+    called: UpstreamService,
+    nowMs: number,
+  ): void {
+    const refusal = called.limits?.refusal(exchange, route.path, this.#origins, nowMs);
+    if (refusal === undefined) this.#start(request, exchange, route, called, nowMs);
+    else request.respond(refusal);
   }
 
   /** Applies the rules of the service that is called, if it has any. */
@@ -194,6 +211,12 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       );
       request.fail(503, "UO", message);
     } else {
+      const limits = service === called ? undefined : service.limits;
+      const refusal = limits?.refusal(exchange, decision.path, this.#origins, nowMs);
+      if (refusal !== undefined) {
+        request.respond(refusal);
+        return;
+      }
       this.#copies.offer(exchange, decision);
       request.start(service, nowMs, routing);
     }

@@ -1,10 +1,12 @@
 import { readRules, routingResources } from "../../config/route-documents.ts";
 import { readBalancing } from "../../core/balancing/balancing.ts";
 import type { ApplyResult } from "../../core/discovery/apply-result.ts";
+import { LIMITS_KIND } from "../../core/limits/limit-spec.ts";
 import type { ServiceDefaults } from "../../core/model/instance.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { DeliveredResource } from "../../core/resources/resource.ts";
 import type { Log } from "../../ports/log.ts";
+import { readLimits } from "../limits/service-limits.ts";
 import type { ServiceSettings, UpstreamService } from "./upstream-service.ts";
 
 /** What the control plane says of a service besides its endpoints. */
@@ -40,8 +42,34 @@ export function followDefaults(record: ServiceRecord, own: ServiceSettings, log:
   return reason;
 }
 
-/** Routes as the resources say. @returns why this agent cannot, and keeps the rules that it has; `""` when it can. */
+/** Routes and limits as the resources say. @returns why this agent cannot, and keeps what it has; `""` when it can. */
 export function followResources(
+  record: ServiceRecord,
+  resources: readonly DeliveredResource[] | undefined,
+  log: Log,
+): string {
+  const former = record.resources?.filter(({ kind }) => kind === LIMITS_KIND) ?? [];
+  const ofRoutes = followRoutes(record, resources, log);
+  const { key, upstream } = record;
+  const json = resources?.find(({ kind }) => kind === LIMITS_KIND)?.spec;
+  if (json === upstream.limits?.json) return ofRoutes;
+  const limits = json === undefined ? undefined : readLimits(key, json, upstream.limits);
+  if (typeof limits !== "string") {
+    upstream.limits = limits;
+    return ofRoutes;
+  }
+  record.resources = [
+    ...(record.resources ?? []).filter(({ kind }) => kind !== LIMITS_KIND),
+    ...former,
+  ];
+  log.warn(
+    { service: key, reason: limits },
+    "this agent cannot apply the service's limits, and keeps the former ones",
+  );
+  return ofRoutes || limits;
+}
+
+function followRoutes(
   record: ServiceRecord,
   resources: readonly DeliveredResource[] | undefined,
   log: Log,

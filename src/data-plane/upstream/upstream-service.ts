@@ -19,6 +19,7 @@ import { isInSubset, type LabelSubset } from "../../core/routing/label-subset.ts
 import type { Traffic } from "../../core/routing/port-choice.ts";
 import type { ServiceRules } from "../../core/routing/service-rules.ts";
 import type { AttemptLimits, AttemptTarget } from "../../ports/exchange.ts";
+import type { ServiceLimits } from "../limits/service-limits.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
 import { targetOf } from "./attempt-target.ts";
@@ -44,6 +45,7 @@ export class UpstreamService {
   onSelected: (() => void) | undefined;
   /** `undefined` for a service without a `Route` or a `Rollout`. */
   rules: ServiceRules | undefined;
+  limits: ServiceLimits | undefined;
   #settings: ServiceSettings;
   /** The settings with a shorter time to connect. */
   #quickLimits: ReturnType<typeof quickLimitsOf>;

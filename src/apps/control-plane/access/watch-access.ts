@@ -1,4 +1,5 @@
 import type { InFlightReport, ResourceAck } from "../../../core/discovery/update.ts";
+import type { LimitDemand } from "../../../core/limits/limit-spec.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
 import { hash64 } from "../../../core/model/hash.ts";
 import { isInstanceId, type ServiceKey, serviceKey } from "../../../core/model/names.ts";
@@ -128,6 +129,11 @@ class GuardedWatch implements WatchSession {
     const claimed = traffic.source as ServiceKey;
     if (claimed !== "" && this.#guard.may(this.#caller, "register", claimed)) return traffic;
     return { ...traffic, source: rules.profileOf(this.#caller).services[0] ?? "" };
+  }
+
+  /** Only the demand for services that it watches counts. */
+  reportDemand(demands: readonly LimitDemand[]): void {
+    this.#session.reportDemand(demands);
   }
 
   writable(): void {

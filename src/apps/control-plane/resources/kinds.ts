@@ -1,4 +1,5 @@
 import { AUTHORITY } from "../identity/authority-store.ts";
+import { LIMITS } from "../limits/limits-kind.ts";
 import { POLICY } from "../policies/policy-kind.ts";
 import { RIGHTS } from "../rights/rights-kind.ts";
 import { ROUTE } from "../routes/route-kind.ts";
@@ -11,6 +12,7 @@ import type { ResourceKind } from "./kind.ts";
 export const RESOURCE_KINDS: readonly ResourceKind[] = [
   AUTHORITY,
   POLICY,
+  LIMITS,
   WEIGHTS,
   ACCESS,
   BACKEND_TLS,

@@ -1,10 +1,12 @@
 import { MAX_SUBSCRIPTIONS } from "../../../core/discovery/subscription.ts";
 import type { InFlightReport, Nonce, ResourceAck } from "../../../core/discovery/update.ts";
+import type { LimitDemand, LimitShares } from "../../../core/limits/limit-spec.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices } from "../../../ports/follower.ts";
 import type { SubscriptionRequest, WatchSession } from "../../../ports/watch-service.ts";
+import type { LimitDivider } from "../limits/limit-divider.ts";
 import type { AckTimes } from "./ack-times.ts";
 import type { DeferredSubscriptions } from "./deferred-subscriptions.ts";
 import type { FanOut } from "./fan-out.ts";
@@ -18,6 +20,7 @@ export interface WatchContext {
   readonly ackTimes: AckTimes;
   /** Takes what agents see of their requests. Default: it is dropped. */
   readonly traffic?: ((traffic: ServiceTraffic) => void) | undefined;
+  readonly limits?: LimitDivider | undefined;
   readonly closed: (watcher: Watcher, isGoodbye: boolean) => void;
 }
 
@@ -89,6 +92,25 @@ export class OpenWatch implements WatchSession {
         : this.#watcher.subscriptions.get(keyOf(one))?.view;
       if (view?.exists) this.#context.traffic?.(one);
     }
+    const toWatch = traffic
+      .flatMap((one) => (one.isServed ? keyOf(one) : []))
+      .filter(
+        (key) =>
+          !this.#watcher.subscriptions.has(key) && this.#context.limits?.concernsInstances(key),
+      );
+    this.#tell({ shares: [], toWatch });
+  }
+
+  reportDemand(demands: readonly LimitDemand[]): void {
+    const watched = demands.filter(({ service }) => this.#watcher.subscriptions.has(service));
+    const shares = this.#context.limits?.divide(this.#watcher, watched) ?? [];
+    this.#tell({ shares, toWatch: [] });
+  }
+
+  /** The next report gets another answer, so none is kept for a stream that does not read. */
+  #tell(limits: LimitShares): void {
+    const { sink, isWritable } = this.#watcher;
+    if (isWritable && limits.shares.length + limits.toWatch.length > 0) sink.limits?.(limits);
   }
 
   writable(): void {

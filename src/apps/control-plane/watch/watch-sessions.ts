@@ -11,6 +11,7 @@ import type { FollowedServices, Follower } from "../../../ports/follower.ts";
 import type { AgentState, AgentView } from "../../../ports/registry-service.ts";
 import type { UpdateEncoder } from "../../../ports/update-encoder.ts";
 import type { WatchHello, WatchSession, WatchSink } from "../../../ports/watch-service.ts";
+import type { LimitDivider } from "../limits/limit-divider.ts";
 import type { StreamTurnover } from "../stream-turnover.ts";
 import { AckTimes } from "./ack-times.ts";
 import { agentView, countStates, lostAgentView } from "./agent-views.ts";
@@ -43,6 +44,7 @@ export interface WatchSessionsOptions {
   readonly turnover: StreamTurnover;
   /** Takes what agents see of their requests. Default: it is dropped. */
   readonly traffic?: (traffic: ServiceTraffic) => void;
+  readonly limits?: LimitDivider;
   /** Without it no stream waits. */
   readonly whenCaughtUp?: WhenCaughtUp | undefined;
   /** Whether all other replicas are heard. Otherwise missing changes may still arrive. */
@@ -81,6 +83,7 @@ export class WatchSessions implements Follower {
       fanOut: this.#fanOut,
       ackTimes: this.ackTimes,
       traffic: options.traffic,
+      limits: options.limits,
       closed: (watcher, isGoodbye) => this.#closed(watcher, isGoodbye),
     };
     this.#cancelBeat = this.#scheduleBeat();

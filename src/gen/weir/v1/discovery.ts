@@ -122,6 +122,9 @@ export interface WatchRequest {
     | //
     /** Tells of the requests that the agent sent: once a second at most, and nothing while there are none. */
     { $case: "traffic"; value: TrafficReport }
+    | //
+    /** Asks for shares of the rates that agents share: once a second at most. */
+    { $case: "demands"; value: LimitDemands }
     | undefined;
 }
 
@@ -296,7 +299,48 @@ export interface WatchResponse {
     | //
     /** Subscriptions that were not taken; the others continue. */
     { $case: "refused"; value: SubscriptionsRefused }
+    | //
+    /** Answers `demands`, or a report of served requests. */
+    { $case: "limits"; value: LimitShares }
     | undefined;
+}
+
+/** The requests that an agent got for shared rates of `Limits` resources, allowed or not. It replaces its last report. */
+export interface LimitDemands {
+  /** At most 500. */
+  demands: LimitDemand[];
+}
+
+/** One rate, for one value of its `per`. */
+export interface LimitDemand {
+  /** `NAMESPACE/SERVICE`. */
+  service: string;
+  /** The rate's name. */
+  limit: string;
+  /** A hash of the value, at most 16 characters; empty without one. */
+  key: string;
+  /** Recent requests a second. */
+  perSecond: number;
+}
+
+/** An agent keeps each share until it gets another. */
+export interface LimitShares {
+  /** For the demands that the server can judge. */
+  shares: LimitShare[];
+  /** Services that the agent serves, and must watch for the limits of its inbound listeners; each is `NAMESPACE/SERVICE`. */
+  toWatch: string[];
+}
+
+/** See LimitDemand. */
+export interface LimitShare {
+  /** As in the demand. */
+  service: string;
+  /** As in the demand. */
+  limit: string;
+  /** As in the demand. */
+  key: string;
+  /** Of the rate, above 0 and up to 1. */
+  share: number;
 }
 
 /** The server did not take some subscriptions. */
@@ -502,6 +546,9 @@ export const WatchRequest: MessageFns<WatchRequest> = {
       case "traffic":
         TrafficReport.encode(message.message.value, writer.uint32(58).fork()).join();
         break;
+      case "demands":
+        LimitDemands.encode(message.message.value, writer.uint32(66).fork()).join();
+        break;
     }
     return writer;
   },
@@ -573,6 +620,14 @@ export const WatchRequest: MessageFns<WatchRequest> = {
             }
 
             message.message = { $case: "traffic", value: TrafficReport.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.message = { $case: "demands", value: LimitDemands.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -1581,6 +1636,9 @@ export const WatchResponse: MessageFns<WatchResponse> = {
       case "refused":
         SubscriptionsRefused.encode(message.message.value, writer.uint32(42).fork()).join();
         break;
+      case "limits":
+        LimitShares.encode(message.message.value, writer.uint32(50).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1636,6 +1694,275 @@ export const WatchResponse: MessageFns<WatchResponse> = {
             }
 
             message.message = { $case: "refused", value: SubscriptionsRefused.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.message = { $case: "limits", value: LimitShares.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLimitDemands(): LimitDemands {
+  return { demands: [] };
+}
+
+export const LimitDemands: MessageFns<LimitDemands> = {
+  encode(message: LimitDemands, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.demands) {
+      LimitDemand.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LimitDemands {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLimitDemands();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.demands.push(LimitDemand.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLimitDemand(): LimitDemand {
+  return { service: "", limit: "", key: "", perSecond: 0 };
+}
+
+export const LimitDemand: MessageFns<LimitDemand> = {
+  encode(message: LimitDemand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.service !== "") {
+      writer.uint32(10).string(message.service);
+    }
+    if (message.limit !== "") {
+      writer.uint32(18).string(message.limit);
+    }
+    if (message.key !== "") {
+      writer.uint32(26).string(message.key);
+    }
+    if (message.perSecond !== 0) {
+      writer.uint32(33).double(message.perSecond);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LimitDemand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLimitDemand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.limit = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.perSecond = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLimitShares(): LimitShares {
+  return { shares: [], toWatch: [] };
+}
+
+export const LimitShares: MessageFns<LimitShares> = {
+  encode(message: LimitShares, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.shares) {
+      LimitShare.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.toWatch) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LimitShares {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLimitShares();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.shares.push(LimitShare.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.toWatch.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLimitShare(): LimitShare {
+  return { service: "", limit: "", key: "", share: 0 };
+}
+
+export const LimitShare: MessageFns<LimitShare> = {
+  encode(message: LimitShare, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.service !== "") {
+      writer.uint32(10).string(message.service);
+    }
+    if (message.limit !== "") {
+      writer.uint32(18).string(message.limit);
+    }
+    if (message.key !== "") {
+      writer.uint32(26).string(message.key);
+    }
+    if (message.share !== 0) {
+      writer.uint32(33).double(message.share);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LimitShare {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLimitShare();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.limit = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.share = reader.double();
             continue;
           }
         }

@@ -1,4 +1,5 @@
 import { status } from "@grpc/grpc-js";
+import type { LimitShares } from "../../../core/limits/limit-spec.ts";
 import { AGENT_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import {
@@ -103,6 +104,9 @@ function receive(
     case "heartbeat":
       listener.heartbeat();
       return;
+    case "limits":
+      listener.limits?.(message.value as unknown as LimitShares);
+      return;
     case "refused":
       listener.refused?.(message.value.subscriptions, message.value.reason);
       return;
@@ -161,6 +165,9 @@ function watchStream(stream: StreamClient<WatchRequest>): WatchStream {
     reportTraffic(traffic) {
       const value = trafficToWire(traffic);
       stream.write({ message: { $case: "traffic", value } });
+    },
+    reportDemand(demands) {
+      stream.write({ message: { $case: "demands", value: { demands: [...demands] } } });
     },
     heartbeat(sequence) {
       stream.write({ message: { $case: "heartbeat", value: { sequence: BigInt(sequence) } } });

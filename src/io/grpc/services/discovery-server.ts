@@ -1,6 +1,11 @@
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import { MAX_SUBSCRIPTIONS } from "../../../core/discovery/subscription.ts";
 import type { InFlightReport } from "../../../core/discovery/update.ts";
+import {
+  type LimitDemand,
+  type LimitShares,
+  MAX_DEMANDS,
+} from "../../../core/limits/limit-spec.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
 import { announced, REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
@@ -100,6 +105,8 @@ export function discoveryHandlers(
   };
 }
 
+const LIMIT_KEY = /^[0-9a-z]{0,16}$/;
+
 class WatchStream implements WatchSink, StreamListener<WatchRequest> {
   readonly #call: OutgoingStream<WatchResponse>;
   readonly #watches: WatchService;
@@ -154,6 +161,10 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
     this.#say({ $case: "drain", value: { retryAfter, reason, replicas, moveTo } });
   }
 
+  limits({ shares, toWatch }: LimitShares): void {
+    this.#say({ $case: "limits", value: { shares: [...shares], toWatch: [...toWatch] } });
+  }
+
   refuse(requests: readonly SubscriptionRequest[], reason: string): void {
     const subscriptions = requests.map((request) => ({ ...request, resume: undefined }));
     this.#say({ $case: "refused", value: { subscriptions, reason } });
@@ -206,6 +217,9 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
       session.reportInFlight(message.value.endpoints.map(reportFrom));
     } else if (message.$case === "traffic") {
       session.reportTraffic(trafficFromWire(message.value));
+    } else if (message.$case === "demands") {
+      const demands = message.value.demands.slice(0, MAX_DEMANDS) as LimitDemand[];
+      session.reportDemand(demands.filter(({ key }) => LIMIT_KEY.test(key)));
     }
   }
 

@@ -17,6 +17,7 @@ const CODES: Readonly<Record<ReasonFlag, MeshErrorCode>> = {
   AD: "PERMISSION_DENIED",
   FI: "ENDPOINT_FAILED",
   RD: "INTERNAL",
+  RL: "LIMIT_REACHED",
   BR: "INVALID_ARGUMENT",
 };
 

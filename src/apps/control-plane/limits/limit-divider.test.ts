@@ -1,0 +1,62 @@
+import { expect, test } from "vitest";
+import { FakeBusNetwork } from "../../../../test/support/fake-bus-network.ts";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { seededRandom } from "../../../../test/support/seeded-random.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { ClusterSubjects } from "../../../core/replication/subjects.ts";
+import { LimitDivider } from "./limit-divider.ts";
+
+const service = "default/orders" as ServiceKey;
+const SPEC = {
+  rates: [
+    { name: "all", perSecond: 100, shared: true },
+    { name: "each", perSecond: 1 },
+  ],
+};
+
+function twoReplicas() {
+  const clock = new FakeClock();
+  const network = new FakeBusNetwork({ clock, random: seededRandom(1) });
+  const state = { isComplete: true };
+  const [a, b] = ["a", "b"].map((replicaId) => {
+    const peers = { bus: network.join(replicaId), subjects: new ClusterSubjects("test") };
+    const divider = new LimitDivider({
+      replicaId,
+      clock,
+      peers,
+      isComplete: () => state.isComplete,
+    });
+    divider.follow({
+      follow: (_: unknown, tell: (...args: unknown[]) => void) => tell(service, SPEC),
+    } as never);
+    divider.start();
+    return (agent: object, perSecond: number, limit = "all") =>
+      divider.divide(agent, [{ service, limit, key: "", perSecond }])[0]?.share;
+  });
+  return { clock, state, a: a as NonNullable<typeof a>, b: b as NonNullable<typeof b> };
+}
+
+test("agents at different replicas share a rate by their demand, until one is gone", () => {
+  const { clock, a, b } = twoReplicas();
+  const [quiet, flooded] = [{}, {}];
+  a(quiet, 25);
+  b(flooded, 1e9);
+  clock.advance(600);
+  expect([a(quiet, 25), b(flooded, 1e9)]).toEqual([0.2, 0.8]);
+  clock.advance(7_000);
+  expect(a(quiet, 25)).toBe(1);
+});
+
+test("a replica that may not know of all demand gives no share, so the last one holds", () => {
+  const { state, a } = twoReplicas();
+  state.isComplete = false;
+  expect(a({}, 25)).toBeUndefined();
+});
+
+test("a rate that is not shared, and a demand that is no number, get no share", () => {
+  const { a } = twoReplicas();
+  expect([a({}, 5, "each"), a({}, 5, "none"), a({}, Number.NaN), a({}, -1)]).toEqual(
+    Array(4).fill(undefined),
+  );
+  expect(a({}, 5)).toBe(1);
+});

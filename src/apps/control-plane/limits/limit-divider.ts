@@ -1,0 +1,153 @@
+import { z } from "zod";
+import { type Demand, shareOf } from "../../../core/limits/division.ts";
+import type { LimitDemand, LimitShare, LimitsSpec } from "../../../core/limits/limit-spec.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
+import type { Bus } from "../../../ports/bus.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { repeat } from "../../../timing/repeat.ts";
+import type { Delivery } from "../resources/delivery.ts";
+import { LIMITS } from "./limits-kind.ts";
+
+/** Twice as often as agents report. */
+const SHARE_MS = 500;
+
+/** Two reports may be late. */
+const STALE_MS = 3_000;
+
+/** The busiest sums of a replica: they fit one message of NATS. */
+const MAX_SUMS = 3_000;
+
+/** Agents choose their keys. Further ones are not divided until others have gone. */
+const MAX_KEYS = 100_000;
+
+const message = z.object({
+  format: z.literal(1),
+  replica: z.string(),
+  sums: z.array(z.tuple([z.string(), z.number().min(0), z.int().min(1)])).max(MAX_SUMS),
+});
+
+interface Report<Value> {
+  readonly atMs: number;
+  /** By `SERVICE LIMIT KEY`. */
+  readonly values: ReadonlyMap<string, Value>;
+}
+
+export interface LimitDividerOptions {
+  readonly replicaId: string;
+  readonly clock: Clock;
+  /** False after a start, and while this replica is cut off: it may not know of all demand then. */
+  readonly isComplete: () => boolean;
+  readonly peers: { readonly bus: Bus; readonly subjects: ClusterSubjects } | undefined;
+}
+
+/** Divides shared rates between agents. Replicas exchange the sums of their agents' demand, so each can answer its own. */
+export class LimitDivider {
+  readonly #options: LimitDividerOptions;
+  readonly #specs = new Map<ServiceKey, LimitsSpec>();
+  /** By the agent's stream. */
+  readonly #agents = new Map<object, Report<number>>();
+  readonly #sums = new Map<string, Demand>();
+  readonly #others = new Map<string, Report<Demand>>();
+
+  constructor(options: LimitDividerOptions) {
+    this.#options = options;
+  }
+
+  follow(delivery: Delivery): void {
+    delivery.follow(LIMITS, (service, spec) => {
+      if (spec === undefined) this.#specs.delete(service);
+      else this.#specs.set(service, spec);
+    });
+  }
+
+  /** @returns how to stop */
+  start(): () => void {
+    const { clock, peers } = this.#options;
+    const subscription = peers?.bus.subscribe(peers.subjects.all("limits"), ({ payload }) =>
+      this.#heard(payload),
+    );
+    const cancel = repeat(clock, SHARE_MS, () => this.#share());
+    return () => {
+      cancel();
+      subscription?.close();
+    };
+  }
+
+  /** Whether the service has limits that its inbound listeners apply. */
+  concernsInstances(service: ServiceKey): boolean {
+    const { rates = [], concurrency } = this.#specs.get(service) ?? {};
+    return concurrency !== undefined || rates.some(({ at }) => at === "instances");
+  }
+
+  /** Replaces an agent's demand. @returns its shares; none while they cannot be known, so that it keeps the last ones */
+  divide(agent: object, demands: readonly LimitDemand[]): LimitShare[] {
+    this.#forget(agent);
+    const values = new Map<string, number>();
+    const known = demands.flatMap(({ perSecond, ...name }) => {
+      const rate = this.#specs.get(name.service)?.rates?.find((one) => one.name === name.limit);
+      const id = `${name.service} ${name.limit} ${name.key}`;
+      const hasRoom = this.#sums.size < MAX_KEYS || this.#sums.has(id);
+      if (!rate?.shared || !(perSecond > 0) || !hasRoom || values.has(id)) return [];
+      // No agent can use more than all of it, so a flood at one does not starve the others.
+      const own = Math.min(1, perSecond / rate.perSecond);
+      values.set(id, own);
+      this.#add(id, own, 1);
+      return [{ name, id, own }];
+    });
+    if (values.size > 0) this.#agents.set(agent, { atMs: this.#options.clock.nowMs(), values });
+    if (!this.#options.isComplete()) return [];
+    return known.map(({ name, id, own }) => ({ ...name, share: shareOf(own, this.#allOf(id)) }));
+  }
+
+  #allOf(id: string): Demand {
+    let { total = 0, agentCount = 0 } = this.#sums.get(id) ?? {};
+    for (const { values } of this.#others.values()) {
+      total += values.get(id)?.total ?? 0;
+      agentCount += values.get(id)?.agentCount ?? 0;
+    }
+    return { total, agentCount };
+  }
+
+  #forget(agent: object): void {
+    for (const [id, own] of this.#agents.get(agent)?.values ?? []) this.#add(id, -own, -1);
+    this.#agents.delete(agent);
+  }
+
+  #add(id: string, demand: number, agents: number): void {
+    const { total = 0, agentCount = 0 } = this.#sums.get(id) ?? {};
+    if (agentCount + agents === 0) this.#sums.delete(id);
+    else
+      this.#sums.set(id, { total: Math.max(0, total + demand), agentCount: agentCount + agents });
+  }
+
+  #share(): void {
+    const { clock, peers, replicaId: replica } = this.#options;
+    const staleMs = clock.nowMs() - STALE_MS;
+    for (const [agent, { atMs }] of this.#agents) if (atMs < staleMs) this.#forget(agent);
+    for (const [id, { atMs }] of this.#others) if (atMs < staleMs) this.#others.delete(id);
+    if (peers === undefined || this.#sums.size === 0) return;
+    const sums = Array.from(this.#sums, ([id, one]) => [id, one.total, one.agentCount] as const)
+      .sort((a, b) => b[1] - a[1])
+      .slice(0, MAX_SUMS);
+    const payload = new TextEncoder().encode(JSON.stringify({ format: 1, replica, sums }));
+    peers.bus.publish(peers.subjects.of("limits", replica), payload);
+  }
+
+  #heard(payload: Uint8Array): void {
+    const heard = decoded(payload);
+    if (heard === undefined || heard.replica === this.#options.replicaId) return;
+    const values = new Map(
+      heard.sums.map(([id, total, agentCount]) => [id, { total, agentCount }]),
+    );
+    this.#others.set(heard.replica, { atMs: this.#options.clock.nowMs(), values });
+  }
+}
+
+function decoded(payload: Uint8Array): z.infer<typeof message> | undefined {
+  try {
+    return message.safeParse(JSON.parse(new TextDecoder().decode(payload))).data;
+  } catch {
+    return undefined;
+  }
+}

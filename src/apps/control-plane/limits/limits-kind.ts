@@ -1,0 +1,11 @@
+import { limitsSchema } from "../../../config/limits-schema.ts";
+import { LIMITS_KIND, type LimitsSpec } from "../../../core/limits/limit-spec.ts";
+import type { ResourceKind } from "../resources/kind.ts";
+
+export const LIMITS: ResourceKind<LimitsSpec> = {
+  name: LIMITS_KIND,
+  description: "How many requests a service gets, each second and at once.",
+  schema: limitsSchema,
+  isForAgents: true,
+  capability: "limits",
+};

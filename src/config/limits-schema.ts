@@ -1,0 +1,54 @@
+import { z } from "zod";
+import { isHashOn } from "../core/balancing/balancing.ts";
+import type { LimitsSpec } from "../core/limits/limit-spec.ts";
+import { isName } from "../core/model/names.ts";
+import { duration, durationText } from "./fields.ts";
+import { matchesField } from "./route-schema.ts";
+import { wholeNumber } from "./word-fields.ts";
+
+/** Every request is compared with every rate. */
+const MAX_RATES = 32;
+
+const NO_RATE = { error: "must be a number of 0.001..10000000" };
+
+const rate = z.strictObject({
+  name: z
+    .string({ error: "is missing; refusals and metrics name the limit" })
+    .refine(isName, { error: "must be 1 to 63 of a-z, 0-9 and hyphens" }),
+  perSecond: z.number(NO_RATE).min(0.001, NO_RATE).max(10_000_000, NO_RATE),
+  burst: wholeNumber(1, 10_000_000).optional(),
+  matches: matchesField.optional(),
+  per: z
+    .string()
+    .refine((text) => text === "caller" || isHashOn(text), {
+      error: "must be caller, ip, path, header:NAME or cookie:NAME",
+    })
+    .optional()
+    .meta({ description: "Each value of this has the rate for itself." }),
+  shared: z
+    .boolean()
+    .optional()
+    .meta({ description: "The rate holds for all agents together, and not for each." }),
+  at: z.enum(["callers", "instances"]).optional(),
+});
+
+export const limitsSchema: z.ZodType<LimitsSpec> = z.strictObject({
+  rates: z
+    .array(rate)
+    .max(MAX_RATES, { error: `has more than the limit of ${MAX_RATES} rates` })
+    .refine((all) => new Set(all.map(({ name }) => name)).size === all.length, {
+      error: "has two rates with the same name",
+    })
+    .optional()
+    .meta({ description: "A request must pass every rate that matches it." }),
+  concurrency: z
+    .strictObject({
+      max: wholeNumber(1, 10_000),
+      queue: wholeNumber(0, 10_000).optional(),
+      wait: duration({ minMs: 1, maxMs: 60_000 }).transform(durationText).optional(),
+    })
+    .optional()
+    .meta({
+      description: "The requests that each instance gets at once, at its inbound listener.",
+    }),
+});

@@ -1,0 +1,91 @@
+import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
+import type { Admitted } from "../request/access-gate.ts";
+import type { Origins, ServiceLimits } from "./service-limits.ts";
+
+/** Callers are known by their certificates only. */
+const ORIGINS: Origins = {
+  place: "instances",
+  callerOf: ({ caller }) => parseSpiffeId(caller?.id ?? "")?.name ?? "",
+  addressOf: ({ clientAddress }) => clientAddress,
+};
+
+/** The program behind an inbound listener. */
+export interface LimitedProgram {
+  readonly inFlight: number;
+  send(exchange: Exchange, admitted: Admitted | undefined): void;
+  refuse(exchange: Exchange, response: OwnResponse, admitted: Admitted | undefined): void;
+}
+
+/** Applies a service's rates and its concurrency limit at one inbound listener. */
+export class InboundLimiter {
+  readonly #limitsOf: () => ServiceLimits | undefined;
+  readonly #program: LimitedProgram;
+  readonly #clock: Clock;
+  /** The oldest first, each with the function that sends it. */
+  readonly #queue = new Map<Exchange, () => void>();
+  #isSending = false;
+
+  constructor(limitsOf: () => ServiceLimits | undefined, program: LimitedProgram, clock: Clock) {
+    this.#limitsOf = limitsOf;
+    this.#program = program;
+    this.#clock = clock;
+  }
+
+  admit(exchange: Exchange, admitted: Admitted | undefined): void {
+    const limits = this.#limitsOf();
+    // The limit may have been raised.
+    this.slotFreed();
+    const refusal = limits?.refusal(
+      exchange,
+      admitted?.target ?? exchange.path,
+      ORIGINS,
+      this.#clock.nowMs(),
+    );
+    if (refusal !== undefined) this.#program.refuse(exchange, refusal, admitted);
+    else if (limits === undefined || this.#hasSlot()) this.#program.send(exchange, admitted);
+    else this.#enqueue(exchange, admitted, limits);
+  }
+
+  slotFreed(): void {
+    // A request may end while it is sent.
+    if (this.#queue.size === 0 || this.#isSending) return;
+    this.#isSending = true;
+    try {
+      for (const send of this.#queue.values()) {
+        if (!this.#hasSlot()) break;
+        send();
+      }
+    } finally {
+      this.#isSending = false;
+    }
+  }
+
+  #hasSlot(): boolean {
+    const max = this.#limitsOf()?.concurrency?.max;
+    return max === undefined || this.#program.inFlight < max;
+  }
+
+  #enqueue(exchange: Exchange, admitted: Admitted | undefined, limits: ServiceLimits): void {
+    const { max = 0, queue = 0, waitMs = 0 } = limits.concurrency ?? {};
+    const refuse = (how: string): void => {
+      limits.overflowCount++;
+      const why = `this instance has its ${max} concurrent requests, and ${how}`;
+      this.#program.refuse(exchange, limits.tooMany(exchange, why, waitMs), admitted);
+    };
+    if (this.#queue.size >= queue) {
+      refuse(`${queue} more wait`);
+      return;
+    }
+    const cancel = this.#clock.after(waitMs, () => {
+      this.#queue.delete(exchange);
+      refuse(`none ended within ${waitMs} ms`);
+    });
+    this.#queue.set(exchange, () => {
+      cancel();
+      this.#queue.delete(exchange);
+      this.#program.send(exchange, admitted);
+    });
+  }
+}

@@ -1,0 +1,113 @@
+import { expect, test } from "vitest";
+import { FakeClock } from "../../../test/support/fake-clock.ts";
+import type { LimitsSpec } from "../../core/limits/limit-spec.ts";
+import type { ServiceKey } from "../../core/model/names.ts";
+import type { Exchange } from "../../ports/exchange.ts";
+import { InboundLimiter } from "./inbound-limiter.ts";
+import { type Origins, readLimits, type ServiceLimits } from "./service-limits.ts";
+
+const ORDERS = "default/orders" as ServiceKey;
+const CALLERS: Origins = { place: "callers", callerOf: () => "", addressOf: () => "192.0.2.1" };
+
+const limitsOf = (spec: LimitsSpec, former?: ServiceLimits) =>
+  readLimits(ORDERS, JSON.stringify(spec), former) as ServiceLimits;
+
+const request = (key = "", more = {}) =>
+  ({ traffic: "http", method: "GET", host: "", header: () => key, ...more }) as unknown as Exchange;
+
+const passes = (limits: ServiceLimits, { path = "/", key = "", atMs = 0 } = {}) =>
+  limits.refusal(request(key), path, CALLERS, atMs) === undefined;
+
+test("a rate allows its burst, and then says when the next request may come", () => {
+  const limits = limitsOf({ rates: [{ name: "all", perSecond: 0.5, burst: 2 }] });
+  expect([passes(limits), passes(limits)]).toEqual([true, true]);
+  expect(limits.refusal(request("", { traffic: "grpc" }), "/", CALLERS, 500)).toMatchObject({
+    status: 429,
+    headers: [
+      ["retry-after", "2"],
+      ["grpc-retry-pushback-ms", "1500"],
+    ],
+  });
+  expect([passes(limits, { atMs: 2_000 }), passes(limits, { atMs: 2_000 })]).toEqual([true, false]);
+});
+
+test("a key that is over its rate takes nothing of the rate of all", () => {
+  const each = { name: "each", perSecond: 1, per: "header:x-key" };
+  const limits = limitsOf({ rates: [{ name: "all", perSecond: 2 }, each] });
+  const results = [..."aaaabc"].map((key) => passes(limits, { key }));
+  expect(results).toEqual([true, false, false, false, true, false]);
+});
+
+test("a busy key is not forgotten among many others", () => {
+  const limits = limitsOf({ rates: [{ name: "each", perSecond: 1, per: "header:x-key" }] });
+  let allowed = 0;
+  for (let i = 0; i < 30_000; i++) {
+    passes(limits, { key: `key-${i}` });
+    if (i % 1_000 === 0 && passes(limits, { key: "busy" })) allowed++;
+  }
+  expect(allowed).toBe(1);
+});
+
+test.each([
+  ["/login?a=b", false],
+  ["//login", false],
+  ["/x/../%6Cogin", false],
+  ["/x/..;/login", false],
+  ["/logins", true],
+])("after /login has used its rate, %s passes: %s", (path, is) => {
+  const matches = [{ path: { prefix: "/login" } }];
+  const limits = limitsOf({ rates: [{ name: "login", perSecond: 1, matches }] });
+  passes(limits, { path: "/login" });
+  expect(passes(limits, { path })).toBe(is);
+});
+
+test("a change of one rate does not refill another", () => {
+  const all = { name: "all", perSecond: 1 };
+  const former = limitsOf({ rates: [all] });
+  passes(former);
+  expect(passes(limitsOf({ rates: [{ name: "new", perSecond: 9 }, all] }, former))).toBe(false);
+});
+
+test("a document of a later release is refused with its field", () => {
+  expect(readLimits(ORDERS, '{"rates":[{"name":"a","perSecond":-1}]}', undefined)).toContain(
+    "spec.rates.0.perSecond",
+  );
+});
+
+function aListener(spec: LimitsSpec) {
+  const [clock, limits] = [new FakeClock(), limitsOf(spec)];
+  const seen: string[] = [];
+  const program = {
+    inFlight: 0,
+    send({ path }: Exchange) {
+      program.inFlight++;
+      seen.push(path);
+    },
+    refuse: ({ path }: Exchange) => void seen.push(`refused ${path}`),
+  };
+  const limiter = new InboundLimiter(() => limits, program, clock);
+  const admit = (path: string, id = "") =>
+    limiter.admit(request("", { path, caller: { id } }), undefined);
+  const end = () => {
+    program.inFlight--;
+    limiter.slotFreed();
+  };
+  return { clock, seen, admit, end };
+}
+
+test("requests beyond the concurrency limit wait in order, briefly, and not too many", () => {
+  const { clock, seen, admit, end } = aListener({ concurrency: { max: 1, queue: 2, wait: "1s" } });
+  for (const path of "abcd") admit(path);
+  end();
+  clock.advance(1_000);
+  end();
+  admit("e");
+  expect(seen).toEqual(["a", "refused d", "b", "refused c", "e"]);
+});
+
+test("an inbound listener limits each verified caller, and leaves the callers' rates to them", () => {
+  const each = { name: "each", perSecond: 1, per: "caller", at: "instances" } as const;
+  const { seen, admit } = aListener({ rates: [each, { name: "all", perSecond: 1 }] });
+  for (const name of ["web", "web", "cart"]) admit(name, `spiffe://weir/ns/default/svc/${name}`);
+  expect(seen).toEqual(["web", "refused web", "cart"]);
+});

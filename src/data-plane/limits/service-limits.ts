@@ -1,0 +1,138 @@
+import { limitsSchema } from "../../config/limits-schema.ts";
+import { SPEC_READERS } from "../../config/route-schema.ts";
+import { normalPath } from "../../core/identity/normal-path.ts";
+import type { LimitPlace, LimitsSpec, RateSpec } from "../../core/limits/limit-spec.ts";
+import { type Allowance, RateLimiter } from "../../core/limits/rate-limiter.ts";
+import type { ServiceKey } from "../../core/model/names.ts";
+import { MatchIndex } from "../../core/routing/match-index.ts";
+import { compileMatch } from "../../core/routing/request-match.ts";
+import { withoutQuery } from "../../core/routing/request-target.ts";
+import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
+import { fieldOf } from "../request/affinity-key.ts";
+
+/** Long enough for a slot to come free in a burst, and short against a caller's timeout. */
+const DEFAULT_WAIT_MS = 500;
+
+export interface Concurrency {
+  readonly max: number;
+  readonly queue: number;
+  readonly waitMs: number;
+}
+
+/** What a place knows of a request's origin. */
+export interface Origins {
+  readonly place: LimitPlace;
+  /** `NAMESPACE/SERVICE`; `""` when it is not known. */
+  callerOf(exchange: Exchange): string;
+  addressOf(exchange: Exchange): string;
+}
+
+interface Rate {
+  readonly limiter: RateLimiter;
+  readonly index: MatchIndex<true> | undefined;
+}
+
+/** The `Limits` of one service at one agent. */
+export class ServiceLimits {
+  readonly json: string;
+  readonly rates: readonly Rate[];
+  readonly concurrency: Concurrency | undefined;
+  /** Requests that found no slot. */
+  overflowCount: number;
+  readonly #service: ServiceKey;
+
+  /** @param former its unchanged rates keep their tokens and shares */
+  constructor(service: ServiceKey, json: string, spec: LimitsSpec, former?: ServiceLimits) {
+    this.#service = service;
+    this.json = json;
+    this.overflowCount = former?.overflowCount ?? 0;
+    const textOf = (one: RateSpec): string => JSON.stringify(one);
+    const kept = new Map(former?.rates.map((rate) => [textOf(rate.limiter.spec), rate]));
+    this.rates = (spec.rates ?? []).map((one) => kept.get(textOf(one)) ?? rateOf(service, one));
+    const { max, queue, wait } = spec.concurrency ?? {};
+    const waitMs = wait === undefined ? DEFAULT_WAIT_MS : SPEC_READERS.durationMs(wait);
+    this.concurrency = max === undefined ? undefined : { max, queue: queue ?? max, waitMs };
+  }
+
+  /** Takes a token of every rate that matches, or of none. @param target the path with its query, as the service sees it */
+  refusal(
+    exchange: Exchange,
+    target: string,
+    origins: Origins,
+    nowMs: number,
+  ): OwnResponse | undefined {
+    const asked: { limiter: RateLimiter; allowance: Allowance; waitMs: number }[] = [];
+    for (const { limiter, index } of this.rates) {
+      const { at = "callers", per } = limiter.spec;
+      if (at !== origins.place || (index && !isMatched(index, exchange, target, origins))) continue;
+      const allowance = limiter.allowanceOf(per ? keyOf(per, exchange, target, origins) : "");
+      asked.push({ limiter, allowance, waitMs: limiter.waitMs(allowance, nowMs) });
+    }
+    const refusing = asked.filter(({ waitMs }) => waitMs > 0).sort((a, b) => b.waitMs - a.waitMs);
+    const [worst] = refusing;
+    // What another rate refuses is no demand: a share for it would go unused.
+    for (const { allowance } of worst ? refusing : asked) allowance.count++;
+    if (worst === undefined) {
+      for (const { limiter, allowance } of asked) limiter.take(allowance, nowMs);
+      return undefined;
+    }
+    worst.limiter.refusedCount++;
+    const { name, perSecond, per } = worst.limiter.spec;
+    const rate = `${perSecond} requests a second${per ? ` for each ${per}` : ""}`;
+    return this.tooMany(exchange, `the limit "${name}" allows ${rate}`, worst.waitMs);
+  }
+
+  tooMany({ traffic }: Exchange, why: string, waitMs: number): OwnResponse {
+    const seconds = Math.ceil(waitMs / 1_000);
+    const hint = traffic === "grpc" ? [["grpc-retry-pushback-ms", String(waitMs)] as const] : [];
+    return {
+      ...{ status: 429, reason: "RL", headers: [["retry-after", String(seconds)], ...hint] },
+      message: `429: too many requests to ${this.#service}: ${why}. Retry in ${seconds} s, or change the service's Limits.`,
+    };
+  }
+}
+
+/** @returns the reason for a document that this release cannot apply */
+export function readLimits(
+  service: ServiceKey,
+  json: string,
+  former: ServiceLimits | undefined,
+): ServiceLimits | string {
+  try {
+    const { data, error } = limitsSchema.safeParse(JSON.parse(json));
+    if (data !== undefined) return new ServiceLimits(service, json, data, former);
+    const { path = [], message } = error.issues[0] ?? {};
+    return `Limits: ${["spec", ...path].join(".")}: ${message}`.slice(0, 300);
+  } catch {
+    return "Limits: it is not JSON";
+  }
+}
+
+function rateOf(service: ServiceKey, spec: RateSpec): Rate {
+  const matches = spec.matches?.map((one) =>
+    compileMatch(one, true as const, service, SPEC_READERS.regExp),
+  );
+  return { limiter: new RateLimiter(spec), index: matches && new MatchIndex(matches) };
+}
+
+/** By the normalised path, so that `//login` is no way around a limit. One that servers resolve differently matches all. */
+function isMatched(
+  index: MatchIndex<true>,
+  exchange: Exchange,
+  target: string,
+  origins: Origins,
+): boolean {
+  if (exchange.traffic === "tcp") return false;
+  const path = withoutQuery(target);
+  const normal = normalPath(path);
+  if (normal === undefined) return true;
+  const caller = (): string => origins.callerOf(exchange);
+  return index.find(exchange, normal + target.slice(path.length), caller) !== undefined;
+}
+
+function keyOf(per: string, exchange: Exchange, target: string, origins: Origins): string {
+  if (per === "path") return normalPath(withoutQuery(target)) ?? "";
+  if (per === "ip") return origins.addressOf(exchange);
+  if (per !== "caller") return fieldOf(exchange, per);
+  return origins.callerOf(exchange) || origins.addressOf(exchange);
+}

@@ -1,0 +1,46 @@
+import { type LimitDemand, type LimitShares, MAX_DEMANDS } from "../../core/limits/limit-spec.ts";
+import { splitServiceKey } from "../../core/model/names.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { ServiceTable } from "../upstream/service-table.ts";
+
+/** An agent's part in shared rates: it reports its demand, and keeps the shares that it gets. */
+export class SharedLimits {
+  readonly #table: ServiceTable;
+  readonly #clock: Clock;
+  #takenAtMs: number;
+
+  constructor(table: ServiceTable, clock: Clock) {
+    this.#table = table;
+    this.#clock = clock;
+    this.#takenAtMs = clock.nowMs();
+  }
+
+  /** Call it only while there is a control plane: without one, shares stay as they are. */
+  takeDemand(): LimitDemand[] {
+    const nowMs = this.#clock.nowMs();
+    const elapsedMs = nowMs - this.#takenAtMs;
+    this.#takenAtMs = nowMs;
+    const shared = [];
+    for (const { key: service, limits } of this.#table.upstreams()) {
+      for (const { limiter } of limits?.rates ?? [])
+        if (limiter.spec.shared) shared.push({ service, limiter });
+    }
+    const most = Math.max(1, Math.floor(MAX_DEMANDS / shared.length));
+    return shared
+      .flatMap(({ service, limiter }) =>
+        limiter
+          .takeDemand(elapsedMs, most)
+          .map((one) => ({ ...one, service, limit: limiter.spec.name })),
+      )
+      .slice(0, MAX_DEMANDS);
+  }
+
+  apply({ shares, toWatch }: LimitShares): void {
+    for (const { service, limit, key, share } of shares) {
+      const rates = this.#table.entry(service)?.upstream.limits?.rates;
+      rates?.find(({ limiter }) => limiter.spec.name === limit)?.limiter.setShare(key, share);
+    }
+    for (const { namespace, service } of toWatch.map(splitServiceKey))
+      this.#table.subscribe(namespace, service);
+  }
+}

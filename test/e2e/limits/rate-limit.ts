@@ -1,0 +1,128 @@
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { createServer, get, Agent as HttpAgent } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Agent, startAgent } from "../harness/agents.ts";
+import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
+import { type Run, runOf } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+
+const LIMIT = 200;
+const MAX_ERROR = 0.1;
+
+/** Shares follow a change within some reports. */
+const SETTLE_MS = 5_000;
+const MEASURE_MS = 8_000;
+
+/** Three agents with unequal demand, each at another replica, share one rate. */
+export function rateLimit(say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const cluster = await startCluster(stage, { settleAfter: "2s" });
+    await waitUntilAllSettled(cluster.replicas);
+    const server = ["--server", cluster.addresses.join()];
+    const backend = createServer((_request, response) => response.end("ok"));
+    await once(backend.listen(0, "127.0.0.1"), "listening");
+    stage.onClose(() => void backend.close().closeAllConnections());
+    const address = `127.0.0.1:${(backend.address() as AddressInfo).port}`;
+    const path = join(stage.directory, "limits.yaml");
+    const spec = { rates: [{ name: "all", perSecond: LIMIT, shared: true }] };
+    await writeFile(path, JSON.stringify({ kind: "Limits", name: "orders", spec }));
+    for (const args of [
+      ["register", "orders", address, "--once", "--lease", "300s"],
+      ["apply", "-f", path, "--wait"],
+    ]) {
+      const { exit, stderr } = await stage.command([...args, ...server]);
+      if (exit !== 0) throw new Error(`weir ${args[0]} ended with ${exit}: ${stderr}`);
+    }
+    const config = { subscribe: ["orders"] };
+    const agents = await Promise.all(
+      cluster.addresses.map((controlPlane, i) =>
+        startAgent(stage, { id: `agent-${i}`, controlPlane, config }),
+      ),
+    );
+    const load = new Load(agents);
+    stage.onClose(() => void load.stop());
+    const measure = async (name: string, rates: readonly number[]) => {
+      const result = await load.measure(rates);
+      stage.note(
+        `${name}: offered ${rates.join(", ")}; allowed ${result.allowed.map(Math.round).join(", ")}`,
+      );
+      return result;
+    };
+    const below = await measure("below the limit", [10, 40, 100]);
+    const above = [
+      await measure("above it", [50, 150, 400]),
+      await measure("shifted", [450, 20, 130]),
+    ];
+    await Promise.all(cluster.replicas.map((replica) => replica.kill()));
+    above.push(await measure("without a control plane", [450, 20, 130]));
+
+    const errors = above.map(({ allowed }) =>
+      Math.abs(allowed.reduce((a, b) => a + b) / LIMIT - 1),
+    );
+    const figures = {
+      limit_error: Number(Math.max(...errors).toFixed(3)),
+      refused_below_limit: below.refused,
+      failed: load.failures.length,
+    };
+    const shortfalls = load.failures.slice(0, 5);
+    if (figures.limit_error > MAX_ERROR)
+      shortfalls.push(`the rate was off by ${errors.join(", ")}`);
+    if (below.refused > 0)
+      shortfalls.push(`${below.refused} requests were refused below the limit`);
+    return runOf("rate-limit", figures, shortfalls);
+  });
+}
+
+/** Sends requests by the clock, whatever the responses are. */
+class Load {
+  readonly failures: string[] = [];
+  readonly #pool = new HttpAgent({ keepAlive: true });
+  readonly #timer: NodeJS.Timeout;
+  readonly #senders: { origin: string; rate: number; due: number; allowed: number }[];
+  #refused = 0;
+  #isStopped = false;
+
+  constructor(agents: readonly Agent[]) {
+    this.#senders = agents.map(({ origin }) => ({ origin, rate: 0, due: 0, allowed: 0 }));
+    let lastMs = performance.now();
+    this.#timer = setInterval(() => {
+      const seconds = (performance.now() - lastMs) / 1_000;
+      lastMs += 1_000 * seconds;
+      for (const sender of this.#senders)
+        for (sender.due += sender.rate * seconds; sender.due >= 1; sender.due--) this.#send(sender);
+    }, 5);
+  }
+
+  /** @returns each agent's allowed requests a second, once the shares have settled */
+  async measure(rates: readonly number[]): Promise<{ allowed: number[]; refused: number }> {
+    for (const [i, sender] of this.#senders.entries()) sender.rate = rates[i] ?? 0;
+    await sleep(SETTLE_MS);
+    for (const sender of this.#senders) sender.allowed = 0;
+    this.#refused = 0;
+    const startedAtMs = performance.now();
+    await sleep(MEASURE_MS);
+    const seconds = (performance.now() - startedAtMs) / 1_000;
+    return {
+      allowed: this.#senders.map(({ allowed }) => allowed / seconds),
+      refused: this.#refused,
+    };
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearInterval(this.#timer);
+    this.#pool.destroy();
+  }
+
+  #send(sender: { origin: string; allowed: number }): void {
+    get(sender.origin, { agent: this.#pool, headers: { host: "orders.weir" } }, (response) => {
+      const { statusCode, headers } = response.resume();
+      if (statusCode === 200) sender.allowed++;
+      else if (statusCode === 429 && headers["retry-after"]) this.#refused++;
+      else this.failures.push(`a request got ${statusCode}`);
+    }).on("error", (error) => this.#isStopped || this.failures.push(String(error)));
+  }
+}

@@ -1,0 +1,86 @@
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { anAgent } from "../../support/agent.ts";
+import { freePort } from "../../support/free-port.ts";
+import { aRoutedMesh, askHttp1, askHttp2 } from "../../support/routed-mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+const ONCE = { rates: [{ name: "once", perSecond: 0.001, matches: [{ path: { prefix: "/a" } }] }] };
+
+test("an agent refuses requests and calls over a rate, also after a restart without a control plane", async () => {
+  const mesh = await aRoutedMesh();
+  await mesh.instance("v1");
+  const flags = { stateDir: scratchFolder() };
+  const agent = await anAgent(mesh.address, "subscribe: [orders]", flags);
+  await askHttp1(agent.listenAddress, "/");
+  await mesh.route(ONCE, "orders", "Limits");
+  expect((await askHttp1(agent.listenAddress, "/a")).status).toBe(200);
+  expect(await askHttp1(agent.listenAddress, "/a")).toMatchObject({
+    status: 429,
+    headers: { "x-weir-reason": "RL", "retry-after": expect.stringMatching(/^\d+$/) },
+    body: expect.stringContaining('the limit "once" allows 0.001 requests a second'),
+  });
+  const call = { method: "POST", headers: { "content-type": "application/grpc" } };
+  expect((await askHttp2(agent.listenAddress, "/a/B", call)).headers).toMatchObject({
+    "grpc-status": "8",
+    "grpc-retry-pushback-ms": expect.stringMatching(/^\d+$/),
+  });
+  expect((await askHttp1(agent.listenAddress, "/b")).status).toBe(200);
+  expect(await (await fetch(`http://${agent.adminAddress}/metrics`)).text()).toContain(
+    'weir_agent_limited_total{service="default/orders",limit="once"} 2',
+  );
+  await agent.stop();
+  const { listenAddress } = await anAgent(
+    `127.0.0.1:${await freePort()}`,
+    "subscribe: [orders]",
+    flags,
+  );
+  await askHttp1(listenAddress, "/a");
+  expect((await askHttp1(listenAddress, "/a")).status).toBe(429);
+});
+
+test("a route to another service does not lead around that service's rate", async () => {
+  const mesh = await aRoutedMesh();
+  await mesh.instance("v1");
+  const { listenAddress } = await anAgent(mesh.address);
+  await mesh.route(ONCE, "orders", "Limits");
+  await mesh.route({ rules: [{ backends: [{ service: "orders" }] }] }, "front");
+  const ask = async () => (await askHttp1(listenAddress, "/a", { host: "front.weir" })).status;
+  expect([await ask(), await ask()]).toEqual([200, 429]);
+});
+
+test("an inbound listener learns of its service's concurrency limit, and queues", async () => {
+  const mesh = await aRoutedMesh();
+  const held: ServerResponse[] = [];
+  const program = createServer(({ url }, response) =>
+    url === "/" ? response.end() : held.push(response),
+  );
+  await once(program.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => program.close().closeAllConnections());
+  const { port } = program.address() as AddressInfo;
+  const inbound = `127.0.0.1:${await freePort()}`;
+  const settings = {
+    drainDeadline: "0s",
+    instances: [{ service: "orders", id: "a", port, inbound }],
+  };
+  const agent = await anAgent(mesh.address, JSON.stringify(settings));
+  await mesh.route({ concurrency: { max: 1, queue: 1, wait: "60s" } }, "orders", "Limits");
+  const metrics = async () => {
+    await askHttp1(inbound, "/");
+    return (await fetch(`http://${agent.adminAddress}/metrics`)).text();
+  };
+  await expect.poll(metrics, { timeout: 20_000, interval: 200 }).toContain('limit="(concurrency)"');
+
+  const answers = [1, 2, 3].map(() => askHttp1(inbound, "/held"));
+  expect(await Promise.race(answers)).toMatchObject({
+    status: 429,
+    headers: { "x-weir-reason": "RL" },
+  });
+  for (const count of [1, 2]) {
+    await expect.poll(() => held.length, { timeout: 20_000 }).toBe(count);
+    held.at(-1)?.end();
+  }
+  expect((await Promise.all(answers)).map(({ status }) => status).sort()).toEqual([200, 200, 429]);
+});
