@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { parseHostPort } from "../core/model/host-port.ts";
 import type { FieldViolation } from "../core/model/mesh-error.ts";
+import { inPrecedence, prefixMatch } from "../core/routing/request-match.ts";
 import { clusterName, parseResourceName } from "../core/xds/resource-name.ts";
 import { type DocumentKind, parseDocuments } from "./yaml-documents.ts";
 
@@ -24,7 +25,9 @@ const schema = z.strictObject({
   underscores_in_headers: z.enum(["reject", "drop", "allow"]).default("reject"),
   /** A server that decodes `%2F` may see another path than the one that was routed. */
   escaped_slashes: z.enum(["redirect", "reject", "decode", "keep"]).default("redirect"),
-  routes: z.array(route).min(1),
+  routes: z.array(route).min(1).optional(),
+  /** In place of `routes`: the rules of this service's `Route`, which the proxy gets from Weir. */
+  rules_of: z.string().optional(),
 });
 
 type GatewayDocument = z.infer<typeof schema>;
@@ -59,12 +62,27 @@ export interface Gateway {
   readonly escapedSlashes: GatewayDocument["escaped_slashes"];
   /** In the order in which a proxy has to try them. */
   readonly routes: readonly GatewayRoute[];
+  /** The service whose rules it follows, as the name of a cluster; it has no routes then. */
+  readonly rulesOf?: string;
+}
+
+function clusterOf(service: string, field: string, violations: FieldViolation[]): string {
+  const parsed = parseResourceName(service);
+  if (typeof parsed === "string") violations.push({ field, description: parsed });
+  else if (parsed.port !== undefined)
+    violations.push({ field, description: "a proxy takes the port that fits; leave its name out" });
+  return typeof parsed === "string" ? "" : clusterName(parsed);
+}
+
+/** In the order in which a proxy has to try them. In a gateway file the path counts before the host. */
+function byPath(routes: readonly GatewayRoute[]): GatewayRoute[] {
+  return inPrecedence(routes.map((one) => prefixMatch(one, one.path))).map(({ target }) => target);
 }
 
 /** @param path as the user gave it, for messages. @throws MeshError INVALID_ARGUMENT that names every invalid field */
 export function parseGateways(path: string, text: string): Gateway[] {
   return parseDocuments(path, text, GATEWAY, (document) => {
-    const { gateway, listen, tls = [], routes } = document;
+    const { gateway, listen, tls = [], routes = [], rules_of: rulesOf } = document;
     const violations: FieldViolation[] = [];
     const { host = "", port = 0 } = parseHostPort(listen) ?? {};
     if (port === 0) {
@@ -73,15 +91,10 @@ export function parseGateways(path: string, text: string): Gateway[] {
         description: "write ADDRESS:PORT, for example 0.0.0.0:8080",
       });
     }
+    if ((routes.length === 0) === (rulesOf === undefined))
+      violations.push({ field: "routes", description: "give either routes or rules_of" });
     const known = routes.map(({ host, service, strip_path: stripsPath, ...more }, i) => {
-      const parsed = parseResourceName(service);
-      if (typeof parsed === "string") {
-        violations.push({ field: `routes.${i}.service`, description: parsed });
-      } else if (parsed.port !== undefined) {
-        const description = "a proxy takes the port that fits; leave its name out";
-        violations.push({ field: `routes.${i}.service`, description });
-      }
-      const cluster = typeof parsed === "string" ? "" : clusterName(parsed);
+      const cluster = clusterOf(service, `routes.${i}.service`, violations);
       return { host, path: more.path.replace(/\/+$/, ""), cluster, stripsPath };
     });
     const result = {
@@ -91,8 +104,8 @@ export function parseGateways(path: string, text: string): Gateway[] {
       certificates: [tls].flat(),
       underscoresInHeaders: document.underscores_in_headers,
       escapedSlashes: document.escaped_slashes,
-      // The longest path first: proxies take the first that fits.
-      routes: known.sort((a, b) => b.path.length - a.path.length),
+      routes: byPath(known),
+      ...(rulesOf !== undefined && { rulesOf: clusterOf(rulesOf, "rules_of", violations) }),
     };
     return { result, violations };
   });

@@ -1,5 +1,6 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|identity-clients|rate-limit|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
+
 import { differential } from "../conformance/differential/differential.ts";
 import { relayConformance } from "../conformance/relay.ts";
 import { alarms } from "./alarms/alarms.ts";
@@ -24,6 +25,7 @@ import { rateLimit } from "./limits/rate-limit.ts";
 import { leave } from "./programs/leave.ts";
 import { programs } from "./programs/programs.ts";
 import { registryFailover } from "./registries/registry-failover.ts";
+import { canary } from "./routes/canary.ts";
 import { soak } from "./soak/soak.ts";
 import { tcp } from "./tcp/tcp.ts";
 import { upgrade } from "./upgrade/upgrade.ts";
@@ -57,6 +59,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     "small-fleet": smallFleet,
     upgrade,
     weights,
+    canary,
     soak,
     rotate,
     "registry-failover": (_, say) => registryFailover(say),
@@ -65,7 +68,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|identity-clients|rate-limit|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

@@ -138,6 +138,11 @@ function decoded(text: string): string {
   }
 }
 
+/** Whether `pattern` matches every host that `other` does. Both are names, `*.example.com` or `*`. */
+export function coversHost(pattern: string, other: string): boolean {
+  return pattern === other || (pattern.startsWith("*") && other.endsWith(pattern.slice(1)));
+}
+
 /** Lower case, without port and trailing dot. */
 export function hostName(host: string): string {
   const colon = host.indexOf(":", host.lastIndexOf("]") + 1);

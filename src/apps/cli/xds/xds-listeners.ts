@@ -1,4 +1,5 @@
 import type { Gateway, GatewayRoute } from "../../../config/gateway-document.ts";
+import { coversHost, inPrecedence, prefixMatch } from "../../../core/routing/request-match.ts";
 
 const TYPE = "type.googleapis.com/envoy";
 
@@ -58,10 +59,10 @@ const ESCAPED_SLASH_ACTIONS: Readonly<Record<Gateway["escapedSlashes"], string>>
 function connectionManager({
   name,
   routes,
+  rulesOf,
   underscoresInHeaders,
   escapedSlashes,
 }: Gateway): object {
-  const hosts = [...new Set(routes.map(({ host }) => host))];
   return {
     "@type": `${TYPE}.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager`,
     stat_prefix: name,
@@ -76,12 +77,21 @@ function connectionManager({
     request_headers_timeout: "10s",
     strip_any_host_port: true,
     upgrade_configs: [{ upgrade_type: "websocket" }],
+    ...(rulesOf === undefined ? ownRoutes(name, routes) : routesFromWeir(rulesOf)),
+  };
+}
+
+const ROUTER = {
+  name: "router",
+  typed_config: { "@type": `${TYPE}.extensions.filters.http.router.v3.Router` },
+};
+
+function ownRoutes(name: string, routes: readonly GatewayRoute[]): object {
+  const hosts = [...new Set(routes.map(({ host }) => host))];
+  return {
     http_filters: [
       ...[...new Set(routes.map(({ cluster }) => cluster))].map(sessionFilter),
-      {
-        name: "router",
-        typed_config: { "@type": `${TYPE}.extensions.filters.http.router.v3.Router` },
-      },
+      ROUTER,
     ],
     route_config: {
       name,
@@ -93,6 +103,17 @@ function connectionManager({
         routes: routesFor(host, routes).flatMap(routesOf),
       })),
     },
+  };
+}
+
+function routesFromWeir(cluster: string): object {
+  const fault = {
+    name: "envoy.filters.http.fault",
+    typed_config: { "@type": `${TYPE}.extensions.filters.http.fault.v3.HTTPFault` },
+  };
+  return {
+    http_filters: [{ ...sessionFilter(cluster), disabled: false }, fault, ROUTER],
+    rds: { route_config_name: cluster, config_source: { resource_api_version: "V3", ads: {} } },
   };
 }
 
@@ -114,11 +135,11 @@ function sessionFilter(cluster: string): object {
 
 /** Envoy looks at one host only, the one that fits best: it needs the routes of the wider ones, too. */
 function routesFor(host: string, routes: readonly GatewayRoute[]): GatewayRoute[] {
-  const isWider = (other: string): boolean =>
-    other === "*" || (other.startsWith("*") && host.endsWith(other.slice(1)));
   const own = routes.filter((route) => route.host === host);
-  const others = routes.filter((route) => route.host !== host && isWider(route.host));
-  return [...own, ...others].sort((a, b) => b.path.length - a.path.length);
+  const others = routes.filter((route) => route.host !== host && coversHost(route.host, host));
+  return inPrecedence([...own, ...others].map((one) => prefixMatch(one, one.path))).map(
+    ({ target }) => target,
+  );
 }
 
 /** Failures after which nothing was processed. */

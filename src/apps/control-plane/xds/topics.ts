@@ -6,6 +6,7 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 import { clusterName, type NamedPort, parseResourceName } from "../../../core/xds/resource-name.ts";
 import type { FollowedServices } from "../../../ports/follower.ts";
+import { rulesOf } from "../routes/view-rules.ts";
 import { type CollectionContent, CollectionTopic } from "./collection-topic.ts";
 import {
   type Assignment,
@@ -17,10 +18,12 @@ import {
 } from "./core/assignment.ts";
 import { balancingFor } from "./core/client-balancing.ts";
 import { isEnvoy, type XdsClientKind } from "./core/client-kind.ts";
+import { splitClusters } from "./core/client-routes.ts";
 import { clusterProtocol } from "./core/cluster-protocol.ts";
 import { clusterTlsOf, reachableEndpoints } from "./core/cluster-tls.ts";
 import { collectionName, groupId, parseCollectionName } from "./core/collection-name.ts";
 import type { XdsContent, XdsResource, XdsType } from "./core/resource.ts";
+import { sharesOf } from "./core/split-shares.ts";
 import type { DrainingSessions } from "./draining-sessions.ts";
 import type { HostAddresses } from "./host-addresses.ts";
 import type { XdsEncoder } from "./ports/xds-service.ts";
@@ -74,7 +77,7 @@ export class Topics {
     return this.#options.discovery
       .views()
       .filter(({ key, exists }) => exists && refusal(key) === undefined)
-      .map(({ key }) => clusterName({ key, port: undefined }));
+      .flatMap(clusterNamesOf);
   }
 
   of(service: ServiceKey): readonly Topic<XdsSubscription>[] {
@@ -129,21 +132,29 @@ export class Topics {
     return new ResourceTopic({ type, name, view, make, basis, answering: this.#answering });
   }
 
-  /** A resource that changes only with the service's policy. */
+  /** A resource that changes only with the service's policy and rules. */
   #ofPolicy(
     type: "listener" | "route" | "filter",
     name: string,
     view: ServiceView,
     named: NamedPort,
   ): Topic<XdsSubscription> {
-    const basis = (): string => policyTextOf(view);
+    const basis = (): string => `${policyTextOf(view)} ${rulesOf(view).revisions}`;
     const make = (client: XdsClientKind): TopicContent => {
-      const { hashOn, session: field } = balancingFor(client, basis());
+      const { hashOn, session: field } = balancingFor(client, policyTextOf(view));
+      const { rules } = rulesOf(view);
+      const hasFaults = rules?.rules.some(({ spec }) => spec.fault !== undefined) === true;
       const session = field === undefined ? undefined : { service: view.key, field };
       const content =
         type === "route"
-          ? { type, name, cluster: clusterName(named), hashOn }
-          : { type, name, session };
+          ? {
+              type,
+              name,
+              cluster: clusterName(named),
+              hashOn,
+              routing: rules && { rules, named, client },
+            }
+          : { type, name, session, hasFaults };
       return { resource: this.#encode(content) };
     };
     return new ResourceTopic({ type, name, view, make, basis, answering: this.#answering });
@@ -152,7 +163,7 @@ export class Topics {
   #endpointsOf(name: string, view: ServiceView, named: NamedPort): Topic<XdsSubscription> {
     const type = "endpoints";
     const make = (client: XdsClientKind): TopicContent => {
-      const { groups, ...state } = this.#assign(view, named.port, client);
+      const { groups, ...state } = this.#assign(view, named, client);
       const listed = groups.length === 0 && client === "java" ? NOWHERE : groups;
       const collectionOf =
         client === "envoy-delta"
@@ -168,11 +179,7 @@ export class Topics {
     if (parsed === undefined || refusal(parsed.key) !== undefined) return this.#noCollection(name);
     return this.#shared("member", name, parsed.key, (view) => {
       const make = (): CollectionContent => {
-        const { groups, keepsDraining, sessionsAt } = this.#assign(
-          view,
-          parsed.port,
-          "envoy-delta",
-        );
+        const { groups, keepsDraining, sessionsAt } = this.#assign(view, parsed, "envoy-delta");
         const group = groups.find((one) => groupId(one) === parsed.groupId);
         return { members: group?.members ?? [], keepsDraining, sessionsAt };
       };
@@ -215,7 +222,7 @@ export class Topics {
 
   #assign(
     view: ServiceView,
-    port: string | undefined,
+    { port, split }: NamedPort,
     client: XdsClientKind,
   ): Assignment & { readonly isProvisional: boolean } {
     const isProxy = isEnvoy(client);
@@ -226,12 +233,14 @@ export class Topics {
     const hosts = this.#options.hosts.use(view.key, names);
     const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
     const { policy, session, sessionDrainMs = 0 } = balancingFor(client, policyTextOf(view));
+    const { rules } = rulesOf(view);
     const assignment = assignmentOf(endpoints, {
       traffic: isProxy ? TRAFFIC[protocol] : "grpc",
       port,
       weighsLocalities: !isProxy && policy !== "source_hash",
       keepsSessions:
         session === undefined ? undefined : this.#options.sessions.follow(view, sessionDrainMs),
+      sharesOf: (usable) => rules && sharesOf(usable, rules, split),
       addressOf: (address) => addressFor(address, isProxy, hosts),
     });
     const isEmpty = assignment.groups.length === 0;
@@ -246,6 +255,12 @@ export class Topics {
 
   readonly #answering: Answering = ({ type, name }, { resources, removed }, variant) =>
     this.#options.lists.encode({ type, names: [name], resources, removed }, variant);
+}
+
+/** The clusters that a proxy gets for a service without asking for them. */
+export function clusterNamesOf(view: ServiceView): string[] {
+  const { rules } = rulesOf(view);
+  return [clusterName({ key: view.key, port: undefined }), ...(rules ? splitClusters(rules) : [])];
 }
 
 function policyTextOf({ defaults }: ServiceView): string {

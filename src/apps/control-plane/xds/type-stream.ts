@@ -43,7 +43,7 @@ export interface CarryingStream {
   readonly client: XdsClient;
   /** A new client has waited long enough for a replica that just started. */
   readonly hasWaited: boolean;
-  readonly isWritable: boolean;
+  mayAnswer(type: XdsType): boolean;
   whyNotConfigured(): string;
   write(frame: Uint8Array): void;
   /** Called after each answer with the clusters that it was about. */
@@ -181,7 +181,7 @@ export class TypeStream implements SubscriptionOwner {
 
   /** Sends what is due, as far as the client can take it. */
   pump(): void {
-    if (this.#awaiting !== undefined || !this.#stream.isWritable || this.#mustWait) return;
+    if (this.#awaiting || !this.#stream.mayAnswer(this.type) || this.#mustWait) return;
     const parts: Part[] = [];
     let bytes = 0;
     for (const subscription of this.#due) {

@@ -3,7 +3,7 @@ import type { ServiceAgent } from "../../../core/drains/drain-barrier.ts";
 import type { Trust } from "../../../core/identity/trust.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
-import { clusterName, parseResourceName } from "../../../core/xds/resource-name.ts";
+import { parseResourceName } from "../../../core/xds/resource-name.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";
 import type { NameResolver } from "../../../ports/name-resolver.ts";
@@ -12,6 +12,8 @@ import { repeat } from "../../../timing/repeat.ts";
 import { inSlices } from "../in-slices.ts";
 import type { StreamTurnover } from "../stream-turnover.ts";
 import { clientViews } from "./client-views.ts";
+import type { RoutedClient } from "./core/client-routes.ts";
+import type { XdsType } from "./core/resource.ts";
 import { DrainingSessions } from "./draining-sessions.ts";
 import { HostAddresses } from "./host-addresses.ts";
 import { LoadReports, type ReportedRequests } from "./load-reports.ts";
@@ -27,7 +29,7 @@ import type {
 import { SharedLists } from "./shared-lists.ts";
 import type { XdsSubscription } from "./subscription.ts";
 import type { Topic } from "./topic.ts";
-import { Topics } from "./topics.ts";
+import { clusterNamesOf, Topics } from "./topics.ts";
 import type { TypeStream, XdsClient } from "./type-stream.ts";
 import { XdsStream, type XdsStreamContext } from "./xds-stream.ts";
 
@@ -152,13 +154,17 @@ export class XdsSessions implements Follower {
     };
   }
 
-  changed({ key, exists }: ServiceView): boolean {
+  changed(view: ServiceView): boolean {
+    const { key, exists } = view;
     if (!exists) this.#loads.totals.delete(key);
     if (this.#wildcards.size === 0 && this.#topicsOf(key).length === 0) return false;
-    const name = clusterName({ key, port: undefined });
+    // The cluster of a rule that is gone stays as long as the service: a proxy may still have a route to it.
+    const names = exists ? clusterNamesOf(view) : this.#topicsOf(key).map(({ name }) => name);
     for (const clusters of this.#wildcards) {
-      if (exists) clusters.appeared(name, key);
-      else clusters.disappeared(name);
+      for (const name of names) {
+        if (exists) clusters.appeared(name, key);
+        else clusters.disappeared(name);
+      }
     }
     this.#refresh(key);
     return true;
@@ -173,6 +179,19 @@ export class XdsSessions implements Follower {
       for (const subscription of subscriptions) if (subscription.mayCall) yield subscription;
     }
     yield* this.#lost.of(service, this.#clock.nowMs());
+  }
+
+  /** The clients of this replica that call a service. */
+  clientsOf(service: ServiceKey): RoutedClient[] {
+    return [...this.#streams.keys()].flatMap(({ client, form, types }) => {
+      const follows = (type: XdsType): boolean =>
+        [...(types.get(type)?.subscriptions.values() ?? [])].some(
+          ({ topic }) => topic.view?.key === service,
+        );
+      const takesRoutes = follows("route");
+      const isCalling = takesRoutes || follows("cluster");
+      return isCalling ? [{ id: client.node.id, kind: form.kind, takesRoutes }] : [];
+    });
   }
 
   agentViews(): AgentView[] {

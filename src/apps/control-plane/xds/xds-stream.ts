@@ -1,5 +1,5 @@
 import { agentRun } from "../../../core/drains/agent-run.ts";
-import { clientKindOf } from "./core/client-kind.ts";
+import { clientKindOf, isEnvoy } from "./core/client-kind.ts";
 import type { XdsType } from "./core/resource.ts";
 import type { XdsRequest, XdsSession, XdsSink } from "./ports/xds-service.ts";
 import type { XdsForm } from "./topic.ts";
@@ -24,6 +24,8 @@ export class XdsStream implements XdsSession, CarryingStream {
   readonly #sink: XdsSink;
   readonly #context: XdsStreamContext;
   #isSentAway = false;
+  /** A proxy got a cluster, and may not have its endpoints yet. */
+  #isWarming = false;
 
   /** @param run tells streams apart whose clients have the same id, at all replicas */
   constructor(client: XdsClient, sink: XdsSink, context: XdsStreamContext, run: string) {
@@ -48,6 +50,15 @@ export class XdsStream implements XdsSession, CarryingStream {
     const type = known ?? new TypeStream(this, this.#context, request);
     if (known === undefined) this.types.set(request.type, type);
     type.request(request);
+    if (request.type !== "route") this.types.get("route")?.pump();
+  }
+
+  /** A proxy fails the requests of a route whose cluster is not ready. gRPC's libraries wait for it by themselves. */
+  mayAnswer(type: XdsType): boolean {
+    if (type !== "route" || !isEnvoy(this.form.kind)) return this.isWritable;
+    const lags = (one: XdsType): boolean => this.types.get(one)?.isUpToDate === false;
+    this.#isWarming &&= lags("cluster") || lags("endpoints") || lags("member");
+    return this.isWritable && !this.#isWarming && !lags("cluster");
   }
 
   /** Endpoints are judged by their versions instead, because they may change all the time. */
@@ -77,6 +88,7 @@ export class XdsStream implements XdsSession, CarryingStream {
   /** A client that gets a changed cluster waits for all that belongs to it, although it has that. */
   sent(type: XdsType, clusters: ReadonlySet<string>): void {
     if (type !== "cluster") return;
+    this.#isWarming = true;
     this.types.get("endpoints")?.repeat(clusters);
     this.types.get("member")?.repeat(clusters);
   }

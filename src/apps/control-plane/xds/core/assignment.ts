@@ -5,10 +5,12 @@ import {
   UNUSABLE,
 } from "../../../../core/balancing/endpoint-class.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import { hash32 } from "../../../../core/model/hash.ts";
 import type { Address, Locality } from "../../../../core/model/instance.ts";
 import { speaksMeshTls } from "../../../../core/model/mesh-tls.ts";
 import type { InstanceId, RegistrationId } from "../../../../core/model/names.ts";
 import { choosePort, type Traffic } from "../../../../core/routing/port-choice.ts";
+import type { Share } from "./split-shares.ts";
 
 /** Endpoints that clients treat alike. */
 export interface EndpointGroup {
@@ -45,6 +47,8 @@ export interface AssignmentRules {
   readonly weighsLocalities: boolean;
   /** Whether sessions stay at an endpoint that gets no new requests. Default: the client keeps no sessions. */
   readonly keepsSessions?: ((endpoint: Endpoint) => boolean) | undefined;
+  /** The parts that endpoints have in a split. Default: all take part, with their own weights. */
+  readonly sharesOf?: (usable: readonly Endpoint[]) => ReadonlyMap<Endpoint, Share> | undefined;
   /** The address to connect to; `undefined` for one that this client cannot use, or that is not known yet. */
   addressOf(address: Address): Address | undefined;
 }
@@ -70,10 +74,7 @@ export interface Assignment {
  * of gRPC choose among all that they are given, and no address twice. Others are listed only for their sessions.
  */
 export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRules): Assignment {
-  const usable = endpoints.flatMap((endpoint) => {
-    const member = memberOf(endpoint, rules);
-    return member === undefined ? [] : [{ endpoint, member, rank: endpointClass(endpoint) }];
-  });
+  const usable = usableOf(endpoints, rules);
   const best = usable.reduce((least, { rank }) => Math.min(least, rank), UNUSABLE);
   const seen = new Set<string>();
   const groups = new Map<string, EndpointGroup & { weight: number; members: GroupMember[] }>();
@@ -84,14 +85,14 @@ export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRu
     )
     .map((one) => ({ ...one, member: { ...one.member, isForSessions: true } }));
   // A doubled address counts where it serves first.
-  for (const { endpoint, member } of [...serving.sort(byPriority), ...staying]) {
+  for (const { endpoint, member, backend, priority } of [...serving.sort(byPriority), ...staying]) {
     const place = `${member.address.value}:${member.port}`;
     if (seen.has(place)) continue;
     seen.add(place);
-    const locality = localityOf(endpoint, member, rules);
+    const locality = localityOf(endpoint, priority, backend, rules);
     const key = `${locality.region}/${locality.zone}/${locality.subZone}`;
     const group = groups.get(key) ?? {
-      priority: endpoint.priority,
+      priority,
       locality,
       weight: rules.weighsLocalities ? 0 : 1,
       members: [],
@@ -109,8 +110,25 @@ export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRu
   return { groups: withoutGaps([...groups.values()]), keepsDraining, sessionsAt };
 }
 
-function byPriority(a: { endpoint: Endpoint }, b: { endpoint: Endpoint }): number {
-  return a.endpoint.priority - b.endpoint.priority;
+function usableOf(endpoints: readonly Endpoint[], rules: AssignmentRules) {
+  const all = endpoints.flatMap((endpoint) => {
+    const member = memberOf(endpoint, rules);
+    const rank = endpointClass(endpoint);
+    const { priority } = endpoint;
+    return member === undefined ? [] : [{ endpoint, member, rank, priority, backend: "" }];
+  });
+  const shares = rules.sharesOf?.(all.map(({ endpoint }) => endpoint));
+  if (shares === undefined) return all;
+  return all.flatMap(({ endpoint, member, rank }) => {
+    const share = shares.get(endpoint);
+    if (share === undefined) return [];
+    const { backend, priority, weight } = share;
+    return [{ endpoint, member: { ...member, weight }, rank, priority, backend }];
+  });
+}
+
+function byPriority(a: { priority: number }, b: { priority: number }): number {
+  return a.priority - b.priority;
 }
 
 function memberOf(endpoint: Endpoint, rules: AssignmentRules): GroupMember | undefined {
@@ -128,14 +146,17 @@ function memberOf(endpoint: Endpoint, rules: AssignmentRules): GroupMember | und
 
 /** Named by the registered priority and not by its place, so that clients keep their connections when another one is empty. */
 function localityOf(
-  { locality, priority }: Endpoint,
-  { weight }: GroupMember,
+  { locality, weight }: Endpoint,
+  priority: number,
+  backend: string,
   { weighsLocalities }: AssignmentRules,
 ): Locality {
   const parts = [
     locality.subZone,
     `priority-${priority}`,
-    weighsLocalities ? `weight-${weight}` : "",
+    weighsLocalities ? `weight-${Math.max(1, weight)}` : "",
+    // Some libraries put the name into JSON as it is.
+    weighsLocalities && backend !== "" ? `backend-${hash32(backend).toString(36)}` : "",
   ];
   return { ...locality, subZone: parts.filter((part) => part !== "").join(" ") };
 }

@@ -7,15 +7,19 @@ import type { EndpointGroup } from "./assignment.ts";
 const PREFIX = "xdstp://weir/envoy.config.endpoint.v3.LbEndpoint/";
 
 /** Envoy encodes names anew: only these parts come back as they were. */
-const COLLECTION = /^([-a-z0-9]+)\/([-a-z0-9]+)\/([-a-z0-9]+)\/([a-z0-9]+)\/\*$/;
+const COLLECTION = /^([-a-z0-9]+)\/([-a-z0-9]+)\/([-a-z0-9]+)(?:\/([-a-z0-9]+))?\/([a-z0-9]+)\/\*$/;
 
 /** Stands for "no port's name", which no port can be called. */
 const ANY_PORT = "-";
 
 /** The name of a group's collection; its members are named alike, with their id instead of the star. */
-export function collectionName({ key, port = ANY_PORT }: NamedPort, group: EndpointGroup): string {
+export function collectionName(
+  { key, port = ANY_PORT, split }: NamedPort,
+  group: EndpointGroup,
+): string {
   const { namespace, service } = splitServiceKey(key);
-  return `${PREFIX}${namespace}/${service}/${port}/${groupId(group)}/*`;
+  const ofSplit = split === undefined ? "" : `/${split}`;
+  return `${PREFIX}${namespace}/${service}/${port}${ofSplit}/${groupId(group)}/*`;
 }
 
 /** @returns `undefined` for any other name */
@@ -23,10 +27,10 @@ export function parseCollectionName(
   name: string,
 ): (NamedPort & { readonly groupId: string }) | undefined {
   if (!name.startsWith(PREFIX)) return undefined;
-  const [, namespace, service, port, id] = COLLECTION.exec(name.slice(PREFIX.length)) ?? [];
+  const [, namespace, service, port, split, id] = COLLECTION.exec(name.slice(PREFIX.length)) ?? [];
   if (namespace === undefined || service === undefined || id === undefined) return undefined;
   const key = serviceKey(namespace, service);
-  return { key, port: port === ANY_PORT ? undefined : port, groupId: id };
+  return { key, port: port === ANY_PORT ? undefined : port, split, groupId: id };
 }
 
 /** The same for as long as its place is. */

@@ -1,6 +1,8 @@
 import type { Balancing } from "../../../../core/balancing/balancing.ts";
 import type { Protocol } from "../../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
+import type { NamedPort } from "../../../../core/xds/resource-name.ts";
 import type { EndpointGroup, GroupMember } from "./assignment.ts";
 import type { XdsClientKind } from "./client-kind.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
@@ -27,12 +29,21 @@ export type XdsContent =
       readonly type: "listener" | "filter";
       readonly name: string;
       readonly session?: ServiceSession | undefined;
+      /** A rule injects faults, which needs a filter. */
+      readonly hasFaults?: boolean;
     }
   | {
       readonly type: "route";
       readonly name: string;
       readonly cluster: string;
       readonly hashOn?: string | undefined;
+      readonly routing?:
+        | {
+            readonly rules: ServiceRules;
+            readonly named: NamedPort;
+            readonly client: XdsClientKind;
+          }
+        | undefined;
     }
   | {
       readonly type: "cluster";

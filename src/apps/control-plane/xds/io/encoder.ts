@@ -7,7 +7,8 @@ import type { XdsContent, XdsUpdate } from "../core/resource.ts";
 import type { XdsEncoder, XdsVariant } from "../ports/xds-service.ts";
 import { encodeCluster } from "./cluster.ts";
 import { encodeEndpoints, encodeMember } from "./endpoints.ts";
-import { encodeListener, encodeRoute } from "./listener.ts";
+import { encodeListener } from "./listener.ts";
+import { encodeRoute } from "./routes.ts";
 import { encodeSessionFilter } from "./session-filter.ts";
 import { TYPE_URLS } from "./types.ts";
 
@@ -16,11 +17,11 @@ export const xdsEncoder: XdsEncoder = { resource, update };
 function resource(content: XdsContent): Uint8Array {
   switch (content.type) {
     case "listener":
-      return encodeListener(content.name, content.session);
+      return encodeListener(content.name, content.session, content.hasFaults);
     case "filter":
       return encodeSessionFilter(content.name, content.session);
     case "route":
-      return encodeRoute(content.name, content.cluster, content.hashOn);
+      return encodeRoute(content);
     case "cluster":
       return encodeCluster(content);
     case "endpoints":

@@ -1,16 +1,20 @@
 import { Listener } from "../../../../gen/envoy/config/listener/v3/listener.ts";
-import { RouteConfiguration } from "../../../../gen/envoy/config/route/v3/route.ts";
 import { HttpConnectionManager } from "../../../../gen/envoy/extensions/filters/network/http_connection_manager/v3/http_connection_manager.ts";
 import type { ServiceSession } from "../core/resource.ts";
 import { any } from "./any.ts";
 import { THIS_STREAM } from "./config-source.ts";
-import { hashPolicies } from "./hash-policy.ts";
+import { FAULT_FILTER, faultOf } from "./routes.ts";
 import { sessionFilter } from "./session-filter.ts";
 
 /** `envoy.config.listener.v3.Listener` for a client of gRPC: its calls go where the route of the same name says. */
-export function encodeListener(name: string, session?: ServiceSession): Uint8Array {
+export function encodeListener(
+  name: string,
+  session?: ServiceSession,
+  hasFaults = false,
+): Uint8Array {
   const filters = [
     ...(session === undefined ? [] : [{ name: "session", value: sessionFilter(session) }]),
+    ...(hasFaults ? [{ name: FAULT_FILTER, value: faultOf() }] : []),
     // Most clients refuse a listener without it.
     { name: "router", value: any("extensions.filters.http.router.v3.Router") },
   ];
@@ -35,30 +39,5 @@ export function encodeListener(name: string, session?: ServiceSession): Uint8Arr
         manager,
       ),
     },
-  }).finish();
-}
-
-/** `envoy.config.route.v3.RouteConfiguration`: every call to one cluster, whatever host it names. */
-export function encodeRoute(name: string, cluster: string, hashOn?: string): Uint8Array {
-  return RouteConfiguration.encode({
-    name,
-    virtualHosts: [
-      {
-        name,
-        domains: ["*"],
-        routes: [
-          {
-            match: { pathSpecifier: { $case: "prefix", value: "" } },
-            action: {
-              $case: "route",
-              value: {
-                clusterSpecifier: { $case: "cluster", value: cluster },
-                hashPolicy: hashPolicies(hashOn, "channel"),
-              },
-            },
-          },
-        ],
-      },
-    ],
   }).finish();
 }

@@ -17,6 +17,23 @@ export interface Percent {
   value: number;
 }
 
+export interface FractionalPercent {
+  numerator: number;
+  denominator: FractionalPercent_DenominatorType;
+}
+
+export const FractionalPercent_DenominatorType = { HUNDRED: 0, TEN_THOUSAND: 1, MILLION: 2, UNRECOGNIZED: -1 } as const;
+
+export type FractionalPercent_DenominatorType =
+  typeof FractionalPercent_DenominatorType[keyof typeof FractionalPercent_DenominatorType];
+
+export namespace FractionalPercent_DenominatorType {
+  export type HUNDRED = typeof FractionalPercent_DenominatorType.HUNDRED;
+  export type TEN_THOUSAND = typeof FractionalPercent_DenominatorType.TEN_THOUSAND;
+  export type MILLION = typeof FractionalPercent_DenominatorType.MILLION;
+  export type UNRECOGNIZED = typeof FractionalPercent_DenominatorType.UNRECOGNIZED;
+}
+
 function createBasePercent(): Percent {
   return { value: 0 };
 }
@@ -48,6 +65,63 @@ export const Percent: MessageFns<Percent> = {
             }
 
             message.value = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFractionalPercent(): FractionalPercent {
+  return { numerator: 0, denominator: 0 };
+}
+
+export const FractionalPercent: MessageFns<FractionalPercent> = {
+  encode(message: FractionalPercent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.numerator !== 0) {
+      writer.uint32(8).uint32(message.numerator);
+    }
+    if (message.denominator !== 0) {
+      writer.uint32(16).int32(message.denominator);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FractionalPercent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFractionalPercent();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.numerator = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.denominator = reader.int32() as any;
             continue;
           }
         }

@@ -6,7 +6,12 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { RegexMatchAndSubstitute } from "../../../type/matcher/v3/regex.ts";
+import { Any } from "../../../../google/protobuf/any.ts";
+import { Duration } from "../../../../google/protobuf/duration.ts";
+import { UInt32Value } from "../../../../google/protobuf/wrappers.ts";
+import { RegexMatchAndSubstitute, RegexMatcher } from "../../../type/matcher/v3/regex.ts";
+import { StringMatcher } from "../../../type/matcher/v3/string.ts";
+import { HeaderValueOption, RuntimeFractionalPercent } from "../../core/v3/base.ts";
 
 export const protobufPackage = "envoy.config.route.v3";
 
@@ -14,12 +19,98 @@ export const protobufFileName = "envoy/config/route/v3/route.proto";
 
 /** An excerpt: see proto/envoy/README.md. */
 
+export interface HeaderMatcher {
+  name: string;
+  headerMatchSpecifier:
+    | { $case: "presentMatch"; value: boolean }
+    | { $case: "stringMatch"; value: StringMatcher }
+    | undefined;
+  invertMatch: boolean;
+}
+
+export interface QueryParameterMatcher {
+  name: string;
+  queryParameterMatchSpecifier: { $case: "stringMatch"; value: StringMatcher } | undefined;
+}
+
+export interface WeightedCluster {
+  clusters: WeightedCluster_ClusterWeight[];
+}
+
+export interface WeightedCluster_ClusterWeight {
+  name: string;
+  weight: number | undefined;
+}
+
+export interface RetryPolicy {
+  retryOn: string;
+  numRetries: number | undefined;
+  perTryTimeout: Duration | undefined;
+  retryHostPredicate: RetryPolicy_RetryHostPredicate[];
+  hostSelectionRetryMaxAttempts: bigint;
+  retriableStatusCodes: number[];
+}
+
+export interface RetryPolicy_RetryHostPredicate {
+  name: string;
+  configType: { $case: "typedConfig"; value: Any } | undefined;
+}
+
+export interface RedirectAction {
+  schemeRewriteSpecifier: { $case: "schemeRedirect"; value: string } | undefined;
+  hostRedirect: string;
+  portRedirect: number;
+  pathRewriteSpecifier:
+    | { $case: "pathRedirect"; value: string }
+    | { $case: "prefixRewrite"; value: string }
+    | undefined;
+  responseCode: RedirectAction_RedirectResponseCode;
+}
+
+export const RedirectAction_RedirectResponseCode = {
+  MOVED_PERMANENTLY: 0,
+  FOUND: 1,
+  SEE_OTHER: 2,
+  TEMPORARY_REDIRECT: 3,
+  PERMANENT_REDIRECT: 4,
+  UNRECOGNIZED: -1,
+} as const;
+
+export type RedirectAction_RedirectResponseCode =
+  typeof RedirectAction_RedirectResponseCode[keyof typeof RedirectAction_RedirectResponseCode];
+
+export namespace RedirectAction_RedirectResponseCode {
+  export type MOVED_PERMANENTLY = typeof RedirectAction_RedirectResponseCode.MOVED_PERMANENTLY;
+  export type FOUND = typeof RedirectAction_RedirectResponseCode.FOUND;
+  export type SEE_OTHER = typeof RedirectAction_RedirectResponseCode.SEE_OTHER;
+  export type TEMPORARY_REDIRECT = typeof RedirectAction_RedirectResponseCode.TEMPORARY_REDIRECT;
+  export type PERMANENT_REDIRECT = typeof RedirectAction_RedirectResponseCode.PERMANENT_REDIRECT;
+  export type UNRECOGNIZED = typeof RedirectAction_RedirectResponseCode.UNRECOGNIZED;
+}
+
 export interface RouteMatch {
-  pathSpecifier: { $case: "prefix"; value: string } | undefined;
+  pathSpecifier:
+    | { $case: "prefix"; value: string }
+    | { $case: "path"; value: string }
+    | { $case: "safeRegex"; value: RegexMatcher }
+    | { $case: "pathSeparatedPrefix"; value: string }
+    | undefined;
+  headers: HeaderMatcher[];
+  queryParameters: QueryParameterMatcher[];
 }
 
 export interface RouteAction {
-  clusterSpecifier: { $case: "cluster"; value: string } | undefined;
+  clusterSpecifier:
+    | { $case: "cluster"; value: string }
+    | { $case: "weightedClusters"; value: WeightedCluster }
+    | undefined;
+  prefixRewrite: string;
+  regexRewrite: RegexMatchAndSubstitute | undefined;
+  hostRewriteSpecifier: { $case: "hostRewriteLiteral"; value: string } | undefined;
+  timeout: Duration | undefined;
+  retryPolicy: RetryPolicy | undefined;
+  requestMirrorPolicies: RouteAction_RequestMirrorPolicy[];
+  maxStreamDuration: RouteAction_MaxStreamDuration | undefined;
   hashPolicy: RouteAction_HashPolicy[];
 }
 
@@ -50,9 +141,29 @@ export interface RouteAction_HashPolicy_FilterState {
   key: string;
 }
 
+export interface RouteAction_RequestMirrorPolicy {
+  cluster: string;
+  runtimeFraction: RuntimeFractionalPercent | undefined;
+}
+
+export interface RouteAction_MaxStreamDuration {
+  maxStreamDuration: Duration | undefined;
+}
+
 export interface Route {
   match: RouteMatch | undefined;
-  action: { $case: "route"; value: RouteAction } | undefined;
+  action: { $case: "route"; value: RouteAction } | { $case: "redirect"; value: RedirectAction } | undefined;
+  name: string;
+  typedPerFilterConfig: Map<string, Any>;
+  requestHeadersToAdd: HeaderValueOption[];
+  requestHeadersToRemove: string[];
+  responseHeadersToAdd: HeaderValueOption[];
+  responseHeadersToRemove: string[];
+}
+
+export interface Route_TypedPerFilterConfigEntry {
+  key: string;
+  value: Any | undefined;
 }
 
 export interface VirtualHost {
@@ -64,10 +175,557 @@ export interface VirtualHost {
 export interface RouteConfiguration {
   name: string;
   virtualHosts: VirtualHost[];
+  ignorePortInHostMatching: boolean;
 }
 
+function createBaseHeaderMatcher(): HeaderMatcher {
+  return { name: "", headerMatchSpecifier: undefined, invertMatch: false };
+}
+
+export const HeaderMatcher: MessageFns<HeaderMatcher> = {
+  encode(message: HeaderMatcher, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    switch (message.headerMatchSpecifier?.$case) {
+      case "presentMatch":
+        writer.uint32(56).bool(message.headerMatchSpecifier.value);
+        break;
+      case "stringMatch":
+        StringMatcher.encode(message.headerMatchSpecifier.value, writer.uint32(106).fork()).join();
+        break;
+    }
+    if (message.invertMatch !== false) {
+      writer.uint32(64).bool(message.invertMatch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HeaderMatcher {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHeaderMatcher();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.headerMatchSpecifier = { $case: "presentMatch", value: reader.bool() };
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.headerMatchSpecifier = {
+              $case: "stringMatch",
+              value: StringMatcher.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.invertMatch = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseQueryParameterMatcher(): QueryParameterMatcher {
+  return { name: "", queryParameterMatchSpecifier: undefined };
+}
+
+export const QueryParameterMatcher: MessageFns<QueryParameterMatcher> = {
+  encode(message: QueryParameterMatcher, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    switch (message.queryParameterMatchSpecifier?.$case) {
+      case "stringMatch":
+        StringMatcher.encode(message.queryParameterMatchSpecifier.value, writer.uint32(42).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): QueryParameterMatcher {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseQueryParameterMatcher();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.queryParameterMatchSpecifier = {
+              $case: "stringMatch",
+              value: StringMatcher.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWeightedCluster(): WeightedCluster {
+  return { clusters: [] };
+}
+
+export const WeightedCluster: MessageFns<WeightedCluster> = {
+  encode(message: WeightedCluster, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.clusters) {
+      WeightedCluster_ClusterWeight.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WeightedCluster {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWeightedCluster();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.clusters.push(WeightedCluster_ClusterWeight.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWeightedCluster_ClusterWeight(): WeightedCluster_ClusterWeight {
+  return { name: "", weight: undefined };
+}
+
+export const WeightedCluster_ClusterWeight: MessageFns<WeightedCluster_ClusterWeight> = {
+  encode(message: WeightedCluster_ClusterWeight, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.weight !== undefined) {
+      UInt32Value.encode({ value: message.weight! }, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WeightedCluster_ClusterWeight {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWeightedCluster_ClusterWeight();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.weight = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRetryPolicy(): RetryPolicy {
+  return {
+    retryOn: "",
+    numRetries: undefined,
+    perTryTimeout: undefined,
+    retryHostPredicate: [],
+    hostSelectionRetryMaxAttempts: 0n,
+    retriableStatusCodes: [],
+  };
+}
+
+export const RetryPolicy: MessageFns<RetryPolicy> = {
+  encode(message: RetryPolicy, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.retryOn !== "") {
+      writer.uint32(10).string(message.retryOn);
+    }
+    if (message.numRetries !== undefined) {
+      UInt32Value.encode({ value: message.numRetries! }, writer.uint32(18).fork()).join();
+    }
+    if (message.perTryTimeout !== undefined) {
+      Duration.encode(message.perTryTimeout, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.retryHostPredicate) {
+      RetryPolicy_RetryHostPredicate.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.hostSelectionRetryMaxAttempts !== 0n) {
+      if (BigInt.asIntN(64, message.hostSelectionRetryMaxAttempts) !== message.hostSelectionRetryMaxAttempts) {
+        throw new globalThis.Error(
+          "value provided for field message.hostSelectionRetryMaxAttempts of type int64 too large",
+        );
+      }
+      writer.uint32(48).int64(message.hostSelectionRetryMaxAttempts);
+    }
+    if (message.retriableStatusCodes.length !== 0) {
+      writer.uint32(58).fork();
+      for (const v of message.retriableStatusCodes) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RetryPolicy {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRetryPolicy();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.retryOn = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.numRetries = UInt32Value.decode(reader, reader.uint32()).value;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.perTryTimeout = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.retryHostPredicate.push(RetryPolicy_RetryHostPredicate.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.hostSelectionRetryMaxAttempts = reader.int64() as bigint;
+            continue;
+          }
+          case 7: {
+            if (tag === 56) {
+              message.retriableStatusCodes.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 58) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.retriableStatusCodes.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRetryPolicy_RetryHostPredicate(): RetryPolicy_RetryHostPredicate {
+  return { name: "", configType: undefined };
+}
+
+export const RetryPolicy_RetryHostPredicate: MessageFns<RetryPolicy_RetryHostPredicate> = {
+  encode(message: RetryPolicy_RetryHostPredicate, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    switch (message.configType?.$case) {
+      case "typedConfig":
+        Any.encode(message.configType.value, writer.uint32(26).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RetryPolicy_RetryHostPredicate {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRetryPolicy_RetryHostPredicate();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.configType = { $case: "typedConfig", value: Any.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRedirectAction(): RedirectAction {
+  return {
+    schemeRewriteSpecifier: undefined,
+    hostRedirect: "",
+    portRedirect: 0,
+    pathRewriteSpecifier: undefined,
+    responseCode: 0,
+  };
+}
+
+export const RedirectAction: MessageFns<RedirectAction> = {
+  encode(message: RedirectAction, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.schemeRewriteSpecifier?.$case) {
+      case "schemeRedirect":
+        writer.uint32(58).string(message.schemeRewriteSpecifier.value);
+        break;
+    }
+    if (message.hostRedirect !== "") {
+      writer.uint32(10).string(message.hostRedirect);
+    }
+    if (message.portRedirect !== 0) {
+      writer.uint32(64).uint32(message.portRedirect);
+    }
+    switch (message.pathRewriteSpecifier?.$case) {
+      case "pathRedirect":
+        writer.uint32(18).string(message.pathRewriteSpecifier.value);
+        break;
+      case "prefixRewrite":
+        writer.uint32(42).string(message.pathRewriteSpecifier.value);
+        break;
+    }
+    if (message.responseCode !== 0) {
+      writer.uint32(24).int32(message.responseCode);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RedirectAction {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRedirectAction();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.schemeRewriteSpecifier = { $case: "schemeRedirect", value: reader.string() };
+            continue;
+          }
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.hostRedirect = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.portRedirect = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.pathRewriteSpecifier = { $case: "pathRedirect", value: reader.string() };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.pathRewriteSpecifier = { $case: "prefixRewrite", value: reader.string() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.responseCode = reader.int32() as any;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseRouteMatch(): RouteMatch {
-  return { pathSpecifier: undefined };
+  return { pathSpecifier: undefined, headers: [], queryParameters: [] };
 }
 
 export const RouteMatch: MessageFns<RouteMatch> = {
@@ -76,6 +734,21 @@ export const RouteMatch: MessageFns<RouteMatch> = {
       case "prefix":
         writer.uint32(10).string(message.pathSpecifier.value);
         break;
+      case "path":
+        writer.uint32(18).string(message.pathSpecifier.value);
+        break;
+      case "safeRegex":
+        RegexMatcher.encode(message.pathSpecifier.value, writer.uint32(82).fork()).join();
+        break;
+      case "pathSeparatedPrefix":
+        writer.uint32(114).string(message.pathSpecifier.value);
+        break;
+    }
+    for (const v of message.headers) {
+      HeaderMatcher.encode(v!, writer.uint32(50).fork()).join();
+    }
+    for (const v of message.queryParameters) {
+      QueryParameterMatcher.encode(v!, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -101,6 +774,46 @@ export const RouteMatch: MessageFns<RouteMatch> = {
             message.pathSpecifier = { $case: "prefix", value: reader.string() };
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.pathSpecifier = { $case: "path", value: reader.string() };
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.pathSpecifier = { $case: "safeRegex", value: RegexMatcher.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.pathSpecifier = { $case: "pathSeparatedPrefix", value: reader.string() };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.headers.push(HeaderMatcher.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.queryParameters.push(QueryParameterMatcher.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -115,7 +828,17 @@ export const RouteMatch: MessageFns<RouteMatch> = {
 };
 
 function createBaseRouteAction(): RouteAction {
-  return { clusterSpecifier: undefined, hashPolicy: [] };
+  return {
+    clusterSpecifier: undefined,
+    prefixRewrite: "",
+    regexRewrite: undefined,
+    hostRewriteSpecifier: undefined,
+    timeout: undefined,
+    retryPolicy: undefined,
+    requestMirrorPolicies: [],
+    maxStreamDuration: undefined,
+    hashPolicy: [],
+  };
 }
 
 export const RouteAction: MessageFns<RouteAction> = {
@@ -124,6 +847,32 @@ export const RouteAction: MessageFns<RouteAction> = {
       case "cluster":
         writer.uint32(10).string(message.clusterSpecifier.value);
         break;
+      case "weightedClusters":
+        WeightedCluster.encode(message.clusterSpecifier.value, writer.uint32(26).fork()).join();
+        break;
+    }
+    if (message.prefixRewrite !== "") {
+      writer.uint32(42).string(message.prefixRewrite);
+    }
+    if (message.regexRewrite !== undefined) {
+      RegexMatchAndSubstitute.encode(message.regexRewrite, writer.uint32(258).fork()).join();
+    }
+    switch (message.hostRewriteSpecifier?.$case) {
+      case "hostRewriteLiteral":
+        writer.uint32(50).string(message.hostRewriteSpecifier.value);
+        break;
+    }
+    if (message.timeout !== undefined) {
+      Duration.encode(message.timeout, writer.uint32(66).fork()).join();
+    }
+    if (message.retryPolicy !== undefined) {
+      RetryPolicy.encode(message.retryPolicy, writer.uint32(74).fork()).join();
+    }
+    for (const v of message.requestMirrorPolicies) {
+      RouteAction_RequestMirrorPolicy.encode(v!, writer.uint32(242).fork()).join();
+    }
+    if (message.maxStreamDuration !== undefined) {
+      RouteAction_MaxStreamDuration.encode(message.maxStreamDuration, writer.uint32(290).fork()).join();
     }
     for (const v of message.hashPolicy) {
       RouteAction_HashPolicy.encode(v!, writer.uint32(122).fork()).join();
@@ -150,6 +899,73 @@ export const RouteAction: MessageFns<RouteAction> = {
             }
 
             message.clusterSpecifier = { $case: "cluster", value: reader.string() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.clusterSpecifier = {
+              $case: "weightedClusters",
+              value: WeightedCluster.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.prefixRewrite = reader.string();
+            continue;
+          }
+          case 32: {
+            if (tag !== 258) {
+              break;
+            }
+
+            message.regexRewrite = RegexMatchAndSubstitute.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.hostRewriteSpecifier = { $case: "hostRewriteLiteral", value: reader.string() };
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.timeout = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.retryPolicy = RetryPolicy.decode(reader, reader.uint32());
+            continue;
+          }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.requestMirrorPolicies.push(RouteAction_RequestMirrorPolicy.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 36: {
+            if (tag !== 290) {
+              break;
+            }
+
+            message.maxStreamDuration = RouteAction_MaxStreamDuration.decode(reader, reader.uint32());
             continue;
           }
           case 15: {
@@ -476,8 +1292,120 @@ export const RouteAction_HashPolicy_FilterState: MessageFns<RouteAction_HashPoli
   },
 };
 
+function createBaseRouteAction_RequestMirrorPolicy(): RouteAction_RequestMirrorPolicy {
+  return { cluster: "", runtimeFraction: undefined };
+}
+
+export const RouteAction_RequestMirrorPolicy: MessageFns<RouteAction_RequestMirrorPolicy> = {
+  encode(message: RouteAction_RequestMirrorPolicy, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.cluster !== "") {
+      writer.uint32(10).string(message.cluster);
+    }
+    if (message.runtimeFraction !== undefined) {
+      RuntimeFractionalPercent.encode(message.runtimeFraction, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RouteAction_RequestMirrorPolicy {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouteAction_RequestMirrorPolicy();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.cluster = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.runtimeFraction = RuntimeFractionalPercent.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRouteAction_MaxStreamDuration(): RouteAction_MaxStreamDuration {
+  return { maxStreamDuration: undefined };
+}
+
+export const RouteAction_MaxStreamDuration: MessageFns<RouteAction_MaxStreamDuration> = {
+  encode(message: RouteAction_MaxStreamDuration, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.maxStreamDuration !== undefined) {
+      Duration.encode(message.maxStreamDuration, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RouteAction_MaxStreamDuration {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouteAction_MaxStreamDuration();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.maxStreamDuration = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseRoute(): Route {
-  return { match: undefined, action: undefined };
+  return {
+    match: undefined,
+    action: undefined,
+    name: "",
+    typedPerFilterConfig: new Map(),
+    requestHeadersToAdd: [],
+    requestHeadersToRemove: [],
+    responseHeadersToAdd: [],
+    responseHeadersToRemove: [],
+  };
 }
 
 export const Route: MessageFns<Route> = {
@@ -489,6 +1417,27 @@ export const Route: MessageFns<Route> = {
       case "route":
         RouteAction.encode(message.action.value, writer.uint32(18).fork()).join();
         break;
+      case "redirect":
+        RedirectAction.encode(message.action.value, writer.uint32(26).fork()).join();
+        break;
+    }
+    if (message.name !== "") {
+      writer.uint32(114).string(message.name);
+    }
+    message.typedPerFilterConfig.forEach((value, key) => {
+      Route_TypedPerFilterConfigEntry.encode({ key: key as any, value }, writer.uint32(106).fork()).join();
+    });
+    for (const v of message.requestHeadersToAdd) {
+      HeaderValueOption.encode(v!, writer.uint32(74).fork()).join();
+    }
+    for (const v of message.requestHeadersToRemove) {
+      writer.uint32(98).string(v!);
+    }
+    for (const v of message.responseHeadersToAdd) {
+      HeaderValueOption.encode(v!, writer.uint32(82).fork()).join();
+    }
+    for (const v of message.responseHeadersToRemove) {
+      writer.uint32(90).string(v!);
     }
     return writer;
   },
@@ -520,6 +1469,122 @@ export const Route: MessageFns<Route> = {
             }
 
             message.action = { $case: "route", value: RouteAction.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.action = { $case: "redirect", value: RedirectAction.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            const entry13 = Route_TypedPerFilterConfigEntry.decode(reader, reader.uint32());
+            if (entry13.value !== undefined) {
+              message.typedPerFilterConfig.set(entry13.key, entry13.value);
+            }
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.requestHeadersToAdd.push(HeaderValueOption.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.requestHeadersToRemove.push(reader.string());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.responseHeadersToAdd.push(HeaderValueOption.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.responseHeadersToRemove.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRoute_TypedPerFilterConfigEntry(): Route_TypedPerFilterConfigEntry {
+  return { key: "", value: undefined };
+}
+
+export const Route_TypedPerFilterConfigEntry: MessageFns<Route_TypedPerFilterConfigEntry> = {
+  encode(message: Route_TypedPerFilterConfigEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== undefined) {
+      Any.encode(message.value, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Route_TypedPerFilterConfigEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRoute_TypedPerFilterConfigEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = Any.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -604,7 +1669,7 @@ export const VirtualHost: MessageFns<VirtualHost> = {
 };
 
 function createBaseRouteConfiguration(): RouteConfiguration {
-  return { name: "", virtualHosts: [] };
+  return { name: "", virtualHosts: [], ignorePortInHostMatching: false };
 }
 
 export const RouteConfiguration: MessageFns<RouteConfiguration> = {
@@ -614,6 +1679,9 @@ export const RouteConfiguration: MessageFns<RouteConfiguration> = {
     }
     for (const v of message.virtualHosts) {
       VirtualHost.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.ignorePortInHostMatching !== false) {
+      writer.uint32(112).bool(message.ignorePortInHostMatching);
     }
     return writer;
   },
@@ -645,6 +1713,14 @@ export const RouteConfiguration: MessageFns<RouteConfiguration> = {
             }
 
             message.virtualHosts.push(VirtualHost.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.ignorePortInHostMatching = reader.bool();
             continue;
           }
         }

@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { RegexMatcher } from "./regex.ts";
 
 export const protobufPackage = "envoy.type.matcher.v3";
 
@@ -14,7 +15,10 @@ export const protobufFileName = "envoy/type/matcher/v3/string.proto";
 /** An excerpt: see proto/envoy/README.md. */
 
 export interface StringMatcher {
-  matchPattern: { $case: "exact"; value: string } | undefined;
+  matchPattern: { $case: "exact"; value: string } | { $case: "prefix"; value: string } | {
+    $case: "safeRegex";
+    value: RegexMatcher;
+  } | undefined;
 }
 
 function createBaseStringMatcher(): StringMatcher {
@@ -26,6 +30,12 @@ export const StringMatcher: MessageFns<StringMatcher> = {
     switch (message.matchPattern?.$case) {
       case "exact":
         writer.uint32(10).string(message.matchPattern.value);
+        break;
+      case "prefix":
+        writer.uint32(18).string(message.matchPattern.value);
+        break;
+      case "safeRegex":
+        RegexMatcher.encode(message.matchPattern.value, writer.uint32(42).fork()).join();
         break;
     }
     return writer;
@@ -50,6 +60,22 @@ export const StringMatcher: MessageFns<StringMatcher> = {
             }
 
             message.matchPattern = { $case: "exact", value: reader.string() };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.matchPattern = { $case: "prefix", value: reader.string() };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.matchPattern = { $case: "safeRegex", value: RegexMatcher.decode(reader, reader.uint32()) };
             continue;
           }
         }

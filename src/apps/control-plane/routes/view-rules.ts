@@ -1,0 +1,23 @@
+import { readRules, routingResources } from "../../../config/route-documents.ts";
+import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import type { ServiceRules } from "../../../core/routing/service-rules.ts";
+
+interface Compiled {
+  /** Changes when the rules do. */
+  readonly revisions: string;
+  readonly rules: ServiceRules | undefined;
+}
+
+const compiled = new WeakMap<ServiceView, Compiled>();
+
+/** The rules in a service's record. As in agents, the former ones stay when these cannot be read. */
+export function rulesOf(view: ServiceView): Compiled {
+  const resources = routingResources(view.resources);
+  const revisions = resources.map(({ revision }) => revision).join();
+  const former = compiled.get(view) ?? { revisions: "", rules: undefined };
+  if (former.revisions === revisions) return former;
+  const rules = readRules(view.key, resources);
+  const next = { revisions, rules: typeof rules === "string" ? former.rules : rules };
+  compiled.set(view, next);
+  return next;
+}

@@ -1,0 +1,139 @@
+import type { Condition, Match } from "../../../../core/routing/request-match.ts";
+import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
+import { clusterName, type NamedPort } from "../../../../core/xds/resource-name.ts";
+import { isEnvoy, type XdsClientKind } from "./client-kind.ts";
+
+/** Which parts of a service's rules a kind of client follows. The clients acknowledge what they ignore. */
+
+/** grpcio 1.86 fails calls at once with a `max_stream_duration` of 2 s and less. */
+const MIN_C_CORE_TIMEOUT_MS = 5_000;
+
+/** The codes that gRPC retries, by the statuses that stand for them. Source: gRFC A44. */
+export const GRPC_RETRY_NAMES: Readonly<Record<number, string>> = {
+  429: "resource-exhausted",
+  499: "cancelled",
+  500: "internal",
+  503: "unavailable",
+  504: "deadline-exceeded",
+};
+
+export interface RoutedClient {
+  readonly id: string;
+  readonly kind: XdsClientKind;
+  /** It asks for the service's routes. A proxy with routes of its own does not. */
+  readonly takesRoutes: boolean;
+}
+
+export interface WeightedName {
+  readonly name: string;
+  readonly weight: number;
+}
+
+/** The cluster of a rule's own backends, and those of the other services that it names. */
+export function clustersOf({ split }: Rule, named: NamedPort): WeightedName[] {
+  const total = split.backends.reduce((sum, { weight }) => sum + weight, 0);
+  return [...Map.groupBy(split.backends, ({ service }) => service)].map(([key, backends]) => {
+    const share = backends.reduce((sum, { weight }) => sum + weight, 0) / total;
+    const own = key === named.key ? { ...named, split: split.name } : { key, port: undefined };
+    return { name: clusterName(own), weight: Math.max(1, Math.round(share * 1_000_000)) };
+  });
+}
+
+/** The clusters of a service besides its plain one. */
+export function splitClusters({ service: key, rules, fallback }: ServiceRules): string[] {
+  const splits = new Set(rules.map(({ split }) => split));
+  splits.delete(fallback.split);
+  return [...splits]
+    .filter(({ backends }) => backends.some(({ service }) => service === key))
+    .map(({ name }) => clusterName({ key, port: undefined, split: name }));
+}
+
+/** The matches that a client is sent, in their precedence, with the conditions that it has to test. */
+export function matchesFor(client: XdsClientKind, { index }: ServiceRules): Match<Rule>[] {
+  return index.matches.flatMap((match) => {
+    if (whySkipped(client, match) !== undefined) return [];
+    if (isEnvoy(client)) return [match];
+    // A call is a POST without a query. Node's library would ignore a condition on the query, and match.
+    const isMet = ({ source, holds }: Condition): boolean =>
+      source === "header" || holds(source === "method" ? "POST" : "");
+    const conditions = match.conditions.filter(({ source }) => source === "header");
+    return match.conditions.every(isMet) ? [{ ...match, conditions }] : [];
+  });
+}
+
+function whySkipped(client: XdsClientKind, match: Match<Rule>): string | undefined {
+  if (match.conditions.some(({ source }) => source === "caller")) return "a match by caller";
+  if (isEnvoy(client)) {
+    const isAbsence = ({ source, text }: Condition) => source === "query" && text.present === false;
+    return match.conditions.some(isAbsence) ? "a match by an absent query parameter" : undefined;
+  }
+  // Node's library refuses all routes if one of them is a redirect.
+  if (match.target.spec.redirect !== undefined) return "the whole rule, which redirects";
+  return match.host === "*" ? undefined : "a match by host";
+}
+
+export function timeoutFor(client: XdsClientKind, { handling }: Rule): number | undefined {
+  const { timeoutMs } = handling;
+  return client === "c-core" && (timeoutMs ?? 0) < MIN_C_CORE_TIMEOUT_MS ? undefined : timeoutMs;
+}
+
+/** What a client ignores, by the name of the rule, for people. */
+export function ignoredBy(
+  { kind: client, takesRoutes }: RoutedClient,
+  rules: ServiceRules,
+): Map<string, string[]> {
+  const skipped = Map.groupBy(rules.index.matches, ({ target }) => target);
+  const all = [rules.fallback, ...rules.rules].map((rule): [string, string[]] => {
+    if (!takesRoutes && rule !== rules.fallback)
+      return [rule.name, ["the whole rule, because the proxy has routes of its own"]];
+    const matches = (skipped.get(rule) ?? []).flatMap((one) => whySkipped(client, one) ?? []);
+    const inherits = rule !== rules.fallback && rule.split === rules.fallback.split;
+    const parts = [...(inherits ? [] : ofSplit(rule, rules)), ...ofHandling(client, rule, rules)];
+    return [rule.name, [...new Set([...matches, ...parts])]];
+  });
+  return new Map(all.filter(([, parts]) => parts.length > 0));
+}
+
+function ofSplit({ split }: Rule, { service: own }: ServiceRules): string[] {
+  const { backends, sticky, failsWhenEmpty } = split;
+  const others = backends.filter(({ service }) => service !== own);
+  const isSplit = backends.length > 1;
+  return present({
+    sticky: sticky !== undefined && isSplit,
+    "whenEmpty: fail, while another backend has instances":
+      failsWhenEmpty && isSplit && others.length === 0,
+    "whenEmpty: redistribute, between services": !failsWhenEmpty && isSplit && others.length > 0,
+    "the subset of another service": others.some(({ subset }) => subset !== undefined),
+    "the rules of another service, except its backends": others.some(({ subset }) => !subset),
+  });
+}
+
+function ofHandling(client: XdsClientKind, rule: Rule, rules: ServiceRules): string[] {
+  const { spec, handling } = rule;
+  if (isEnvoy(client)) {
+    return present({
+      "a mirror that is a subset": !hasPlainMirror(rule, rules) && spec.mirror !== undefined,
+      "retries of injected faults": spec.fault && spec.retries,
+    });
+  }
+  if (spec.redirect !== undefined) return [];
+  const { attemptTimeout, requestHeaders, responseHeaders, rewrite, mirror, retries } = spec;
+  return present({
+    ...{ attemptTimeout, requestHeaders, responseHeaders, rewrite, mirror },
+    "a timeout below 5s": timeoutFor(client, rule) !== handling.timeoutMs,
+    "retries of other statuses than 429, 500, 503 and 504": retries?.on?.some(
+      (status) => !GRPC_RETRY_NAMES[status],
+    ),
+    "retries of injected faults": spec.fault && retries,
+  });
+}
+
+/** Whether the copies go to a cluster that every proxy has. */
+export function hasPlainMirror({ handling }: Rule, { service }: ServiceRules): boolean {
+  const { backend } = handling.mirror ?? {};
+  return backend !== undefined && backend.service !== service && backend.subset === undefined;
+}
+
+function present(parts: Readonly<Record<string, unknown>>): string[] {
+  return Object.keys(parts).filter((name) => parts[name]);
+}

@@ -1,0 +1,71 @@
+import { endpointClass, ORDINARY } from "../../../../core/balancing/endpoint-class.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import { isInSubset } from "../../../../core/routing/label-subset.ts";
+import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
+import type { Backend } from "../../../../core/routing/split.ts";
+
+/**
+ * A split is one cluster, whose endpoints have the weights that give each backend its share. So a share and the instances
+ * that take it change in one message, an empty or dead backend fails no request, and a proxy needs no route from Weir to
+ * follow the split of a whole service.
+ */
+
+/** An endpoint's part in a split. */
+export interface Share {
+  readonly backend: string;
+  /** 0 for the first priority of its backend. */
+  readonly priority: number;
+  readonly weight: number;
+}
+
+/** Of one priority: fine enough for a hundredth of a percent, and far below the 32 bits that weights may add up to. */
+const TOTAL_WEIGHT = 1_000_000;
+
+/**
+ * @param name of a split of `rules`; any other stands for the service's own
+ * @returns the endpoints that take part; `undefined` when all do, with their own weights
+ */
+export function sharesOf(
+  endpoints: readonly Endpoint[],
+  rules: ServiceRules,
+  name: string | undefined,
+): ReadonlyMap<Endpoint, Share> | undefined {
+  const { split } = rules.rules.find((rule) => rule.name === name) ?? rules.fallback;
+  const healthy = endpoints.filter((one) => endpointClass(one) === ORDINARY);
+  const serving = (backends: readonly Backend[]): Backend[] =>
+    backends.filter(
+      ({ service, subset }) =>
+        service === rules.service && healthy.some(({ metadata }) => isInSubset(metadata, subset)),
+    );
+  let backends = serving(split.backends);
+  if (backends.length === 0 && split.failsWhenEmpty) return new Map();
+  if (backends.length === 0) backends = serving(rules.fallback.split.backends);
+  if (backends.every(({ subset }) => subset === undefined)) return undefined;
+  const total = backends.reduce((sum, { weight }) => sum + weight, 0);
+  const shares = new Map<Endpoint, Share>();
+  for (const backend of backends) {
+    const members = endpoints.filter(({ metadata }) => isInSubset(metadata, backend.subset));
+    divide(members, backend.name, (TOTAL_WEIGHT * backend.weight) / total, shares);
+  }
+  return shares;
+}
+
+function divide(
+  members: readonly Endpoint[],
+  backend: string,
+  total: number,
+  shares: Map<Endpoint, Share>,
+): void {
+  const weights = new Map<number, number>();
+  for (const { priority, weight } of members.filter((one) => endpointClass(one) === ORDINARY))
+    weights.set(priority, (weights.get(priority) ?? 0) + weight);
+  const priorities = [...weights.keys()].sort((a, b) => a - b);
+  for (const member of members) {
+    const own =
+      (total * member.weight) / (weights.get(member.priority) ?? Number.POSITIVE_INFINITY);
+    const first = shares.get(member);
+    const priority = Math.max(0, priorities.indexOf(member.priority));
+    const weight = Math.max(1, Math.round(own)) + (first?.weight ?? 0);
+    shares.set(member, { backend, priority, ...first, weight });
+  }
+}

@@ -1,0 +1,264 @@
+import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
+import type { Fault } from "../../../../core/routing/fault.ts";
+import type { HeaderChanges } from "../../../../core/routing/message-changes.ts";
+import {
+  type Condition,
+  coversHost,
+  type Match,
+  prefixMatch,
+} from "../../../../core/routing/request-match.ts";
+import type { RedirectSpec, RewriteSpec, TextSpec } from "../../../../core/routing/route-spec.ts";
+import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
+import { clusterName, type NamedPort } from "../../../../core/xds/resource-name.ts";
+import type { HeaderValueOption } from "../../../../gen/envoy/config/core/v3/base.ts";
+import {
+  type HeaderMatcher,
+  type RedirectAction,
+  type RetryPolicy,
+  Route,
+  RouteAction,
+  RouteConfiguration,
+  type RouteMatch,
+} from "../../../../gen/envoy/config/route/v3/route.ts";
+import { HTTPFault } from "../../../../gen/envoy/extensions/filters/http/fault/v3/fault.ts";
+import type { StringMatcher } from "../../../../gen/envoy/type/matcher/v3/string.ts";
+import type { FractionalPercent } from "../../../../gen/envoy/type/v3/percent.ts";
+import type { Any } from "../../../../gen/google/protobuf/any.ts";
+import { msToDuration } from "../../../../io/wire/duration.ts";
+import { isEnvoy, type XdsClientKind } from "../core/client-kind.ts";
+import {
+  clustersOf,
+  GRPC_RETRY_NAMES,
+  hasPlainMirror,
+  matchesFor,
+  timeoutFor,
+} from "../core/client-routes.ts";
+import type { XdsContent } from "../core/resource.ts";
+import { any } from "./any.ts";
+import { hashPolicies } from "./hash-policy.ts";
+
+/** The name under which Envoy's documentation puts the filter into a listener. */
+export const FAULT_FILTER = "envoy.filters.http.fault";
+
+const NO_ROUTE = Route.decode(Buffer.alloc(0));
+const NO_ACTION = RouteAction.decode(Buffer.alloc(0));
+
+interface Translation {
+  readonly client: XdsClientKind;
+  readonly named: NamedPort;
+  readonly rules: ServiceRules;
+  /** What every action has. */
+  readonly action: RouteAction;
+}
+
+/** `envoy.config.route.v3.RouteConfiguration`. Without rules, every call goes to one cluster, whatever host it names. */
+export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Uint8Array {
+  const { name, cluster, hashOn, routing } = content;
+  const action: RouteAction = {
+    ...NO_ACTION,
+    clusterSpecifier: { $case: "cluster", value: cluster },
+    hashPolicy: hashPolicies(hashOn, "channel"),
+  };
+  const match = {
+    pathSpecifier: { $case: "prefix", value: "" } as const,
+    headers: [],
+    queryParameters: [],
+  };
+  const plain: Route = { ...NO_ROUTE, match, action: { $case: "route", value: action } };
+  const matches = routing === undefined ? [] : matchesFor(routing.client, routing.rules);
+  const hosts = new Set(["*", ...matches.map(({ host }) => host)]);
+  // A proxy looks at one host only, the one that fits best: it needs the routes of the wider ones, too.
+  const virtualHosts = [...hosts].map((host) => {
+    const own = matches.filter((one) => coversHost(one.host, host));
+    const routes =
+      routing === undefined
+        ? [plain]
+        : [...own, prefixMatch(routing.rules.fallback, "")].flatMap((one) =>
+            routesOf(one, { ...routing, action }),
+          );
+    return { name: host === "*" ? name : host, domains: [host], routes };
+  });
+  const ignorePortInHostMatching = hosts.size > 1;
+  return RouteConfiguration.encode({ name, virtualHosts, ignorePortInHostMatching }).finish();
+}
+
+function routesOf(match: Match<Rule>, translation: Translation): Route[] {
+  const { target: rule, conditions } = match;
+  const { spec, handling } = rule;
+  const isProxy = isEnvoy(translation.client);
+  const changes = isProxy ? handling.changes : undefined;
+  const rewrite = isProxy ? (spec.redirect ?? spec.rewrite) : undefined;
+  const of = (wanted: Condition["source"]) => conditions.filter(({ source }) => source === wanted);
+  const common = {
+    name: rule.name,
+    requestHeadersToAdd: added(changes?.request),
+    requestHeadersToRemove: [...(changes?.request?.removed ?? [])],
+    responseHeadersToAdd: added(changes?.response),
+    responseHeadersToRemove: [...(changes?.response?.removed ?? [])],
+    typedPerFilterConfig: new Map(
+      handling.fault && [[FAULT_FILTER, faultOf(handling.fault, isProxy)]],
+    ),
+  };
+  return pathsOf(match, isProxy, rewrite).map(({ pathSpecifier, prefixRewrite }) => ({
+    ...common,
+    match: {
+      pathSpecifier,
+      headers: [...of("method"), ...of("header")].map(headerMatcher),
+      queryParameters: of("query").map(({ name, text }) => ({
+        name,
+        queryParameterMatchSpecifier: { $case: "stringMatch", value: stringMatcher(text) },
+      })),
+    },
+    action:
+      spec.redirect === undefined
+        ? { $case: "route", value: { ...actionOf(rule, translation), prefixRewrite } }
+        : { $case: "redirect", value: redirectOf(spec.redirect, prefixRewrite) },
+  }));
+}
+
+/** gRPC's libraries refuse a prefix of whole segments, and a proxy cannot replace one: it is a path and a plain prefix. */
+function pathsOf(
+  { pathKind, path }: Match<Rule>,
+  isProxy: boolean,
+  rewrite: RewriteSpec | undefined,
+): { pathSpecifier: RouteMatch["pathSpecifier"]; prefixRewrite: string }[] {
+  const one = (pathSpecifier: RouteMatch["pathSpecifier"], prefixRewrite = "") => ({
+    pathSpecifier,
+    prefixRewrite,
+  });
+  if (pathKind === "exact") return [one({ $case: "path", value: path })];
+  if (pathKind === "regex") return [one({ $case: "safeRegex", value: { regex: path } })];
+  const replacement = rewrite?.prefix?.replace(/\/+$/, "");
+  const below = one(
+    { $case: "prefix", value: `${path}/` },
+    replacement === undefined ? "" : `${replacement}/`,
+  );
+  if (path === "") return [below];
+  if (isProxy && replacement === undefined)
+    return [one({ $case: "pathSeparatedPrefix", value: path })];
+  return [one({ $case: "path", value: path }, replacement === "" ? "/" : replacement), below];
+}
+
+function headerMatcher({ source, name, text }: Condition): HeaderMatcher {
+  const headerMatchSpecifier =
+    text.present === undefined
+      ? ({ $case: "stringMatch", value: stringMatcher(text) } as const)
+      : ({ $case: "presentMatch", value: true } as const);
+  const invertMatch = text.present === false;
+  return { name: source === "method" ? ":method" : name, headerMatchSpecifier, invertMatch };
+}
+
+function stringMatcher({ exact, prefix, regex = ".+" }: TextSpec): StringMatcher {
+  if (exact !== undefined) return { matchPattern: { $case: "exact", value: exact } };
+  if (prefix !== undefined) return { matchPattern: { $case: "prefix", value: prefix } };
+  return { matchPattern: { $case: "safeRegex", value: { regex } } };
+}
+
+/** Envoy removes first, and reads `%` as the start of a variable. */
+function added(changes: HeaderChanges | undefined): HeaderValueOption[] {
+  const pairs = changes?.added ?? [];
+  return pairs.map(([key, value]) => ({ header: { key, value: value.replaceAll("%", "%%") } }));
+}
+
+function actionOf(rule: Rule, { client, named, rules, action }: Translation): RouteAction {
+  const clusters = clustersOf(rule, named);
+  const [only] = clusters;
+  const clusterSpecifier =
+    only !== undefined && clusters.length === 1
+      ? ({ $case: "cluster", value: only.name } as const)
+      : ({ $case: "weightedClusters", value: { clusters } } as const);
+  const timeoutMs = timeoutFor(client, rule);
+  const timeout = timeoutMs === undefined ? undefined : msToDuration(timeoutMs);
+  if (!isEnvoy(client)) {
+    const maxStreamDuration = timeout && { maxStreamDuration: timeout };
+    return { ...action, clusterSpecifier, maxStreamDuration, retryPolicy: grpcRetries(rule) };
+  }
+  const { host, path } = rule.spec.rewrite ?? {};
+  const mirror = hasPlainMirror(rule, rules) ? rule.handling.mirror : undefined;
+  return {
+    ...{ ...action, clusterSpecifier, timeout, retryPolicy: proxyRetries(rule) },
+    hostRewriteSpecifier: host === undefined ? host : { $case: "hostRewriteLiteral", value: host },
+    regexRewrite:
+      path === undefined
+        ? path
+        : { pattern: { regex: "^.+$" }, substitution: path.replaceAll("\\", "\\\\") },
+    requestMirrorPolicies: (mirror === undefined ? [] : [mirror]).map(({ backend, share }) => ({
+      cluster: clusterName({ key: backend.service, port: undefined }),
+      runtimeFraction: { defaultValue: fractionOf(share) },
+    })),
+  };
+}
+
+const NO_RETRY = {
+  perTryTimeout: undefined,
+  retryHostPredicate: [],
+  hostSelectionRetryMaxAttempts: 0n,
+  retriableStatusCodes: [],
+};
+
+function grpcRetries({ handling: { retries } }: Rule): RetryPolicy | undefined {
+  const retryOn = (retries?.on ?? []).flatMap((status) => GRPC_RETRY_NAMES[status] ?? []).join(",");
+  if (retryOn === "" || !retries?.attempts) return undefined;
+  return { ...NO_RETRY, retryOn, numRetries: retries.attempts };
+}
+
+const OTHER_HOST = {
+  name: "previous",
+  configType: {
+    $case: "typedConfig",
+    value: any("extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate"),
+  },
+} as const;
+
+/** As in agents, what was not processed is retried twice unless the rule says otherwise. */
+function proxyRetries({ handling: { retries, attemptTimeoutMs } }: Rule): RetryPolicy {
+  const { attempts = 2, on = [] } = retries ?? {};
+  const statuses = on.length === 0 ? [] : ["retriable-status-codes"];
+  const codes = on.flatMap((status) => GRPC_RETRY_NAMES[status] ?? []);
+  return {
+    retryOn: ["connect-failure", "refused-stream", ...statuses, ...codes].join(","),
+    numRetries: attempts,
+    perTryTimeout: attemptTimeoutMs === undefined ? undefined : msToDuration(attemptTimeoutMs),
+    retryHostPredicate: [OTHER_HOST],
+    hostSelectionRetryMaxAttempts: 200n,
+    retriableStatusCodes: [...on],
+  };
+}
+
+/** In the order of Envoy's `RedirectResponseCode`. */
+const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
+
+function redirectOf(spec: RedirectSpec, prefixRewrite: string): RedirectAction {
+  const { scheme, host = "", port = 0, path, status = 302 } = spec;
+  const byPrefix =
+    prefixRewrite === "" ? undefined : ({ $case: "prefixRewrite", value: prefixRewrite } as const);
+  return {
+    schemeRewriteSpecifier:
+      scheme === undefined ? scheme : { $case: "schemeRedirect", value: scheme },
+    hostRedirect: host,
+    portRedirect: port,
+    pathRewriteSpecifier: path === undefined ? byPrefix : { $case: "pathRedirect", value: path },
+    responseCode: REDIRECT_STATUSES.indexOf(status) as RedirectAction["responseCode"],
+  };
+}
+
+/** The fault filter's settings; without a fault, those that inject nothing. */
+export function faultOf(fault?: Fault, isProxy = false): Any {
+  const { delayMs = 0, delayShare = 0, abortStatus = 0, abortShare = 0 } = fault ?? {};
+  const faultDelaySecifier = { $case: "fixedDelay", value: msToDuration(delayMs) } as const;
+  const errorType = isProxy
+    ? ({ $case: "httpStatus", value: abortStatus } as const)
+    : ({ $case: "grpcStatus", value: grpcCodeOfStatus(abortStatus) } as const);
+  return any(
+    "extensions.filters.http.fault.v3.HTTPFault",
+    HTTPFault.encode({
+      delay:
+        delayShare > 0 ? { faultDelaySecifier, percentage: fractionOf(delayShare) } : undefined,
+      abort: abortShare > 0 ? { errorType, percentage: fractionOf(abortShare) } : undefined,
+    }),
+  );
+}
+
+function fractionOf(share: number): FractionalPercent {
+  return { numerator: Math.round(share * 1_000_000), denominator: 2 };
+}

@@ -1,0 +1,206 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { Client, credentials } from "@grpc/grpc-js";
+import { type Dispatcher, Pool } from "undici";
+import { Mesh } from "../../../src/apps/library/main.ts";
+import { Protocol } from "../../../src/gen/weir/v1/types.ts";
+import { freePort } from "../../support/free-port.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { startAgent } from "../harness/agents.ts";
+import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
+import { startInstance } from "../harness/grpc-instances.ts";
+import { goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import { Keeper } from "../harness/keeper.ts";
+import { HOST, type Run, runOf, type Scale, SERVICE } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { startEnvoy, startXdsClients } from "../harness/xds-clients.ts";
+import { applyRoutes, labelsOf, startVersion } from "./versions.ts";
+
+const GRPC_SERVICE = "echo";
+const INSTANCES = ["v1-a", "v1-b", "v2-a"];
+
+/**
+ * The new version's share, and the requests that each client sends at it. With random picks, the tolerance is then four
+ * standard deviations or more.
+ */
+const STEPS = [
+  { percent: 1, requests: 40_000 },
+  { percent: 50, requests: 2_000 },
+  { percent: 100, requests: 2_000 },
+  { percent: 50, requests: 2_000 },
+  { percent: 0, requests: 2_000 },
+];
+
+const MAX_SHARE_ERROR = 0.2;
+const BATCH = 200;
+
+/** Sends so many requests. @returns the answers by instance, and a line for each failure */
+type Send = (
+  count: number,
+) => Promise<{ answered: Readonly<Record<string, number>>; failures: readonly string[] }>;
+
+/** One way to the services. It never pauses for long, so that each change meets requests. */
+class Caller {
+  readonly name: string;
+  readonly failures: string[] = [];
+  requests = 0;
+  readonly #send: Send;
+  #step = { wanted: 0, all: 0, fresh: 0 };
+  #isOver = false;
+  readonly #sending: Promise<void>;
+
+  constructor(name: string, send: Send) {
+    this.name = name;
+    this.#send = send;
+    this.#sending = this.#keepSending();
+  }
+
+  /** @returns the share of the new version among the next requests */
+  async measure(wanted: number): Promise<number> {
+    const step = { wanted, all: 0, fresh: 0 };
+    this.#step = step;
+    const what = `${wanted} requests of ${this.name}`;
+    await Promise.race([this.#sending, waitUntil(what, 600_000, () => step.all >= wanted)]);
+    return step.fresh / step.all;
+  }
+
+  finish(): Promise<void> {
+    this.#isOver = true;
+    return this.#sending;
+  }
+
+  async #keepSending(): Promise<void> {
+    while (!this.#isOver) {
+      const step = this.#step;
+      const isMeasured = step.all < step.wanted;
+      const count = isMeasured ? BATCH : 10;
+      const { answered, failures } = await this.#send(count);
+      this.requests += count;
+      this.failures.push(...failures.map((line) => `${this.name}: ${line}`));
+      if (!isMeasured) await delay(30);
+      else {
+        step.all += count;
+        step.fresh += answered["v2-a"] ?? 0;
+      }
+    }
+  }
+}
+
+/** Moves traffic to a new version and back, while every kind of client sends requests, through three replicas. */
+export function canary(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const { replicas } = await startCluster(stage, { settleAfter: "2s" });
+    await waitUntilAllSettled(replicas);
+    const [first] = replicas as [Replica];
+    const split = (percent: number): Promise<string> => {
+      const weights = Object.entries({ v1: 100 - percent, v2: percent });
+      const spec = {
+        backends: weights.map(([version, weight]) => ({ subset: { version }, weight })),
+      };
+      return applyRoutes(stage, first.address, { [SERVICE]: spec, [GRPC_SERVICE]: spec });
+    };
+    await startInstances(stage, first, scale.grpc.withGo);
+    await split(0);
+    const callers = await startCallers(stage, replicas, scale);
+    const errors: number[] = [];
+    for (const { percent, requests } of STEPS) {
+      await split(percent);
+      const shares = await Promise.all(callers.map((caller) => caller.measure(requests)));
+      const found = callers.map(({ name }, i) => `${name} ${(100 * (shares[i] ?? 0)).toFixed(2)}`);
+      stage.note(`${percent} %: ${found.join(", ")}`);
+      errors.push(...shares.map((share) => shareError(share, percent / 100)));
+    }
+    await Promise.all(callers.map((caller) => caller.finish()));
+    const failures = callers.flatMap((caller) => caller.failures);
+    const figures = {
+      requests: callers.reduce((sum, { requests }) => sum + requests, 0),
+      failed: failures.length,
+      share_error_max: Number(Math.max(...errors).toFixed(3)),
+    };
+    const isOff = !(figures.share_error_max <= MAX_SHARE_ERROR);
+    const off = isOff ? ["a share is off by more than a fifth"] : [];
+    return runOf("canary", figures, [...failures.slice(0, 10), ...off]);
+  });
+}
+
+/** The larger relative error of both versions; 1 for any request to a version without a share. */
+function shareError(share: number, wanted: number): number {
+  const smaller = Math.min(wanted, 1 - wanted);
+  return smaller === 0 ? Number(share !== wanted) : Math.abs(share - wanted) / smaller;
+}
+
+async function startInstances(stage: Stage, replica: Replica, withGo: boolean): Promise<void> {
+  const http = new Keeper(stage, replica, SERVICE);
+  const grpc = new Keeper(stage, replica, GRPC_SERVICE, Protocol.PROTOCOL_GRPC);
+  const programs = await (withGo ? goPrograms().catch(pythonPrograms) : pythonPrograms());
+  for (const name of INSTANCES) {
+    await http.register(await startVersion(stage, name));
+    await startInstance(stage, grpc, programs, name, { metadata: labelsOf(name) });
+  }
+}
+
+async function startCallers(stage: Stage, replicas: readonly Replica[], scale: Scale) {
+  const [first, second, third] = replicas as [Replica, Replica, Replica];
+  const agent = await startAgent(stage, { id: "agent", controlPlane: first.address });
+  const subscribe = [SERVICE, GRPC_SERVICE];
+  const mesh = await Mesh.connect({ controlPlane: [second.address], subscribe });
+  stage.onClose(() => mesh.close(0));
+  const listen = `127.0.0.1:${await freePort()}`;
+  const gateway = { gateway: "edge", listen, routes: [{ service: SERVICE }] };
+  await startEnvoy(stage, second, JSON.stringify(gateway));
+  await waitUntil("envoy answers", 20_000, async () => (await fetch(`http://${listen}`)).ok);
+  const hasGo = scale.grpc.withGo && (await goPrograms().then(Boolean, () => false));
+  const languages = ["python", "node", ...(hasGo ? ["go"] : [])];
+  const xds = await startXdsClients(stage, third, GRPC_SERVICE, languages);
+  const client = new Client(`weir:${GRPC_SERVICE}`, credentials.createInsecure());
+  stage.onClose(() => client.close() as undefined);
+  return [
+    new Caller("agent", overHttp(new Pool(agent.origin), agent.origin)),
+    new Caller("library", overHttp(mesh.dispatcher, `http://${HOST}`)),
+    new Caller(
+      "library-grpc",
+      inTurns(() => callEcho(client)),
+    ),
+    new Caller("envoy", overHttp(new Pool(`http://${listen}`), `http://${listen}`)),
+    ...xds.map((caller) => new Caller(caller.name, (count) => caller.equal(count))),
+  ];
+}
+
+function overHttp(dispatcher: Dispatcher, origin: string): Send {
+  return inTurns(async () => {
+    const request = { origin, path: "/", method: "GET", headers: { host: HOST } };
+    const { statusCode, body } = await dispatcher.request(request);
+    const text = await body.text();
+    if (statusCode !== 200) throw new Error(`${statusCode} ${text}`);
+    return text;
+  });
+}
+
+function callEcho(client: Client): Promise<string> {
+  return new Promise((resolve, reject) => {
+    client.makeUnaryRequest(
+      "/weir.test.Echo/Unary",
+      (text: string) => Buffer.from(text),
+      String,
+      "hello",
+      (error, answer = "") =>
+        error === null ? resolve(answer.split(" ")[0] ?? "") : reject(error),
+    );
+  });
+}
+
+/** @param ask resolves with the instance's name */
+function inTurns(ask: () => Promise<string>): Send {
+  return async (count) => {
+    const answered: Record<string, number> = {};
+    const failures: string[] = [];
+    let left = count;
+    const work = async (): Promise<void> => {
+      while (left-- > 0) {
+        const name = await ask().catch((error: unknown) => void failures.push(String(error)));
+        if (name !== undefined) answered[name] = (answered[name] ?? 0) + 1;
+      }
+    };
+    await Promise.all(Array.from({ length: 8 }, work));
+    return { answered, failures };
+  };
+}

@@ -1,0 +1,100 @@
+import { expect, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { askHttp1, tally } from "../../support/routed-mesh.ts";
+import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
+import { envoyBinary } from "../harness/envoy-binary.ts";
+import { Keeper } from "../harness/keeper.ts";
+import { runOf } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { startEnvoy } from "../harness/xds-clients.ts";
+import { applyRoutes, startVersion } from "../routes/versions.ts";
+
+const v = (version: string) => ({ subset: { version } });
+const at = (prefix: string, rule: object) => ({ matches: [{ path: { prefix } }], ...rule });
+const toNew = (match: object) => ({ matches: [match], backends: [v("v2")] });
+
+const RULES = [
+  toNew({ headers: { "x-beta": { regex: "y.*" }, "x-old": { present: false } } }),
+  toNew({ method: "PUT", query: { beta: "1" } }),
+  toNew({ host: "*.beta.example" }),
+  toNew({ path: { regex: "/r/[0-9]+" } }),
+  at("/old", {
+    rewrite: { prefix: "/", host: "inner.example" },
+    requestHeaders: { set: { "x-set": "100%" } },
+    responseHeaders: { add: { "x-route": "old" } },
+  }),
+  at("/whole", { rewrite: { path: "/one" } }),
+  at("/moved", { redirect: { prefix: "/old", status: 308 } }),
+  at("/abort", { fault: { abort: { status: 418 } } }),
+  at("/carts", { backends: [{ service: "carts" }], timeout: "10s" }),
+  at("/retried", {
+    backends: [v("v3"), v("v1")],
+    retries: { attempts: 10, on: [500] },
+    mirror: { service: "carts" },
+  }),
+];
+
+test("Envoy follows a service's rules, and fails no request while a rule gets a cluster", async (context) => {
+  // With CI=true a missing tool is a failure.
+  if (process.env["CI"] !== "true") {
+    const failure = await envoyBinary().then(() => undefined, String);
+    context.skip(failure !== undefined, `Envoy cannot be had: ${failure}`);
+  }
+  await Stage.run(() => undefined, scenario);
+});
+
+async function scenario(stage: Stage) {
+  const plane = await startControlPlane(stage, { settleAfter: "1s" });
+  await waitUntilSettled(plane);
+  const orders = new Keeper(stage, plane, "orders");
+  for (const name of ["v1", "v2"]) await orders.register(await startVersion(stage, name));
+  await orders.register(await startVersion(stage, "v3", { failedShare: 0.5 }));
+  await new Keeper(stage, plane, "carts").register(await startVersion(stage, "carts"));
+  const apply = (rules: object[]) =>
+    applyRoutes(stage, plane.address, { orders: { backends: [v("v1")], rules } });
+  await apply(RULES);
+  const listen = `127.0.0.1:${await freePort()}`;
+  await startEnvoy(stage, plane, JSON.stringify({ gateway: "edge", listen, rules_of: "orders" }));
+  const ask = (path: string, asked = {}) => askHttp1(listen, path, asked);
+  const body = async (path: string, asked = {}) => (await ask(path, asked)).body;
+  const seen = async (path: string) =>
+    JSON.parse(`${(await ask(path, { headers: { "x-set": "a" } })).headers["x-seen"]}`);
+
+  expect(await tally(9, () => body("/"))).toEqual({ v1: 9 });
+  expect(await body("/", { headers: { "x-beta": "yes" } })).toBe("v2");
+  expect(await body("/", { headers: { "x-beta": "yes", "x-old": "1" } })).toBe("v1");
+  expect([await body("/?beta=1", { method: "PUT" }), await body("/?beta=1")]).toEqual(["v2", "v1"]);
+  expect(await body("/", { host: "a.beta.example:80" })).toBe("v2");
+  expect([await body("/r/7?q"), await body("/r/7x"), await body("/carts")]).toEqual([
+    "v2",
+    "v1",
+    "carts",
+  ]);
+  expect(await seen("/old/7?q")).toMatchObject({
+    url: "/7?q",
+    headers: { host: "inner.example", "x-set": "100%" },
+  });
+  expect([
+    (await seen("/old")).url,
+    (await seen("/older")).url,
+    (await seen("/whole/7?q")).url,
+  ]).toEqual(["/", "/older", "/one?q"]);
+  expect((await ask("/old")).headers["x-route"]).toBe("old");
+  expect(await ask("/moved/1")).toMatchObject({
+    status: 308,
+    headers: { location: "http://orders.weir/old/1" },
+  });
+  expect((await ask("/abort")).status).toBe(418);
+  expect(await tally(30, async () => `${(await ask("/retried")).status}`)).toEqual({ 200: 30 });
+
+  let isChanging = true;
+  const bodies = new Set<string>();
+  const asking = Array.from({ length: 4 }, async () => {
+    while (isChanging) bodies.add(await body("/"));
+  });
+  for (let i = 0; i < 6; i++) await apply([{ name: `n${i}`, backends: [v(i % 2 ? "v1" : "v2")] }]);
+  isChanging = false;
+  await Promise.all(asking);
+  expect([...bodies].sort()).toEqual(["v1", "v2"]);
+  return runOf("envoy-routes", {}, []);
+}

@@ -1,0 +1,65 @@
+import { expect, test } from "vitest";
+import { Protocol } from "../../../src/gen/weir/v1/types.ts";
+import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
+import { startInstance } from "../harness/grpc-instances.ts";
+import { goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import { Keeper } from "../harness/keeper.ts";
+import { runOf } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { startXdsClients } from "../harness/xds-clients.ts";
+import { applyRoutes, labelsOf } from "../routes/versions.ts";
+
+const v = (version: string) => ({ subset: { version } });
+
+test("gRPC's own clients follow the rules that they can, and are not confused by the others", async (context) => {
+  // With CI=true a missing tool is a failure.
+  if (process.env["CI"] !== "true") {
+    const failure = await pythonPrograms().then(() => undefined, String);
+    context.skip(failure !== undefined, `grpcio cannot be had: ${failure}`);
+  }
+  await Stage.run(() => undefined, scenario);
+});
+
+async function scenario(stage: Stage) {
+  const plane = await startControlPlane(stage, { settleAfter: "1s" });
+  await waitUntilSettled(plane);
+  const keeper = new Keeper(stage, plane, "echo", Protocol.PROTOCOL_GRPC);
+  for (const name of ["v1", "v2"])
+    await startInstance(stage, keeper, await pythonPrograms(), name, { metadata: labelsOf(name) });
+  const hasGo = await goPrograms().then(Boolean, () => false);
+  const callers = await startXdsClients(stage, plane, "echo", [
+    "python",
+    "node",
+    ...(hasGo ? ["go"] : []),
+  ]);
+  for (const caller of callers) await caller.equal(1);
+  const follow = async (rules: object[], expected: object) => {
+    await applyRoutes(stage, plane.address, { echo: { backends: [v("v1")], rules } });
+    for (const caller of callers) {
+      const report = async () => {
+        const { answered, failures } = await caller.equal(20);
+        return { name: caller.name, ...answered, failed: failures.length };
+      };
+      await expect.poll(report).toEqual({ name: caller.name, failed: 0, ...expected });
+    }
+  };
+  const toNew = (match: object, more = {}) => ({ matches: [match], backends: [v("v2")], ...more });
+  const grpc = { service: "weir.test.Echo" };
+
+  await follow([toNew({ grpc }, { timeout: "2s", retries: { attempts: 2, on: [503] } })], {
+    v2: 20,
+  });
+  await follow(
+    [
+      toNew({ query: { beta: "1" } }),
+      toNew({ headers: { "x-beta": { present: true } } }),
+      toNew({ method: "GET" }),
+      { matches: [{ path: { prefix: "/old" } }], redirect: { prefix: "/new" } },
+    ],
+    { v1: 20 },
+  );
+  await follow([toNew({ headers: { "x-beta": { present: false } } })], { v2: 20 });
+  await follow([{ backends: [v("v3")] }], { v1: 20 });
+  await follow([{ fault: { abort: { status: 404 } } }], { failed: 20 });
+  return runOf("grpc-routes", {}, []);
+}
