@@ -30,6 +30,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   "proxy-h2": async (options) => (await import("./proxy/h2.ts")).proxyHttp2(options),
   registries: async (options) => (await import("./registries/registries.ts")).registries(options),
   register: async (options) => (await import("./register/register.ts")).register(options),
+  routes: async (options) => (await import("./routes/routes.ts")).routes(options),
   scale: async (options) => (await import("./scale/scale.ts")).scale(options),
   storm: async (options) => (await import("./storm/storm.ts")).storm(options),
   telemetry: async (options) => (await import("./telemetry/telemetry.ts")).telemetry(options),
@@ -53,6 +54,7 @@ const ROUNDS: Readonly<Record<string, { readonly usual: number; readonly quick: 
   // The sixth round is the first that registers instances again.
   register: { usual: 9, quick: 6 },
   registries: { usual: 5, quick: 1 },
+  routes: { usual: 15, quick: 3 },
   scale: { usual: 31, quick: 5 },
   storm: { usual: 1, quick: 1 },
   telemetry: { usual: 11, quick: 3 },

@@ -29,6 +29,10 @@ export const envoyHttp2: ProxySubject = {
 interface ListenerOptions {
   readonly chain?: object;
   readonly manager?: object;
+  /** Default: one route to the listener's cluster. */
+  readonly routes?: (cluster: string) => readonly object[];
+  /** Further fields of each endpoint. */
+  readonly endpoint?: (index: number) => object;
 }
 
 /**
@@ -102,13 +106,14 @@ function balancer(
 ): { listener: object; cluster: object } {
   const name = `out-${port}`;
   const route = { match: { prefix: "/" }, route: { cluster: name, timeout: "15s" } };
+  const routes = listenerOptions.routes?.(name) ?? [route];
   const manager = {
     "@type": `${TYPES}.network.http_connection_manager.v3.HttpConnectionManager`,
     stat_prefix: "in",
     codec_type: "AUTO",
     generate_request_id: false,
     ...listenerOptions.manager,
-    route_config: { virtual_hosts: [{ name: "all", domains: ["*"], routes: [route] }] },
+    route_config: { virtual_hosts: [{ name: "all", domains: ["*"], routes }] },
     http_filters: [
       {
         name: "envoy.filters.http.router",
@@ -116,7 +121,8 @@ function balancer(
       },
     ],
   };
-  const endpoints = backends.map((backend) => ({
+  const endpoints = backends.map((backend, index) => ({
+    ...listenerOptions.endpoint?.(index),
     endpoint: { address: socketAddress(Number(backend.split(":")[1])) },
   }));
   const filter = { name: "envoy.filters.network.http_connection_manager", typed_config: manager };

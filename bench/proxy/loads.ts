@@ -18,9 +18,11 @@ export interface Load {
   readonly idleConnections: number;
   /** Each of them asks without a pause. */
   readonly connections: number;
+  /** A script of wrk that makes the requests. */
+  readonly script?: string;
 }
 
-const MAIN: Load = {
+export const MAIN: Load = {
   name: "",
   path: "/",
   uploadBytes: 0,
@@ -42,10 +44,14 @@ export const LOADS: readonly Load[] = [
 /** Two, so that the load generator is never the bottleneck. */
 const THREADS = 2;
 
-export function wrkArguments({ path, uploadBytes, connections }: Load, address: string): string[] {
+export function wrkArguments(
+  { path, uploadBytes, connections, script }: Load,
+  address: string,
+): string[] {
   const threads = Math.min(THREADS, connections);
   const args = [`-t${threads}`, `-c${connections}`, "-H", `Host: ${HOST}`];
   if (uploadBytes > 0) args.push("-s", uploadScript(uploadBytes));
+  if (script !== undefined) args.push("-s", script);
   return [...args, `http://${address}${path}`];
 }
 

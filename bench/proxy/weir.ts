@@ -74,7 +74,7 @@ async function startSidecar(
   };
 }
 
-async function startAgent(
+export async function startAgent(
   controlPlane: string,
   instances: readonly object[],
   protocol: Protocol,
@@ -125,7 +125,7 @@ function configuration(
   });
 }
 
-function instance(backend: Backend, index: number, protocol: Protocol): object {
+export function instance(backend: Backend, index: number, protocol: Protocol): object {
   const port = Number(backend.split(":")[1]);
   return {
     service: SERVICE,
