@@ -3,7 +3,7 @@ import { allFailed, isTransient } from "../core/model/transient-error.ts";
 import type { ControlPlaneApi } from "../ports/control-plane-api.ts";
 
 /** Methods whose repetition is harmless. Any other one may have been applied when its response was lost. */
-const REPEATABLE = /^(list|get|history|detail|explain|status|drain|undrain|wait|setWeight)/;
+const REPEATABLE = /^(list|get|history|detail|explain|review|status|drain|undrain|wait|setWeight)/;
 
 /** The replica refused the call without applying it. */
 const NOT_APPLIED: ReadonlySet<string> = new Set(["DRAINING", "NOT_SYNCED"]);

@@ -72,7 +72,7 @@ function fits(schema: z.ZodType, pairs: readonly [string, unknown][]): boolean {
 
 function fieldOf(mapping: z.ZodType | undefined, key: string): z.ZodType | undefined {
   if (mapping instanceof z.ZodRecord) return mapping.valueType as z.ZodType;
-  return mapping instanceof z.ZodObject && Object.hasOwn(mapping.shape, key)
-    ? mapping.shape[key]
-    : undefined;
+  if (!(mapping instanceof z.ZodObject)) return undefined;
+  const others = mapping.def.catchall as z.ZodType | undefined;
+  return Object.hasOwn(mapping.shape, key) ? mapping.shape[key] : others;
 }

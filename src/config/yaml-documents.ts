@@ -3,7 +3,7 @@ import type { FieldViolation } from "../core/model/mesh-error.ts";
 import { invalidArgument } from "../core/model/violations.ts";
 import { closest } from "./closest.ts";
 import { typedValues } from "./typed-values.ts";
-import { readYaml, unreadable } from "./yaml-reader.ts";
+import { readYaml, unreadable, type YamlDocument } from "./yaml-reader.ts";
 
 /** What a file may hold. */
 export interface DocumentKind<Content> {
@@ -33,18 +33,20 @@ export function parseDocuments<Content, Result>(
   accept: (
     content: Content,
     place: string,
+    lineOf: YamlDocument["lineOf"],
   ) => { result: Result; violations: readonly FieldViolation[] },
 ): Result[] {
   const found: FieldViolation[] = [];
   const results: Result[] = [];
-  for (const [index, content, { length }] of withPlaces(contentsOf(path, text, kind))) {
-    const place = length === 1 ? path : `${path} #${index + 1}`;
+  const documents = documentsOf(path, text, kind);
+  for (const [index, { content, lineOf }] of documents.entries()) {
+    const place = documents.length === 1 ? path : `${path} #${index + 1}`;
     const { data, error } = kind.schema.safeParse(typedValues(content, kind.types ?? kind.schema));
     if (error !== undefined) {
       for (const issue of error.issues) found.push(violationOf(place, issue, kind));
       continue;
     }
-    const { result, violations } = accept(data, place);
+    const { result, violations } = accept(data, place, lineOf);
     results.push(result);
     for (const { field, description } of violations) {
       found.push({ field: `${place}: ${field}`, description });
@@ -54,17 +56,24 @@ export function parseDocuments<Content, Result>(
   return results;
 }
 
-function withPlaces(contents: unknown[]): (readonly [number, unknown, unknown[]])[] {
-  return contents.map((content, index) => [index, content, contents] as const);
-}
-
-function contentsOf(
+function documentsOf(
   path: string,
   text: string,
   { name, example, maxMib }: Pick<DocumentKind<unknown>, "name" | "example" | "maxMib">,
-): unknown[] {
+): YamlDocument[] {
+  // A parsed document takes a hundred times its text, so it is parsed again when a line is asked for.
+  const lineIn = (index: number, at: readonly PropertyKey[]): number => {
+    let before = index;
+    for (const { lineOf } of readYaml(path, text, maxMib)) if (before-- === 0) return lineOf(at);
+    return 1;
+  };
   const contents = Array.from(readYaml(path, text, maxMib), ({ content }) => content);
-  const present = contents.flat(1).filter((content) => content !== null);
+  const all = contents.flatMap((content, index): YamlDocument[] =>
+    Array.isArray(content)
+      ? content.map((item, i) => ({ content: item, lineOf: (at) => lineIn(index, [i, ...at]) }))
+      : [{ content, lineOf: (at) => lineIn(index, at) }],
+  );
+  const present = all.filter(({ content }) => content !== null);
   if (present.length > 0) return present;
   throw unreadable(`${path} holds no ${name.replace(/^an? /, "")}; write ${example}`);
 }

@@ -4,6 +4,8 @@ import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance } from "../core/model/instance.ts";
 import type { ExplainedWeight } from "../core/model/weight-source.ts";
 import type { TrafficFigures } from "../core/telemetry/recent-traffic.ts";
+import type { RouteFigures } from "../core/telemetry/route-book.ts";
+import type { RolloutStatus } from "../gen/weir/v1/route.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { AgentView, ServerResources, ServerStatus } from "./registry-service.ts";
 import type { CheckFinding } from "./server-check.ts";
@@ -33,6 +35,12 @@ export interface AdminPages {
     readonly lastHour: readonly HistoryRow[];
   };
   readonly "instances?": readonly InstanceRow[];
+  readonly "routes?": {
+    readonly rollout: RolloutStatus | undefined;
+    readonly routes: readonly RouteFigures[];
+    /** Those that are left out, because they have fewer requests. */
+    readonly moreCount: number;
+  };
   /** Empty without a policy. */
   readonly "policy?": {
     readonly balancing?: string | undefined;

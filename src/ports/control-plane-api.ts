@@ -8,6 +8,7 @@ import type { BackupServiceService } from "../gen/weir/v1/backup.ts";
 import type { IdentityServiceService } from "../gen/weir/v1/identity.ts";
 import type { ResourceServiceService } from "../gen/weir/v1/resource.ts";
 import type { RightsServiceService } from "../gen/weir/v1/rights.ts";
+import type { RolloutServiceService, RouteServiceService } from "../gen/weir/v1/route.ts";
 import type { LeaseName, Registration } from "./attach-source.ts";
 import type { PolicyApi } from "./policy-api.ts";
 import type { PolicyStoreState } from "./policy-store.ts";
@@ -52,6 +53,8 @@ export interface ControlPlaneApi {
   readonly resources: UnaryApi<ResourceServiceService>;
   readonly identity: UnaryApi<typeof IdentityServiceService>;
   readonly rights: UnaryApi<RightsServiceService>;
+  readonly routes: UnaryApi<RouteServiceService>;
+  readonly rollouts: UnaryApi<RolloutServiceService>;
   readonly backups: UnaryApi<BackupServiceService>;
   /** What clients see of services. */
   readonly traffic: TrafficApi;

@@ -12,6 +12,7 @@ import * as policy from "../../src/gen/weir/v1/policy.ts";
 import * as registry from "../../src/gen/weir/v1/registry.ts";
 import * as resource from "../../src/gen/weir/v1/resource.ts";
 import * as rights from "../../src/gen/weir/v1/rights.ts";
+import * as route from "../../src/gen/weir/v1/route.ts";
 import * as traffic from "../../src/gen/weir/v1/traffic.ts";
 import * as types from "../../src/gen/weir/v1/types.ts";
 import * as weight from "../../src/gen/weir/v1/weight.ts";
@@ -44,6 +45,7 @@ const OURS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     ...resource,
     ...identity,
     ...rights,
+    ...route,
     ...weight,
   },
   "weir.replication.v1": replication,
@@ -57,6 +59,7 @@ const THEIRS = loadSync(
     "weir/v1/resource.proto",
     "weir/v1/identity.proto",
     "weir/v1/rights.proto",
+    "weir/v1/route.proto",
     "weir/v1/weight.proto",
     "weir/replication/v1/replication.proto",
   ],

@@ -26,6 +26,7 @@ import { leave } from "./programs/leave.ts";
 import { programs } from "./programs/programs.ts";
 import { registryFailover } from "./registries/registry-failover.ts";
 import { canary } from "./routes/canary.ts";
+import { rollout } from "./routes/rollout.ts";
 import { soak } from "./soak/soak.ts";
 import { tcp } from "./tcp/tcp.ts";
 import { upgrade } from "./upgrade/upgrade.ts";
@@ -60,6 +61,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     upgrade,
     weights,
     canary,
+    rollout,
     soak,
     rotate,
     "registry-failover": (_, say) => registryFailover(say),

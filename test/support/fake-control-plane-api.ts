@@ -27,6 +27,11 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
     getCaller: async (_request) => this.#answer("probe", {}),
   } as ControlPlaneApi["rights"];
   readonly resources = {} as ControlPlaneApi["resources"];
+  readonly rollouts = {} as ControlPlaneApi["rollouts"];
+  readonly routes = {
+    explainRoute: ({ path }) => Promise.resolve({ steps: [], path, redirect: "" }),
+    reviewRoute: () => Promise.resolve({ warnings: [], otherReplicas: [] }),
+  } satisfies ControlPlaneApi["routes"];
   readonly backups = {} as ControlPlaneApi["backups"];
   readonly registrations: Registration[] = [];
   /** Of every registration. */

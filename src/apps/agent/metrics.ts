@@ -1,6 +1,7 @@
 import type { ConnectionState } from "../../client/connection-loop.ts";
 import { MetricsText, type Sample } from "../../core/model/metrics-text.ts";
 import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
+import { routeMetrics } from "../../core/telemetry/route-metrics.ts";
 import type { AttemptStats } from "../../data-plane/telemetry/service-stats.ts";
 import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
 import type { Svid } from "../../ports/mesh-identity.ts";
@@ -42,6 +43,10 @@ export function agentMetrics(input: MetricsInput): string {
   ]);
   controlPlane(text, input, services);
   attempts(text, services);
+  const routes = services.flatMap(({ key, upstream }) =>
+    Array.from(upstream.stats.routes.all(), (counts) => [key, counts] as const),
+  );
+  routeMetrics(text, "weir_agent_route", routes);
   counters(text, services);
   endpoints(text, services);
   limited(text, services);

@@ -29,6 +29,7 @@ const CODES: Readonly<Partial<Record<MeshErrorCode, number>>> = {
   PERMISSION_DENIED: EXIT.denied,
   UNAUTHENTICATED: EXIT.denied,
   ETAG_MISMATCH: EXIT.conflict,
+  ROLLOUT_CONFLICT: EXIT.conflict,
   SUPERSEDED: EXIT.conflict,
   EVICTED: EXIT.conflict,
   TIMEOUT: EXIT.timeout,

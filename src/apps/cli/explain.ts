@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { z } from "zod";
 import { serviceKey } from "../../core/model/names.ts";
+import type { ExplainRouteResponse } from "../../gen/weir/v1/route.ts";
 import type { ServiceExplanation } from "../../ports/service-explanation.ts";
 import { askAgent, withAgent } from "./ask-agent.ts";
 import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
@@ -8,8 +9,16 @@ import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { explanationNotes, explanationTable } from "./explanation-text.ts";
 import { printJson } from "./output.ts";
+import {
+  askRoute,
+  hasRequest,
+  type RequestOptions,
+  routeJson,
+  routeText,
+  withRequest,
+} from "./routes/explain-route.ts";
 
-interface ExplainOptions extends ConnectionOptions {
+interface ExplainOptions extends ConnectionOptions, RequestOptions {
   /** Not `--key`: that is the file of a private key, as for every verb. */
   readonly client?: string;
   readonly agent?: string;
@@ -62,37 +71,61 @@ const PAGE: z.ZodType<ServiceExplanation> = z.object({
 
 /** `weir explain SERVICE`: where its next request goes, and why. */
 export function defineExplain(command: Command, context: CliContext): void {
-  withAgent(withConnection(command), "ask this running agent's admin port, for its live figures")
+  withAgent(
+    withRequest(withConnection(command)),
+    "ask this running agent's admin port, for its live figures",
+  )
     .argument("<service>", "its name, or NAMESPACE/NAME")
     .option("--client <key>", "a client's address, or its header or cookie that source_hash uses")
     .action(async (text: string, options: ExplainOptions) => {
       if (options.client === "") {
         throw new UsageError("--client is empty: write what source_hash uses, such as an address");
       }
-      const explanation = await ask(context, options, text);
-      if (options.output === "json") {
-        printJson(context, explanation);
-        return;
+      if (hasRequest(options) && options.agent !== undefined) {
+        throw new UsageError(
+          "--agent shows an agent's endpoints; leave it out to explain a request",
+        );
       }
-      const { terminal } = context;
-      if (explanation.endpoints.length > 0) {
-        terminal.out(explanationTable(explanation, terminal.hasColours));
-      }
-      for (const note of explanationNotes(explanation, options)) terminal.say(note);
+      const [explanation, route] = await ask(context, options, text);
+      if (options.output === "table") print(context, options, explanation, route);
+      else printJson(context, { ...explanation, ...(route && { route: routeJson(route) }) });
     });
+}
+
+function print(
+  { terminal }: CliContext,
+  options: ExplainOptions,
+  explanation: ServiceExplanation,
+  route: ExplainRouteResponse | undefined,
+): void {
+  if (route !== undefined) terminal.out(routeText(route, terminal.hasColours));
+  // With rules, the shares of the whole service would mislead.
+  if (route?.steps.length && hasRequest(options)) return;
+  if (route?.steps.length)
+    terminal.out("\nwithout rules, the instances would share requests so:\n");
+  if (explanation.endpoints.length > 0) {
+    terminal.out(explanationTable(explanation, terminal.hasColours));
+  }
+  for (const note of explanationNotes(explanation, options)) terminal.say(note);
 }
 
 async function ask(
   context: CliContext,
   options: ExplainOptions,
   text: string,
-): Promise<ServiceExplanation> {
+): Promise<[ServiceExplanation, ExplainRouteResponse?]> {
   const { client, agent } = options;
   const { namespace, service } = serviceOf(context, options, text);
   if (agent === undefined) {
-    return withApi(context, options, (api) => api.explain(namespace, service, client));
+    return withApi(context, options, async (api) => {
+      const explanation = await api.explain(namespace, service, client);
+      const route = await askRoute(api, { namespace, service }, options);
+      return route && (route.steps.length > 0 || hasRequest(options))
+        ? [explanation, route]
+        : [explanation];
+    });
   }
   const query = new URLSearchParams({ service: serviceKey(namespace, service) });
   if (client !== undefined) query.set("key", client);
-  return askAgent(context, options, agent, `/explain?${query}`, PAGE);
+  return [await askAgent(context, options, agent, `/explain?${query}`, PAGE)];
 }

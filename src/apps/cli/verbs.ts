@@ -128,6 +128,11 @@ export const VERBS: readonly Verb[] = [
     load: async () => (await import("./weight.ts")).defineWeight,
   },
   {
+    name: "rollout",
+    description: "move a service's requests to a new version in steps, and back if it is worse",
+    load: async () => (await import("./routes/rollout.ts")).defineRollout,
+  },
+  {
     name: "apply",
     description: "create or replace the resources of files or folders",
     load: async () => (await import("./resources/apply.ts")).defineApply,

@@ -34,6 +34,7 @@ import { RESOURCE_KINDS } from "./resources/kinds.ts";
 import type { ResourceStore } from "./resources/ports/resource-store.ts";
 import { Resources } from "./resources/resources.ts";
 import { followRights } from "./rights/follow-rights.ts";
+import { Rollouts } from "./rollouts/rollouts.ts";
 import { StreamTurnover } from "./stream-turnover.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
 import type { WhenCaughtUp } from "./watch/deferred-subscriptions.ts";
@@ -129,12 +130,12 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   const drains = new DrainWaits(waits);
   const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };
   const replica = new RegistryReplica({ clock, peers, ...operations });
-  const { hearsAll } = others;
+  const leading = { clock: sharedClock, cluster: options.cluster };
   return {
     ...operations,
     sharedClock,
     cluster,
-    hearsAll,
+    hearsAll: others.hearsAll,
     turnover,
     events,
     traffic,
@@ -145,6 +146,7 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
     resources,
     delivery,
     rights: followRights(options, delivery, registry),
+    rollouts: new Rollouts({ ...waits, log, resources, drains, traffic, ...leading }),
     replica,
   };
 }

@@ -45,6 +45,8 @@ import { LeaderLease } from "./leader/leader-lease.ts";
 import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
 import { rightsService } from "./rights/io/rights-server.ts";
+import { rolloutService } from "./rollouts/io/rollout-server.ts";
+import { routeService } from "./routes/io/route-server.ts";
 import { type ControlPlane, startControlPlane } from "./start.ts";
 import { weightService } from "./weights/io/weight-server.ts";
 import { xdsEncoder } from "./xds/io/encoder.ts";
@@ -265,6 +267,8 @@ function grpcServices(
     backupService(access.backups),
     weightService(access.weights),
     rightsService(access.rights),
+    routeService(access.routes),
+    rolloutService(access.rollouts),
     identityService({ ...identity, guard: access.guard }),
   ];
   return weirServices({ ...access, health, others, alarms: () => alarmReport(alarms) });

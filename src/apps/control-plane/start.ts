@@ -22,6 +22,7 @@ import type { RegistryReplica } from "./registry-replica.ts";
 import type { Resources } from "./resources/resources.ts";
 import { StoreHealth } from "./resources/store-health.ts";
 import type { Rights } from "./rights/rights.ts";
+import type { Rollouts } from "./rollouts/rollouts.ts";
 import type { StreamTurnover } from "./stream-turnover.ts";
 import type { Traffic } from "./traffic/traffic.ts";
 import type { WatchSessions } from "./watch/watch-sessions.ts";
@@ -51,6 +52,7 @@ export interface ControlPlane {
   readonly traffic: Traffic;
   readonly weights: Weights;
   readonly rights: Rights;
+  readonly rollouts: Rollouts;
   /** Moves streams to a replica that joins. */
   readonly turnover: StreamTurnover;
   /** Sends all clients away, then ends streams; writes the last snapshot. */
@@ -66,7 +68,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
   const parts = assemble(options, epoch, settlesAtMs);
-  const { registry, cluster, resources } = parts;
+  const { registry, cluster, resources, traffic, weights, rights, limits, rollouts } = parts;
   const { records } = registry;
   restoreLastRun(parts, loaded, options, { epoch, settlesAtMs });
 
@@ -87,7 +89,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const ends = [
     storeHealth.start(),
     parts.delivery.stop,
-    ...[parts.traffic, parts.weights, parts.rights, parts.limits].map((part) => part.start()),
+    ...[traffic, weights, rights, limits, rollouts].map((part) => part.start()),
   ];
   const cancelSettle = settleWhen(parts, clock, log, settlesAtMs - startedAtMs);
   let isDraining = false;

@@ -12,6 +12,8 @@ export type MeshErrorCode =
   | "RESOURCE_NOT_FOUND"
   /** The resource changed after the caller read it. */
   | "ETAG_MISMATCH"
+  /** A change does not fit the state of the service's rollout. */
+  | "ROLLOUT_CONFLICT"
   /** Another process holds the id, or held it last. */
   | "SUPERSEDED"
   /** An operator evicted the process, or a client deregistered it: it may not come back. */

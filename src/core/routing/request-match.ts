@@ -118,6 +118,22 @@ export function readField(
   return source === "caller" ? caller() : queryValue(path, name);
 }
 
+/** @param field `header:NAME` or `cookie:NAME`. @returns its value; `""` when the request has none. */
+export function fieldOf(request: Pick<RouteRequest, "header">, field: string): string {
+  const name = field.slice(field.indexOf(":") + 1);
+  if (field.startsWith("header:")) return request.header(name.toLowerCase());
+  return field.startsWith("cookie:") ? cookieValue(request.header("cookie"), name) : "";
+}
+
+function cookieValue(header: string, name: string): string {
+  // Several Cookie headers are joined by commas.
+  for (const pair of header.split(/[;,]/)) {
+    const equals = pair.indexOf("=");
+    if (equals > 0 && pair.slice(0, equals).trim() === name) return pair.slice(equals + 1).trim();
+  }
+  return "";
+}
+
 /** The first value of a parameter, decoded. */
 function queryValue(path: string, name: string): string {
   const start = path.indexOf("?");

@@ -35,6 +35,7 @@ export interface Rule {
 /** The documents of one service, prepared for requests. */
 export interface ServiceRules {
   readonly service: ServiceKey;
+  readonly spec: RouteSpec;
   /** In the order of the document. */
   readonly rules: readonly Rule[];
   readonly index: MatchIndex<Rule>;
@@ -88,7 +89,7 @@ export function compileRules(
     handling.mirror?.backend ?? whole,
   ]);
   const others = [...new Set(named.map((one) => one.service))].filter((key) => key !== service);
-  return { service, rules, index: new MatchIndex(matches), fallback, whole, others };
+  return { service, spec: route, rules, index: new MatchIndex(matches), fallback, whole, others };
 }
 
 function handlingOf(spec: RuleSpec, builder: BackendBuilder, readers: SpecReaders): Handling {

@@ -71,7 +71,26 @@ export function quantileOf(
   return Number.POSITIVE_INFINITY;
 }
 
-function halfBucketOf(latencyMs: number): number {
+/** The counts by half bucket, without empty ones at the end. A program that counts no halves has all in the upper ones. */
+export function halfBucketsOf(
+  counts: ArrayLike<number>,
+  lowerCounts: ArrayLike<number> = [],
+): number[] {
+  const halves = [counts[0] ?? 0];
+  for (let i = 1; i < counts.length; i++) {
+    const lower = Math.min(lowerCounts[i] ?? 0, counts[i] ?? 0);
+    halves.push(lower, (counts[i] ?? 0) - lower);
+  }
+  while (halves.at(-1) === 0) halves.pop();
+  return halves;
+}
+
+/** The upper end of a half bucket. */
+export function halfBucketBoundMs(index: number): number {
+  return SMALLEST_BOUND_MS * 2 ** (index / (2 * BOUNDS_PER_DOUBLING));
+}
+
+export function halfBucketOf(latencyMs: number): number {
   if (latencyMs <= SMALLEST_BOUND_MS) return 0;
   const steps = Math.log2(latencyMs / SMALLEST_BOUND_MS) * 2 * BOUNDS_PER_DOUBLING;
   return Math.min(2 * BOUND_COUNT, Math.ceil(steps));

@@ -55,6 +55,8 @@ export interface ServiceTraffic {
   readonly retries: number;
   /** Requests that no endpoint could take. */
   readonly unavailable: number;
+  /** Of a service with rules. */
+  readonly routes?: readonly RouteTraffic[];
   /** Counted beside the instances, for all of their callers, some of which report the same requests. */
   readonly isServed?: boolean;
   /** With `isServed`, from programs that have an identity. A row without counts has open connections. */

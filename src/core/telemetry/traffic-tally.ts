@@ -1,5 +1,11 @@
 import { sumOfCallers } from "./caller-book.ts";
-import type { CallerTraffic, EndpointTraffic, ServiceTraffic } from "./traffic-report.ts";
+import { addCounts, RouteSums } from "./route-book.ts";
+import type {
+  CallerTraffic,
+  EndpointTraffic,
+  RouteTraffic,
+  ServiceTraffic,
+} from "./traffic-report.ts";
 import { TrafficSum } from "./traffic-sum.ts";
 
 /** Endpoints of a service that one sum names. No service is larger in practice. */
@@ -44,6 +50,7 @@ class ServiceSum implements ServiceTraffic {
   readonly #callers = new Map<string, CallerTraffic>();
   readonly #openPorts = new Set<string>();
   readonly #endpoints = new Map<string, EndpointSum>();
+  readonly #routes = new RouteSums();
 
   constructor({ namespace, service, source, isServed = false }: ServiceTraffic) {
     this.isServed = isServed;
@@ -56,7 +63,16 @@ class ServiceSum implements ServiceTraffic {
     return [...this.#endpoints.values()];
   }
 
-  add({ endpoints, retries, unavailable }: ServiceTraffic): void {
+  get routes(): readonly RouteTraffic[] {
+    return [...this.#routes.byName.values()];
+  }
+
+  add({ endpoints, retries, unavailable, routes = [] }: ServiceTraffic): void {
+    for (const route of routes)
+      addCounts(
+        this.#routes.of(route, (empty) => empty),
+        route,
+      );
     this.retries += retries;
     this.unavailable += unavailable;
     for (const endpoint of endpoints) this.#sumOf(endpoint.id)?.addEndpoint(endpoint);

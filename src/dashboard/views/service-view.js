@@ -9,6 +9,7 @@ import { Balancing } from "./balancing.js";
 import { ChangeDialog } from "./change-dialog.js";
 import { InstancesTable } from "./instances-table.js";
 import { Figure, Mark, Table } from "./parts.js";
+import { Routes } from "./routes-view.js";
 import { TrafficChart } from "./traffic-chart.js";
 
 const REFRESH_MS = 2_000;
@@ -78,6 +79,7 @@ function KnownService({ service, period, services, server }) {
       statusClasses(service).map((text) => h("span", {}, text)),
     ),
     h(Charts, { traffic: traffic.answer, period }),
+    h(Routes, { query }),
     h("section", {}, [
       h("h2", {}, counted(service.instances, "instance")),
       h(InstancesTable, {

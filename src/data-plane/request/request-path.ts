@@ -10,6 +10,7 @@ import {
   type RouteMatch,
   type RouteTable,
 } from "../../core/routing/match.ts";
+import { fieldOf } from "../../core/routing/request-match.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, ExchangeHandler } from "../../ports/exchange.ts";
 import type { Origins } from "../limits/service-limits.ts";
@@ -17,7 +18,7 @@ import type { AccessLog } from "../telemetry/access-log.ts";
 import type { Tracing } from "../telemetry/request-trace.ts";
 import type { Ejections } from "../upstream/ejections.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
-import { affinityKey, fieldOf } from "./affinity-key.ts";
+import { affinityKey } from "./affinity-key.ts";
 import { TrustedProxies } from "./client-address.ts";
 import type { OutsideHosts } from "./outside-hosts.ts";
 import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";

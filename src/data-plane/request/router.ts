@@ -9,12 +9,12 @@ import {
   type RoutingFacts,
 } from "../../core/routing/decide.ts";
 import type { RouteRequest } from "../../core/routing/request-match.ts";
+import { fieldOf } from "../../core/routing/request-match.ts";
 import { withoutQuery } from "../../core/routing/request-target.ts";
 import type { ServiceRules } from "../../core/routing/service-rules.ts";
 import type { Backend } from "../../core/routing/split.ts";
 import { REDIRECTED } from "../telemetry/route-stats.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
-import { fieldOf } from "./affinity-key.ts";
 
 /** Finds the services that rules name. */
 export interface RoutedServices {

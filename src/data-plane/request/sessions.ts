@@ -1,8 +1,8 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import { fieldOf } from "../../core/routing/request-match.ts";
 import { serviceCookie } from "../../core/routing/session-cookie.ts";
 import type { Exchange } from "../../ports/exchange.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
-import { fieldOf } from "./affinity-key.ts";
 
 /** A keyed hash in characters that cookies and headers may hold. The same on every agent with the same key. */
 export type Signer = (text: string) => string;

@@ -12,6 +12,7 @@ export class RouteCounts implements RouteTraffic {
   succeeded = 0;
   failed = 0;
   latencySumMs = 0;
+  #told = { succeeded: 0, failed: 0, latencySumMs: 0 };
 
   constructor(rule: string, backend: string) {
     this.rule = rule;
@@ -23,6 +24,21 @@ export class RouteCounts implements RouteTraffic {
     if (outcome === "failure") this.failed += 1;
     else this.succeeded += 1;
     this.latencySumMs += latencyMs;
+  }
+
+  /** What was added since the last call; `undefined` for nothing. */
+  takeNew(): RouteTraffic | undefined {
+    const { rule, backend, succeeded, failed, latencySumMs } = this;
+    const told = this.#told;
+    if (succeeded === told.succeeded && failed === told.failed) return undefined;
+    this.#told = { succeeded, failed, latencySumMs };
+    return {
+      rule,
+      backend,
+      succeeded: succeeded - told.succeeded,
+      failed: failed - told.failed,
+      latencySumMs: latencySumMs - told.latencySumMs,
+    };
   }
 }
 

@@ -48,15 +48,17 @@ export class TrafficReporter {
     const former = this.#services.get(service) ?? NOTHING;
     const { retries, unavailable } = stats;
     const ended = endedOf(stats);
-    if (ended === former.ended && stats.inFlight === 0 && unavailable === former.unavailable) {
-      return undefined;
-    }
+    const routes = service.rules && [...stats.routes.all()].flatMap((one) => one.takeNew() ?? []);
+    const isIdle =
+      ended === former.ended && stats.inFlight === 0 && unavailable === former.unavailable;
+    if (isIdle && !routes?.length) return undefined;
     const loads = new Set([...service.loads, ...service.retired]);
     this.#services.set(service, { ended, retries, unavailable, loads });
     return {
       ...splitServiceKey(key),
       source,
       endpoints: this.#endpointsOf(new Set([...loads, ...former.loads]), stats),
+      ...(routes && { routes }),
       retries: retries - former.retries,
       unavailable: unavailable - former.unavailable,
       ...(isEncrypted(service) && { isEncrypted: true }),

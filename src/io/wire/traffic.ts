@@ -16,6 +16,7 @@ export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
 function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
   return {
     ...traffic,
+    routes: [...(traffic.routes ?? [])],
     callers: [...(traffic.callers ?? [])],
     openPorts: [...(traffic.openPorts ?? [])],
     isEncrypted: traffic.isEncrypted === true,
@@ -39,7 +40,8 @@ export const trafficCodec: TrafficCodec = {
     let endpointCount = 0;
     for (const sum of sums) {
       services.push(sum);
-      endpointCount += sum.endpoints.length + (sum.callers?.length ?? 0);
+      endpointCount +=
+        sum.endpoints.length + (sum.callers?.length ?? 0) + (sum.routes?.length ?? 0);
       if (endpointCount < MAX_ENDPOINTS_A_MESSAGE) continue;
       yield TrafficReport.encode(trafficToWire(services)).finish();
       services = [];

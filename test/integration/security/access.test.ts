@@ -15,6 +15,8 @@ import { backupService } from "../../../src/apps/control-plane/backup/io/backup-
 import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
 import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
+import { rolloutService } from "../../../src/apps/control-plane/rollouts/io/rollout-server.ts";
+import { routeService } from "../../../src/apps/control-plane/routes/io/route-server.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { weightService } from "../../../src/apps/control-plane/weights/io/weight-server.ts";
 import { xdsServices } from "../../../src/apps/control-plane/xds/io/xds-server.ts";
@@ -61,6 +63,8 @@ beforeEach(async () => {
       ...xdsServices(plane.access.xds),
       resourceService(plane.access.resources),
       weightService(plane.access.weights),
+      routeService(plane.access.routes),
+      rolloutService(plane.access.rollouts),
       backupService(plane.access.backups),
     ],
   });
@@ -70,9 +74,16 @@ beforeEach(async () => {
 /** A client that was made without our code. */
 function clientOf(path: string): { readonly client: Client; readonly method: string } {
   const [service = "", method = ""] = path.split("/");
-  const files = ["registry", "discovery", "admin", "policy", "resource", "backup", "weight"].map(
-    (name) => `weir/v1/${name}.proto`,
-  );
+  const files = [
+    "registry",
+    "discovery",
+    "admin",
+    "policy",
+    "resource",
+    "backup",
+    "route",
+    "weight",
+  ].map((name) => `weir/v1/${name}.proto`);
   files.push("envoy/service/discovery/v3/ads.proto", "envoy/service/load_stats/v3/lrs.proto");
   const loaded = loadPackageDefinition(loadSync(files, { includeDirs: ["proto"], keepCase: true }));
   const found = service

@@ -18,7 +18,7 @@ import {
   wantedIn,
   withChange,
 } from "./changes.ts";
-import type { Wanted } from "./documents.ts";
+import { type Wanted, withLines } from "./documents.ts";
 import { specDifferences } from "./spec-differences.ts";
 
 /** The API's limit for one request, and a size that stays below its 4 MiB in any encoding. */
@@ -196,7 +196,7 @@ async function applyAll(
   } catch (error) {
     if (changes.length > 0 && !validateOnly)
       terminal.say(`the first ${changes.length} resources were applied`);
-    throw error;
+    throw withLines(error, batches.flat());
   }
   if (warning !== "" && !validateOnly) terminal.say(`note: ${printable(warning)}`);
   return changes;

@@ -9,6 +9,7 @@ import type { CliContext } from "../context.ts";
 import { parseDeadline } from "../drain.ts";
 import { EXIT } from "../exit-code.ts";
 import { counted, printJson } from "../output.ts";
+import { routeWarnings } from "../routes/route-warnings.ts";
 import { type Column, printable, table } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
 import { MAX_FILES_MIB, parseResources, type Wanted } from "./documents.ts";
@@ -101,6 +102,9 @@ export async function report(
     const suffix = options.dryRun ? "dry run" : `revision ${change.resource?.revision}`;
     terminal.out(`${labelOf(change.resource)} ${outcomeOf(change)} (${suffix})\n`);
   }
+  const stored = changes.flatMap(({ resource }) => resource ?? []);
+  const warnings = await routeWarnings(context, api, options, stored);
+  for (const warning of isJson ? [] : warnings) terminal.say(`warning: ${printable(warning)}`);
   const waited = options.wait ? await waitFor(context, api, changes, options.deadline) : undefined;
   if (waited?.pending.length) verdict.exitCode = EXIT.timeout;
   if (isJson) {
@@ -108,7 +112,7 @@ export async function report(
       const { name, revision = 0n, etag } = change.resource ?? {};
       return { ...name, outcome: outcomeOf(change), revision: Number(revision), etag };
     });
-    printJson(context, { dryRun: options.dryRun ?? false, resources, ...waited });
+    printJson(context, { dryRun: options.dryRun ?? false, resources, warnings, ...waited });
   } else if (waited?.pending.length) {
     terminal.out(table(PENDING_COLUMNS, waited.pending, terminal.hasColours));
     terminal.say("the change is stored, but these did not have it at the deadline");

@@ -40,6 +40,8 @@ export interface Wanted {
   readonly etag: string;
   /** File and position, for messages. */
   readonly source: string;
+  /** The line of a field in its file. */
+  readonly lineOf: (path: readonly PropertyKey[]) => number;
 }
 
 /**
@@ -53,7 +55,7 @@ export function parseResources(
   namespace: string,
 ): Wanted[] {
   const typed = kinds.map(({ name, jsonSchema }) =>
-    document.extend({ kind: z.literal(name), spec: z.fromJSONSchema(JSON.parse(jsonSchema)) }),
+    document.extend({ kind: z.literal(name), spec: typesOf(jsonSchema) }),
   );
   const format: DocumentKind<z.infer<typeof document>> = {
     name: "a resource",
@@ -65,13 +67,13 @@ export function parseResources(
   };
   const sources = new Map<string, string>();
   const wanted = files.flatMap(({ path, text }) =>
-    parseDocuments(path, text, format, ({ kind, spec, etag, ...names }, source) => {
+    parseDocuments(path, text, format, ({ kind, spec, etag, ...names }, source, lineOf) => {
       const name = { kind, namespace: names.namespace ?? namespace, name: names.name };
       const key = keyOfName({ ...name, kind: kind.toLowerCase() });
       const other = sources.get(key);
       sources.set(key, source);
       const violations = other ? [{ field: "name", description: `is also given in ${other}` }] : [];
-      return { result: { name, spec: JSON.stringify(spec), etag, source }, violations };
+      return { result: { name, spec: JSON.stringify(spec), etag, source, lineOf }, violations };
     }),
   );
   const bytes = wanted.reduce((sum, { spec }) => sum + utf8Length(spec), 0);
@@ -80,6 +82,29 @@ export function parseResources(
   const message = `the files hold ${wanted.length} resources of ${bytes} bytes; the limits are ${limits}`;
   throw new MeshError("LIMIT_REACHED", message);
 }
+
+/** With `propertyNames`, a map would become a schema that hides the type of its values. */
+function typesOf(jsonSchema: string): z.ZodType {
+  return z.fromJSONSchema(
+    JSON.parse(jsonSchema, (key, value: unknown) => (key === "propertyNames" ? undefined : value)),
+  );
+}
+
+/** Adds their lines to the first fields that a server refused. @returns other errors as they are */
+export function withLines(error: unknown, wanted: readonly Wanted[]): unknown {
+  if (!(error instanceof MeshError)) return error;
+  let { message } = error;
+  for (const { field } of error.detail.violations?.slice(0, MAX_LINES) ?? []) {
+    const [source = "", path = ""] = field.split(/: (?=spec\b)/);
+    const line = wanted.find((one) => one.source.slice(-200) === source)?.lineOf(path.split("."));
+    if (line !== undefined)
+      message = message.replace(`${field}: `, () => `${field} (line ${line}): `);
+  }
+  return new MeshError(error.code, message, error.detail);
+}
+
+/** Each costs reading its file again. */
+const MAX_LINES = 5;
 
 /** Documents that `weir apply` accepts. @param hasEtags makes it refuse a resource that has changed since */
 export function toYaml(resources: readonly Resource[], hasEtags: boolean): string {

@@ -14,6 +14,11 @@ import type { ResourceService } from "../resources/ports/resource-service.ts";
 import { resourceAccess } from "../resources/resource-access.ts";
 import type { RightsService } from "../rights/ports/rights-service.ts";
 import { rightsAccess } from "../rights/rights-access.ts";
+import type { RolloutService } from "../rollouts/ports/rollout-service.ts";
+import { rolloutAccess } from "../rollouts/rollout-access.ts";
+import type { Rollouts } from "../rollouts/rollouts.ts";
+import type { RouteService } from "../routes/ports/route-service.ts";
+import { routeAccess } from "../routes/route-access.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import { weightAccess } from "../weights/weight-access.ts";
@@ -39,6 +44,8 @@ export interface GuardedPorts {
   readonly traffic: TrafficService;
   readonly weights: WeightService;
   readonly rights: RightsService;
+  readonly routes: RouteService;
+  readonly rollouts: RolloutService;
   /** For features that check their callers themselves. */
   readonly guard: Guard;
 }
@@ -54,6 +61,7 @@ export interface AccessOptions extends BackupsOptions, GuardOptions {
   readonly admin: AdminViews;
   readonly traffic: Traffic;
   readonly weights: Weights;
+  readonly rollouts: Rollouts;
 }
 
 /** All protocols share one guard. */
@@ -69,6 +77,8 @@ export function openAccess(options: AccessOptions): GuardedPorts {
     resources: resourceAccess(guard, options.resources, options.drains),
     backups: new Backups(guard, options),
     weights: weightAccess(guard, options.resources, options.discovery),
+    routes: routeAccess(guard, options),
+    rollouts: rolloutAccess(guard, options),
     admin: new AdminAccess(guard, options.admin),
     traffic: new TrafficAccess(guard, options.replica, options.traffic, options.discovery),
   };

@@ -10,6 +10,8 @@ import type { AdminService, RegistryService } from "../../../ports/registry-serv
 import type { ServerCheck } from "../../../ports/server-check.ts";
 import { type AlarmViews, alarmMetrics, alarmsPage } from "../alarms/alarm-views.ts";
 import { EVERYTHING } from "../page.ts";
+import type { RolloutService } from "../rollouts/ports/rollout-service.ts";
+import { routesPage } from "../routes/routes-page.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import { WaitingQueries } from "../waiting-queries.ts";
 import type { AdminViews } from "./admin-views.ts";
@@ -60,6 +62,7 @@ export interface AdminPagesOptions extends MeasuredReplica {
     readonly registry: RegistryService;
     readonly admin: AdminService;
     readonly policies: PolicyService;
+    readonly rollouts: RolloutService;
   };
 }
 
@@ -114,6 +117,8 @@ export function adminPages(
     "/trends": ({ caller }) => {
       return trendsPage(book, clock, registry.listServices(caller, "", EVERYTHING).items);
     },
+    "/routes": (request) =>
+      routesPage(plane.access.rollouts, plane.traffic, request.caller, serviceIn(request)),
     "/policy": (request) => policyPage(policies, request.caller, serviceIn(request)),
     "/events": ({ caller, query }) => ({
       status: 200,

@@ -1,4 +1,5 @@
 import { MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
+import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
 import type { ServerResources, ServerStatus } from "../../../ports/registry-service.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
@@ -21,7 +22,7 @@ export interface MeasuredReplica {
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
   readonly rights: Rights;
-  readonly traffic: Pick<Traffic, "totals">;
+  readonly traffic: Pick<Traffic, "routes" | "totals">;
 }
 
 /** The server's metrics for Prometheus. */
@@ -63,6 +64,7 @@ export function serverMetrics(
   const broken = diskProblems(status, resources).length;
   text.gauge("weir_degraded", "Problems of the journal or the snapshot.", one(broken));
   trafficMetrics(text, traffic.totals);
+  routeMetrics(text, "weir_route", traffic.routes.totals());
   countMetrics(text, admin.counts());
   resourceMetrics(text, resources);
   const cluster = admin.cluster();

@@ -5,12 +5,14 @@ import type { TrafficFigures } from "../../../core/telemetry/recent-traffic.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { AgentView } from "../../../ports/registry-service.ts";
 import { diskProblems } from "../admin/disk-problems.ts";
+import { statusOf } from "../rollouts/rollout-status.ts";
 import type { ControlPlane } from "../start.ts";
 import type {
   AgentFacts,
   AlarmFacts,
   MemberFacts,
   NatsFacts,
+  RolloutFacts,
   ServiceFacts,
 } from "./core/alarm-facts.ts";
 import type { MissingAgent, SeenAgent } from "./core/missing-agents.ts";
@@ -29,7 +31,10 @@ const NO_TRAFFIC = { perSecond: 0, failedShare: 0, p99Ms: undefined };
 const NONE_FAILS = { ended: 0, failed: 0 };
 
 /** The parts of a replica that the rules look at. */
-export type WatchedPlane = Pick<ControlPlane, "admin" | "replica" | "traffic" | "watches">;
+export type WatchedPlane = Pick<
+  ControlPlane,
+  "admin" | "replica" | "traffic" | "watches" | "rollouts"
+>;
 
 /** Collects what the rules judge. */
 export class AlarmSight {
@@ -68,12 +73,21 @@ export class AlarmSight {
         new Set([...frozen.map(({ scope }) => scope), ...frozenElsewhere]),
         nowMs,
       ),
+      rollouts: this.#rollouts(),
       members: cluster?.members.flatMap(memberFacts) ?? [],
       nats: cluster && natsFacts(cluster.bus),
       policyProblem: policyStore.isWritable ? "" : policyStore.problem,
       agents: [...behind(agents), ...missing.map((agent) => lost(agent, nowMs))],
       ...{ certificateExpiresAtMs, ca },
     };
+  }
+
+  #rollouts(): RolloutFacts[] {
+    const { rollouts } = this.#plane;
+    return Array.from(rollouts.followed, ([key, rollout]) => {
+      const { namespace, service, ...status } = statusOf(key, rollout, rollouts);
+      return { ...status, name: namespace === DEFAULT_NAMESPACE ? service : key };
+    });
   }
 
   /** @param frozen services whose silent instances are kept, or `fleet` */

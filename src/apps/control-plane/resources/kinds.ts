@@ -2,6 +2,7 @@ import { AUTHORITY } from "../identity/authority-store.ts";
 import { LIMITS } from "../limits/limits-kind.ts";
 import { POLICY } from "../policies/policy-kind.ts";
 import { RIGHTS } from "../rights/rights-kind.ts";
+import { ROLLOUT } from "../rollouts/rollout-kind.ts";
 import { ROUTE } from "../routes/route-kind.ts";
 import { ACCESS } from "../service-access/access-kind.ts";
 import { BACKEND_TLS } from "../service-access/backend-tls-kind.ts";
@@ -18,4 +19,5 @@ export const RESOURCE_KINDS: readonly ResourceKind[] = [
   BACKEND_TLS,
   RIGHTS,
   ROUTE,
+  ROLLOUT,
 ];

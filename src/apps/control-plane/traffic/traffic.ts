@@ -3,6 +3,7 @@ import type { Registry } from "../../../core/registry/registry.ts";
 import { sweepIntervalMs } from "../../../core/registry/retention.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import { CallerBook } from "../../../core/telemetry/caller-book.ts";
+import { RouteBook } from "../../../core/telemetry/route-book.ts";
 import { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import { TrafficSum } from "../../../core/telemetry/traffic-sum.ts";
@@ -29,6 +30,7 @@ export interface TrafficPeers {
 export class Traffic {
   readonly book = new TrafficBook();
   readonly callers = new CallerBook();
+  readonly routes = new RouteBook();
   readonly clock: Clock;
   readonly startedAtMs: number;
   readonly #replicaId: string;
@@ -79,7 +81,7 @@ export class Traffic {
   /** Records what the agents of other replicas saw. @returns how to stop */
   #hear({ bus, subjects, codec }: TrafficPeers): () => void {
     const subscription = bus.subscribe(subjects.all("traffic"), ({ payload }) => {
-      this.#record(codec.decode(payload));
+      this.#record(codec.decode(payload), false);
     });
     return () => subscription.close();
   }
@@ -89,12 +91,13 @@ export class Traffic {
     const exists = (key: ServiceKey): boolean => this.#registry.services.has(key);
     this.book.forgetSilent(this.clock.nowMs(), exists);
     this.callers.forgetSilent(this.clock.nowMs(), exists);
+    this.routes.forgetSilent(this.clock.nowMs());
     for (const key of this.totals.keys()) if (!exists(key)) this.totals.delete(key);
   }
 
   #share(): void {
     const sums = this.#own.take();
-    this.#record(sums);
+    this.#record(sums, true);
     const nowMs = this.clock.nowMs();
     for (const rest of this.#unreported.take(nowMs)) this.book.record(rest, nowMs);
     for (const sum of sums) if (!sum.isServed) this.#count(sum);
@@ -112,11 +115,12 @@ export class Traffic {
     total.failed += unavailable;
   }
 
-  #record(sums: readonly ServiceTraffic[]): void {
+  #record(sums: readonly ServiceTraffic[], isOwn: boolean): void {
     const nowMs = this.clock.nowMs();
     for (const sum of sums) {
       if (!sum.isServed) this.book.record(sum, nowMs);
       else this.callers.record(sum, nowMs);
+      this.routes.record(sum, isOwn, nowMs);
       this.#unreported.add(sum, nowMs);
       for (const listener of this.#listeners) listener(sum);
     }

@@ -39,6 +39,22 @@ export interface ServiceTraffic {
   openPorts: string[];
   /** Whether the source reaches all endpoints by TLS. */
   isEncrypted: boolean;
+  /** By rule and backend, for a service with rules. */
+  routes: RouteTraffic[];
+}
+
+/** The ended attempts of one rule at one of its backends. */
+export interface RouteTraffic {
+  /** The rule's name; `default` for requests that no rule matches. */
+  rule: string;
+  /** Such as `version=v2`. */
+  backend: string;
+  /** As in EndpointTraffic. */
+  succeeded: number;
+  /** Also those that no endpoint could take, and injected faults. */
+  failed: number;
+  /** The sum of their times in milliseconds. */
+  latencySumMs: number;
 }
 
 /** What one endpoint got. */
@@ -153,6 +169,7 @@ function createBaseServiceTraffic(): ServiceTraffic {
     callers: [],
     openPorts: [],
     isEncrypted: false,
+    routes: [],
   };
 }
 
@@ -184,6 +201,9 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
     }
     if (message.isEncrypted !== false) {
       writer.uint32(96).bool(message.isEncrypted);
+    }
+    for (const v of message.routes) {
+      RouteTraffic.encode(v!, writer.uint32(162).fork()).join();
     }
     return writer;
   },
@@ -271,6 +291,104 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
             }
 
             message.isEncrypted = reader.bool();
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.routes.push(RouteTraffic.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRouteTraffic(): RouteTraffic {
+  return { rule: "", backend: "", succeeded: 0, failed: 0, latencySumMs: 0 };
+}
+
+export const RouteTraffic: MessageFns<RouteTraffic> = {
+  encode(message: RouteTraffic, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.rule !== "") {
+      writer.uint32(10).string(message.rule);
+    }
+    if (message.backend !== "") {
+      writer.uint32(18).string(message.backend);
+    }
+    if (message.succeeded !== 0) {
+      writer.uint32(24).uint32(message.succeeded);
+    }
+    if (message.failed !== 0) {
+      writer.uint32(32).uint32(message.failed);
+    }
+    if (message.latencySumMs !== 0) {
+      writer.uint32(41).double(message.latencySumMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RouteTraffic {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouteTraffic();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.rule = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.backend = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.succeeded = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.failed = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.latencySumMs = reader.double();
             continue;
           }
         }

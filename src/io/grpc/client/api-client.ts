@@ -13,6 +13,12 @@ import { PolicyServiceClient } from "../../../gen/weir/v1/policy.ts";
 import { LeaseResult, RegistryServiceClient } from "../../../gen/weir/v1/registry.ts";
 import { ResourceServiceClient, ResourceServiceService } from "../../../gen/weir/v1/resource.ts";
 import { RightsServiceClient, RightsServiceService } from "../../../gen/weir/v1/rights.ts";
+import {
+  RolloutServiceClient,
+  RolloutServiceService,
+  RouteServiceClient,
+  RouteServiceService,
+} from "../../../gen/weir/v1/route.ts";
 import { WeightServiceClient } from "../../../gen/weir/v1/weight.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
 import type { ControlPlaneApi, RenewOutcome } from "../../../ports/control-plane-api.ts";
@@ -145,7 +151,7 @@ function generatedApis(
   call: Call,
 ): Pick<
   ControlPlaneApi,
-  "identity" | "resources" | "rights" | "backups" | "policies" | "setWeight"
+  "identity" | "resources" | "rights" | "routes" | "rollouts" | "backups" | "policies" | "setWeight"
 > {
   return {
     resources: unaryApi(
@@ -161,6 +167,16 @@ function generatedApis(
     rights: unaryApi(
       RightsServiceService,
       new RightsServiceClient(address, credentials, options),
+      call,
+    ),
+    routes: unaryApi(
+      RouteServiceService,
+      new RouteServiceClient(address, credentials, options),
+      call,
+    ),
+    rollouts: unaryApi(
+      RolloutServiceService,
+      new RolloutServiceClient(address, credentials, options),
       call,
     ),
     backups: unaryApi(

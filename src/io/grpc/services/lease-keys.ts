@@ -6,6 +6,7 @@ import {
   isInstanceId,
   isName,
   type RegistrationId,
+  type ServiceKey,
   serviceKey,
 } from "../../../core/model/names.ts";
 import { echo } from "../../../core/model/text.ts";
@@ -48,6 +49,12 @@ export function serviceNameFromWire(
   if (!isName(namespace)) throw invalid(`${prefix}namespace`, nameRule(namespace));
   if (!isName(message.service)) throw invalid(`${prefix}service`, nameRule(message.service));
   return { namespace, service: message.service };
+}
+
+/** The same as a key. */
+export function serviceKeyFromWire(message: Parameters<typeof serviceNameFromWire>[0]): ServiceKey {
+  const { namespace, service } = serviceNameFromWire(message);
+  return serviceKey(namespace, service);
 }
 
 /** @returns `""` for all namespaces. @throws MeshError INVALID_ARGUMENT */

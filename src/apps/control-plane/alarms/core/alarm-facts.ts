@@ -7,6 +7,8 @@ export interface AlarmFacts {
   /** While false, instances that are not listed may exist. */
   readonly isSettled: boolean;
   readonly services: readonly ServiceFacts[];
+  /** Default: none. */
+  readonly rollouts?: readonly RolloutFacts[];
   /** The other replicas. */
   readonly members: readonly MemberFacts[];
   readonly agents: readonly AgentFacts[];
@@ -36,6 +38,17 @@ export interface ServiceFacts {
   /** Requests of the last 10 to 20 seconds. */
   readonly perSecond: number;
   readonly p99Ms: number | undefined;
+}
+
+/** The last rollout of a service. */
+export interface RolloutFacts {
+  /** As in `ServiceFacts`. */
+  readonly name: string;
+  readonly to: string;
+  readonly state: string;
+  readonly detail: string;
+  readonly isStalled: boolean;
+  readonly changedAtMs: number;
 }
 
 export interface MemberFacts {

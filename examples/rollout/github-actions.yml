@@ -1,0 +1,25 @@
+# Rolls out one version of a service. deploy.sh and undeploy.sh are yours: they start and stop its instances, which
+# register with the label version=$VERSION. The runner needs `weir`, and an operator's identity or token.
+name: rollout
+on:
+  push:
+    branches: [main]
+concurrency: rollout-orders
+env:
+  WEIR_SERVER: weir.example.com:7400
+  SERVICE: orders
+  VERSION: build-${{ github.run_number }}
+  STEPS: 1,10,50,100
+  STEP_TIME: 1m
+jobs:
+  rollout:
+    runs-on: self-hosted
+    steps:
+      - uses: actions/checkout@v4
+      # Before the deploy, so that the new instances never get more than their share.
+      - id: start
+        run: weir rollout start "$SERVICE" --to "version=$VERSION" --steps "$STEPS" --step-time "$STEP_TIME"
+      - run: ./deploy.sh "$VERSION"
+      - run: weir rollout status "$SERVICE" --wait --deadline 2h
+      - if: ${{ !success() && steps.start.outcome == 'success' }}
+        run: weir rollout abort "$SERVICE" --wait && ./undeploy.sh "$VERSION"

@@ -1,0 +1,107 @@
+import { type Command, InvalidArgumentError } from "commander";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ExplainRouteResponse, RouteBackend, RouteStep } from "../../../gen/weir/v1/route.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { type Column, printable, table } from "../table.ts";
+
+/** The request that `weir explain` is asked about. */
+export interface RequestOptions {
+  readonly method?: string;
+  readonly path?: string;
+  readonly header?: ReadonlyMap<string, string>;
+  readonly from?: string;
+  readonly client?: string;
+}
+
+export function withRequest(command: Command): Command {
+  return command
+    .option(
+      "--path <path>",
+      "the request's path and query, or /SERVICE/METHOD of a gRPC call",
+      parsePath,
+    )
+    .option("--method <method>", "its method (default: GET)", (text) => text.toUpperCase())
+    .option("-H, --header <name:value>", "one of its headers, also host; repeatable", collectHeader)
+    .option("--from <service>", "the service that sends it");
+}
+
+export function hasRequest({ method, path, header, from }: RequestOptions): boolean {
+  return (method ?? path ?? header ?? from) !== undefined;
+}
+
+/** @returns `undefined` from a server that tells of no routes, unless a request was given */
+export function askRoute(
+  api: ControlPlaneApi,
+  name: { readonly namespace: string; readonly service: string },
+  options: RequestOptions,
+): Promise<ExplainRouteResponse | undefined> {
+  const { method = "", path = "", header, from: caller = "", client: clientAddress = "" } = options;
+  const request = { ...name, method, path, headers: new Map(header), caller, clientAddress };
+  const response = api.routes.explainRoute(request);
+  return hasRequest(options) ? response : response.catch(unlessUnknown);
+}
+
+/** The endpoints can be explained all the same. */
+function unlessUnknown(error: unknown): undefined {
+  const codes = ["UNIMPLEMENTED", "SERVICE_NOT_FOUND", "PERMISSION_DENIED"];
+  if (error instanceof MeshError && codes.includes(error.code)) return undefined;
+  throw error;
+}
+
+export function routeJson({ steps, ...rest }: ExplainRouteResponse): object {
+  return {
+    steps: steps.map((step) => ({ ...step, spec: JSON.parse(step.spec) as unknown })),
+    ...rest,
+  };
+}
+
+const COLUMNS: readonly Column<RouteBackend & { readonly isChosen: boolean }>[] = [
+  { title: "BACKEND", text: ({ name }) => name },
+  { title: "SHARE", text: ({ percent }) => `${percent} %`, isFigure: true },
+  { title: "HEALTHY", text: ({ healthyCount }) => `${healthyCount}`, isFigure: true },
+  { title: "TAKES IT", text: ({ isChosen }) => (isChosen ? "yes" : "") },
+];
+
+export function routeText(
+  { steps, path, redirect }: ExplainRouteResponse,
+  hasColours: boolean,
+): string {
+  if (steps.length === 0) return "the service has no rules: any instance may take the request\n";
+  const end =
+    redirect === "" ? `the instance gets the path ${path}` : `the response is ${redirect}`;
+  return `${steps.map((step) => stepText(step, hasColours)).join("")}${printable(end)}\n`;
+}
+
+function stepText(
+  { service, rule, spec, backends, chosen }: RouteStep,
+  hasColours: boolean,
+): string {
+  const { name: _, backends: __, ...fields } = JSON.parse(spec) as Record<string, unknown>;
+  const lines = [
+    rule === "default" ? `${service}: no rule matches` : `${service}: rule ${rule}`,
+    ...Object.entries(fields).map(([field, value]) => `  ${field}: ${JSON.stringify(value)}`),
+  ];
+  const rows = backends.map((backend) => ({ ...backend, isChosen: backend.name === chosen }));
+  const isElsewhere = chosen !== "" && !rows.some(({ isChosen }) => isChosen);
+  const rest = isElsewhere
+    ? printable(`none of these has a healthy instance, so ${chosen} takes it`)
+    : "";
+  const shares = rows.length === 0 ? "" : table(COLUMNS, rows, hasColours);
+  return `${lines.map(printable).join("\n")}\n${shares}${rest && `${rest}\n`}`;
+}
+
+function parsePath(text: string): string {
+  if (text.startsWith("/")) return text;
+  throw new InvalidArgumentError("Start it with a slash, like /orders/7?full=1.");
+}
+
+function collectHeader(
+  text: string,
+  former: RequestOptions["header"] = new Map(),
+): Map<string, string> {
+  const colon = text.indexOf(":");
+  if (colon <= 0) throw new InvalidArgumentError('Write it as NAME:VALUE, like "x-user: ann".');
+  const name = text.slice(0, colon).trim().toLowerCase();
+  const values = [former.get(name) ?? [], text.slice(colon + 1).trim()].flat();
+  return new Map([...former, [name, values.join(", ")]]);
+}

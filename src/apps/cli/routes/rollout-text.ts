@@ -1,0 +1,78 @@
+import type { RolloutStatus, VersionFigures } from "../../../gen/weir/v1/route.ts";
+import type { Terminal } from "../context.ts";
+import { LiveText } from "../live-text.ts";
+import { type Column, printable, table } from "../table.ts";
+
+const ROLLOUT_COLUMNS: readonly Column<RolloutStatus>[] = [
+  { title: "NAMESPACE", text: ({ namespace }) => namespace },
+  { title: "SERVICE", text: ({ service }) => service },
+  { title: "TO", text: ({ to }) => to },
+  { title: "STATE", text: ({ state }) => state },
+  { title: "SHARE", text: ({ percent }) => `${percent} %`, isFigure: true },
+  { title: "DETAIL", text: ({ detail }) => detail },
+];
+
+const VERSION_COLUMNS: readonly Column<VersionFigures & { readonly name: string }>[] = [
+  { title: "VERSION", text: ({ name }) => name },
+  { title: "REQUESTS", text: ({ requests }) => `${requests}`, isFigure: true },
+  { title: "FAILED", text: ({ failed }) => `${failed}`, isFigure: true },
+  { title: "P50", text: ({ p50Ms }) => (p50Ms > 0 ? `${p50Ms}ms` : ""), isFigure: true },
+  { title: "P90", text: ({ p90Ms }) => (p90Ms > 0 ? `${p90Ms}ms` : ""), isFigure: true },
+];
+
+export function rolloutsTable(rollouts: readonly RolloutStatus[], hasColours: boolean): string {
+  return table(ROLLOUT_COLUMNS, rollouts, hasColours);
+}
+
+/** `default/orders to version=v2: observing at 10 % (steps 1 [10] 50 100)` */
+function headline({
+  namespace,
+  service,
+  to,
+  state,
+  percent,
+  steps,
+  step,
+  isOver,
+}: RolloutStatus): string {
+  const marked = steps.map((one, i) => (i === step ? `[${one}]` : `${one}`)).join(" ");
+  const where = isOver ? "" : ` at ${percent} %`;
+  return printable(`${namespace}/${service} to ${to}: ${state}${where} (steps ${marked})`);
+}
+
+export function statusText(status: RolloutStatus): string {
+  const { detail, waitsFor, newVersion, oldVersion } = status;
+  const lines = [detail, ...waitsFor.map((line) => `waits for ${line}`)].map(printable);
+  const rows = Object.entries({ new: newVersion, old: oldVersion }).flatMap(([name, figures]) =>
+    figures === undefined ? [] : [{ name, ...figures }],
+  );
+  const figures = rows.some(({ requests }) => requests > 0)
+    ? table(VERSION_COLUMNS, rows, false)
+    : "";
+  return `${[headline(status), ...lines].join("\n")}\n${figures}`;
+}
+
+/** In a terminal the status is replaced each second; a log gets it whenever the state changes. */
+export class Progress {
+  readonly #terminal: Terminal;
+  readonly #live: LiveText | undefined;
+  readonly #isAside: boolean;
+  #shown = "";
+
+  /** @param isAside standard output is for JSON */
+  constructor(terminal: Terminal, isAside: boolean) {
+    this.#terminal = terminal;
+    this.#isAside = isAside;
+    this.#live = isAside || terminal.size() === undefined ? undefined : new LiveText(terminal);
+  }
+
+  show(status: RolloutStatus): void {
+    const text = statusText(status);
+    const agents = status.waitsFor.map((line) => line.split(": ")[0]);
+    const shown = [headline(status), ...agents].join();
+    if (this.#live !== undefined) this.#live.show(text);
+    else if (shown !== this.#shown && this.#isAside) this.#terminal.say(text.trimEnd());
+    else if (shown !== this.#shown) this.#terminal.out(text);
+    this.#shown = shown;
+  }
+}

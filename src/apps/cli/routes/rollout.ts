@@ -1,0 +1,257 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+import type { Metadata } from "../../../core/model/instance.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { RolloutStatus } from "../../../gen/weir/v1/route.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { pause } from "../../../timing/pause.ts";
+import {
+  type ConnectionOptions,
+  namespaceOf,
+  serviceOf,
+  withApi,
+  withConnection,
+} from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { parseDuration } from "../duration.ts";
+import { EXIT, exitCodeOf, UsageError } from "../exit-code.ts";
+import { collectPair } from "../filters.ts";
+import { printJson } from "../output.ts";
+import type { Verdict } from "../verdict.ts";
+import { Progress, rolloutsTable, statusText } from "./rollout-text.ts";
+
+const POLL_MS = 1_000;
+
+/** A control plane that restarts or elects a leader is back sooner. The rollout goes on without this command. */
+const MAX_OUTAGE_MS = 120_000;
+
+/** For the last change to reach every agent. Longer than the 30 s for which a lost agent counts. */
+const MAX_DELIVERY_MS = 60_000;
+
+interface WaitOptions extends ConnectionOptions {
+  readonly wait?: boolean;
+  readonly deadline?: number;
+}
+
+interface StartOptions extends WaitOptions {
+  readonly to: Metadata;
+  readonly steps?: number[];
+  readonly stepTime?: number;
+  readonly stepTimeout?: number;
+  readonly errorIncrease?: number;
+  readonly latencyRatio?: number;
+  readonly sticky?: string;
+}
+
+interface Run {
+  readonly context: CliContext;
+  readonly verdict: Verdict;
+}
+
+/** With the states in which `--wait` succeeds. */
+const ACTIONS = {
+  pause: ["keep the present share; a failing version is still rolled back", "paused"],
+  resume: ["go on after a pause", "promoted"],
+  promote: ["skip the remaining steps, and give the new version all requests", "promoted"],
+  abort: ["take all requests away from the new version", "aborted", "rolled-back"],
+} as const;
+
+/** `weir rollout ...`. */
+export function defineRollout(rollout: Command, context: CliContext, verdict: Verdict): void {
+  const run = { context, verdict };
+  defineStart(withWait(rollout.command("start")), run);
+  withWait(rollout.command("status"))
+    .description("show the rollout of a service, or list those of all")
+    .argument("[service]", "its name, or NAMESPACE/NAME")
+    .action((text: string | undefined, options: WaitOptions) =>
+      withApi(context, options, async (api) => {
+        if (text === undefined) return list(context, api, options);
+        const response = await api.rollouts.getRollout(serviceOf(context, options, text));
+        return report(run, api, options, response.rollout, ["promoted"]);
+      }),
+    );
+  for (const [action, [description, ...wanted]] of Object.entries(ACTIONS)) {
+    withWait(rollout.command(action))
+      .description(description)
+      .argument("<service>", "its name, or NAMESPACE/NAME")
+      .action((text: string, options: WaitOptions) =>
+        withApi(context, options, async (api) => {
+          const request = {
+            ...serviceOf(context, options, text),
+            action,
+            requestId: context.newId(),
+          };
+          await report(
+            run,
+            api,
+            options,
+            (await api.rollouts.changeRollout(request)).rollout,
+            wanted,
+          );
+        }),
+      );
+  }
+}
+
+function defineStart(command: Command, run: Run): void {
+  const { context } = run;
+  command
+    .description("move requests to a new version in steps, and back if it is worse")
+    .argument("<service>", "its name, or NAMESPACE/NAME")
+    .requiredOption("--to <key=value>", "the label of the new version; repeatable", collectPair)
+    .option("--steps <percents>", "its shares (default: 1,10,50,100)", parseSteps)
+    .option("--step-time <duration>", "the least time of a step (default: 1m)", parseTime)
+    .option(
+      "--step-timeout <duration>",
+      "a step without a verdict is then stalled (default: 10m)",
+      parseTime,
+    )
+    .option(
+      "--error-increase <points>",
+      "a rise of the error rate that must not pass (default: 3)",
+      parseNumber,
+    )
+    .option("--latency-ratio <factor>", "how much slower it may be (default: 1.5)", parseNumber)
+    .option("--sticky <key>", "keep users on their version by header:NAME, cookie:NAME, path or ip")
+    .action((text: string, options: StartOptions) =>
+      withApi(context, options, async (api) => {
+        const { to, steps = [], errorIncrease, latencyRatio, sticky = "" } = options;
+        const response = await api.rollouts.startRollout({
+          ...serviceOf(context, options, text),
+          ...{ to: new Map(to), steps, errorIncrease, latencyRatio, sticky },
+          stepTime: durationOf(options.stepTime),
+          stepTimeout: durationOf(options.stepTimeout),
+          requestId: context.newId(),
+        });
+        await report(run, api, options, response.rollout, ["promoted"]);
+      }),
+    );
+}
+
+function withWait(command: Command): Command {
+  const deadline = new Option(
+    "--deadline <duration>",
+    "how long --wait waits (default: no limit); implies it",
+  );
+  return withConnection(command)
+    .option(
+      "--wait",
+      "show progress until the end; exits with 1 after a rollback, with 7 at a stalled step",
+    )
+    .addOption(deadline.argParser(parseTime).implies({ wait: true }));
+}
+
+async function list(
+  context: CliContext,
+  api: ControlPlaneApi,
+  options: WaitOptions,
+): Promise<void> {
+  if (options.wait) throw new UsageError("--wait needs a service");
+  const { terminal } = context;
+  const { rollouts } = await api.rollouts.listRollouts({
+    namespace: namespaceOf(context, options) ?? "",
+  });
+  if (options.output === "json") printJson(context, { rollouts });
+  else if (rollouts.length > 0) terminal.out(rolloutsTable(rollouts, terminal.hasColours));
+  else terminal.say("no rollouts; start one with: weir rollout start orders --to version=v2");
+}
+
+/** Prints a status, or follows it to its end. @param wanted the states that are a success */
+async function report(
+  { context, verdict }: Run,
+  api: ControlPlaneApi,
+  options: WaitOptions,
+  first: RolloutStatus | undefined,
+  wanted: readonly string[],
+): Promise<void> {
+  if (first === undefined) throw new MeshError("PROTOCOL_VIOLATION", "the response has no rollout");
+  const isJson = options.output === "json";
+  let status = first;
+  if (options.wait) {
+    const progress = new Progress(context.terminal, isJson);
+    const end = await follow(context, api, first, { ...options, wanted, progress });
+    ({ status } = end);
+    if (end.problem !== "") context.terminal.say(end.problem);
+    const hasFailed = status.isOver && !wanted.includes(status.state);
+    if (hasFailed || end.problem !== "") verdict.exitCode = hasFailed ? EXIT.failed : EXIT.timeout;
+  } else if (!isJson) context.terminal.out(statusText(status));
+  if (isJson) printJson(context, { rollout: status });
+}
+
+/** @returns `problem`: why it stopped before the end; `""` when it did not */
+async function follow(
+  { clock }: CliContext,
+  api: ControlPlaneApi,
+  first: RolloutStatus,
+  options: WaitOptions & { readonly wanted: readonly string[]; readonly progress: Progress },
+): Promise<{ status: RolloutStatus; problem: string }> {
+  let endMs = clock.nowMs() + (options.deadline ?? Number.POSITIVE_INFINITY);
+  for (;;) {
+    const status = await nextStatus(clock, api, first);
+    options.progress.show(status);
+    const hasEnded = status.isOver || options.wanted.includes(status.state);
+    if (hasEnded && status.waitsFor.length === 0) return { status, problem: "" };
+    if (hasEnded) endMs = Math.min(endMs, clock.nowMs() + MAX_DELIVERY_MS);
+    if (status.isStalled || clock.nowMs() >= endMs)
+      return {
+        status,
+        problem: hasEnded ? "not every agent has the last change" : whyLeft(status),
+      };
+    await pause(clock, POLL_MS);
+  }
+}
+
+function whyLeft({ namespace, service, isStalled }: RolloutStatus): string {
+  const why = isStalled ? "the step is stalled" : "the deadline has passed";
+  return `${why}; the rollout goes on until \`weir rollout abort ${namespace}/${service}\` or a verdict`;
+}
+
+/** Waits out an outage, and a replica that has not heard of `first` yet. */
+async function nextStatus(
+  clock: CliContext["clock"],
+  api: ControlPlaneApi,
+  first: RolloutStatus,
+): Promise<RolloutStatus> {
+  const { namespace, service, startedAtMs, changedAtMs } = first;
+  const sinceMs = clock.nowMs();
+  for (; ; await pause(clock, POLL_MS)) {
+    const waitedMs = clock.nowMs() - sinceMs;
+    const response = await api.rollouts
+      .getRollout({ namespace, service })
+      .catch((error: unknown) => {
+        const exit = exitCodeOf(error);
+        const isOutage = exit === EXIT.unreachable || exit === EXIT.timeout;
+        if (waitedMs < (isOutage ? MAX_OUTAGE_MS : 3 * POLL_MS)) return undefined;
+        throw error;
+      });
+    const status = response?.rollout;
+    if (status === undefined) continue;
+    const isStale = status.changedAtMs < changedAtMs && waitedMs < 3 * POLL_MS;
+    if (isStale) continue;
+    if (status.startedAtMs === startedAtMs) return status;
+    throw new MeshError(
+      "ROLLOUT_CONFLICT",
+      `another rollout, to ${status.to}, has taken the place of this one`,
+    );
+  }
+}
+
+function parseSteps(text: string): number[] {
+  const steps = text.split(",").map((part) => parseNumber(part.trim().replace(/%$/, "")));
+  return steps.at(-1) === 100 ? steps : [...steps, 100];
+}
+
+function parseNumber(text: string): number {
+  if (/^\d+(\.\d+)?$/.test(text)) return Number(text);
+  throw new InvalidArgumentError("Write numbers like 5 or 0.5.");
+}
+
+function parseTime(text: string): number {
+  const ms = parseDuration(text);
+  if (ms !== undefined) return ms;
+  throw new InvalidArgumentError("Write a duration with its unit, like 30s or 5m.");
+}
+
+function durationOf(ms: number | undefined): { seconds: bigint; nanos: number } | undefined {
+  if (ms === undefined) return undefined;
+  return { seconds: BigInt(Math.floor(ms / 1_000)), nanos: Math.round(ms % 1_000) * 1e6 };
+}

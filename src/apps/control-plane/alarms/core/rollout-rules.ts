@@ -1,0 +1,41 @@
+import type { AlarmRule } from "./alarm-rule.ts";
+
+/** A rollback is an event. Its alarm lasts long enough for every channel, and for a change of the leader. */
+const ROLLBACK_SHOWN_MS = 600_000;
+
+export const ROLLOUT_RULES: readonly AlarmRule[] = [
+  {
+    id: "rollout-rolled-back",
+    severity: "error",
+    title: "A rollout was rolled back",
+    why: "The new version gets no more requests, and its instances can be removed.",
+    forMs: 0,
+    isOwn: false,
+    find: ({ rollouts = [], wallMs }) =>
+      rollouts
+        .filter(
+          (one) => one.state === "rolled-back" && wallMs - one.changedAtMs < ROLLBACK_SHOWN_MS,
+        )
+        .map(({ name, to, detail }) => ({
+          subject: name,
+          what: `Its rollout to ${to} was rolled back: ${detail}.`,
+          fix: `weir rollout status ${name}`,
+        })),
+  },
+  {
+    id: "rollout-stalled",
+    severity: "warning",
+    title: "A step of a rollout has no verdict after its timeout",
+    why: "The new version keeps its share, and is neither promoted nor rolled back.",
+    forMs: 0,
+    isOwn: false,
+    find: ({ rollouts = [] }) =>
+      rollouts
+        .filter(({ isStalled }) => isStalled)
+        .map(({ name, to, detail }) => ({
+          subject: name,
+          what: `Its rollout to ${to} is stalled: ${detail}.`,
+          fix: `weir rollout status ${name}    # promote or abort ends it`,
+        })),
+  },
+];

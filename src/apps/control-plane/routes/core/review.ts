@@ -1,0 +1,114 @@
+import { endpointClass, ORDINARY } from "../../../../core/balancing/endpoint-class.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import { isInSubset } from "../../../../core/routing/label-subset.ts";
+import type { Condition, Match } from "../../../../core/routing/request-match.ts";
+import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
+import type { Backend } from "../../../../core/routing/split.ts";
+import type { XdsClientKind } from "../../xds/core/client-kind.ts";
+import { ignoredBy, type RoutedClient } from "../../xds/core/client-routes.ts";
+
+/** What is valid in a Route, but probably not meant. */
+
+export type EndpointsOf = (service: ServiceKey) => readonly Endpoint[] | undefined;
+
+/** Expressions that match every path. They come before all prefixes. */
+const ANY_PATH = /^\^?\/?\.\*\$?$/;
+
+/** Matches that an earlier one always takes. Precedence puts the narrower first, so only its equals can hide it. */
+export function unreachable({ index }: ServiceRules): string[] {
+  const catchAlls: Match<Rule>[] = [];
+  const byPath = new Map<string, Match<Rule>[]>();
+  const hiders = new Map<Match<Rule>, Rule>();
+  for (const match of index.matches) {
+    const place = `${match.host} ${match.pathKind} ${match.path}`;
+    const earlier = byPath.get(place) ?? [];
+    const hides = (other: Match<Rule>): boolean =>
+      other.host === match.host &&
+      other.conditions.every((wide) => match.conditions.some((narrow) => implies(narrow, wide)));
+    const hider = catchAlls.find(hides) ?? earlier.find(hides);
+    if (hider !== undefined && hider.target !== match.target) hiders.set(match, hider.target);
+    earlier.push(match);
+    byPath.set(place, earlier);
+    if (match.pathKind === "regex" && ANY_PATH.test(match.path)) catchAlls.push(match);
+  }
+  return [...Map.groupBy(hiders, ([{ target }]) => target)].map(([rule, hidden]) => {
+    const isWhole = hidden.length === (rule.spec.matches?.length ?? 1);
+    const by = namesOf([...new Set(hidden.map(([, hider]) => hider.name))]);
+    return `${isWhole ? "" : "a match of "}rule ${rule.name} is unreachable: ${by} takes all of its requests`;
+  });
+}
+
+function implies(narrow: Condition, wide: Condition): boolean {
+  if (narrow.source !== wide.source || narrow.name !== wide.name) return false;
+  const { exact, prefix, regex, present } = narrow.text;
+  if (exact !== undefined) return wide.holds(exact);
+  if (wide.text.present !== undefined) return wide.text.present === (present ?? true);
+  if (wide.text.prefix !== undefined) return prefix?.startsWith(wide.text.prefix) === true;
+  return regex !== undefined && regex === wide.text.regex;
+}
+
+export function healthyCount({ subset }: Backend, endpoints: readonly Endpoint[]): number {
+  return endpoints.filter(
+    (one) => endpointClass(one) === ORDINARY && isInSubset(one.metadata, subset),
+  ).length;
+}
+
+/** @param endpointsOf gives `undefined` for a service that is not to be judged */
+export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
+  const own = rules.spec.backends === undefined ? [] : [rules.fallback];
+  const uses = [...own, ...rules.rules].flatMap((rule) => {
+    const { spec, split, handling } = rule;
+    const backends = rule === rules.fallback || spec.backends ? split.backends : [];
+    const effect = split.failsWhenEmpty
+      ? "its share fails"
+      : "other instances take its share, if there are any";
+    const mirrors = handling.mirror === undefined ? [] : [handling.mirror.backend];
+    return [
+      ...backends.map((backend) => ({ rule, backend, effect })),
+      ...mirrors.map((backend) => ({ rule, backend, effect: "it gets no copies" })),
+    ];
+  });
+  const groups = Map.groupBy(
+    uses,
+    ({ backend, effect }) => `${backend.name} has no healthy instance: ${effect}`,
+  );
+  return [...groups].flatMap(([text, those]) => {
+    const { backend } = those[0] ?? {};
+    const endpoints = backend && endpointsOf(backend.service);
+    if (!backend || !endpoints || healthyCount(backend, endpoints) > 0) return [];
+    return `the backend ${text} (${namesOf(those.map(({ rule }) => rule.name))})`;
+  });
+}
+
+const CLIENT_NAMES: Readonly<Record<XdsClientKind, string>> = {
+  envoy: "Envoy",
+  "envoy-delta": "Envoy",
+  grpc: "gRPC",
+  "c-core": "gRPC's C core",
+  node: "gRPC for Node",
+  java: "gRPC for Java",
+};
+
+/** What these xDS clients would ignore. */
+export function ignoredParts(rules: ServiceRules, clients: readonly RoutedClient[]): string[] {
+  const kinds = Map.groupBy(clients, ({ kind, takesRoutes }) => `${kind} ${takesRoutes}`);
+  return [...kinds.values()].flatMap((those) => {
+    const [first] = those as [RoutedClient];
+    const subject = `${CLIENT_NAMES[first.kind]} (${namesOf([...new Set(those.map(({ id }) => id.slice(0, 100)))])})`;
+    const parts = [...ignoredBy(first, rules)].flatMap(([rule, all]) =>
+      all.map((part) => ({ rule, part })),
+    );
+    return [...Map.groupBy(parts, ({ part }) => part)].map(
+      ([part, where]) =>
+        `${subject} ignores, in ${namesOf(where.map(({ rule }) => rule))}: ${part}`,
+    );
+  });
+}
+
+const MAX_NAMED = 3;
+
+function namesOf(names: readonly string[]): string {
+  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
+  return names.slice(0, MAX_NAMED).join(", ") + more;
+}

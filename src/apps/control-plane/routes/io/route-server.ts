@@ -1,0 +1,26 @@
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import { type RouteServiceServer, RouteServiceService } from "../../../../gen/weir/v1/route.ts";
+import { unary } from "../../../../io/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../io/grpc/server/server.ts";
+import { serviceKeyFromWire } from "../../../../io/grpc/services/lease-keys.ts";
+import type { RouteService } from "../ports/route-service.ts";
+
+/** Of path and headers together, as in an agent. Expressions run over them. */
+const MAX_HEAD_LENGTH = 64 * 1024;
+
+/** `weir.v1.RouteService`. */
+export function routeService(routes: RouteService): GrpcService {
+  const handlers: RouteServiceServer = {
+    explainRoute: unary((request, { principal }) => {
+      if ([request.path, ...request.headers].flat().join("").length > MAX_HEAD_LENGTH)
+        throw invalidArgument([
+          { field: "headers", description: "are larger than 64 KiB, with the path" },
+        ]);
+      return routes.explain(principal, serviceKeyFromWire(request), request);
+    }),
+    reviewRoute: unary((request, { principal }) =>
+      routes.review(principal, serviceKeyFromWire(request), request.spec),
+    ),
+  };
+  return { definition: RouteServiceService, handlers };
+}

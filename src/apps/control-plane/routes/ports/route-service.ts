@@ -1,0 +1,18 @@
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import type {
+  ExplainRouteRequest,
+  ExplainRouteResponse,
+  ReviewRouteResponse,
+} from "../../../../gen/weir/v1/route.ts";
+import type { Principal } from "../../../../ports/authorizer.ts";
+
+/** `weir.v1.RouteService`. Methods throw MeshError. */
+export interface RouteService {
+  explain(
+    caller: Principal,
+    service: ServiceKey,
+    request: ExplainRouteRequest,
+  ): ExplainRouteResponse;
+  /** @param spec of a Route, as JSON */
+  review(caller: Principal, service: ServiceKey, spec: string): ReviewRouteResponse;
+}

@@ -1,0 +1,160 @@
+import { readRules, routingResources } from "../../../config/route-documents.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { invalidArgument } from "../../../core/model/violations.ts";
+import { type Decision, decide } from "../../../core/routing/decide.ts";
+import { fieldOf, type RouteRequest } from "../../../core/routing/request-match.ts";
+import { withoutQuery } from "../../../core/routing/request-target.ts";
+import { ROUTE_KIND } from "../../../core/routing/route-spec.ts";
+import { serviceNamed } from "../../../core/routing/split.ts";
+import type {
+  ExplainRouteRequest,
+  ExplainRouteResponse,
+  RouteStep,
+} from "../../../gen/weir/v1/route.ts";
+import type { Guard } from "../access/guard.ts";
+import type { Discovery } from "../discovery/discovery.ts";
+import { checkSpec } from "../resources/specs.ts";
+import type { WatchSessions } from "../watch/watch-sessions.ts";
+import type { XdsSessions } from "../xds/xds-sessions.ts";
+import {
+  type EndpointsOf,
+  emptyBackends,
+  healthyCount,
+  ignoredParts,
+  unreachable,
+} from "./core/review.ts";
+import type { RouteService } from "./ports/route-service.ts";
+import { ROUTE } from "./route-kind.ts";
+import { rulesOf } from "./view-rules.ts";
+
+/** A thousand rules with the same mistake need no thousand lines. */
+const MAX_WARNINGS = 50;
+
+interface Parts {
+  readonly replicaId: string;
+  readonly discovery: Discovery;
+  readonly xds: XdsSessions;
+  readonly watches: Pick<WatchSessions, "peers">;
+}
+
+/** Explains requests and reviews documents, with access checks. Of other services, it tells only what the caller may list. */
+export function routeAccess(
+  guard: Guard,
+  { discovery, xds, watches, replicaId }: Parts,
+): RouteService {
+  return {
+    explain(caller, service, request) {
+      guard.allow(caller, "list", service);
+      const viewOf = (key: ServiceKey) =>
+        guard.may(caller, "list", key) ? discovery.find(key) : undefined;
+      if (viewOf(service)?.exists !== true)
+        throw new MeshError(
+          "SERVICE_NOT_FOUND",
+          `${service} is not known; check the name with \`weir services\``,
+        );
+      return explained(service, request, viewOf);
+    },
+    review(caller, service, json) {
+      guard.allow(caller, "list", service);
+      const spec = checkSpec(ROUTE, json);
+      if (typeof spec !== "string") throw invalidArgument(spec);
+      const rules = readRules(service, [{ kind: ROUTE_KIND, spec }]);
+      if (typeof rules !== "object")
+        throw invalidArgument([{ field: "spec", description: `${rules}` }]);
+      const endpointsOf: EndpointsOf = (key) => {
+        const view = discovery.find(key);
+        const isJudged = discovery.isSettled && guard.may(caller, "list", key);
+        // A service with rules may need no instances.
+        const hasRules = key !== service && routingResources(view?.resources).length > 0;
+        return isJudged && !hasRules ? (view?.endpoints() ?? []) : undefined;
+      };
+      const warnings = [
+        ...ignoredParts(rules, xds.clientsOf(service)),
+        ...unreachable(rules),
+        ...emptyBackends(rules, endpointsOf),
+      ];
+      const more =
+        warnings.length > MAX_WARNINGS ? [`${warnings.length - MAX_WARNINGS} more warnings`] : [];
+      const others = watches.peers().filter((peer) => peer.replicaId !== replicaId);
+      return {
+        warnings: [...warnings.slice(0, MAX_WARNINGS), ...more],
+        otherReplicas: others.map(({ address }) => address),
+      };
+    },
+  };
+}
+
+function explained(
+  service: ServiceKey,
+  asked: ExplainRouteRequest,
+  viewOf: Discovery["find"],
+): ExplainRouteResponse {
+  const headers = new Map([...asked.headers].map(([name, value]) => [name.toLowerCase(), value]));
+  const request: RouteRequest = {
+    method: asked.method || "GET",
+    host: headers.get("host") ?? `${service.split("/").reverse().join(".")}.weir`,
+    header: (name) => headers.get(name) ?? "",
+  };
+  const path = asked.path || "/";
+  const find = (key: ServiceKey) => {
+    const view = viewOf(key);
+    return view && rulesOf(view).rules;
+  };
+  const rules = find(service);
+  if (rules === undefined) return { steps: [], path, redirect: "" };
+  const endpointsOf = (key: ServiceKey) => viewOf(key)?.endpoints() ?? [];
+  const stickyKey = (_: RouteRequest, field: string): string => {
+    if (field === "path") return withoutQuery(path);
+    return field === "ip" ? asked.clientAddress : fieldOf(request, field);
+  };
+  const decision = decide(
+    rules,
+    request,
+    { path, strippedPrefix: "" },
+    {
+      // The first backend that can serve: only a sticky split has one answer.
+      random: () => 1,
+      caller: () => (asked.caller === "" ? "" : serviceNamed(asked.caller, service)),
+      rulesOf: find,
+      canServe: (backend) => healthyCount(backend, endpointsOf(backend.service)) > 0,
+      stickyKey,
+    },
+  );
+  const steps: RouteStep[] = [];
+  for (let step: Decision | undefined = decision; step !== undefined; step = step.earlier) {
+    const { sticky } = step.rule.split;
+    steps.unshift(
+      stepOf(step, sticky !== undefined && stickyKey(request, sticky) !== "", endpointsOf),
+    );
+  }
+  const { redirect } = decision;
+  return {
+    steps,
+    path: decision.path,
+    redirect: redirect ? `${redirect.status} ${redirect.location}` : "",
+  };
+}
+
+function stepOf(
+  { rules, rule, backend: chosen, redirect }: Decision,
+  isSticky: boolean,
+  endpointsOf: EndpointsOf,
+): RouteStep {
+  const { backends: all, failsWhenEmpty } = rule.split;
+  const total = all.reduce((sum, { weight }) => sum + weight, 0);
+  const backends = (redirect ? [] : all).map((backend) => ({
+    name: backend.name,
+    percent: Number(((100 * backend.weight) / total).toPrecision(4)),
+    healthyCount: healthyCount(backend, endpointsOf(backend.service) ?? []),
+  }));
+  const servingCount = backends.filter((one) => failsWhenEmpty || one.healthyCount > 0).length;
+  const isCertain = redirect === undefined && (isSticky || servingCount <= 1);
+  return {
+    service: rules.service,
+    rule: rule.name,
+    spec: JSON.stringify(rule.spec),
+    backends,
+    chosen: isCertain ? chosen.name : "",
+  };
+}

@@ -1,0 +1,30 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import type { AdminPages } from "../../../ports/admin-pages.ts";
+import type { Principal } from "../../../ports/authorizer.ts";
+import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import type { RolloutService } from "../rollouts/ports/rollout-service.ts";
+import type { Traffic } from "../traffic/traffic.ts";
+
+/** A screen or two. */
+const MAX_ROWS = 50;
+
+/** `/routes?service=NAME`: its rollout, and its busiest rules by backend. `rollouts` checks the caller's right. */
+export async function routesPage(
+  rollouts: RolloutService,
+  { routes: book, clock }: Traffic,
+  caller: Principal,
+  service: ServiceKey,
+): Promise<HttpAnswer<AdminPages["routes?"]>> {
+  const rollout = await rollouts.get(caller, service).catch((error: unknown) => {
+    if (error instanceof MeshError && error.code === "RESOURCE_NOT_FOUND") return undefined;
+    throw error;
+  });
+  const all = book.figuresOf(service, clock.nowMs()).sort((a, b) => b.perSecond - a.perSecond);
+  const routes = all
+    .slice(0, MAX_ROWS)
+    .sort((a, b) =>
+      `${a.rule} ${a.backend}`.localeCompare(`${b.rule} ${b.backend}`, "en", { numeric: true }),
+    );
+  return { status: 200, body: { rollout, routes, moreCount: all.length - routes.length } };
+}

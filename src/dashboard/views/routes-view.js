@@ -1,0 +1,91 @@
+import { h } from "preact";
+import { latency, rate, success } from "../model/figures.js";
+import { usePolled } from "../polled.js";
+import { Figure, Mark, Table } from "./parts.js";
+
+const REFRESH_MS = 2_000;
+
+const ROUTE_TITLES = /** @type {const} */ ([
+  ["Rule"],
+  ["Backend"],
+  ["Requests/s", true],
+  ["Success %", true],
+  ["Mean ms", true],
+]);
+
+const VERSION_TITLES = /** @type {const} */ ([
+  ["Version"],
+  ["Requests", true],
+  ["Failed", true],
+  ["p50 ms", true],
+  ["p90 ms", true],
+]);
+
+/** @typedef {import("../model/mesh.js").Pages["routes?"]} Page */
+
+/**
+ * A service's rollout, and its traffic by rule and backend. Nothing for a service with neither.
+ * @param {{ query: string }} props
+ */
+export function Routes({ query }) {
+  const {
+    rollout,
+    routes = [],
+    moreCount = 0,
+  } = usePolled("routes?", REFRESH_MS, query).answer ?? {};
+  return [
+    rollout && h(Rollout, { rollout }),
+    routes.length > 0 &&
+      h("section", {}, [
+        h("h2", {}, "Routes"),
+        h(
+          Table,
+          { label: "Routes", titles: ROUTE_TITLES, kind: "neighbours" },
+          routes.map(({ rule, backend, ...figures }) =>
+            h("tr", { key: `${rule} ${backend}` }, [
+              h("th", { scope: "row" }, rule),
+              h("td", {}, backend),
+              h(Figure, { label: "Requests", unit: "/s" }, rate(figures.perSecond)),
+              h(Figure, { label: "Success", unit: " %" }, success(figures)),
+              h(Figure, { label: "Mean", unit: " ms" }, latency(figures.meanMs)),
+            ]),
+          ),
+        ),
+        moreCount > 0 && h("p", { class: "quiet" }, `${moreCount} more with fewer requests.`),
+      ]),
+  ];
+}
+
+/** @param {{ rollout: NonNullable<Page["rollout"]> }} props */
+function Rollout({ rollout }) {
+  const { to, state, detail, percent, steps, step, waitsFor, isStalled, isOver } = rollout;
+  const versions = Object.entries({ New: rollout.newVersion, Old: rollout.oldVersion });
+  const isTrouble = isStalled || state === "rolled-back";
+  return h("section", {}, [
+    h("h2", {}, ["Rollout to ", h("code", {}, to)]),
+    h("p", {}, [
+      isTrouble && h(Mark, { urgency: "warning" }),
+      h("strong", {}, state.replaceAll("-", " ")),
+      `: ${detail}.`,
+    ]),
+    h("p", {}, [
+      h("progress", { max: 100, value: percent, "aria-label": "Share of the new version" }),
+      ` ${percent} %, ${isOver ? "ended in" : "at"} step ${step + 1} of ${steps.join(", ")} %`,
+    ]),
+    waitsFor.map((line) => h("p", { key: line, class: "quiet" }, `Waits for ${line}.`)),
+    versions.some(([, figures]) => figures?.requests) &&
+      h(
+        Table,
+        { label: "Requests in this step", titles: VERSION_TITLES, kind: "neighbours" },
+        versions.map(([name, figures]) =>
+          h("tr", { key: name }, [
+            h("th", { scope: "row" }, name),
+            h(Figure, { label: "Requests" }, figures?.requests),
+            h(Figure, { label: "Failed" }, figures?.failed),
+            h(Figure, { label: "p50", unit: " ms" }, latency(figures?.p50Ms || null)),
+            h(Figure, { label: "p90", unit: " ms" }, latency(figures?.p90Ms || null)),
+          ]),
+        ),
+      ),
+  ]);
+}

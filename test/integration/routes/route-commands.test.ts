@@ -1,0 +1,147 @@
+import { execFile } from "node:child_process";
+import { chmodSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, onTestFinished, test } from "vitest";
+import { parse } from "yaml";
+import { anAgent } from "../../support/agent.ts";
+import { aTerminal } from "../../support/commands.ts";
+import { aMesh } from "../../support/mesh.ts";
+import { aRoutedMesh, askHttp1, tally } from "../../support/routed-mesh.ts";
+import { repositoryFile } from "../../support/text-fences.ts";
+import { MAIN } from "../../support/weir-process.ts";
+
+async function anOperator() {
+  const mesh = await aRoutedMesh();
+  for (const id of ["v1", "v2"]) await mesh.instance(id);
+  const terminal = aTerminal();
+  terminal.address = mesh.address;
+  return { mesh, terminal };
+}
+
+const ROUTE = `kind: Route
+name: orders
+spec:
+  backends: [{ subset: { version: v1 } }]
+  rules:
+    - name: beta
+      matches: [{ headers: { x-beta: 1 } }]
+      backends: [{ subset: { version: v2 } }]
+    - name: again
+      matches: [{ headers: { X-Beta: 1 } }]
+      backends: [{ subset: { version: 1.10 } }]
+      timeout: 2s
+`;
+
+test("apply warns of what is not meant, explain names a request's rule, and a bad document changes nothing", async () => {
+  const { mesh, terminal } = await anOperator();
+  const agent = await anAgent(mesh.address, "subscribe: [orders]");
+  terminal.write("route.yaml", ROUTE);
+  expect(await terminal.run("apply -f route.yaml --wait")).toMatchObject({
+    exit: 0,
+    err: expect.stringMatching(
+      /rule again is unreachable: beta takes.*\n.*version=1.10 has no healthy instance/,
+    ),
+  });
+  expect((await terminal.run("explain orders --path /7 -H X-Beta:1")).out).toMatch(
+    /rule beta\n.*version=v2 +100 % +1 +yes/s,
+  );
+  const { route } = JSON.parse((await terminal.run("explain orders -o json")).out);
+  expect(route.steps).toMatchObject([{ rule: "default", chosen: "version=v1" }]);
+
+  terminal.write("route.yaml", ROUTE.replace("2s", "soon"));
+  expect(await terminal.run("apply -f route.yaml")).toMatchObject({
+    exit: 2,
+    err: expect.stringContaining(
+      "route.yaml: spec.rules.1.timeout (line 12): soon is not a duration",
+    ),
+  });
+  expect((await askHttp1(agent.listenAddress, "/", { headers: { "x-beta": "1" } })).body).toBe(
+    "v2",
+  );
+
+  const page = async (address: string, path: string) =>
+    (await fetch(`http://${address}${path}`)).text();
+  const series =
+    'route_requests_total{service="default/orders",rule="beta",backend="version=v2",code_class="success"} 1';
+  expect(await page(agent.adminAddress, "/metrics")).toContain(`weir_agent_${series}`);
+  await expect.poll(() => page(mesh.adminAddress, "/metrics")).toContain(`weir_${series}`);
+  expect(JSON.parse(await page(mesh.adminAddress, "/routes?service=orders")).routes).toMatchObject([
+    { rule: "beta", backend: "version=v2", failedShare: 0 },
+  ]);
+});
+
+test("a rollout without requests is stalled, and an operator ends it", async () => {
+  const { terminal } = await anOperator();
+  const start = "rollout start orders --to version=v2";
+  expect(await terminal.run(`${start} --steps 50,10`)).toMatchObject({
+    exit: 2,
+    err: expect.stringContaining("must rise"),
+  });
+  expect(await terminal.run(`${start} --step-time 1s --step-timeout 1s --wait`)).toMatchObject({
+    exit: 7,
+    err: expect.stringContaining("stalled"),
+  });
+  expect((await terminal.run(start)).exit).toBe(6);
+  expect((await terminal.run("rollout pause orders --wait")).out).toContain(
+    "paused at 1 % (steps [1] 10 50 100)",
+  );
+  expect((await terminal.run("rollout promote orders --wait")).exit).toBe(0);
+  expect((await terminal.run("rollout status")).out).toMatch(/orders +version=v2 +promoted +100 %/);
+});
+
+const example = (name: string) => readFileSync(repositoryFile(`examples/rollout/${name}`), "utf8");
+
+test("the shell steps of both pipelines promote a good version, and remove a bad one", async () => {
+  const steps = Array.from(example("Jenkinsfile").matchAll(/ sh '(.*)'/g), ([, line = ""]) => line);
+  const ofGithub: { run?: string }[] = parse(example("github-actions.yml")).jobs.rollout.steps;
+  expect(ofGithub.flatMap(({ run }) => run ?? [])).toEqual(steps);
+
+  const { mesh, terminal } = await anOperator();
+  const scripts = {
+    weir: `exec "${process.execPath}" "${MAIN}" "$@"`,
+    "deploy.sh": 'echo "deployed $1" >> log',
+    "undeploy.sh": 'echo "undeployed $1" >> log',
+  };
+  for (const [name, text] of Object.entries(scripts)) {
+    terminal.write(name, `#!/bin/sh\n${text}\n`);
+    chmodSync(join(terminal.folder, name), 0o755);
+  }
+  const pipeline = async (VERSION: string) => {
+    const PATH = `${terminal.folder}:/usr/bin:/bin`;
+    const own = {
+      WEIR_SERVER: mesh.address,
+      SERVICE: "orders",
+      VERSION,
+      STEPS: "50",
+      STEP_TIME: "1s",
+    };
+    const options = { cwd: terminal.folder, env: { PATH, ...own } };
+    const run = (line = "") => promisify(execFile)("sh", ["-c", line], options);
+    try {
+      for (const line of steps.slice(0, -1)) await run(line);
+      return 0;
+    } catch (error) {
+      await run(steps.at(-1));
+      return (error as { code: number }).code;
+    }
+  };
+  // Picks with a fixed latency, so that a busy machine cannot make one version look slower.
+  const library = await aMesh(mesh.address, { subscribe: ["orders"] });
+  const pick = async () => {
+    const picked = await library.pick("orders");
+    picked.end(picked.id === "v3" ? "failure" : "success");
+    return picked.id;
+  };
+  const timer = setInterval(() => void tally(50, pick).catch(() => undefined), 50);
+  onTestFinished(() => clearInterval(timer));
+
+  expect(await pipeline("v2")).toBe(0);
+  expect(await tally(20, pick)).toEqual({ v2: 20 });
+  await mesh.instance("v3");
+  expect(await pipeline("v3")).toBe(1);
+  expect(await tally(20, pick)).toEqual({ v2: 20 });
+  expect(readFileSync(join(terminal.folder, "log"), "utf8")).toBe(
+    "deployed v2\ndeployed v3\nundeployed v3\n",
+  );
+});
