@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { aLease } from "../../../../test/support/builders.ts";
 import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
 import { aCaller, aSecuredPlane } from "../../../../test/support/rights.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import { decodeRecord, encodeRecord } from "../../../io/file/registry-records.ts";
@@ -97,6 +98,25 @@ test("an instance belongs to the identity that registered it", async () => {
   await expect(registry.undrain(aCaller("default/orders"), aLease("m"))).rejects.toThrow("belongs");
   expect(register(plane, "default/orders", other).instance.registrationId).toBe("r2");
   expect(await registry.deregister(aCaller("operator/a"), aLease("a"))).toBe("r2");
+});
+
+test("another replica knows the owner, and counts the instance for its quota", async () => {
+  const pair = new ReplicaPair();
+  const trust = () => ({
+    trustDomain: "weir",
+    version: 1,
+    roots: "",
+    mode: "strict" as const,
+    revoked: [],
+  });
+  const start = (replicaId: string) =>
+    aControlPlane(pair.clock, { replicaId, trust, cluster: pair.join(replicaId) });
+  const [one, two] = [start("one"), start("two")];
+  await pair.pass(2_000);
+  register(one, "operator/a");
+  await pair.pass(1_000);
+  expect(two.rights.usage.instancesOf("spiffe://weir/operator/a")).toBe(1);
+  expect(() => register(two, "default/orders")).toThrow("it belongs to spiffe://weir/operator/a");
 });
 
 test("an instance that was registered without an identity is taken over by its service", () => {

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { aCaller, aSecuredPlane } from "../../../../test/support/rights.ts";
-import { registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
-import { withMeshTlsMark } from "../../../core/model/mesh-tls.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { Cluster } from "../../../gen/envoy/config/cluster/v3/cluster.ts";
-import type { TransportSocket } from "../../../gen/envoy/config/core/v3/base.ts";
-import { ClusterLoadAssignment } from "../../../gen/envoy/config/endpoint/v3/endpoint.ts";
-import { UpstreamTlsContext } from "../../../gen/envoy/extensions/transport_sockets/tls/v3/tls.ts";
-import type { ControlPlane } from "../start.ts";
+import { aCaller, aSecuredPlane } from "../../../../../test/support/rights.ts";
+import { registerOrders, XdsTestClient } from "../../../../../test/support/xds-client.ts";
+import { withMeshTlsMark } from "../../../../core/model/mesh-tls.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import { Cluster } from "../../../../gen/envoy/config/cluster/v3/cluster.ts";
+import type { TransportSocket } from "../../../../gen/envoy/config/core/v3/base.ts";
+import { ClusterLoadAssignment } from "../../../../gen/envoy/config/endpoint/v3/endpoint.ts";
+import { UpstreamTlsContext } from "../../../../gen/envoy/extensions/transport_sockets/tls/v3/tls.ts";
+import type { ControlPlane } from "../../start.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
 const MARKED = { metadata: withMeshTlsMark(new Map()) };
