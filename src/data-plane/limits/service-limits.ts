@@ -5,10 +5,9 @@ import type { LimitPlace, LimitsSpec, RateSpec } from "../../core/limits/limit-s
 import { type Allowance, RateLimiter } from "../../core/limits/rate-limiter.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import { MatchIndex } from "../../core/routing/match-index.ts";
-import { compileMatch } from "../../core/routing/request-match.ts";
+import { compileMatch, fieldOf } from "../../core/routing/request-match.ts";
 import { withoutQuery } from "../../core/routing/request-target.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
-import { fieldOf } from "../request/affinity-key.ts";
 
 /** Long enough for a slot to come free in a burst, and short against a caller's timeout. */
 const DEFAULT_WAIT_MS = 500;
