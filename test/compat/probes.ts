@@ -14,7 +14,7 @@ export interface Probe {
 const SERVER_PAGES = [
   ...["/version", "/status", "/services", "/members", "/agents", "/events", "/alarms"],
   ...["/traffic", "/trends", "/prometheus/targets"],
-  ...["/instances", "/endpoints", "/traffic", "/policy"].map((path) => `${path}?service=orders`),
+  ...["/instances", "/endpoints", "/traffic", "/policy", "/routes"].map((path) => `${path}?service=orders`),
 ];
 
 const AGENT_PAGES = [
@@ -25,6 +25,7 @@ const AGENT_PAGES = [
 
 const SPARE = "register spare SERVICE --id spare-1 --lease 5m --once";
 const DESKS = "apply -f desks.yaml --wait";
+const ROLLOUT = "rollout start orders --to version=next";
 const CARTS = "policy apply -f carts.yaml";
 
 /** The last command of a row is the probe; those before it prepare it. Words in capitals are addresses of the mesh, but for `NEW`, a new folder. */
@@ -64,6 +65,9 @@ const COMMANDS: readonly (readonly string[])[] = [
   ["rollback policy orders 1 --dry-run"],
   [DESKS, "delete policy desks"],
   ["delete policy desks", "diff -f desks.yaml"],
+  ["explain orders --path /7"],
+  [ROLLOUT, "rollout abort orders"],
+  [ROLLOUT, "rollout abort orders", "rollout status"],
   ["backup NEW"],
 ];
 

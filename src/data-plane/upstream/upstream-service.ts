@@ -157,7 +157,10 @@ export class UpstreamService {
     const known = this.#subsets.get(subset);
     if (known?.version === this.#whole.version) return known;
     const choice = known ?? this.#newChoice();
-    const loads = this.#allowed().filter(({ endpoint }) => isInSubset(endpoint.metadata, subset));
+    // A drain is safe when the service has another endpoint, so a draining one is no subset's last resort.
+    const loads = this.#allowed().filter(
+      ({ endpoint }) => endpoint.state !== "draining" && isInSubset(endpoint.metadata, subset),
+    );
     choice.select(loads, this.subset);
     choice.version = this.#whole.version;
     this.#subsets.set(subset, choice);
