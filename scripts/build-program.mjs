@@ -50,6 +50,7 @@ async function build(target) {
         main: join(root, "src/apps/cli/main.ts"),
         // `weir demo` starts it as a process, from the file beside its own.
         "plain-service": join(root, "src/apps/demo/plain-service.ts"),
+        "agent-worker": join(root, "src/apps/agent/workers/main.ts"),
         // The same for the thread that signs certificates.
         "signer-worker": join(root, "src/apps/control-plane/identity/io/signer-worker.ts"),
       },

@@ -178,6 +178,11 @@ export class EndpointWatch {
     this.#stream?.reportInFlight([reportOf(key, endpoint, 0)]);
   }
 
+  /** Reports the requests to these endpoints now, for a program that counts them in several processes. */
+  reportRequests(key: ServiceKey, endpoints: readonly Endpoint[]): void {
+    if (endpoints.length > 0) this.#reportInFlight(key, endpoints);
+  }
+
   /** Tells what requests this agent sent. @param take is called only while there is a stream, so that nothing is lost. */
   reportTraffic(take: () => readonly ServiceTraffic[]): void {
     if (this.#stream === undefined || !this.#loop.isConnected) return;

@@ -1,6 +1,5 @@
 import type { ConnectionNews, ConnectionState } from "../client/connection-loop.ts";
 import { ControlPlaneClient } from "../client/control-plane-client.ts";
-import type { EndpointWatch } from "../client/endpoint-watch.ts";
 import { HealthMonitor } from "../client/health-monitor.ts";
 import { InstanceLocator } from "../client/instance-locator.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
@@ -24,12 +23,13 @@ import { SharedLimits } from "./limits/shared-limits.ts";
 import { MeshSecurity } from "./mesh-security.ts";
 import { TrustedProxies } from "./request/client-address.ts";
 import { OutsideHosts } from "./request/outside-hosts.ts";
-import { RequestPath } from "./request/request-path.ts";
+import { DEFAULT_MAX_IN_FLIGHT, RequestPath } from "./request/request-path.ts";
 import { Sessions, type Signer } from "./request/sessions.ts";
 import { type DataPlaneConfig, settingsFor } from "./settings.ts";
 import { AccessLog } from "./telemetry/access-log.ts";
 import type { Tracing } from "./telemetry/request-trace.ts";
 import { TrafficReporter } from "./telemetry/traffic-reporter.ts";
+import { directUplink, type OpenUplink, type Uplink } from "./uplink.ts";
 import { AllowedSockets } from "./upstream/allowed-sockets.ts";
 import { poolKey } from "./upstream/attempt-target.ts";
 import { Ejections } from "./upstream/ejections.ts";
@@ -46,6 +46,10 @@ export interface DataPlaneWorld extends StreamDependencies {
   readonly network?: LocalNetwork;
   /** Default: the program has not joined, and speaks no mutual TLS. */
   readonly identity?: MeshIdentity | undefined;
+  /** Default: a Watch of its own. */
+  readonly openUplink?: OpenUplink | undefined;
+  /** The service that requests come from, where the instances are another process's. */
+  readonly source?: (() => string) | undefined;
   readonly prober: Prober;
   readonly lastKnownGood: LastKnownGood;
   /** Makes the tokens of sessions. Default: there are no sessions. */
@@ -70,6 +74,7 @@ export interface DataPlaneOptions {
   readonly trustForwardedFor?: readonly string[];
   /** Forwards requests of local programs to hosts outside the mesh. Default: `false`. */
   readonly passesOutside?: boolean;
+  readonly maxInFlight?: number;
   /** Writes spans of requests. Default: none are written. */
   readonly tracing?: Tracing | undefined;
   /** What local instances served since the last call. Default: it is not known. */
@@ -106,7 +111,7 @@ export class DataPlane {
   readonly #sessionDrains: SessionDrains | undefined;
   readonly #longConnections: LongConnections;
   readonly #seen = new VersionVector();
-  #watch: EndpointWatch | undefined;
+  #watch: Uplink | undefined;
   #registrations: RegistrationClient | undefined;
   readonly #traffic = new TrafficReporter();
   #cancelTraffic: () => void = () => undefined;
@@ -154,6 +159,7 @@ export class DataPlane {
       outside: passesOutside ? new OutsideHosts() : undefined,
       sessions: world.signer && new Sessions(world.signer),
       tracing: options.tracing,
+      maxInFlight: options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT,
     });
     this.#monitor = new HealthMonitor({
       clock,
@@ -185,10 +191,9 @@ export class DataPlane {
     const { clock, newId } = this.#world;
     const about = { locality: config.locality, metricsAddress: metricsAddress?.() ?? "" };
     const limits = new SharedLimits(this.table, clock);
-    const onLimits = limits.apply.bind(limits);
-    this.#watch = this.#client.watch(
-      { agentId: id(), runId: newId(), isDataPlane: true, ...about },
-      { services: this.table, requests: this.table, seen: this.#seen, onConnection, onLimits },
+    const hello = { agentId: id(), runId: newId(), isDataPlane: true, ...about };
+    this.#watch = (this.#world.openUplink ?? directUplink)({ table: this.table, limits }, (parts) =>
+      this.#client.watch(hello, { ...parts, seen: this.#seen, onConnection }),
     );
     this.#registrations = this.#client.registrations({
       clientId: id(),
@@ -297,6 +302,7 @@ export class DataPlane {
 
   /** The service that the requests come from, if the local instances are all of one. */
   #source(): string {
+    if (this.#world.source !== undefined) return this.#world.source();
     const services = new Set(this.instances().map(({ key }) => key.slice(0, key.lastIndexOf("/"))));
     const [first = ""] = services;
     return services.size === 1 ? first : "";

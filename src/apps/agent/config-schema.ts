@@ -1,15 +1,18 @@
+import { availableParallelism, platform } from "node:os";
 import { z } from "zod";
 import { address, duration, flag, words } from "../../config/fields.ts";
 import { identityShape } from "../../config/identity-fields.ts";
 import { logShape } from "../../config/log-fields.ts";
 import { filePath, securityShape } from "../../config/security-fields.ts";
-import { idField, oneOf, serviceField } from "../../config/word-fields.ts";
+import { idField, oneOf, serviceField, wholeNumber } from "../../config/word-fields.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../core/model/signals.ts";
 import { inboundInstanceSchema } from "../../data-plane/inbound-settings.ts";
 import { isNetwork } from "../../data-plane/request/client-address.ts";
 import { dataPlaneShape } from "../../data-plane/settings-schema.ts";
 import { ACCESS_LOG_MODES } from "../../data-plane/telemetry/access-log.ts";
 import { tracesShape } from "./config-traces.ts";
+
+const MAX_WORKERS = 64;
 
 /** Networks, as a list or separated by commas. */
 const networks = words.pipe(
@@ -60,6 +63,17 @@ export const agentSchema = z.strictObject({
   // Keeps certificates and sockets there for programs that speak mutual TLS themselves.
   workloadDir: z.string().min(1).optional(),
   takeOver: flag.default(false),
+  // Processes that take requests. One is enough for a sidecar, and each costs as much memory as the first.
+  workers: z
+    .preprocess(
+      (value) =>
+        value === "auto" ? Math.min(MAX_WORKERS, availableParallelism()) : Number(value) || value,
+      wholeNumber(1, MAX_WORKERS),
+    )
+    .refine((count) => count === 1 || platform() === "linux", {
+      error: "more than one needs Linux",
+    })
+    .default(1),
   routes: z
     .array(
       z.strictObject({

@@ -6,33 +6,22 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
-import { grpcProber } from "../../io/grpc/client/grpc-prober.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
 import { joinedIdentity } from "../../io/joined-identity.ts";
 import { type OpenListenerSecurity, openListenerSecurity } from "../../io/listener-security.ts";
 import { systemNetwork } from "../../io/local-network.ts";
 import type { OpenIdentity } from "../../io/member/open-identity.ts";
-import { httpProber } from "../../io/probe/http-prober.ts";
-import { tcpProber } from "../../io/probe/tcp-prober.ts";
 import { programLog } from "../../io/program-log.ts";
 import { openAgentPorts } from "../../io/proxy/agent-ports.ts";
-import { EndpointPools } from "../../io/proxy/endpoint-pools.ts";
 import { releaseStartMemory } from "../../io/release-memory.ts";
 import { systemClock } from "../../io/system-clock.ts";
-import { sessionSigner } from "../../io/tls/session-signer.ts";
-import { openOtlpSpanWriter } from "../../io/traces/otlp-span-writer.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import type { AgentConfig } from "./config.ts";
 import { withInboundAddresses } from "./inbound-auto.ts";
-import { type Agent, assembleAgent } from "./start.ts";
-
-/** A stopping agent aborts requests that take longer: supervisors usually allow 30 s for a stop. */
-const STOP_GRACE_MS = 20_000;
-
-/** Idle client connections are closed soon, so that their clients notice at once when no other agent takes over the port. */
-const IDLE_GRACE_MS = 1_000;
+import { IDLE_GRACE_MS, PROBERS, requestWorld, STOP_GRACE_MS } from "./io/request-world.ts";
+import { assembleAgent } from "./start.ts";
 
 /** Machines that start together wait for their control plane. */
 const JOIN_PATIENCE_MS = 60_000;
@@ -110,11 +99,6 @@ async function openWorkloads(
   return openWorkloadFolders(workloadDir, { identity, replicas, log });
 }
 
-const NETWORK = {
-  network: systemNetwork,
-  prober: proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber }),
-};
-
 interface Start extends StartedFor {
   readonly softwareVersion: string;
   readonly log: Log;
@@ -123,32 +107,42 @@ interface Start extends StartedFor {
   readonly member: MeshIdentity | undefined;
 }
 
-async function startAgent(
-  config: AgentConfig,
-  {
-    softwareVersion,
-    movable = new Set(),
-    hasCommand = false,
-    log,
-    security,
-    identity,
-    member,
-  }: Start,
-): Promise<RunningAgent> {
-  const client = clientDependencies(accessOf(config, member), softwareVersion, log);
-  const pools = new EndpointPools(identity);
+/** The agent with all that it needs, but no ports. */
+async function assembled(config: AgentConfig, start: Start) {
+  const { softwareVersion, hasCommand = false, log, member } = start;
+  const workers = config.workers === 1 ? undefined : await newWorkers(start);
+  const { pools, ...sending } = await requestWorld(config, { ...start, identity: start.identity });
   const agent = assembleAgent(config, hasCommand, {
-    ...client,
-    ...NETWORK,
-    identity,
+    ...clientDependencies(accessOf(config, member), softwareVersion, log),
+    ...sending,
+    prober: proberByKind(PROBERS),
     lastKnownGood: lastKnownGoodIn(config.stateDir, "--state-dir", systemClock, log),
-    signer: sessionSigner(config.sessionKeyFile),
-    processFigures,
-    spans: await openOtlpSpanWriter({ url: config.traces, softwareVersion, log }),
-    ...poolControl(pools),
+    openUplink: workers?.openUplink,
   });
+  return { agent, pools, workers };
+}
+
+async function newWorkers({ softwareVersion, hasCommand = false, identity, log }: Start) {
+  const [{ Workers }, { forkWorker: startWorker }] = await Promise.all([
+    import("./workers/workers.ts"),
+    import("./workers/io/fork-worker.ts"),
+  ]);
+  return new Workers({
+    softwareVersion,
+    hasCommand,
+    identity,
+    log,
+    startWorker,
+    clock: systemClock,
+  });
+}
+
+async function startAgent(config: AgentConfig, start: Start): Promise<RunningAgent> {
+  const { movable = new Set(), log, security, identity } = start;
+  const { agent, pools, workers } = await assembled(config, start);
   const adminOptions = { takeOver: config.takeOver, mayMove: movable.has("admin"), security };
-  const admin = await startAdmin(config.admin, agent.pages, adminOptions);
+  const pages = workers?.pages(agent.pages, agent.tap) ?? agent.pages;
+  const admin = await startAdmin(config.admin, pages, adminOptions);
   const shared = { handler: agent.handler, inbound: agent.inbound, pools, log, security, identity };
   const opened = openAgentPorts({ ...config, ...shared, mayMove: movable.has("listen") });
   const bound = await opened.catch(async (error: unknown) => {
@@ -159,46 +153,46 @@ async function startAgent(
   const id = config.id === "" ? defaultId(bound.listenAddress) : config.id;
   const ports = { admin: admin.address, inbound: bound.inboundAddresses };
   agent.start(id, ports);
-  releaseStartMemory();
-  log.info({ id, listen: bound.listenAddress, ...ports }, "the agent is up");
   let left: Promise<void> | undefined;
   const leave = (drainMs?: number): Promise<void> => {
     left ??= agent.leave(drainMs);
     return left;
   };
+  const stop = async (): Promise<void> => {
+    await leave();
+    await Promise.all([bound.stop(STOP_GRACE_MS, IDLE_GRACE_MS), workers?.stop()]);
+    await agent.stop();
+    pools.destroy();
+    await admin.stop();
+    security.stop();
+  };
+  const tcp = config.tcp.map((port, i) => ({ ...port, listen: bound.tcpAddresses[i] ?? "" }));
+  const asBound = () => ({ ...agent.config(), id, listen: bound.listenAddress, tcp });
+  await workers?.start(asBound).catch((error: unknown) => stop().then(() => Promise.reject(error)));
+  releaseStartMemory();
+  log.info({ id, listen: bound.listenAddress, ...ports }, "the agent is up");
   return {
-    ...bound,
+    ...{ ...bound, log, leave, stop },
     adminAddress: admin.address,
     isTls: security.certificates !== undefined,
     needsToken: config.tokenFile !== undefined,
-    log,
     readiness: () => readinessOf(agent.pages),
-    reload: (wanted) => reload(agent, security, wanted, identity !== undefined),
-    leave,
-    async stop() {
-      await leave();
-      await bound.stop(STOP_GRACE_MS, IDLE_GRACE_MS);
-      await agent.stop();
-      pools.destroy();
-      await admin.stop();
-      security.stop();
-    },
+    reload: (wanted) => reload({ agent, workers }, security, wanted, identity !== undefined),
   };
 }
 
 async function reload(
-  agent: Agent,
+  { agent, workers }: Omit<Awaited<ReturnType<typeof assembled>>, "pools">,
   security: OpenListenerSecurity,
   wanted: AgentConfig,
   isJoined: boolean,
 ): Promise<Reloaded> {
   const resolved = await withInboundAddresses(wanted, systemNetwork, isJoined);
   security.reload();
-  return agent.reload(resolved);
-}
-
-function poolControl(pools: EndpointPools) {
-  return { retirePool: pools.retire.bind(pools), cutPool: pools.cut.bind(pools) };
+  // Its settings change at once; the promise is for the instances that drain.
+  const reloading = agent.reload(resolved);
+  workers?.reload();
+  return reloading;
 }
 
 function accessOf(config: AgentConfig, member: MeshIdentity | undefined) {
@@ -216,13 +210,4 @@ function readinessOf(pages: PlainRoutes): { isReady: boolean; text: string } {
 /** The same after a restart, and unique among all agents. */
 function defaultId(listenAddress: string): string {
   return `${hostPartOfId(hostname(), "agent")}:${portOf(listenAddress)}`;
-}
-
-function processFigures() {
-  const { user, system } = process.cpuUsage();
-  return {
-    residentBytes: process.memoryUsage.rss(),
-    cpuSeconds: (user + system) / 1e6,
-    uptimeSeconds: process.uptime(),
-  };
 }

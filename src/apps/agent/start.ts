@@ -6,7 +6,8 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
 import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
-import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
+import { DEFAULT_MAX_IN_FLIGHT } from "../../data-plane/request/request-path.ts";
+import { AccessLog, type Tap } from "../../data-plane/telemetry/access-log.ts";
 import { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
 import { Tracing } from "../../data-plane/telemetry/request-trace.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
@@ -17,12 +18,15 @@ import { adminPages } from "./admin.ts";
 import type { AgentConfig } from "./config.ts";
 import { agentMetrics, type ProcessFigures } from "./metrics.ts";
 import { instanceChanges, planAgentReload } from "./reload.ts";
+import { perProcess } from "./workers/settings.ts";
 
 /** What an agent needs from outside. */
 export interface AgentWorld extends DataPlaneWorld, DrainWorld {
   readonly processFigures: () => ProcessFigures;
   /** Takes the spans of requests; `undefined` for none. */
   readonly spans: SpanWriter | undefined;
+  /** Takes the place of the agent's own, in a worker. */
+  readonly tap?: Tap;
 }
 
 /** An agent without listeners; the program that starts it opens the ports. */
@@ -30,6 +34,9 @@ export interface Agent {
   readonly handler: ExchangeHandler;
   readonly inbound: readonly InboundEntrance[];
   readonly pages: PlainRoutes;
+  readonly tap: RequestTap;
+  /** The settings in force. */
+  config(): AgentConfig;
   /**
    * Connects to the control plane. Call it once the ports are open.
    * @param id unique among agents.
@@ -58,7 +65,7 @@ export function assembleAgent(
   let config = first;
   let [agentId, metricsAddress, isLeaving] = ["", "", false];
   const tap = new RequestTap(clock);
-  const accessLog = new AccessLog(log, config.accessLog, tap);
+  const accessLog = new AccessLog(log, config.accessLog, world.tap ?? tap);
   const tracing = tracingOf(config, world);
   const options = {
     id: () => agentId,
@@ -86,6 +93,8 @@ export function assembleAgent(
     handler: plane.path,
     inbound: entrances,
     pages,
+    tap,
+    config: () => config,
     start(id, bound) {
       agentId = id;
       metricsAddress = bound.admin;
@@ -150,7 +159,9 @@ function figuresOf(
 
 function routingOf(config: AgentConfig) {
   const { routes, trustForwardedFor } = config;
-  return { config, routes, routeHosts: routeHostsOf(config), trustForwardedFor };
+  const maxInFlight = Math.ceil(DEFAULT_MAX_IN_FLIGHT / config.workers);
+  const routeHosts = routeHostsOf(config);
+  return { config: perProcess(config), routes, routeHosts, trustForwardedFor, maxInFlight };
 }
 
 /** New instances come first, so that those that leave can drain to them. */

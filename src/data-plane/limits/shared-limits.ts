@@ -15,22 +15,30 @@ export class SharedLimits {
     this.#takenAtMs = clock.nowMs();
   }
 
-  /** Call it only while there is a control plane: without one, shares stay as they are. */
-  takeDemand(): LimitDemand[] {
+  /**
+   * Call it only while there is a control plane: without one, shares stay as they are.
+   * @param isOfAllRates for a process that shares even those with its agent's other processes
+   */
+  takeDemand(isOfAllRates = false): (LimitDemand & { rate: number; isShared: boolean })[] {
     const nowMs = this.#clock.nowMs();
     const elapsedMs = nowMs - this.#takenAtMs;
     this.#takenAtMs = nowMs;
     const shared = [];
     for (const { key: service, limits } of this.#table.upstreams()) {
       for (const { limiter } of limits?.rates ?? [])
-        if (limiter.spec.shared) shared.push({ service, limiter });
+        if (limiter.spec.shared || (isOfAllRates && limiter.spec.at !== "instances"))
+          shared.push({ service, limiter });
     }
     const most = Math.max(1, Math.floor(MAX_DEMANDS / shared.length));
     return shared
       .flatMap(({ service, limiter }) =>
-        limiter
-          .takeDemand(elapsedMs, most)
-          .map((one) => ({ ...one, service, limit: limiter.spec.name })),
+        limiter.takeDemand(elapsedMs, most).map((one) => ({
+          ...one,
+          service,
+          limit: limiter.spec.name,
+          rate: limiter.spec.perSecond,
+          isShared: limiter.spec.shared === true,
+        })),
       )
       .slice(0, MAX_DEMANDS);
   }

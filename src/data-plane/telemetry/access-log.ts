@@ -8,19 +8,21 @@ import type { RequestTap } from "./request-tap.ts";
 /** Which requests are logged. `errors` are those with a flag or a 5xx status. */
 export const ACCESS_LOG_MODES = ["off", "errors", "all"] as const;
 
+export type Tap = Pick<RequestTap, "isOpen" | "record">;
+
 export type AccessLogMode = (typeof ACCESS_LOG_MODES)[number];
 
 /** Writes one line per request, and shows requests to programs that tap them. */
 export class AccessLog {
   readonly #log: Log;
   mode: AccessLogMode;
-  readonly #tap: RequestTap | undefined;
+  readonly #tap: Tap | undefined;
 
   /**
    * @param mode off by default: a line costs more than the rest of a request
    * @param tap default: requests cannot be tapped
    */
-  constructor(log: Log, mode: AccessLogMode = "off", tap?: RequestTap) {
+  constructor(log: Log, mode: AccessLogMode = "off", tap?: Tap) {
     this.#log = log;
     this.mode = mode;
     this.#tap = tap;

@@ -11,7 +11,7 @@ test("init, token and join make a mesh that a backup brings back, and no output 
   const env = { WEIR_SERVER: `127.0.0.1:${await freePort()}` };
   const start = (line: string) => {
     const weir = new WeirProcess(line.split(" "), { cwd, env });
-    onTestFinished(() => weir.end());
+    onTestFinished(async () => void (await weir.end()));
     return weir;
   };
   const run = async (line: string) => {

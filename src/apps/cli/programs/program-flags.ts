@@ -115,6 +115,10 @@ export function withAgentFlags(command: Command): Command {
       )
       .option("--control-plane-token-file <file>", "token for the control plane (or WEIR_TOKEN)")
       .option("--traces <url>", "send spans of traced requests to this collector (OTLP over HTTP)")
+      .option(
+        "--workers <n|auto>",
+        "processes that take requests; auto is one for each core (default 1)",
+      )
       .option("--take-over", "share the ports with a running agent, to replace it"),
   );
   return withCommandFlags(withOwn);

@@ -1,0 +1,49 @@
+import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
+import { systemNetwork } from "../../../io/local-network.ts";
+import { httpProber } from "../../../io/probe/http-prober.ts";
+import { tcpProber } from "../../../io/probe/tcp-prober.ts";
+import { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
+import { sessionSigner } from "../../../io/tls/session-signer.ts";
+import { openOtlpSpanWriter } from "../../../io/traces/otlp-span-writer.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
+
+/** A stopping agent aborts requests that take longer: supervisors usually allow 30 s for a stop. */
+export const STOP_GRACE_MS = 20_000;
+
+/** Idle client connections are closed soon, so that their clients notice at once when no other agent takes over the port. */
+export const IDLE_GRACE_MS = 1_000;
+
+export const PROBERS = { http: httpProber, tcp: tcpProber, grpc: grpcProber };
+
+/** What each process of an agent needs to send requests. @throws MeshError */
+export async function requestWorld(
+  settings: { readonly sessionKeyFile?: string | undefined; readonly traces: string | undefined },
+  around: {
+    readonly softwareVersion: string;
+    readonly log: Log;
+    readonly identity: MeshIdentity | undefined;
+  },
+) {
+  const { softwareVersion, log, identity } = around;
+  const pools = new EndpointPools(identity);
+  return {
+    pools,
+    identity,
+    network: systemNetwork,
+    signer: sessionSigner(settings.sessionKeyFile),
+    spans: await openOtlpSpanWriter({ url: settings.traces, softwareVersion, log }),
+    retirePool: pools.retire.bind(pools),
+    cutPool: pools.cut.bind(pools),
+    processFigures,
+  };
+}
+
+function processFigures() {
+  const { user, system } = process.cpuUsage();
+  return {
+    residentBytes: process.memoryUsage.rss(),
+    cpuSeconds: (user + system) / 1e6,
+    uptimeSeconds: process.uptime(),
+  };
+}

@@ -1,0 +1,47 @@
+import { shareOf } from "../../../../core/limits/division.ts";
+import type { LimitDemand, LimitName, LimitShare } from "../../../../core/limits/limit-spec.ts";
+
+/** One process's demand for a rate, shared or not. */
+export interface ProcessDemand extends LimitDemand {
+  readonly rate: number;
+  readonly isShared: boolean;
+}
+
+export function nameOf({ service, limit, key }: LimitName): string {
+  return `${service} ${limit} ${key}`;
+}
+
+export type AgentDemand = ProcessDemand & { readonly processCount: number };
+
+/** The demand of the whole agent, by `nameOf`. */
+export function agentDemand(all: Iterable<readonly ProcessDemand[]>): Map<string, AgentDemand> {
+  const sums = new Map<string, AgentDemand>();
+  for (const one of [...all].flat()) {
+    const { perSecond = 0, processCount = 0 } = sums.get(nameOf(one)) ?? {};
+    sums.set(nameOf(one), {
+      ...one,
+      perSecond: perSecond + one.perSecond,
+      processCount: processCount + 1,
+    });
+  }
+  return sums;
+}
+
+/**
+ * Divides an agent's part of each rate among its processes, as the control plane divides a rate among agents.
+ * @param parts the agent's shares of shared rates, by `nameOf`; it has all of the others
+ */
+export function processShares(
+  own: readonly ProcessDemand[],
+  sums: ReadonlyMap<string, AgentDemand>,
+  parts: ReadonlyMap<string, number>,
+): LimitShare[] {
+  return own.map((one) => {
+    const { service, limit, key, perSecond, rate } = one;
+    const { perSecond: total = perSecond, processCount: agentCount = 1 } =
+      sums.get(nameOf(one)) ?? {};
+    const part = parts.get(nameOf(one)) ?? 1;
+    const share = shareOf(perSecond / (rate * part), { total: total / (rate * part), agentCount });
+    return { service, limit, key, share: part * share };
+  });
+}

@@ -1,0 +1,36 @@
+import type { AccessRecord } from "../../../data-plane/telemetry/access-record.ts";
+import type { Clock } from "../../../ports/clock.ts";
+
+/** `weir tap` looks twice a second. */
+const OPEN_MS = 5_000;
+const BATCH_MS = 100;
+
+/** Sends a worker's requests to the primary's tap, while a program looks at their service. */
+export class ForwardedTap {
+  readonly #clock: Clock;
+  readonly #send: (records: readonly AccessRecord[]) => void;
+  readonly #services = new Map<string, () => void>();
+  #batch: AccessRecord[] = [];
+
+  constructor(clock: Clock, send: (records: readonly AccessRecord[]) => void) {
+    this.#clock = clock;
+    this.#send = send;
+  }
+
+  get isOpen(): boolean {
+    return this.#services.size > 0;
+  }
+
+  open(service: string): void {
+    this.#services.get(service)?.();
+    this.#services.set(
+      service,
+      this.#clock.after(OPEN_MS, () => this.#services.delete(service)),
+    );
+  }
+
+  record(entry: AccessRecord): void {
+    if (!this.#services.has(entry.service ?? "") || this.#batch.push(entry) > 1) return;
+    this.#clock.after(BATCH_MS, () => this.#send(this.#batch.splice(0)));
+  }
+}

@@ -1,0 +1,35 @@
+import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
+import type { Credentials } from "./ports/messages.ts";
+
+/** A worker's copy of the identity that the primary keeps. */
+export class GivenIdentity implements MeshIdentity {
+  readonly #listeners = new Set<() => void>();
+  #credentials: Credentials;
+
+  constructor(credentials: Credentials) {
+    this.#credentials = credentials;
+  }
+
+  svids(): Credentials["svids"] {
+    return this.#credentials.svids;
+  }
+
+  trust(): Credentials["trust"] {
+    return this.#credentials.trust;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** What has not changed stays the same object. */
+  replace({ svids, trust }: Credentials): void {
+    const former = this.#credentials;
+    this.#credentials = {
+      svids: svids[0].cert === former.svids[0].cert ? former.svids : svids,
+      trust: trust.version === former.trust.version ? former.trust : trust,
+    };
+    for (const listener of this.#listeners) listener();
+  }
+}

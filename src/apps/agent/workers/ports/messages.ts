@@ -1,0 +1,74 @@
+import type { ServiceUpdate } from "../../../../core/discovery/update.ts";
+import type { Trust } from "../../../../core/identity/trust.ts";
+import type { LimitShare } from "../../../../core/limits/limit-spec.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
+import type { Svid } from "../../../../ports/mesh-identity.ts";
+import type { ProcessDemand } from "../core/process-shares.ts";
+
+/** A service as the primary routes to it, against what this worker was sent before. */
+export interface ServiceChange {
+  readonly type: "service";
+  readonly key: ServiceKey;
+  /** Counts the changes that were sent to this worker. */
+  readonly sequence: number;
+  readonly record: Pick<ServiceUpdate, "defaults" | "resources"> | undefined;
+  readonly exists: boolean;
+  /** Whether `upserts` replaces all that was sent before. */
+  readonly isWhole: boolean;
+  readonly upserts: readonly Endpoint[];
+  readonly removed: readonly string[];
+  readonly evicted: readonly string[];
+}
+
+export interface Credentials {
+  readonly svids: readonly [Svid, ...Svid[]];
+  readonly trust: Trust;
+}
+
+export type ToWorker<Settings> =
+  | ServiceChange
+  | {
+      readonly type: "start";
+      readonly settings: Settings;
+      readonly credentials: Credentials | undefined;
+    }
+  | { readonly type: "reload"; readonly settings: Settings }
+  | { readonly type: "credentials"; readonly credentials: Credentials }
+  | { readonly type: "shares"; readonly shares: readonly LimitShare[] }
+  | { readonly type: "page"; readonly id: number; readonly path: string }
+  | { readonly type: "tap"; readonly service: string }
+  | { readonly type: "stop" };
+
+/** Requests in flight to endpoints that drain or have left. */
+export interface Busy {
+  readonly type: "busy";
+  readonly key: ServiceKey;
+  /** Of the change that requests now follow; 0 when only counts changed. */
+  readonly sequence: number;
+  readonly counts: readonly (readonly [Endpoint, number])[];
+}
+
+export type ToPrimary =
+  | Busy
+  | { readonly type: "listening" }
+  | { readonly type: "subscribe" | "unsubscribe"; readonly key: ServiceKey }
+  /** Once a second, also when it is empty. */
+  | { readonly type: "traffic"; readonly traffic: readonly ServiceTraffic[] }
+  | { readonly type: "demand"; readonly demands: readonly ProcessDemand[] }
+  | { readonly type: "page"; readonly id: number; readonly body: unknown }
+  | { readonly type: "tapped"; readonly records: readonly unknown[] };
+
+/** One worker, as the primary sees it. Messages arrive in order, until it has ended. */
+export interface WorkerProcess<Settings> {
+  readonly pid: number;
+  send(message: ToWorker<Settings>): void;
+  kill(): void;
+  /** Resolves with the exit code or the signal. */
+  readonly ended: Promise<string>;
+}
+
+export type StartWorker<Settings> = (
+  listener: (message: ToPrimary) => void,
+) => WorkerProcess<Settings>;

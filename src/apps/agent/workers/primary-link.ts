@@ -1,0 +1,86 @@
+import type { ConnectionState } from "../../../client/connection-loop.ts";
+import type { EndpointsUpdate } from "../../../core/discovery/update.ts";
+import { EMPTY_DIGEST } from "../../../core/model/digest.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
+import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
+import type { Uplink, UplinkOptions } from "../../../data-plane/uplink.ts";
+import type { ServiceChange, ToPrimary } from "./ports/messages.ts";
+
+/** A worker's source of endpoints. The primary has judged versions and digests, so each change is taken as a settled snapshot. */
+export class PrimaryLink implements Uplink {
+  readonly state: ConnectionState = { isConnected: true, address: "", replicaId: "", problem: "" };
+  readonly lastHeardAtMs = undefined;
+  readonly options: UplinkOptions;
+  readonly #send: (message: ToPrimary) => void;
+  readonly #endpoints = new Map<ServiceKey, Map<string, Endpoint>>();
+
+  constructor(options: UplinkOptions, send: (message: ToPrimary) => void) {
+    this.options = options;
+    this.#send = send;
+  }
+
+  start(): void {
+    for (const { key } of this.options.table.entries()) this.#send({ type: "subscribe", key });
+  }
+
+  stop(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  subscribe(namespace: string, service: string): void {
+    this.#send({ type: "subscribe", key: serviceKey(namespace, service) });
+  }
+
+  unsubscribe(namespace: string, service: string): void {
+    this.#endpoints.delete(serviceKey(namespace, service));
+    this.#send({ type: "unsubscribe", key: serviceKey(namespace, service) });
+  }
+
+  becameIdle(key: ServiceKey, endpoint: Endpoint): void {
+    this.#send({ type: "busy", key, sequence: 0, counts: [[endpoint, 0]] });
+  }
+
+  reportTraffic(take: () => readonly ServiceTraffic[]): void {
+    this.#send({ type: "traffic", traffic: take() });
+  }
+
+  reportDemand(): void {
+    this.#send({ type: "demand", demands: this.options.limits.takeDemand(true) });
+  }
+
+  changed(change: ServiceChange): void {
+    const { table } = this.options;
+    const { key, sequence, record } = change;
+    // What was on its way when the service was forgotten builds on a list that is gone.
+    if (table.entry(key) !== undefined && (change.isWhole || this.#endpoints.has(key))) {
+      const named = { ...splitServiceKey(key), version: sequence, settled: true };
+      if (record !== undefined) table.apply({ type: "service", ...named, ...record }, 0);
+      table.apply({ ...named, ...this.#snapshot(change) }, 0);
+    }
+    const draining =
+      table
+        .entry(key)
+        ?.set.endpoints()
+        .filter(({ state }) => state === "draining") ?? [];
+    const counts = [...draining, ...table.retiredOf(key)].map(
+      (one) => [one, table.inFlightOf(key, one)] as const,
+    );
+    this.#send({ type: "busy", key, sequence, counts });
+  }
+
+  #snapshot({ key, isWhole, upserts, removed, evicted, exists }: ServiceChange) {
+    const known = (isWhole ? undefined : this.#endpoints.get(key)) ?? new Map<string, Endpoint>();
+    this.#endpoints.set(key, known);
+    const removals = evicted
+      .flatMap((id) => known.get(id) ?? [])
+      .map(({ id, registrationId }) => ({ id, registrationId, reason: "evicted" }) as const);
+    for (const id of removed) known.delete(id);
+    for (const one of upserts) known.set(one.id, one);
+    return {
+      ...{ type: "endpoints", kind: known.size === 0 ? "absent" : "snapshot", fromVersion: 0 },
+      ...{ chunk: 0, isLastChunk: true, digest: EMPTY_DIGEST, exists, removals },
+      upserts: [...known.values()],
+    } as const satisfies Partial<EndpointsUpdate>;
+  }
+}

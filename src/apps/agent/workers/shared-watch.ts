@@ -1,0 +1,152 @@
+import type { EndpointWatch, Requests, WatchedServices } from "../../../client/endpoint-watch.ts";
+import { type LimitShare, MAX_DEMANDS } from "../../../core/limits/limit-spec.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
+import type { OpenUplink, Uplink, UplinkOptions } from "../../../data-plane/uplink.ts";
+import { agentDemand, nameOf, type ProcessDemand, processShares } from "./core/process-shares.ts";
+import type { ServiceChange, ToPrimary } from "./ports/messages.ts";
+import { WorkerView } from "./worker-view.ts";
+
+/** A worker's part in the watch. */
+export interface WatchingWorker {
+  received(message: ToPrimary): void;
+  ended(): void;
+}
+
+type Send = (
+  message: ServiceChange | { readonly type: "shares"; readonly shares: readonly LimitShare[] },
+) => void;
+
+/** The primary's one Watch, on behalf of all processes: it acknowledges what all have applied, and reports the requests of all. */
+export class SharedWatch {
+  readonly #views = new Set<WorkerView>();
+  /** The last report of each process; `undefined` is the primary. */
+  readonly #demands = new Map<WorkerView | undefined, readonly ProcessDemand[]>();
+  #sums = agentDemand([]);
+  #parts = new Map<string, number>();
+  #open: (UplinkOptions & { readonly watch: EndpointWatch }) | undefined;
+
+  readonly open: OpenUplink = (options, openWatch) => {
+    const watch = openWatch({
+      services: this.#services(options),
+      requests: this.#requests(options),
+      onLimits: ({ shares, toWatch }) => {
+        for (const one of shares)
+          if (this.#sums.has(nameOf(one))) this.#parts.set(nameOf(one), one.share);
+        options.limits.apply({ shares: [], toWatch });
+      },
+    });
+    this.#open = { ...options, watch };
+    return this.#uplink(watch, options);
+  };
+
+  /** Call it after `open`. */
+  attach(send: Send): WatchingWorker {
+    const view = new WorkerView(send);
+    this.#views.add(view);
+    return {
+      received: (message) => this.#received(view, message, send),
+      ended: () => {
+        this.#views.delete(view);
+        this.#demands.delete(view);
+        for (const key of view.keys) {
+          this.#open?.watch.reportRequests(key, endpointsOf(view, key));
+          view.forget(key);
+        }
+        view.confirm(Number.POSITIVE_INFINITY);
+      },
+    };
+  }
+
+  #received(view: WorkerView, message: ToPrimary, send: Send): void {
+    if (this.#open === undefined) return;
+    const { table, watch } = this.#open;
+    if (message.type === "subscribe") {
+      const { namespace, service } = splitServiceKey(message.key);
+      const entry = table.subscribe(namespace, service);
+      // A follower keeps the service in the table.
+      if (entry !== undefined)
+        view.follow(
+          entry,
+          table.follow(entry, () => undefined),
+        );
+    } else if (message.type === "unsubscribe") view.forget(message.key);
+    else if (message.type === "traffic") watch.reportTraffic(() => message.traffic);
+    else if (message.type === "demand")
+      send({ type: "shares", shares: this.#sharesOf(view, message.demands) });
+    else if (message.type === "busy") {
+      view.count(message);
+      // Before the acknowledgement, after which the server relies on these counts.
+      watch.reportRequests(
+        message.key,
+        message.counts.map(([endpoint]) => endpoint),
+      );
+      view.confirm(message.sequence);
+    }
+  }
+
+  #sharesOf(process: WorkerView | undefined, demands: readonly ProcessDemand[]): LimitShare[] {
+    this.#demands.set(process, demands);
+    this.#sums = agentDemand(this.#demands.values());
+    this.#parts = new Map([...this.#parts].filter(([name]) => this.#sums.has(name)));
+    return processShares(demands, this.#sums, this.#parts);
+  }
+
+  #services({ table }: UplinkOptions): WatchedServices {
+    return {
+      wantsAll: table.wantsAll,
+      entries: () => table.entries(),
+      entry: (key) => table.entry(key),
+      apply: (update, epoch) => {
+        const result = table.apply(update, epoch);
+        const entry = table.entry(serviceKey(update.namespace, update.service));
+        if (entry !== undefined && (update.type === "service" || result?.outcome === "applied"))
+          for (const view of this.#views) view.publish(entry, result?.evicted ?? []);
+        return result;
+      },
+    };
+  }
+
+  #requests({ table }: UplinkOptions): Requests {
+    const views = this.#views;
+    return {
+      inFlightOf: (key, endpoint) =>
+        [...views].reduce(
+          (sum, view) => sum + (view.busyOf(key)?.get(endpoint.registrationId)?.[1] ?? 0),
+          table.inFlightOf(key, endpoint),
+        ),
+      retiredOf: (key) => [
+        ...table.retiredOf(key),
+        ...[...views].flatMap((view) => endpointsOf(view, key)),
+      ],
+      applied: (key) => Promise.all([...views].map((view) => view.applied(key))),
+    };
+  }
+
+  #uplink(watch: EndpointWatch, { limits }: UplinkOptions): Uplink {
+    return {
+      get state() {
+        return watch.state;
+      },
+      get lastHeardAtMs() {
+        return watch.lastHeardAtMs;
+      },
+      start: () => watch.start(),
+      stop: () => watch.stop(),
+      subscribe: (namespace, service) => watch.subscribe(namespace, service),
+      unsubscribe: (namespace, service) => watch.unsubscribe(namespace, service),
+      reportTraffic: (take) => watch.reportTraffic(take),
+      becameIdle: (key, endpoint) => watch.reportRequests(key, [endpoint]),
+      reportDemand: () => {
+        limits.apply({ shares: this.#sharesOf(undefined, limits.takeDemand(true)), toWatch: [] });
+        watch.reportDemand(() =>
+          [...this.#sums.values()].filter(({ isShared }) => isShared).slice(0, MAX_DEMANDS),
+        );
+      },
+    };
+  }
+}
+
+function endpointsOf(view: WorkerView, key: ServiceKey): Endpoint[] {
+  return Array.from(view.busyOf(key)?.values() ?? [], ([endpoint]) => endpoint);
+}

@@ -1,0 +1,103 @@
+import { MetricsText } from "../../../core/model/metrics-text.ts";
+import type { AccessRecord } from "../../../data-plane/telemetry/access-record.ts";
+import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
+import type { AdminRoutes, PlainRoutes } from "../../../ports/admin-http.ts";
+import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import type { TrafficCounters } from "../../../ports/traffic-counters.ts";
+import { mergedMetrics } from "./core/merged-metrics.ts";
+import { mergedTraffic } from "./merged-traffic.ts";
+import type { ToPrimary, WorkerProcess } from "./ports/messages.ts";
+import type { WorkerPool } from "./worker-pool.ts";
+
+type Worker = Pick<WorkerProcess<never>, "send">;
+
+/** The admin pages that count requests, for all processes of an agent. */
+export class WholePages<Settings> {
+  readonly #tap: Pick<RequestTap, "record">;
+  readonly #asked = new Map<
+    number,
+    { readonly worker: Worker; readonly resolve: (body: unknown) => void }
+  >();
+  readonly #lastMetrics = new Map<Worker, string>();
+  /** What workers that have ended had counted at their last scrape. */
+  #ended: string[] = [];
+  #lastId = 0;
+
+  constructor(tap: Pick<RequestTap, "record">) {
+    this.#tap = tap;
+  }
+
+  routes(own: PlainRoutes, pool: () => WorkerPool<Settings> | undefined): AdminRoutes {
+    const page = (request: Parameters<PlainRoutes[string]>[0]) =>
+      own[request.path]?.(request) as HttpAnswer;
+    return {
+      ...own,
+      "/metrics": async (request) => {
+        const theirs = await this.#ask<string>(pool(), "/metrics");
+        const answer = page(request);
+        const texts = [String(answer.body) + poolMetrics(pool()), ...theirs.values()];
+        const body = mergedMetrics(texts, this.#ended);
+        for (const [worker, text] of theirs) this.#lastMetrics.set(worker, text);
+        return { ...answer, body };
+      },
+      "/traffic": async (request) => {
+        const theirs = await this.#ask<TrafficCounters>(pool(), "/traffic");
+        return {
+          status: 200,
+          body: mergedTraffic(page(request).body as TrafficCounters, [...theirs.values()]),
+        };
+      },
+      "/tap": (request) => {
+        const answer = page(request);
+        pool()?.broadcast({ type: "tap", service: request.query.get("service") ?? "" });
+        return answer;
+      },
+    };
+  }
+
+  /** @param message `undefined` when the worker has ended */
+  received(worker: Worker, message: ToPrimary | undefined): void {
+    if (message?.type === "page") this.#asked.get(message.id)?.resolve(message.body);
+    if (message?.type === "tapped")
+      for (const one of message.records) this.#tap.record(one as AccessRecord);
+    if (message !== undefined) return;
+    for (const asked of this.#asked.values()) if (asked.worker === worker) asked.resolve(undefined);
+    const last = this.#lastMetrics.get(worker);
+    if (last !== undefined) this.#ended = [mergedMetrics([last], this.#ended)];
+    this.#lastMetrics.delete(worker);
+  }
+
+  async #ask<Body>(
+    pool: WorkerPool<Settings> | undefined,
+    path: string,
+  ): Promise<Map<Worker, Body>> {
+    const bodies = new Map<Worker, Body>();
+    const asking = [...(pool?.listening ?? [])].map(async (worker) => {
+      const id = ++this.#lastId;
+      const body = await new Promise((resolve) => {
+        this.#asked.set(id, { worker, resolve });
+        worker.send({ type: "page", id, path });
+      });
+      this.#asked.delete(id);
+      if (body !== undefined) bodies.set(worker, body as Body);
+    });
+    await Promise.all(asking);
+    return bodies;
+  }
+}
+
+function poolMetrics(
+  pool:
+    | (Pick<WorkerPool<never>, "restartCount"> & { readonly listening: ReadonlySet<unknown> })
+    | undefined,
+): string {
+  const text = new MetricsText();
+  const value = 1 + (pool?.listening.size ?? 0);
+  text.gauge("weir_agent_workers", "Processes that take requests, the primary included.", [
+    { value },
+  ]);
+  text.counter("weir_agent_worker_restarts_total", "Workers that ended and were replaced.", [
+    { value: pool?.restartCount ?? 0 },
+  ]);
+  return text.toString();
+}

@@ -1,0 +1,114 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { Backoff, NO_JITTER } from "../../../core/resilience/backoff.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+import { repeat } from "../../../timing/repeat.ts";
+import type { StartWorker, ToPrimary, ToWorker, WorkerProcess } from "./ports/messages.ts";
+import type { SharedWatch } from "./shared-watch.ts";
+
+/** A worker writes every second. One that hangs holds up every acknowledgement, and its share of new connections. */
+const SILENT_SECONDS = { starting: 60, running: 10 };
+
+/** After this time, an end is no longer taken for a crash loop. */
+const STEADY_MS = 30_000;
+
+export interface WorkerPoolOptions<Settings> {
+  readonly count: number;
+  readonly startWorker: StartWorker<Settings>;
+  readonly watch: SharedWatch;
+  /** The first message for a new worker. */
+  readonly greeting: () => ToWorker<Settings>;
+  /** Gets the messages that are not for the watch, and `undefined` at the end. */
+  readonly received: (worker: WorkerProcess<Settings>, message: ToPrimary | undefined) => void;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Keeps the further processes of an agent running. */
+export class WorkerPool<Settings> {
+  /** Those that have opened their ports. */
+  readonly listening = new Set<WorkerProcess<Settings>>();
+  readonly #options: WorkerPoolOptions<Settings>;
+  readonly #running = new Set<WorkerProcess<Settings>>();
+  readonly #restarts = new Set<() => void>();
+  restartCount = 0;
+  #isStopped = false;
+
+  constructor(options: WorkerPoolOptions<Settings>) {
+    this.#options = options;
+  }
+
+  /** Resolves when all have opened their ports. @throws MeshError LISTEN_FAILED when one ends before that */
+  async start(): Promise<void> {
+    const backoff = () => new Backoff(NO_JITTER, { baseMs: 100, capMs: 10_000 });
+    const ends = await Promise.all(
+      Array.from({ length: this.#options.count }, () => this.#start(backoff())),
+    );
+    const end = ends.find((one) => one !== undefined);
+    if (end === undefined) return;
+    await this.stop();
+    throw new MeshError(
+      "LISTEN_FAILED",
+      `a worker ended with ${end} before it served; the log has the cause`,
+    );
+  }
+
+  broadcast(message: ToWorker<Settings>): void {
+    for (const worker of this.#running) worker.send(message);
+  }
+
+  /** Resolves when all have completed their requests and ended. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const cancel of this.#restarts) cancel();
+    this.broadcast({ type: "stop" });
+    await Promise.all([...this.#running].map(({ ended }) => ended));
+  }
+
+  /** @returns resolves with `undefined` once it serves, or with how it ended before */
+  #start(backoff: Backoff): Promise<string | undefined> {
+    const { startWorker, watch, greeting, received, clock } = this.#options;
+    const ready = Promise.withResolvers<string | undefined>();
+    const watching = watch.attach((message) => worker.send(message));
+    const startedAtMs = clock.nowMs();
+    let silentSeconds = 0;
+    const worker = startWorker((message) => {
+      silentSeconds = 0;
+      if (message.type === "listening") {
+        this.listening.add(worker);
+        ready.resolve(undefined);
+      }
+      watching.received(message);
+      received(worker, message);
+    });
+    // Counted, not measured, so that a pause of the whole machine kills none.
+    const stopWatchdog = repeat(clock, 1_000, () => {
+      if (++silentSeconds > SILENT_SECONDS[this.listening.has(worker) ? "running" : "starting"])
+        worker.kill();
+    });
+    this.#running.add(worker);
+    worker.send(greeting());
+    void worker.ended.then((end) => {
+      stopWatchdog();
+      this.#running.delete(worker);
+      this.listening.delete(worker);
+      watching.ended();
+      received(worker, undefined);
+      ready.resolve(end);
+      if (clock.nowMs() - startedAtMs > STEADY_MS) backoff.reset();
+      if (!this.#isStopped) this.#replace({ worker: worker.pid, end }, backoff);
+    });
+    return ready.promise;
+  }
+
+  #replace(fields: object, backoff: Backoff): void {
+    const { clock, log } = this.#options;
+    log.error(fields, "a worker ended, and with it its connections; starting another one");
+    this.restartCount++;
+    const cancel = clock.after(backoff.nextMs(), () => {
+      this.#restarts.delete(cancel);
+      void this.#start(backoff);
+    });
+    this.#restarts.add(cancel);
+  }
+}

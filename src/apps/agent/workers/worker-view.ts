@@ -1,0 +1,98 @@
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+import type { Busy, ServiceChange } from "./ports/messages.ts";
+
+interface Followed {
+  /** As last sent; `undefined` before the first change. */
+  sent:
+    | (Pick<ServiceEntry, "defaults" | "resources"> & { readonly endpoints: Map<string, Endpoint> })
+    | undefined;
+  /** Of the last change that was sent. */
+  sequence: number;
+  /** By registration id; none has the count 0. */
+  readonly busy: Map<string, readonly [Endpoint, number]>;
+  readonly release: () => void;
+}
+
+/** What one worker knows of the services, and which of its requests a drain must wait for. */
+export class WorkerView {
+  readonly #send: (change: ServiceChange) => void;
+  readonly #services = new Map<ServiceKey, Followed>();
+  #waiting: { readonly sequence: number; readonly resolve: () => void }[] = [];
+  #sent = 0;
+  #confirmed = 0;
+
+  constructor(send: (change: ServiceChange) => void) {
+    this.#send = send;
+  }
+
+  get keys(): ServiceKey[] {
+    return [...this.#services.keys()];
+  }
+
+  /** @param release is called when the worker no longer needs the service */
+  follow(entry: ServiceEntry, release: () => void): void {
+    this.forget(entry.key);
+    this.#services.set(entry.key, { sent: undefined, sequence: 0, busy: new Map(), release });
+    this.publish(entry, []);
+  }
+
+  forget(key: ServiceKey): void {
+    this.#services.get(key)?.release();
+    this.#services.delete(key);
+  }
+
+  /** Sends what changed, if the worker follows the service. */
+  publish(
+    { key, set, defaults, resources, exists, origin }: ServiceEntry,
+    evicted: readonly string[],
+  ): void {
+    const followed = this.#services.get(key);
+    if (followed === undefined || origin === "waiting") return;
+    const { sent } = followed;
+    const endpoints = new Map(set.endpoints().map((one) => [one.id as string, one]));
+    const isSameRecord = sent?.defaults === defaults && sent?.resources === resources;
+    followed.sent = { defaults, resources, endpoints };
+    followed.sequence = ++this.#sent;
+    this.#send({
+      ...{
+        type: "service",
+        key,
+        exists,
+        evicted,
+        sequence: followed.sequence,
+        isWhole: sent === undefined,
+      },
+      record: sent && isSameRecord ? undefined : { defaults, ...(resources && { resources }) },
+      upserts: set.endpoints().filter((one) => sent?.endpoints.get(one.id) !== one),
+      removed: [...(sent?.endpoints.keys() ?? [])].filter((id) => !endpoints.has(id)),
+    });
+  }
+
+  busyOf(key: ServiceKey): ReadonlyMap<string, readonly [Endpoint, number]> | undefined {
+    return this.#services.get(key)?.busy;
+  }
+
+  /** Takes its counts. Call `confirm` when they were passed on. */
+  count({ key, counts }: Busy): void {
+    const busy = this.#services.get(key)?.busy;
+    for (const one of counts) {
+      if (one[1] === 0) busy?.delete(one[0].registrationId);
+      else busy?.set(one[0].registrationId, one);
+    }
+  }
+
+  /** Resolves when the worker's requests follow all that was sent of the service, or it has ended. */
+  applied(key: ServiceKey): Promise<void> | undefined {
+    const sequence = this.#services.get(key)?.sequence ?? 0;
+    if (sequence <= this.#confirmed) return undefined;
+    return new Promise((resolve) => this.#waiting.push({ sequence, resolve }));
+  }
+
+  confirm(sequence: number): void {
+    this.#confirmed = Math.max(this.#confirmed, sequence);
+    for (const one of this.#waiting) if (one.sequence <= this.#confirmed) one.resolve();
+    this.#waiting = this.#waiting.filter((one) => one.sequence > this.#confirmed);
+  }
+}

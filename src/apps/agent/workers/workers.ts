@@ -1,0 +1,75 @@
+import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
+import type { OpenUplink } from "../../../data-plane/uplink.ts";
+import type { AdminRoutes, PlainRoutes } from "../../../ports/admin-http.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
+import type { AgentConfig } from "../config.ts";
+import type { Credentials, StartWorker } from "./ports/messages.ts";
+import type { WorkerSettings } from "./settings.ts";
+import { SharedWatch } from "./shared-watch.ts";
+import { WholePages } from "./whole-pages.ts";
+import { WorkerPool } from "./worker-pool.ts";
+
+export interface WorkersOptions extends Omit<WorkerSettings, "config"> {
+  readonly startWorker: StartWorker<WorkerSettings>;
+  readonly identity: MeshIdentity | undefined;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** The primary's side of `--workers`. README.md has the design. */
+export class Workers {
+  readonly #options: WorkersOptions;
+  readonly #watch = new SharedWatch();
+  #pages: WholePages<WorkerSettings> | undefined;
+  #pool: WorkerPool<WorkerSettings> | undefined;
+  #settings: () => WorkerSettings = () => {
+    throw new Error("the workers have not started");
+  };
+
+  readonly openUplink: OpenUplink = this.#watch.open;
+
+  constructor(options: WorkersOptions) {
+    this.#options = options;
+  }
+
+  pages(own: PlainRoutes, tap: RequestTap): AdminRoutes {
+    this.#pages = new WholePages(tap);
+    return this.#pages.routes(own, () => this.#pool);
+  }
+
+  /** @param config gives the settings in force, with the ports as bound. @throws MeshError */
+  async start(config: () => AgentConfig): Promise<void> {
+    const { softwareVersion, hasCommand, identity } = this.#options;
+    this.#settings = () => ({ config: config(), softwareVersion, hasCommand });
+    const pool = new WorkerPool<WorkerSettings>({
+      ...this.#options,
+      count: config().workers - 1,
+      watch: this.#watch,
+      greeting: () => ({
+        type: "start",
+        settings: this.#settings(),
+        credentials: identity && credentialsOf(identity),
+      }),
+      received: (worker, message) => this.#pages?.received(worker, message),
+    });
+    this.#pool = pool;
+    identity?.onChange(() =>
+      pool.broadcast({ type: "credentials", credentials: credentialsOf(identity) }),
+    );
+    await pool.start();
+  }
+
+  reload(): void {
+    this.#pool?.broadcast({ type: "reload", settings: this.#settings() });
+  }
+
+  async stop(): Promise<void> {
+    await this.#pool?.stop();
+  }
+}
+
+function credentialsOf(identity: MeshIdentity): Credentials {
+  return { svids: identity.svids(), trust: identity.trust() };
+}

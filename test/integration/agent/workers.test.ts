@@ -1,0 +1,147 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import type { ServerResponse } from "node:http";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { aServer } from "../../support/mesh.ts";
+import { aRoutedMesh, askHttp1, tally } from "../../support/routed-mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { secureCluster } from "../../support/secure-cluster.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+const PATIENCE_MS = 60_000;
+
+/** The kernel gives each connection to one of two processes: with this many, both get some. */
+const MANY = 40;
+
+async function twoWorkers(controlPlane: string, more: string[] = []) {
+  const [listen, admin] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const config = join(scratchFolder(), "agent.yaml");
+  writeFileSync(config, "workers: 2\n");
+  const places = ["--listen", listen, "--admin", admin, "--state-dir", scratchFolder()];
+  const agent = new WeirProcess([
+    "agent",
+    "--config",
+    config,
+    "--control-plane",
+    controlPlane,
+    ...places,
+    ...more,
+  ]);
+  onTestFinished(async () => void (await agent.end("SIGKILL")));
+  await agent.line(/requests to services/);
+  const { pid } = agent.child;
+  const page = async (path: string) => (await fetch(`http://${admin}${path}`)).text();
+  const metric = async (name: string) =>
+    Number(new RegExp(`^${name}(?:\\{.*\\})? (.+)$`, "m").exec(await page("/metrics"))?.[1]);
+  const worker = () => Number(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"));
+  const answers = (host = "orders.weir", path = "/") =>
+    tally(MANY, async () => (await askHttp1(listen, path, { host })).body);
+  return { agent, config, listen, page, metric, worker, answers };
+}
+
+test("metrics, traffic, tap and a reload cover both processes, which are one agent", async () => {
+  const mesh = await aRoutedMesh();
+  await mesh.instance("v1");
+  const { agent, config, page, metric, answers } = await twoWorkers(mesh.address);
+  expect(await answers()).toEqual({ v1: MANY });
+  expect(await metric("weir_agent_request_duration_seconds_count")).toBe(MANY);
+  expect(JSON.parse(await page("/traffic")).services[0].endpoints[0].succeeded).toBe(MANY);
+  expect(await mesh.api.listAgents()).toHaveLength(1);
+
+  const tap = async () => JSON.parse(await page("/tap?service=default/orders&after=0")).sequence;
+  await tap();
+  // Its answer shows that the worker has heard of the tap.
+  await metric("weir_agent_workers");
+  await answers();
+  await waitUntil("all requests are tapped", PATIENCE_MS, async () => (await tap()) === MANY);
+
+  writeFileSync(config, "workers: 2\nroutes: [{ pathPrefix: /shop, service: orders }]\n");
+  agent.child.kill("SIGHUP");
+  await waitUntil(
+    "both route the prefix",
+    PATIENCE_MS,
+    async () => (await answers("localhost", "/shop"))["v1"] === MANY,
+  );
+  expect(await agent.end()).toBe(0);
+}, 180_000);
+
+test("a drain is SAFE only when the worker has it too, and has completed its requests", async () => {
+  const mesh = await aRoutedMesh();
+  const held: ServerResponse[] = [];
+  const { port } = await aServer((_, response) => held.push(response));
+  await mesh.register("old", port, {});
+  const { listen, worker, answers } = await twoWorkers(mesh.address);
+  const asked = Array.from({ length: MANY }, () => askHttp1(listen, "/"));
+  await waitUntil("all requests are held", PATIENCE_MS, () => held.length === MANY);
+  await mesh.instance("new");
+  const lease = { namespace: "default", service: "orders", instanceId: "old", registrationId: "" };
+  const pending = async () => (await mesh.api.drain(lease, 300)).pending[0];
+
+  process.kill(worker(), "SIGSTOP");
+  expect((await pending())?.reason).toBe("not-acknowledged");
+  process.kill(worker(), "SIGCONT");
+  await waitUntil("all are reported", PATIENCE_MS, async () =>
+    (await pending())?.detail.includes(String(MANY)),
+  );
+  expect(await answers()).toEqual({ new: MANY });
+  while (held.length > 1) held.pop()?.end();
+  expect((await pending())?.reason).toBe("in-flight");
+  held.pop()?.end();
+  await Promise.all(asked);
+  expect((await mesh.api.drain(lease, PATIENCE_MS)).outcome).toBe("safe");
+}, 180_000);
+
+test("a dead worker is replaced, also without a control plane, and no counter falls", async () => {
+  const mesh = await aRoutedMesh();
+  await mesh.instance("v1");
+  const { agent, metric, worker, answers } = await twoWorkers(mesh.address);
+  await answers();
+  expect(await metric("weir_agent_request_duration_seconds_count")).toBe(MANY);
+  await mesh.stop();
+  process.kill(worker(), "SIGKILL");
+  const isBack = async () =>
+    (await metric("weir_agent_worker_restarts_total")) === 1 &&
+    (await metric("weir_agent_workers")) === 2;
+  await waitUntil("there is a new worker", PATIENCE_MS, isBack);
+  expect(await answers()).toEqual({ v1: MANY });
+  expect(await metric("weir_agent_request_duration_seconds_count")).toBe(2 * MANY);
+
+  const orphan = worker();
+  agent.child.kill("SIGKILL");
+  const hasEnded = () => {
+    try {
+      return readFileSync(`/proc/${orphan}/stat`, "utf8").includes(") Z ");
+    } catch {
+      return true;
+    }
+  };
+  await waitUntil("the worker ends with its primary", PATIENCE_MS, hasEnded);
+}, 180_000);
+
+test("a worker calls with the agent's identity", async () => {
+  const cluster = await secureCluster();
+  const { port } = await aServer(({ headers }, response) =>
+    response.end(String(headers["x-weir-caller"])),
+  );
+  const own = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--state-dir", scratchFolder()];
+  const token = await cluster.token("service", ["default/orders"]);
+  const orders = new WeirProcess([
+    "agent",
+    "--join",
+    token,
+    "--service",
+    "orders",
+    "--port",
+    String(port),
+    ...own,
+  ]);
+  onTestFinished(async () => void (await orders.end("SIGKILL")));
+  const { answers } = await twoWorkers(cluster.address, [
+    "--join",
+    await cluster.token("service", ["default/web"]),
+  ]);
+  const web = "spiffe://weir/ns/default/svc/web";
+  await waitUntil("both call as web", PATIENCE_MS, async () => (await answers())[web] === MANY);
+}, 180_000);
