@@ -91,7 +91,17 @@ export async function clusterWithCallers() {
       const { cert, key } = pairs[caller] ?? {};
       const [host, port] = address.split(":");
       const headers = body === "" ? {} : { "content-type": "application/json" };
-      const options = { host, port, method, path, headers, agent: cert !== undefined && kept, ca, cert, key };
+      const options = {
+        host,
+        port,
+        method,
+        path,
+        headers,
+        agent: cert !== undefined && kept,
+        ca,
+        cert,
+        key,
+      };
       return new Promise<{ status: number; body: string }>((resolve, reject) => {
         (cert === undefined ? plainRequest : tlsRequest)(options, async (response) =>
           resolve({ status: response.statusCode ?? 0, body: await text(response) }),
