@@ -32,10 +32,12 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   register: async (options) => (await import("./register/register.ts")).register(options),
   routes: async (options) => (await import("./routes/routes.ts")).routes(options),
   scale: async (options) => (await import("./scale/scale.ts")).scale(options),
+  sidecar: async (options) => (await import("./sidecar/sidecar.ts")).sidecar(options),
   storm: async (options) => (await import("./storm/storm.ts")).storm(options),
   telemetry: async (options) => (await import("./telemetry/telemetry.ts")).telemetry(options),
   walk: async (options) => (await import("./walk/walk.ts")).walk(options),
   watch: async (options) => (await import("./watch/watch.ts")).watch(options),
+  workers: async (options) => (await import("./sidecar/workers.ts")).workers(options),
   xds: async (options) => (await import("./xds/xds.ts")).xds(options),
 };
 
@@ -56,9 +58,11 @@ const ROUNDS: Readonly<Record<string, { readonly usual: number; readonly quick: 
   registries: { usual: 5, quick: 1 },
   routes: { usual: 15, quick: 3 },
   scale: { usual: 31, quick: 5 },
+  sidecar: { usual: 6, quick: 2 },
   storm: { usual: 1, quick: 1 },
   telemetry: { usual: 11, quick: 3 },
   watch: { usual: 11, quick: 3 },
+  workers: { usual: 11, quick: 3 },
   xds: { usual: 11, quick: 3 },
 };
 

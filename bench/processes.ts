@@ -1,6 +1,6 @@
 /** Starts and ends the processes of a bench. */
 import { type ChildProcess, fork, spawn } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -157,6 +157,14 @@ export function cpuMs(pid: number): number {
   // The name before the last parenthesis may contain spaces.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
+}
+
+/** As `cpuMs`, but exact, and without threads that have ended. */
+export function allThreadsMs(pid: number): number {
+  const runNs = readdirSync(`/proc/${pid}/task`).map((thread) =>
+    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8"), 10),
+  );
+  return runNs.reduce((sum, ns) => sum + ns, 0) / 1e6;
 }
 
 /** Processor time of a process's main thread alone, without collector threads, in milliseconds (Linux). */

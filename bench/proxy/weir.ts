@@ -16,11 +16,17 @@ export const weirSidecar = sidecarFor("http1");
 export const weirHttp2 = sidecarFor("http2");
 export const weirGrpc = sidecarFor("grpc");
 
+interface AgentOptions {
+  /** Default: the sources. */
+  readonly program?: string;
+  readonly flags?: readonly string[];
+}
+
 /** @param protocol of the backends. */
-function sidecarFor(protocol: Protocol): ProxySubject {
+export function sidecarFor(protocol: Protocol, options: AgentOptions = {}): ProxySubject {
   return {
     name: "weir",
-    start: (backends) => startSidecar(backends, protocol),
+    start: (backends) => startSidecar(backends, protocol, options),
   };
 }
 
@@ -61,10 +67,11 @@ export const weirUnheard: ProxySubject = {
 async function startSidecar(
   backends: readonly Backend[],
   protocol: Protocol,
+  options: AgentOptions,
 ): Promise<RunningProxy> {
   const server = await startWeirServer();
   const instances = backends.map((backend, index) => instance(backend, index, protocol));
-  const agent = await startAgent(server.address, instances, protocol);
+  const agent = await startAgent(server.address, instances, protocol, options);
   return {
     ...agent,
     async stop() {
@@ -78,6 +85,7 @@ export async function startAgent(
   controlPlane: string,
   instances: readonly object[],
   protocol: Protocol,
+  { program = pathOf("../src/apps/cli/main.ts"), flags = [] }: AgentOptions = {},
 ): Promise<RunningProxy> {
   const address = `127.0.0.1:${await freePort()}`;
   const admin = `127.0.0.1:${await freePort()}`;
@@ -85,13 +93,7 @@ export async function startAgent(
   const config = join(directory, "agent.yaml");
   const settings = configuration(instances, controlPlane, address, admin, directory);
   writeFileSync(config, settings);
-  const command = [
-    process.execPath,
-    pathOf("../src/apps/cli/main.ts"),
-    "agent",
-    "--config",
-    config,
-  ];
+  const command = [process.execPath, program, "agent", ...flags, "--config", config];
   const agent = await startProgram("the agent", command, address, async () => {
     if (protocol !== "http1") return relaysHttp2(address);
     const answer = await ask({ port: Number(address.split(":")[1]) }, { headers: { host: HOST } });

@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 
 import { differential } from "../conformance/differential/differential.ts";
@@ -70,7 +70,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
@@ -81,6 +81,7 @@ async function main(): Promise<number> {
       only: { type: "string" },
       rps: { type: "string" },
       instances: { type: "string" },
+      workers: { type: "string", default: "1" },
       pictures: { type: "string" },
       checkout: { type: "string" },
       "agents-first": { type: "boolean", default: false },
@@ -95,6 +96,7 @@ async function main(): Promise<number> {
   const scale = {
     ...base,
     only: values.only,
+    workers: Number(values.workers),
     requestsPerSecond: Number(values.rps ?? base.requestsPerSecond),
     instances: Number(values.instances ?? base.instances),
     dashboard: { ...base.dashboard, ...(values.pictures && { pictures: values.pictures }) },

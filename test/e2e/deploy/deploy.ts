@@ -44,7 +44,7 @@ export function deploy(scale: Scale, say: (line: string) => void): Promise<Run> 
       olds.push(nginx);
     }
     const agents: Agent[] = [];
-    const config = { subscribe: [SERVICE], retries: { attempts: 0 } };
+    const config = { subscribe: [SERVICE], retries: { attempts: 0 }, workers: scale.workers ?? 1 };
     for (const id of AGENTS)
       agents.push(await startAgent(stage, { id, controlPlane: plane.address, config }));
     const load = new Load({

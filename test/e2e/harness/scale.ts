@@ -39,6 +39,8 @@ export interface Scale {
   readonly alarms: { readonly isSmall: boolean };
   /** How many service names come and go in `soak`. */
   readonly soakNames: number;
+  /** Of each agent in `deploy`. Default: 1. */
+  readonly workers?: number;
   /** The one suite that `conformance` runs. Default: all. */
   readonly only?: string | undefined;
   /** `checkout` replaces the release from the git history. */

@@ -1,0 +1,54 @@
+/** Requests at even intervals, one at a time on each connection, as most sidecars get them. */
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { splitHostPort } from "../../src/core/model/host-port.ts";
+import { HOST } from "../proxy/subject.ts";
+
+const CONNECTIONS = 16;
+const REQUEST = `GET / HTTP/1.1\r\nhost: ${HOST}\r\nuser-agent: bench\r\naccept: */*\r\n\r\n`;
+
+/** @returns the number of responses. @throws Error when one is not 200 */
+export async function steadyLoad(
+  address: string,
+  perSecond: number,
+  seconds: number,
+): Promise<number> {
+  const sockets = Array.from({ length: CONNECTIONS }, () =>
+    connect({ ...splitHostPort(address), noDelay: true }),
+  );
+  await Promise.all(sockets.map((socket) => once(socket, "connect")));
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  const free = [...sockets];
+  const total = perSecond * seconds;
+  let [sent, answered] = [0, 0];
+  for (const socket of sockets) {
+    socket.on("error", reject).on("close", () => reject(new Error("a connection was closed")));
+    onResponse(socket, (head) => {
+      if (!head.startsWith("HTTP/1.1 200")) reject(new Error(`a request failed: ${head}`));
+      free.push(socket);
+      if (++answered === total) resolve();
+    });
+  }
+  const startedAtMs = performance.now();
+  const timer = setInterval(() => {
+    const due = Math.min(total, ((performance.now() - startedAtMs) * perSecond) / 1_000);
+    for (; sent < due && free.length > 0; sent++) free.shift()?.write(REQUEST);
+  }, 1);
+  await promise.finally(() => {
+    clearInterval(timer);
+    for (const socket of sockets) socket.destroy();
+  });
+  return answered;
+}
+
+function onResponse(socket: Socket, listener: (head: string) => void): void {
+  let text = "";
+  socket.setEncoding("latin1").on("data", (piece: string) => {
+    text += piece;
+    const end = text.indexOf("\r\n\r\n");
+    const length = Number(/\r\ncontent-length: (\d+)/i.exec(text)?.[1] ?? 0);
+    if (end < 0 || text.length < end + 4 + length) return;
+    listener(text.slice(0, end));
+    text = "";
+  });
+}
