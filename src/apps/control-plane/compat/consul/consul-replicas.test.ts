@@ -7,6 +7,7 @@ const REGISTER = "/v1/agent/service/register";
 const DEREGISTER = "/v1/agent/service/deregister/orders-8080";
 
 let pair: ReplicaPair;
+let planes: ReturnType<typeof aControlPlane>[];
 let one: TestConsul;
 let two: TestConsul;
 let three: TestConsul;
@@ -15,16 +16,14 @@ function start(replicaId: string): TestConsul {
   // What a replica finds at the port of an orphan does not count for Consul's services: their checks do.
   const prober = { probe: async () => ({ ok: false, detail: "", isRefused: true as const }) };
   const cluster = { ...pair.join(replicaId), prober };
-  return new TestConsul(
-    aControlPlane(pair.clock, { replicaId, cluster }),
-    pair.clock,
-    undefined,
-    cluster,
-  );
+  const plane = aControlPlane(pair.clock, { replicaId, cluster });
+  planes.push(plane);
+  return new TestConsul(plane, pair.clock, undefined, cluster);
 }
 
 beforeEach(async () => {
   pair = new ReplicaPair();
+  planes = [];
   [one, two] = [start("one"), start("two")];
   three = start("three");
   await pair.pass(6_000);
@@ -104,6 +103,20 @@ test("another replica runs the checks of a dead one, and the service is listed a
   [two.result, three.result] = [result, result];
   await pair.pass(3_000);
   expect(await listed(two)).toEqual([BOTH[0]]);
+});
+
+test("an adopted service is never without an owner, where a closed port would expire it", async () => {
+  for (let i = 0; i < 18; i++)
+    await from("10.0.0.1", one).put(REGISTER, { ...spring("10.0.0.1"), ID: `orders-${i}` });
+  await pair.pass(3_000);
+  pair.network.kill("one");
+  await one.door.stop();
+  for (let ms = 0; ms < 70_000; ms += 100) {
+    await pair.pass(100);
+    const unowned = planes.slice(1).map((plane) => plane.registry.records.unowned.group.size);
+    expect([ms, unowned]).toEqual([ms, [0, 0]]);
+  }
+  expect(await listed(two)).toHaveLength(18);
 });
 
 test("any replica takes TTL reports, also when the first one has died", async () => {
