@@ -203,6 +203,8 @@ process.on("uncaughtException", (error) => {
 });
 
 keepNextTickFast();
+if (process.argv[2] === "agent" || process.argv[2] === "gateway")
+  (await import("../../io/release-memory.ts")).skipMiddleCompilers();
 
 const programs = loadablePrograms({
   context,
