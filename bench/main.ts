@@ -49,7 +49,7 @@ const LONG_ROUNDS = 21;
 /** Rounds of the other benches, by default and with `--quick`. */
 const ROUNDS: Readonly<Record<string, { readonly usual: number; readonly quick: number }>> = {
   library: { usual: 15, quick: 3 },
-  mtls: { usual: 7, quick: 1 },
+  mtls: { usual: 5, quick: 1 },
   propagate: { usual: 2, quick: 1 },
   proxy: { usual: 5, quick: 1 },
   "proxy-h2": { usual: 5, quick: 1 },

@@ -1,18 +1,19 @@
 import { hostname } from "node:os";
 import { z } from "zod";
 import { parseSettings, settingsError } from "../../config/parse-settings.ts";
-import { idField, serviceField, wholeNumber } from "../../config/word-fields.ts";
+import { idField, oneOf, serviceField, wholeNumber } from "../../config/word-fields.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import type { InboundInstanceSettings } from "../../data-plane/inbound-settings.ts";
 import { inboundField, inboundInstanceSchema } from "../../data-plane/inbound-settings.ts";
 import type { AgentSettings } from "./config-schema.ts";
 
 /** The flags that describe one entry of `instances`. */
-const JOIN_FLAGS = ["service", "port", "health", "address", "inbound", "instance"] as const;
+const JOIN_FLAGS = ["service", "port", "protocol", "health", "address", "inbound", "instance"] as const;
 
 const joinSchema = z.strictObject({
   service: serviceField.optional(),
   port: wholeNumber(1, 65_535).optional(),
+  protocol: oneOf(["http1", "http2", "grpc", "tcp"] as const).optional(),
   health: z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
   address: z.string().min(1).optional(),
   inbound: inboundField.optional(),
@@ -31,7 +32,7 @@ export function joinedInstance(
   flags: Readonly<Record<string, unknown>>,
 ): InboundInstanceSettings | undefined {
   const { settings, placeOf } = parseSettings(joinSchema, { flags, env: {} });
-  const { service, port, health, address, inbound, instance } = settings;
+  const { service, port, protocol, health, address, inbound, instance } = settings;
   const isAsked = JOIN_FLAGS.some((name) => settings[name] !== undefined);
   if (!isAsked) return undefined;
   if (service === undefined || port === undefined) {
@@ -44,7 +45,7 @@ export function joinedInstance(
   return inboundInstanceSchema.parse({
     service,
     id: instance ?? defaultId(port),
-    port,
+    ...(protocol === undefined ? { port } : { ports: [{ name: "main", port, protocol }] }),
     ...(address === undefined ? {} : { address }),
     ...(inbound === undefined ? {} : { inbound }),
     ...(health === undefined ? {} : { probe: { http: health } }),
@@ -61,7 +62,7 @@ function defaultId(port: number): string {
  * several such agents on a machine do not collide, and each finds its state again after a restart.
  */
 export function settingsBeside(
-  { port = 0 }: InboundInstanceSettings,
+  { ports, port = ports?.[0]?.port ?? 0 }: InboundInstanceSettings,
   settings: AgentSettings,
   isDefault: (name: keyof AgentSettings) => boolean,
 ): AgentSettings {

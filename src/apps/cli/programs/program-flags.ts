@@ -92,6 +92,7 @@ export function withAgentFlags(command: Command): Command {
       .option("--id <id>", "unique name of this agent (default: host name and port)")
       .option("--service <name>", "register an instance of this service, which listens on --port")
       .option("--port <n>", "port of that instance")
+      .option("--protocol <http1|http2|grpc|tcp>", "what it speaks there (default http1)")
       .option("--health <path>", "its HTTP health check (default: whether the port accepts)")
       .option(
         "--address <host>",
@@ -99,7 +100,7 @@ export function withAgentFlags(command: Command): Command {
       )
       .option(
         "--inbound <auto|host:port>",
-        "take the requests for it here, and tell clients how busy it is; auto picks address and port",
+        "take the requests for it here, and tell clients how busy it is; auto picks address and port (default: auto once joined, else none)",
       )
       .option("--instance <id>", "its id (default: host name and port)")
       .option("--drain-deadline <duration>", "how long a stop waits for other agents (default 20s)")
