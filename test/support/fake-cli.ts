@@ -171,6 +171,7 @@ export class FakeCli {
       server: configure("server"),
       agent: configure("agent"),
       dev: configure("dev"),
+      gateway: configure("gateway"),
       haproxy: (settings) => configure("haproxy")({ settings: JSON.stringify(settings) }),
       demo: () => configure("demo")({}),
       mirror: (config) => {

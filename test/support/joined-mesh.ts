@@ -98,14 +98,14 @@ export async function aJoinedMesh() {
         stateDir,
       ),
     /** Stores a resource of `orders`, and waits until the agents so far have it. */
-    async apply(kind: string, spec: object, { waits = true } = {}) {
-      const key = resourceKey(kind, "default/orders" as ServiceKey);
+    async apply(kind: string, spec: object, { name = "orders" } = {}) {
+      const key = resourceKey(kind, `default/${name}` as ServiceKey);
       const change = { key, changedBy: "test", changeId: crypto.randomUUID(), expected: "" };
       const { revision } = await plane.resources.store.write({
         ...change,
         spec: JSON.stringify(spec),
       });
-      for (const admin of waits ? admins : []) {
+      for (const admin of admins) {
         await waitUntil("the resource", WITHIN_MS, async () => {
           const { resources } = JSON.parse(await pageOf(admin, "/resources"));
           return resources.some((one: { revision: number }) => one.revision === revision);

@@ -8,7 +8,15 @@ import { inboundField, inboundInstanceSchema } from "../../data-plane/inbound-se
 import type { AgentSettings } from "./config-schema.ts";
 
 /** The flags that describe one entry of `instances`. */
-const JOIN_FLAGS = ["service", "port", "protocol", "health", "address", "inbound", "instance"] as const;
+const JOIN_FLAGS = [
+  "service",
+  "port",
+  "protocol",
+  "health",
+  "address",
+  "inbound",
+  "instance",
+] as const;
 
 const joinSchema = z.strictObject({
   service: serviceField.optional(),

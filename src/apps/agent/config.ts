@@ -15,6 +15,8 @@ import type { InboundInstanceSettings } from "../../data-plane/inbound-settings.
 import { advertised, behindInbound, inboundViolations } from "../../data-plane/inbound-settings.ts";
 import { localInstances } from "../../data-plane/local-instances.ts";
 import { splitServiceName, type WatchPlan, watchPlan } from "../../data-plane/settings.ts";
+import type { GatewaySettings } from "../../ports/gateway.ts";
+import { gatewaySchema, gatewaySettings, gatewayViolations } from "./config-gateway.ts";
 import { joinedInstance, settingsBeside } from "./config-joined.ts";
 import { type AgentSettings, agentSchema } from "./config-schema.ts";
 import { exposedTcpPorts, type TcpPort, tcpPorts } from "./config-tcp.ts";
@@ -29,6 +31,8 @@ export interface AgentConfig
   readonly tcp: readonly TcpPort[];
   /** The complete URL for spans; `undefined` for none. */
   readonly traces: string | undefined;
+  /** Makes it a gateway, whose public ports take the place of `listen`. */
+  readonly gateway?: GatewaySettings;
   /** Every effective setting with its source, for `weir config`. */
   readonly sources: readonly SettingSource[];
 }
@@ -88,6 +92,32 @@ export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
         settings,
       ),
     ),
+  };
+}
+
+/** The configuration of `weir gateway`. @throws MeshError as `agentConfigFrom` */
+export function gatewayConfigFrom(input: AgentConfigInput): AgentConfig {
+  const { flags, env, fileText, filePath = "configuration" } = input;
+  const file = fileText === undefined ? undefined : { text: fileText, path: filePath };
+  const parsed = parseSettings(gatewaySchema, { flags, env, file });
+  const { placeOf, sources } = parsed;
+  const own = withTokenAddresses(parsed.settings, placeOf(["controlPlane"]) === "default");
+  const defaults = agentSchema.parse({});
+  const shared = Object.entries(own).filter(([name]) => name in agentSchema.shape);
+  const settings: AgentSettings = { ...defaults, ...Object.fromEntries(shared) };
+  const violations = [
+    ...gatewayViolations(own),
+    ...securityViolations(settings, { admin: settings.admin }),
+    ...exposedToken(settings),
+  ];
+  if (violations.length > 0) throw settingsError(violations, placeOf);
+  return {
+    ...settings,
+    ...watchPlan({ ...settings, subscribe: [...settings.subscribe, own.route ?? ""] }),
+    ...{ tcp: [], instances: [], routes: [] },
+    traces: spansTarget(settings.traces, env)?.url,
+    gateway: gatewaySettings(own),
+    sources,
   };
 }
 

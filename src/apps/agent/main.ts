@@ -4,6 +4,7 @@ import type { Reloaded } from "../../config/reload.ts";
 import { portOf } from "../../core/model/host-port.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
+import { edgeOf } from "../../data-plane/request/edge-path.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
@@ -16,6 +17,7 @@ import { openAgentPorts } from "../../io/proxy/agent-ports.ts";
 import { releaseStartMemory } from "../../io/release-memory.ts";
 import { systemClock } from "../../io/system-clock.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
+import type { GatewaySettings } from "../../ports/gateway.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import type { AgentConfig } from "./config.ts";
@@ -42,6 +44,8 @@ export interface RunningAgent {
   readonly adminAddress: string;
   /** The addresses of the TCP ports, in the order of the settings. */
   readonly tcpAddresses: readonly string[];
+  /** Of a gateway. */
+  readonly publicUrls?: readonly string[];
   /** Whether its ports speak TLS. */
   readonly isTls: boolean;
   /** Whether clients need a token. */
@@ -144,7 +148,9 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
   const pages = workers?.pages(agent.pages, agent.tap) ?? agent.pages;
   const admin = await startAdmin(config.admin, pages, adminOptions);
   const shared = { handler: agent.handler, inbound: agent.inbound, pools, log, security, identity };
-  const opened = openAgentPorts({ ...config, ...shared, mayMove: movable.has("listen") });
+  const opened = config.gateway
+    ? openPublicPorts(config.gateway, agent, { pools, log, takeOver: config.takeOver })
+    : openAgentPorts({ ...config, ...shared, mayMove: movable.has("listen") });
   const bound = await opened.catch(async (error: unknown) => {
     await admin.stop();
     pools.destroy();
@@ -179,6 +185,17 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
     readiness: () => readinessOf(agent.pages),
     reload: (wanted) => reload({ agent, workers }, security, wanted, identity !== undefined),
   };
+}
+
+/** Loaded only by gateways. */
+async function openPublicPorts(
+  gateway: GatewaySettings,
+  { handler }: Agent,
+  around: { readonly pools: EndpointPools; readonly log: Log; readonly takeOver: boolean },
+) {
+  const { openGatewayPorts } = await import("../../io/proxy/gateway-ports.ts");
+  const edge = edgeOf(handler, gateway.route);
+  return openGatewayPorts(gateway, { ...around, edge, clock: systemClock });
 }
 
 async function reload(

@@ -6,12 +6,11 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
 import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
-import { DEFAULT_MAX_IN_FLIGHT } from "../../data-plane/request/request-path.ts";
+import { DEFAULT_MAX_IN_FLIGHT, type RequestPath } from "../../data-plane/request/request-path.ts";
 import { AccessLog, type Tap } from "../../data-plane/telemetry/access-log.ts";
 import { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
 import { Tracing } from "../../data-plane/telemetry/request-trace.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
-import type { ExchangeHandler } from "../../ports/exchange.ts";
 import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
 import type { SpanWriter } from "../../ports/span-writer.ts";
 import { adminPages } from "./admin.ts";
@@ -31,7 +30,7 @@ export interface AgentWorld extends DataPlaneWorld, DrainWorld {
 
 /** An agent without listeners; the program that starts it opens the ports. */
 export interface Agent {
-  readonly handler: ExchangeHandler;
+  readonly handler: RequestPath;
   readonly inbound: readonly InboundEntrance[];
   readonly pages: PlainRoutes;
   readonly tap: RequestTap;

@@ -33,6 +33,11 @@ export const VERBS: readonly Verb[] = [
     load: async () => (await import("./programs/programs.ts")).defineAgent,
   },
   {
+    name: "gateway",
+    description: "expose the rules of a Route to clients outside the mesh",
+    load: async () => (await import("./programs/programs.ts")).defineGateway,
+  },
+  {
     name: "dev",
     description: "run control plane and agent in one process",
     load: async () => (await import("./programs/programs.ts")).defineDev,

@@ -63,6 +63,8 @@ const TIMER_JITTER_MS = 5;
 
 /** One request through the agent, with all of its attempts. */
 export class ProxiedRequest implements AttemptListener {
+  /** Its client is outside the mesh, so errors do not name instances and their addresses. */
+  isPublic = false;
   readonly #context: ProxiedRequestContext;
   readonly #exchange: Exchange;
   readonly #startedAtMs: number;
@@ -194,7 +196,7 @@ export class ProxiedRequest implements AttemptListener {
 
   /** Ends the request with an error response from the agent. */
   fail(status: number, reason: ReasonFlag, message: string): void {
-    this.#exchange.reject(status, reason, message);
+    this.#exchange.reject(status, reason, this.isPublic ? `Error ${status} (${reason}).` : message);
     this.#finish(status, reason, this.#context.clock.nowMs());
   }
 

@@ -3,6 +3,7 @@ import { withoutPort } from "../../core/model/host-port.ts";
 import type { Protocol } from "../../core/model/instance.ts";
 import { serviceKey, splitServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
+import type { Decision } from "../../core/routing/decide.ts";
 import {
   isRefusedHost,
   matchHost,
@@ -12,7 +13,7 @@ import {
 } from "../../core/routing/match.ts";
 import { fieldOf } from "../../core/routing/request-match.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { Exchange, ExchangeHandler } from "../../ports/exchange.ts";
+import type { Exchange, ExchangeHandler, OwnResponse } from "../../ports/exchange.ts";
 import type { Origins } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import type { Tracing } from "../telemetry/request-trace.ts";
@@ -145,6 +146,25 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       return;
     }
 
+    this.#enter(request, exchange, route, nowMs);
+  }
+
+  /** For a public port, whose requests go only where a rule of the route's service sends them. @param route or the response */
+  handleAtEdge(exchange: Exchange, route: RouteMatch | OwnResponse): void {
+    const nowMs = this.clock.nowMs();
+    this.#inFlight += 1;
+    const request = new ProxiedRequest(
+      this,
+      exchange,
+      "status" in route ? undefined : route,
+      nowMs,
+    );
+    request.isPublic = true;
+    if ("status" in route) request.respond(route);
+    else this.#enter(request, exchange, route, nowMs);
+  }
+
+  #enter(request: ProxiedRequest, exchange: Exchange, route: RouteMatch, nowMs: number): void {
     // Unknown services are subscribed to on their first request, so only that one waits.
     const service = this.#table.lookup(route.namespace, route.service);
 
@@ -184,12 +204,16 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     nowMs: number,
   ): void {
     const { rules } = called;
-    if (rules === undefined) {
+    if (rules === undefined && !request.isPublic) {
       request.start(called, nowMs);
       return;
     }
     const target = exchange.traffic === "tcp" ? undefined : route;
-    const routing = new RequestRouting(this.#router, called, rules, exchange, target, nowMs);
+    const routing = rules && new RequestRouting(this.#router, called, rules, exchange, target, nowMs);
+    if (routing === undefined || (request.isPublic && isUnmatched(routing.decision))) {
+      request.fail(404, "NR", "");
+      return;
+    }
     const { decision, service } = routing;
     if (decision.redirect !== undefined) {
       const { status, location } = decision.redirect;
@@ -277,6 +301,10 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
         (error: unknown) => request.fail(503, "UH", `The service cannot be looked up: ${error}.`),
       );
   }
+}
+
+function isUnmatched({ earlier, rule, rules }: Decision): boolean {
+  return earlier === undefined ? rule === rules.fallback : isUnmatched(earlier);
 }
 
 type Named = Pick<RouteMatch, "namespace" | "service">;

@@ -21,6 +21,8 @@ export interface ProxyListenerOptions {
   readonly security?: ListenerSecurity;
   /** Names the callers of an inbound port with mutual TLS. */
   readonly mesh?: MeshPort | undefined;
+  /** Makes it a public port. */
+  readonly edge?: { readonly trusts: RelayContext["trusts"]; readonly idleTimeoutMs: number };
 }
 
 const DEFAULT_HEAD_TIMEOUT_MS = 15_000;
@@ -46,7 +48,7 @@ export class ProxyListener {
   #listener: Listener | undefined;
   #stopSweep: (() => void) | undefined;
 
-  constructor({ handler, pools, headTimeoutMs, security = {}, mesh }: ProxyListenerOptions) {
+  constructor({ handler, pools, headTimeoutMs, security = {}, mesh, edge }: ProxyListenerOptions) {
     this.#mesh = mesh;
     const scheme = security.certificates === undefined ? "http" : "https";
     this.#context = {
@@ -55,7 +57,8 @@ export class ProxyListener {
       scheme,
       tokens: security.tokens && new ClientTokens(security.tokens),
       isStopping: false,
-      maxIdleMs: KEEP_ALIVE_SECONDS * 1_000,
+      trusts: edge?.trusts,
+      maxIdleMs: edge?.idleTimeoutMs ?? KEEP_ALIVE_SECONDS * 1_000,
       speakHttp2: (socket, bytes, caller) => {
         this.#relays.set(socket, new Http2ClientConnection(this.#context, socket, bytes, caller));
       },

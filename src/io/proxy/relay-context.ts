@@ -11,6 +11,8 @@ export interface RelayContext {
   readonly scheme: "http" | "https";
   /** Tokens that clients must present; `undefined` accepts all clients. */
   readonly tokens: ClientTokens | undefined;
+  /** At a public port: whether a peer is a proxy whose forwarding headers are believed. Elsewhere all are passed on. */
+  readonly trusts?: ((address: string) => boolean) | undefined;
   /** Once true, each response asks its client to close the connection. */
   isStopping: boolean;
   /** How long a connection may wait for its next request. */

@@ -9,6 +9,7 @@ import {
   agentLines,
   demoLines,
   devLines,
+  gatewayLines,
   haproxyLines,
   migrationLines,
   mirrorLines,
@@ -79,6 +80,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
       };
       return loadableAgent(read, command, options);
     },
+    gateway: (flags) => loadableGateway(() => inputOf(flags, "WEIR_GATEWAY_CONFIG"), context),
     async dev(flags) {
       const { devConfigFrom } = await import("../../dev/config.ts");
       const config = devConfigFrom(inputOf(flags));
@@ -128,6 +130,25 @@ function loadableAgent(
   const alone = configured(config.sources, context.env, async () => (await startAgent()).running);
   if (!hasCommand) return alone;
   return { ...alone, ...withCommand({ context, own, config, command, startAgent }) };
+}
+
+async function loadableGateway(inputOf: () => Input, context: CliContext): Promise<Configured> {
+  const { gatewayConfigFrom } = await import("../../agent/config.ts");
+  const read = () => {
+    const { file, ...input } = inputOf();
+    return gatewayConfigFrom({ ...input, fileText: file?.text, filePath: file?.path });
+  };
+  const config = read();
+  return configured(config.sources, context.env, async () => {
+    const { runAgent } = await import("../../agent/main.ts");
+    const movable = movablePorts(config.sources, false);
+    const gateway = await runAgent(config, context.version, { movable });
+    return {
+      lines: gatewayLines(gateway),
+      stop: () => gateway.stop(),
+      reload: async () => gateway.reload(read()),
+    };
+  });
 }
 
 async function identified<Settings extends Pick<MirrorConfig, "servers" | "access">>(

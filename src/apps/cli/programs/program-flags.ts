@@ -125,6 +125,25 @@ export function withAgentFlags(command: Command): Command {
   return withCommandFlags(withOwn);
 }
 
+/** Adds the flags of `weir gateway`. */
+export function withGatewayFlags(command: Command): Command {
+  return withLogFlags(command)
+    .option("--config <file>", "settings file (YAML)")
+    .option("--route <name>", "expose the rules of this Route")
+    .option("--https <host:port>", "public port for HTTPS, for example 0.0.0.0:443")
+    .option("--https-cert <file>", "its certificate (PEM); the settings file can list more")
+    .option("--https-key <file>", "private key of that certificate")
+    .option("--http <host:port>", "public port for HTTP; it redirects if there is one for HTTPS")
+    .option("--trust-forwarded-for <networks>", "load balancers whose X-Forwarded headers count")
+    .option("--control-plane <host:port,...>", "control planes, tried in turn")
+    .option("--admin <host:port>", "metrics and readiness (default 127.0.0.1:15002)")
+    .option("--state-dir <folder>", "folder that keeps the last known routes and endpoints")
+    .option("--join <token>", "trade this token for the identity of a service (WEIR_JOIN)")
+    .option("--identity <folder>", "where the identity is kept (default: in --state-dir)")
+    .option("--insecure", "allow plaintext from other machines on --admin")
+    .option("--take-over", "share the ports with a running gateway, to replace it");
+}
+
 /** Adds the flags for the command of `weir agent -- COMMAND`. */
 function withCommandFlags(command: Command): Command {
   return command

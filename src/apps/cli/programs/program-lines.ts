@@ -83,6 +83,16 @@ export function agentLines(
   ];
 }
 
+/** For `weir gateway`. */
+export function gatewayLines(
+  gateway: AgentAddresses & { readonly publicUrls?: readonly string[] },
+): string[] {
+  return [
+    ...(gateway.publicUrls ?? []).map((url) => `public requests        ${url}`),
+    `readiness, metrics     ${scheme(gateway)}://${gateway.adminAddress}`,
+  ];
+}
+
 /** For `weir haproxy`. */
 export function haproxyLines(settings: {
   readonly backends: readonly { readonly service: string; readonly backend: string }[];

@@ -8,7 +8,12 @@ import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
-import { withAgentFlags, withDevFlags, withServerFlags } from "./program-flags.ts";
+import {
+  withAgentFlags,
+  withDevFlags,
+  withGatewayFlags,
+  withServerFlags,
+} from "./program-flags.ts";
 
 /** The options of a program that were given on the command line. */
 export type Flags = Readonly<Record<string, string | boolean>>;
@@ -46,6 +51,7 @@ export interface Programs {
   server(flags: Flags): Promise<Configured>;
   /** @param command program and arguments to start once the agent is ready; empty for none. */
   agent(flags: Flags, command: readonly string[]): Promise<Configured>;
+  gateway(flags: Flags): Promise<Configured>;
   dev(flags: Flags): Promise<Configured>;
   haproxy(settings: HaproxySettings): Promise<Configured>;
   /** Demonstrates a mesh of its own, then ends. */
@@ -80,6 +86,18 @@ export function defineAgent(
     .action((words: readonly string[], flags: Flags) =>
       runProgram(context, verdict, () => programs.agent(flags, words)),
     );
+}
+
+/** `weir gateway`. */
+export function defineGateway(
+  command: Command,
+  context: CliContext,
+  verdict: Verdict,
+  programs: Programs,
+): void {
+  withGatewayFlags(command).action((flags: Flags) =>
+    runProgram(context, verdict, () => programs.gateway(flags)),
+  );
 }
 
 /** `weir dev`. */

@@ -4,6 +4,7 @@ import { type Refusal, refusalBytes } from "../../http1/refusal.ts";
 import { behindEmptyLines, headAt, MAX_HEAD_BYTES, RequestHead } from "../../http1/request-head.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
 import { isFull, writeLent } from "../endpoint/socket-writer.ts";
+import { edgeHead } from "../forwarding-headers.ts";
 import { LazyTimer } from "../lazy-timer.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
 import { admit, badRequest } from "./admission.ts";
@@ -53,6 +54,8 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   idleTimeoutMs = DEFAULT_IDLE_TIMEOUT_MS;
   readonly #context: RelayContext;
   readonly #socket: Socket;
+  /** `undefined` unless the port is public. */
+  readonly #isTrusted: boolean | undefined;
   #phase: Phase = "idle";
   /** Duration of the current phase, as counted by `waited`. */
   #waitedMs = 0;
@@ -77,6 +80,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     this.#socket = socket;
     this.address = socket.remoteAddress ?? "";
     this.scheme = context.scheme;
+    this.#isTrusted = context.trusts?.(this.address);
     socket.on("data", this.#received);
     socket.on("end", this.#clientEnded);
     socket.on("drain", this.#drained);
@@ -117,6 +121,8 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   connectionLines(isLast: boolean): string {
     const isEnd = this.#hasEnded && this.#unread === undefined;
     this.#isLast ||= isLast || isEnd || this.#isDraining || this.#context.isStopping;
+    // A public port has an idle timeout of its own.
+    if (!this.#isLast && this.#isTrusted !== undefined) return "connection: keep-alive\r\n\r\n";
     return this.#isLast ? CLOSE_LINES : KEEP_LINES;
   }
 
@@ -243,8 +249,10 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     return bytes.length;
   }
 
-  #begin(text: string, bytes: Buffer, headEnd: number): number {
+  #begin(sent: string, bytes: Buffer, headEnd: number): number {
     const { tokens, handler } = this.#context;
+    const text =
+      this.#isTrusted === undefined ? sent : edgeHead(sent, this.scheme, this.#isTrusted);
     const head = text === this.#lastHead?.text ? this.#lastHead : RequestHead.read(text);
     if (!(head instanceof RequestHead)) {
       this.#refuseConnection(badRequest(head));

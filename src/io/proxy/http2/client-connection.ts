@@ -87,6 +87,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.#socket = socket;
     this.address = socket.remoteAddress ?? "";
     const origin = new RequestOrigin(this.address, context.scheme, caller?.id);
+    origin.isTrusted = context.trusts?.(this.address) ?? true;
     this.#blocks = new RepeatedBlocks(this.reader, origin);
     // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
     socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
@@ -111,8 +112,9 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     if (this.streams.size > 0) return;
     this.#idleMs += elapsedMs;
     if (this.#isOver && this.#idleMs > MAX_FAREWELL_MS) this.#socket.destroy();
-    const { isStopping, maxIdleMs } = this.#context;
-    if (this.#idleMs > (isStopping ? maxIdleMs : MAX_IDLE_MS)) this.#leave();
+    const { isStopping, maxIdleMs, trusts } = this.#context;
+    if (this.#idleMs > (isStopping || trusts !== undefined ? maxIdleMs : MAX_IDLE_MS))
+      this.#leave();
   }
 
   drain(): void {

@@ -12,6 +12,8 @@ export interface Forwarded {
 
 /** Builds the X-Forwarded headers and the caller's for the requests of one connection. */
 export class RequestOrigin {
+  /** Whether what the peer says of earlier clients is passed on. */
+  isTrusted = true;
   readonly #address: string;
   readonly #scheme: "http" | "https";
   readonly #callerField: Buffer;

@@ -1,0 +1,51 @@
+import { normalPath } from "../../core/identity/normal-path.ts";
+import { withoutPort } from "../../core/model/host-port.ts";
+import { MESH_DOMAIN, type RouteMatch } from "../../core/routing/match.ts";
+import { withoutQuery } from "../../core/routing/request-target.ts";
+import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
+import type { Edge, GatewaySettings } from "../../ports/gateway.ts";
+import type { RequestPath } from "./request-path.ts";
+
+/** Certificate authorities fetch these over HTTP, before there is a valid certificate. Source: RFC 8555, 8.3. */
+const ACME_PREFIX = "/.well-known/acme-challenge/";
+
+const MESH_HOST = new RegExp(`\\.${MESH_DOMAIN}\\.?$`, "i");
+
+/** Sends the requests of public ports to the rules of one Route, and nowhere else. */
+export function edgeOf(path: RequestPath, route: GatewaySettings["route"]): Edge {
+  return {
+    trusts: (address) => address !== "" && path.trustedProxies.trusts(address),
+    handler: (httpsPort) => ({
+      handle: (exchange) => path.handleAtEdge(exchange, decideAtEdge(exchange, route, httpsPort)),
+      protocolOf: () => Promise.resolve(undefined),
+    }),
+  };
+}
+
+function decideAtEdge(
+  exchange: Exchange,
+  route: GatewaySettings["route"],
+  httpsPort: number | undefined,
+): RouteMatch | OwnResponse {
+  const { traffic, isForAnyHost, path: target } = exchange;
+  const host = withoutPort(exchange.host);
+  if (traffic === "tcp" || isForAnyHost === true) return refusal(405, "This is no proxy.");
+  if (MESH_HOST.test(host)) return { ...refusal(404, "Not found."), reason: "NR" };
+  const sent = withoutQuery(target);
+  // Otherwise `/public/../admin` would match a rule for `/public`.
+  const normal = normalPath(sent);
+  if (normal === undefined) return refusal(400, "Bad request: the path is ambiguous.");
+  const path = normal + target.slice(sent.length);
+  const isRedirected =
+    httpsPort !== undefined &&
+    exchange.header("x-forwarded-proto") !== "https" &&
+    !normal.startsWith(ACME_PREFIX);
+  if (!isRedirected) return { ...route, path, strippedPrefix: "" };
+  if (host === "") return refusal(400, "Bad request: it names no host.");
+  const location = `https://${host}${httpsPort === 443 ? "" : `:${httpsPort}`}${path}`;
+  return { status: 308, reason: "RD", message: "Use HTTPS.", headers: [["location", location]] };
+}
+
+function refusal(status: number, message: string): OwnResponse {
+  return { status, reason: "BR", message, headers: [] };
+}
