@@ -209,7 +209,8 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       return;
     }
     const target = exchange.traffic === "tcp" ? undefined : route;
-    const routing = rules && new RequestRouting(this.#router, called, rules, exchange, target, nowMs);
+    const routing =
+      rules && new RequestRouting(this.#router, called, rules, exchange, target, nowMs);
     if (routing === undefined || (request.isPublic && isUnmatched(routing.decision))) {
       request.fail(404, "NR", "");
       return;

@@ -65,7 +65,7 @@ async function aGateway(more: object = {}) {
       const session = connectHttp2(`https://${HOST}`, {
         createConnection: () => secure(HOST, ["h2"]),
       });
-      const body = await text(session.request({ ":path": path, ...headers }).end());
+      const body = await text(session.request({ ":authority": HOST, ":path": path, ...headers }).end());
       session.close();
       return body;
     },
