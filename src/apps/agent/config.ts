@@ -114,7 +114,8 @@ export function gatewayConfigFrom(input: AgentConfigInput): AgentConfig {
   return {
     ...settings,
     ...watchPlan({ ...settings, subscribe: [...settings.subscribe, own.route ?? ""] }),
-    ...{ tcp: [], instances: [], routes: [] },
+    // Workers would open an agent's port for requests at the public address.
+    ...{ tcp: [], instances: [], routes: [], workers: 1 },
     traces: spansTarget(settings.traces, env)?.url,
     gateway: gatewaySettings(own),
     sources,

@@ -14,6 +14,7 @@ import { systemNetwork } from "../../io/local-network.ts";
 import type { OpenIdentity } from "../../io/member/open-identity.ts";
 import { programLog } from "../../io/program-log.ts";
 import { openAgentPorts } from "../../io/proxy/agent-ports.ts";
+import type { EndpointPools } from "../../io/proxy/endpoint-pools.ts";
 import { releaseStartMemory } from "../../io/release-memory.ts";
 import { systemClock } from "../../io/system-clock.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
@@ -23,7 +24,7 @@ import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import type { AgentConfig } from "./config.ts";
 import { withInboundAddresses } from "./inbound-auto.ts";
 import { IDLE_GRACE_MS, PROBERS, requestWorld, STOP_GRACE_MS } from "./io/request-world.ts";
-import { assembleAgent } from "./start.ts";
+import { type Agent, assembleAgent } from "./start.ts";
 
 /** Machines that start together wait for their control plane. */
 const JOIN_PATIENCE_MS = 60_000;

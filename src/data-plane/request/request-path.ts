@@ -237,15 +237,28 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       );
       request.fail(503, "UO", message);
     } else {
-      const limits = service === called ? undefined : service.limits;
-      const refusal = limits?.refusal(exchange, decision.path, this.#origins, nowMs);
-      if (refusal !== undefined) {
-        request.respond(refusal);
-        return;
-      }
-      this.#copies.offer(exchange, decision);
-      request.start(service, nowMs, routing);
+      this.#send(request, exchange, routing, service, service === called, nowMs);
     }
+  }
+
+  /** @param isCalled its limits were checked already */
+  #send(
+    request: ProxiedRequest,
+    exchange: Exchange,
+    routing: RequestRouting<Exchange>,
+    service: UpstreamService,
+    isCalled: boolean,
+    nowMs: number,
+  ): void {
+    const { decision } = routing;
+    const limits = isCalled ? undefined : service.limits;
+    const refusal = limits?.refusal(exchange, decision.path, this.#origins, nowMs);
+    if (refusal !== undefined) {
+      request.respond(refusal);
+      return;
+    }
+    this.#copies.offer(exchange, decision);
+    request.start(service, nowMs, routing);
   }
 
   async protocolOf(host: string): Promise<Protocol | undefined> {

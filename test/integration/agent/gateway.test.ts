@@ -65,7 +65,9 @@ async function aGateway(more: object = {}) {
       const session = connectHttp2(`https://${HOST}`, {
         createConnection: () => secure(HOST, ["h2"]),
       });
-      const body = await text(session.request({ ":authority": HOST, ":path": path, ...headers }).end());
+      const body = await text(
+        session.request({ ":authority": HOST, ":path": path, ...headers }).end(),
+      );
       session.close();
       return body;
     },
@@ -156,6 +158,11 @@ test("slow and idle clients are disconnected", async () => {
   idle.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
   const [answer] = await Promise.all([text(slow), closed(idle), closed(secure().resume())]);
   expect(answer).toContain("408");
+});
+
+test("workers are refused, because they would open a proxy", () => {
+  const fileText = JSON.stringify({ route: "edge", http: "127.0.0.1:0", workers: 2 });
+  expect(() => gatewayConfigFrom({ flags: {}, env: {}, fileText })).toThrow("workers");
 });
 
 test("the command starts, and names what is missing", async () => {
