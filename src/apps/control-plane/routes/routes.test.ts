@@ -1,0 +1,135 @@
+import { expect, test } from "vitest";
+import { parse } from "yaml";
+import { aControlPlane, TestAgent } from "../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { otherRelease } from "../../../../test/support/other-release.ts";
+import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
+import { fencesIn } from "../../../../test/support/text-fences.ts";
+import { registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { resourceKey } from "../../../core/resources/resource.ts";
+import { DEFAULT_PLAN } from "../rollouts/core/rollout.ts";
+import type { ControlPlane } from "../start.ts";
+
+const ORDERS = "default/orders" as ServiceKey;
+const ME = { name: "ann", peer: "" };
+const ANY = { etag: "", isValidateOnly: false, requestId: "", changedBy: "ann" };
+const v = (version: string, weight = 1) => ({ subset: { version }, weight });
+
+function apply(plane: ControlPlane, spec: object, name = "orders") {
+  const resource = { kind: "Route", namespace: "default", name, etag: "", source: "" };
+  return plane.resources.apply([{ ...resource, spec: JSON.stringify(spec) }], ANY);
+}
+
+/** Instances at 10.0.0.1 and so on, with these versions. */
+function withOrders(...versions: string[]) {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock, { settleAfterMs: 0 });
+  for (const [i, version] of versions.entries())
+    registerOrders(plane, i + 1, { metadata: new Map([["version", version]]) });
+  clock.advance(10);
+  const warnings = (spec: object) =>
+    plane.access.routes.review(ME, ORDERS, JSON.stringify(spec)).warnings;
+  return { plane, warnings };
+}
+
+test.each([
+  [
+    { backends: [v("v1", 90), v("v2", 10)] },
+    "0 10.0.0.1:80*450000, 0 10.0.0.2:80*450000, 0 10.0.0.3:80*100000",
+  ],
+  [{ backends: [v("v3", 90), v("v2", 10)] }, "0 10.0.0.3:80*1000000"],
+  [{ backends: [v("v3")] }, "0 10.0.0.1:80*100, 0 10.0.0.2:80*100, 0 10.0.0.3:80*100"],
+  [{ backends: [v("v3")], whenEmpty: "fail" }, ""],
+])("an xDS client gets %j as weights of endpoints", async (spec, expected) => {
+  const { plane } = withOrders("v1", "v1", "v2");
+  await apply(plane, spec);
+  const client = new XdsTestClient(plane).ask("endpoints", ORDERS);
+  expect(client.endpoints?.replace(/:\d+/g, ":80")).toBe(expected);
+});
+
+test("Envoy gets a route to a new cluster only after it has that cluster's endpoints", async () => {
+  const { plane } = withOrders("v1", "v2");
+  const envoy = new XdsTestClient(plane, { userAgent: "envoy", variant: "delta" });
+  envoy.request("cluster").ack("cluster").ask("route", ORDERS).ack("route");
+  await apply(plane, { rules: [{ name: "beta", backends: [v("v2")] }] });
+  expect(envoy.resourcesOf("cluster").at(-1)).toBe("default/orders~beta");
+  envoy.ask("endpoints", "default/orders~beta").ack("cluster");
+  expect(envoy.resourcesOf("route")).toHaveLength(1);
+  envoy.ack("endpoints");
+  expect(envoy.resourcesOf("route")).toHaveLength(2);
+});
+
+test("a review names what each connected kind of xDS client would ignore", () => {
+  const { plane, warnings } = withOrders("v1", "v2");
+  const spec = { rules: [{ name: "a", timeout: "1s", requestHeaders: { set: { a: "1" } } }] };
+  expect(warnings(spec)).toEqual([]);
+  new XdsTestClient(plane, { userAgent: "gRPC C-core linux", id: "py" }).ask("route", "orders");
+  new XdsTestClient(plane, { userAgent: "envoy", id: "edge" }).request("cluster");
+  expect(warnings(spec)).toEqual([
+    "gRPC's C core (py) ignores, in a: requestHeaders",
+    "gRPC's C core (py) ignores, in a: a timeout below 5s",
+    "Envoy (edge) ignores, in a: the whole rule, because the proxy has routes of its own",
+  ]);
+});
+
+test.each([
+  [{}, {}, true],
+  [{ path: { prefix: "/a" } }, { path: { prefix: "/a/" } }, true],
+  [{ path: { prefix: "/" } }, { path: { prefix: "/a" } }, false],
+  [{ path: { regex: "/.*" } }, { path: { prefix: "/a" } }, true],
+  [{ path: { regex: "/.*" } }, { path: { exact: "/a" } }, false],
+  [{ headers: { a: { present: true } } }, { headers: { a: "1" } }, true],
+  [{ headers: { a: { prefix: "1" } } }, { headers: { a: { prefix: "12" } } }, true],
+  [{ headers: { a: "1" } }, { headers: { a: { prefix: "1" } } }, false],
+  [{ host: "*.example" }, { host: "a.example" }, false],
+])("after %j, %j is unreachable: %s", (first, second, isHidden) => {
+  const rules = [first, second].map((match) => ({ matches: [match] }));
+  const expected = isHidden ? ["rule rule-2 is unreachable: rule-1 takes all of its requests"] : [];
+  expect(withOrders("v1").warnings({ rules })).toEqual(expected);
+});
+
+test("a name exists for as long as its Route needs no instances", async () => {
+  const { plane } = withOrders("v1");
+  const api = "default/api" as ServiceKey;
+  await apply(plane, { rules: [{ backends: [{ service: "orders" }] }] }, "api");
+  expect(plane.discovery.find(api)?.exists).toBe(true);
+  await plane.resources.delete(resourceKey("Route", api), ANY);
+  expect(plane.discovery.find(api)).toBeUndefined();
+});
+
+test("a rollout names an agent that cannot apply it, and waits for it", async () => {
+  const { plane } = withOrders("v1", "v2");
+  const agent = new TestAgent(plane, "old");
+  agent.watch();
+  await plane.access.rollouts.start(ME, ORDERS, { ...DEFAULT_PLAN, to: { version: "v2" } }, "");
+  const view = plane.replica.resolve(ORDERS);
+  agent.session.acknowledge(
+    (["service", "endpoints"] as const).map((type) => {
+      const version = type === "service" ? view.serviceVersion : view.version;
+      const nonce = { type, namespace: "default", service: "orders", version, chunk: 0 };
+      return { nonce, rejected: [], digestMismatch: false, held: false };
+    }),
+  );
+  const { state, waitsFor } = await plane.access.rollouts.get(ME, ORDERS);
+  expect([state, ...waitsFor]).toEqual([
+    "delivering",
+    "old: its release reads no routes; upgrade it",
+  ]);
+});
+
+test("a Route is refused while a replica does not know the kind", async () => {
+  const pair = new ReplicaPair();
+  const plane = aControlPlane(pair.clock, {
+    cluster: pair.join("one"),
+    replicaId: "one",
+    settleAfterMs: 3_000,
+  });
+  otherRelease(pair, "old", { capabilities: ["format-guard", "stray-guard", "resources"] });
+  await pair.pass(5_000);
+  await expect(apply(plane, {})).rejects.toThrow(/\(routes\) waits .*: old$/);
+});
+
+test.each([...fencesIn("docs/routes.md", "route")])("the example %s is valid", async (_, text) => {
+  await expect(apply(withOrders().plane, parse(text).spec)).resolves.toHaveLength(1);
+});

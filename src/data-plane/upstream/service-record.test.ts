@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { A, A_DRAINING, B, EPOCH, snapshot } from "../../../test/support/endpoint-updates.ts";
+import { upstreamOf, watching } from "../../../test/support/watching.ts";
+
+test("an agent that cannot read a Route says so, and keeps the former one, also on disk", () => {
+  const { table } = watching();
+  const apply = (spec: object, revision: number) => {
+    const resources = [{ kind: "Route", spec: JSON.stringify(spec), revision }];
+    const names = { namespace: "default", service: "orders", version: revision };
+    return table.apply(
+      { type: "service", ...names, settled: true, defaults: undefined, resources },
+      EPOCH,
+    );
+  };
+  table.apply(snapshot([A]), EPOCH);
+  expect(apply({ rules: [{ name: "good" }] }, 1)).toBeUndefined();
+  expect(apply({ rules: [{ ofALaterRelease: 1 }] }, 2)?.rejected).toEqual([
+    { id: "routes", reason: expect.stringContaining("ofALaterRelease") },
+  ]);
+  expect(upstreamOf(table).rules?.rules[0]?.name).toBe("good");
+  expect(table.saved()[0]?.resources).toMatchObject([{ revision: 1 }]);
+});
+
+test("a draining endpoint gets no request as the last one of a subset", () => {
+  const { table } = watching();
+  table.apply(snapshot([{ ...A_DRAINING, metadata: new Map([["version", "v2"]]) }, B]), EPOCH);
+  const subset = { labels: { version: "v2" }, without: [] };
+  expect(upstreamOf(table).choiceOf(subset).candidates).toEqual([]);
+});
