@@ -122,7 +122,6 @@ function keepAsking(ask: (() => Promise<unknown>) | undefined): () => void {
 
 async function leaderOf({ replicas }: Cluster): Promise<Replica | undefined> {
   const response = await fetch(`http://${replicas[0]?.adminAddress}/members`);
-  const { members } = (await response.json()) as { members: { id: string; isLeader: boolean }[] };
-  const { id } = members.find(({ isLeader }) => isLeader) ?? {};
-  return replicas.find((one) => one.id === id);
+  const { leader } = (await response.json()) as { leader: string };
+  return replicas.find(({ id }) => id === leader);
 }
