@@ -36,7 +36,7 @@ export function Routes({ query }) {
   return [
     rollout && h(Rollout, { rollout }),
     routes.length > 0 &&
-      h("section", {}, [
+      h("section", { class: "routes" }, [
         h("h2", {}, "Routes"),
         h(
           Table,
@@ -61,7 +61,7 @@ function Rollout({ rollout }) {
   const { to, state, detail, percent, steps, step, waitsFor, isStalled, isOver } = rollout;
   const versions = Object.entries({ New: rollout.newVersion, Old: rollout.oldVersion });
   const isTrouble = isStalled || state === "rolled-back";
-  return h("section", {}, [
+  return h("section", { class: "routes" }, [
     h("h2", {}, ["Rollout to ", h("code", {}, to)]),
     h("p", {}, [
       isTrouble && h(Mark, { urgency: "warning" }),
