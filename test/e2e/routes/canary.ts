@@ -72,11 +72,11 @@ class Caller {
     while (!this.#isOver) {
       const step = this.#step;
       const isMeasured = step.all < step.wanted;
-      const count = isMeasured ? BATCH : 10;
+      const count = isMeasured ? BATCH : 4;
       const { answered, failures } = await this.#send(count);
       this.requests += count;
       this.failures.push(...failures.map((line) => `${this.name}: ${line}`));
-      if (!isMeasured) await delay(30);
+      if (!isMeasured) await delay(100);
       else {
         step.all += count;
         step.fresh += answered["v2-a"] ?? 0;
