@@ -14,7 +14,9 @@ export interface Probe {
 const SERVER_PAGES = [
   ...["/version", "/status", "/services", "/members", "/agents", "/events", "/alarms"],
   ...["/traffic", "/trends", "/prometheus/targets"],
-  ...["/instances", "/endpoints", "/traffic", "/policy", "/routes"].map((path) => `${path}?service=orders`),
+  ...["/instances", "/endpoints", "/traffic", "/policy", "/routes"].map(
+    (path) => `${path}?service=orders`,
+  ),
 ];
 
 const AGENT_PAGES = [
