@@ -14,3 +14,9 @@ export interface InboundEntrance {
   /** Whether callers without an identity are refused now. */
   isStrict(): boolean;
 }
+
+export interface OpenEntrances {
+  /** As bound, in the order of the entrances. */
+  readonly addresses: readonly string[];
+  stop(graceMs: number): Promise<void>;
+}

@@ -114,8 +114,7 @@ export function gatewayConfigFrom(input: AgentConfigInput): AgentConfig {
   return {
     ...settings,
     ...watchPlan({ ...settings, subscribe: [...settings.subscribe, own.route ?? ""] }),
-    // Workers would open an agent's port for requests at the public address.
-    ...{ tcp: [], instances: [], routes: [], workers: 1 },
+    ...{ tcp: [], instances: [], routes: [] },
     traces: spansTarget(settings.traces, env)?.url,
     gateway: gatewaySettings(own),
     sources,

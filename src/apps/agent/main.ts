@@ -4,7 +4,6 @@ import type { Reloaded } from "../../config/reload.ts";
 import { portOf } from "../../core/model/host-port.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
-import { edgeOf } from "../../data-plane/request/edge-path.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
@@ -13,18 +12,16 @@ import { type OpenListenerSecurity, openListenerSecurity } from "../../io/listen
 import { systemNetwork } from "../../io/local-network.ts";
 import type { OpenIdentity } from "../../io/member/open-identity.ts";
 import { programLog } from "../../io/program-log.ts";
-import { openAgentPorts } from "../../io/proxy/agent-ports.ts";
-import type { EndpointPools } from "../../io/proxy/endpoint-pools.ts";
 import { releaseStartMemory } from "../../io/release-memory.ts";
 import { systemClock } from "../../io/system-clock.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
-import type { GatewaySettings } from "../../ports/gateway.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import type { AgentConfig } from "./config.ts";
 import { withInboundAddresses } from "./inbound-auto.ts";
+import { openRequestPorts } from "./io/request-ports.ts";
 import { IDLE_GRACE_MS, PROBERS, requestWorld, STOP_GRACE_MS } from "./io/request-world.ts";
-import { type Agent, assembleAgent } from "./start.ts";
+import { assembleAgent } from "./start.ts";
 
 /** Machines that start together wait for their control plane. */
 const JOIN_PATIENCE_MS = 60_000;
@@ -148,10 +145,9 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
   const adminOptions = { takeOver: config.takeOver, mayMove: movable.has("admin"), security };
   const pages = workers?.pages(agent.pages, agent.tap) ?? agent.pages;
   const admin = await startAdmin(config.admin, pages, adminOptions);
-  const shared = { handler: agent.handler, inbound: agent.inbound, pools, log, security, identity };
-  const opened = config.gateway
-    ? openPublicPorts(config.gateway, agent, { pools, log, takeOver: config.takeOver })
-    : openAgentPorts({ ...config, ...shared, mayMove: movable.has("listen") });
+  const { handler, inbound, edge } = agent;
+  const shared = { handler, inbound, edge, pools, log, security, identity };
+  const opened = openRequestPorts({ ...config, ...shared, mayMove: movable.has("listen") });
   const bound = await opened.catch(async (error: unknown) => {
     await admin.stop();
     pools.destroy();
@@ -174,7 +170,7 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
     security.stop();
   };
   const tcp = config.tcp.map((port, i) => ({ ...port, listen: bound.tcpAddresses[i] ?? "" }));
-  const asBound = () => ({ ...agent.config(), id, listen: bound.listenAddress, tcp });
+  const asBound = () => ({ ...agent.config(), ...bound.asBound, id, tcp });
   await workers?.start(asBound).catch((error: unknown) => stop().then(() => Promise.reject(error)));
   releaseStartMemory();
   log.info({ id, listen: bound.listenAddress, ...ports }, "the agent is up");
@@ -186,17 +182,6 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
     readiness: () => readinessOf(agent.pages),
     reload: (wanted) => reload({ agent, workers }, security, wanted, identity !== undefined),
   };
-}
-
-/** Loaded only by gateways. */
-async function openPublicPorts(
-  gateway: GatewaySettings,
-  { handler }: Agent,
-  around: { readonly pools: EndpointPools; readonly log: Log; readonly takeOver: boolean },
-) {
-  const { openGatewayPorts } = await import("../../io/proxy/gateway-ports.ts");
-  const edge = edgeOf(handler, gateway.route);
-  return openGatewayPorts(gateway, { ...around, edge, clock: systemClock });
 }
 
 async function reload(

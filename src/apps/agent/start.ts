@@ -6,11 +6,13 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
 import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
+import { edgeOf } from "../../data-plane/request/edge-path.ts";
 import { DEFAULT_MAX_IN_FLIGHT, type RequestPath } from "../../data-plane/request/request-path.ts";
 import { AccessLog, type Tap } from "../../data-plane/telemetry/access-log.ts";
 import { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
 import { Tracing } from "../../data-plane/telemetry/request-trace.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
+import type { Edge } from "../../ports/gateway.ts";
 import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
 import type { SpanWriter } from "../../ports/span-writer.ts";
 import { adminPages } from "./admin.ts";
@@ -31,6 +33,8 @@ export interface AgentWorld extends DataPlaneWorld, DrainWorld {
 /** An agent without listeners; the program that starts it opens the ports. */
 export interface Agent {
   readonly handler: RequestPath;
+  /** Takes the requests of a gateway's public ports. */
+  readonly edge: Edge | undefined;
   readonly inbound: readonly InboundEntrance[];
   readonly pages: PlainRoutes;
   readonly tap: RequestTap;
@@ -90,6 +94,7 @@ export function assembleAgent(
   });
   return {
     handler: plane.path,
+    edge: config.gateway && edgeOf(plane.path, config.gateway.route),
     inbound: entrances,
     pages,
     tap,

@@ -4,13 +4,7 @@ import { type InboundInstance, withInboundAddress } from "../../data-plane/inbou
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
 import type { DataPlaneConfig } from "../../data-plane/settings.ts";
 import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
-import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
-
-export interface OpenEntrances {
-  /** As bound, in the order of the entrances. */
-  readonly addresses: readonly string[];
-  stop(graceMs: number): Promise<void>;
-}
+import type { InboundEntrance, OpenEntrances } from "../../ports/inbound-entrance.ts";
 
 export interface ServingWorld extends DataPlaneWorld {
   readonly openEntrances: (entrances: readonly InboundEntrance[]) => Promise<OpenEntrances>;

@@ -50,6 +50,7 @@ export async function openGatewayPorts(
     return {
       listenAddress: secure || plain || "",
       publicUrls: [...(secure ? [`https://${secure}`] : []), ...(plain ? [`http://${plain}`] : [])],
+      addresses: { http: plain, https: secure },
       tcpAddresses: [],
       inboundAddresses: [],
       stop,

@@ -160,9 +160,13 @@ test("slow and idle clients are disconnected", async () => {
   expect(answer).toContain("408");
 });
 
-test("workers are refused, because they would open a proxy", () => {
-  const fileText = JSON.stringify({ route: "edge", http: "127.0.0.1:0", workers: 2 });
-  expect(() => gatewayConfigFrom({ flags: {}, env: {}, fileText })).toThrow("workers");
+test("with two workers, every connection gets the routes and none a proxy", async () => {
+  const { plain } = await aGateway({ workers: 2, redirect: false });
+  for (let i = 0; i < 20; i++) {
+    const status = async (host: string) =>
+      (await plain({ path: "/api", headers: { host } })).status;
+    expect([await status(HOST), await status("orders.weir")]).toEqual([200, 404]);
+  }
 });
 
 test("the command starts, and names what is missing", async () => {

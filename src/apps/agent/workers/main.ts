@@ -6,9 +6,9 @@ import { STOP_SIGNALS } from "../../../core/model/signals.ts";
 import { keepNextTickFast } from "../../../io/fast-next-tick.ts";
 import { openListenerSecurity } from "../../../io/listener-security.ts";
 import { programLog } from "../../../io/program-log.ts";
-import { openAgentPorts } from "../../../io/proxy/agent-ports.ts";
 import { releaseStartMemory, skipMiddleCompilers } from "../../../io/release-memory.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
+import { openRequestPorts } from "../io/request-ports.ts";
 import { IDLE_GRACE_MS, PROBERS, requestWorld, STOP_GRACE_MS } from "../io/request-world.ts";
 import { type AgentWorld, assembleAgent } from "../start.ts";
 import { ForwardedTap } from "./forwarded-tap.ts";
@@ -55,8 +55,16 @@ async function start({ settings, credentials }: Extract<Message, { type: "start"
   };
   const agent = assembleAgent(forWorker(config), hasCommand, world);
   agent.start(config.id, { admin: "", inbound: [] });
-  const shared = { handler: agent.handler, inbound: [], pools, log, security, identity };
-  const ports = await openAgentPorts({ ...config, ...shared, takeOver: true });
+  const shared = {
+    handler: agent.handler,
+    edge: agent.edge,
+    inbound: [],
+    pools,
+    log,
+    security,
+    identity,
+  };
+  const ports = await openRequestPorts({ ...config, ...shared, takeOver: true });
   releaseStartMemory();
   send({ type: "listening" });
   const handlers: {

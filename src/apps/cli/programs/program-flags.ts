@@ -141,6 +141,10 @@ export function withGatewayFlags(command: Command): Command {
     .option("--join <token>", "trade this token for the identity of a service (WEIR_JOIN)")
     .option("--identity <folder>", "where the identity is kept (default: in --state-dir)")
     .option("--insecure", "allow plaintext from other machines on --admin")
+    .option(
+      "--workers <n|auto>",
+      "processes that take requests; auto is one for each core (default 1)",
+    )
     .option("--take-over", "share the ports with a running gateway, to replace it");
 }
 

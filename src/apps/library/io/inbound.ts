@@ -1,8 +1,7 @@
 import { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
 import { type InboundListener, openInbound } from "../../../io/proxy/inbound-listener.ts";
-import type { InboundEntrance } from "../../../ports/inbound-entrance.ts";
+import type { InboundEntrance, OpenEntrances } from "../../../ports/inbound-entrance.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
-import type { OpenEntrances } from "../served-instance.ts";
 
 /** After a drain no caller is about to use an idle connection. */
 const IDLE_GRACE_MS = 100;
