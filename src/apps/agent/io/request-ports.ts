@@ -19,7 +19,7 @@ export async function openRequestPorts(options: RequestPortsOptions) {
     const bound = await openAgentPorts(options);
     return { ...bound, asBound: { listen: bound.listenAddress } };
   }
-  const { openGatewayPorts } = await import("../../../io/proxy/gateway-ports.ts");
+  const { openGatewayPorts } = await import("../../../io/gateway-ports.ts");
   const own = { ...gateway, maxConnections: Math.ceil(gateway.maxConnections / workers) };
   const bound = await openGatewayPorts(own, { pools, log, takeOver, edge, clock: systemClock });
   return { ...bound, asBound: { gateway: { ...gateway, ...bound.addresses } } };

@@ -1,12 +1,12 @@
 import type { TlsOptions } from "node:tls";
-import { splitHostPort } from "../../core/model/host-port.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { Edge, GatewaySettings } from "../../ports/gateway.ts";
-import type { Log } from "../../ports/log.ts";
-import { contextForName } from "../tls/named-certificates.ts";
-import { CertificateFiles } from "../tls/server-certificates.ts";
-import type { EndpointPools } from "./endpoint-pools.ts";
-import { ProxyListener } from "./proxy-listener.ts";
+import { splitHostPort } from "../core/model/host-port.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { Edge, GatewaySettings } from "../ports/gateway.ts";
+import type { Log } from "../ports/log.ts";
+import type { EndpointPools } from "./proxy/endpoint-pools.ts";
+import { ProxyListener } from "./proxy/proxy-listener.ts";
+import { contextForName } from "./tls/named-certificates.ts";
+import { CertificateFiles } from "./tls/server-certificates.ts";
 
 export interface GatewayPortsOptions {
   readonly edge: Edge;
