@@ -22,12 +22,14 @@ export interface AttemptTarget {
   readonly tls?: EndpointTls | undefined;
 }
 
-/** The owner of the certificate that a client showed to an inbound port. */
+/** A client of an inbound port with mutual TLS. */
 export interface Caller {
-  /** Its verified SPIFFE ID; `""` when the certificate is invalid. */
+  /** Its verified SPIFFE ID; `""` without a valid certificate. */
   readonly id: string;
   /** Why it is refused now, whatever the rules say. */
   readonly distrust: string | undefined;
+  /** One of its requests was refused. */
+  refused?(): void;
 }
 
 /** A service's limits for one attempt. */

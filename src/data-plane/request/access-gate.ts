@@ -127,6 +127,7 @@ export class AccessGate {
       const fields = { service: this.service, why: target.refusal };
       if (!target.isAudit) {
         row.refused += 1;
+        exchange.caller?.refused?.();
         this.#warn(fields, "a caller was refused");
         return target;
       }

@@ -11,6 +11,9 @@ import { ConnectionLifetimes } from "./connection-lifetimes.ts";
 import { identityIn } from "./peer-identity.ts";
 import { VerifiedPeer } from "./verified-peer.ts";
 
+/** Limits the handshakes of a caller that never gets an identity. */
+const RECONNECT_AFTER_MS = 1_000;
+
 /** The server's side of mutual TLS for one service: its certificate, and the callers of its connections. */
 export class MeshPort {
   readonly certificates: ServerCertificates;
@@ -39,13 +42,12 @@ export class MeshPort {
   /**
    * Call it once for each connection, after its handshake.
    * @param replace has the caller use another connection for new requests
-   * @returns `undefined` for a caller without a certificate
    */
-  accepted(socket: Socket | TLSSocket, replace: () => void): Caller | undefined {
-    if (!("encrypted" in socket)) return undefined;
+  accepted(socket: Socket | TLSSocket, replace: () => void): Caller {
+    if (!("encrypted" in socket)) return new AnonymousCaller(replace);
     socket.disableRenegotiation();
     const leaf = takeClientChain(socket);
-    if (leaf === undefined) return undefined;
+    if (leaf === undefined) return new AnonymousCaller(replace);
     const peer = socket.authorized ? VerifiedPeer.of(leaf) : undefined;
     this.#lifetimes.add({ socket, own: this.#own, peer, replace });
     if (peer !== undefined) return new VerifiedCaller(peer, this.#identity);
@@ -62,6 +64,25 @@ export class MeshPort {
   #current(): Svid | undefined {
     const wanted = serviceId(this.#identity.trust().trustDomain, this.#service);
     return this.#identity.svids().find(({ id }) => id === wanted);
+  }
+}
+
+/**
+ * gRPC's clients keep a connection when they get a certificate or are told to use TLS, and Go's show no certificate whose
+ * root the server does not name. Only a new connection ends their refusals.
+ */
+class AnonymousCaller implements Caller {
+  readonly id = "";
+  readonly distrust = undefined;
+  readonly #replace: () => void;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(replace: () => void) {
+    this.#replace = replace;
+  }
+
+  refused(): void {
+    this.#timer ??= setTimeout(this.#replace, RECONNECT_AFTER_MS).unref();
   }
 }
 

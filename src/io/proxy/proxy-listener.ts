@@ -118,7 +118,7 @@ export class ProxyListener {
       this.#serve(socket, caller);
       return;
     }
-    const isVerified = caller !== undefined && caller.distrust === undefined;
+    const isVerified = Boolean(caller?.id) && caller?.distrust === undefined;
     const accept = (stream: Socket): void => this.#serve(stream, caller);
     socket.once("close", () => this.#relays.delete(socket));
     this.#relays.set(socket, new MuxServer(this.#context, socket, { isVerified, accept, drain }));

@@ -194,6 +194,26 @@ test("a refused caller is told why, and the program sees nothing", async () => {
   expect(await askWith((await ca.svids("web"))[0])).toContain("200 OK");
 });
 
+test.each(["plaintext", "TLS"])(
+  "a refused caller without a certificate is asked to connect again: %s",
+  async (kind) => {
+    const { inbound } = await aPair((await aServer(echo)).port);
+    const to = { host: "127.0.0.1", port: inbound };
+    const socket =
+      kind === "TLS"
+        ? connectTls({ ...to, rejectUnauthorized: false, ALPNProtocols: ["h2"] })
+        : connect(to);
+    const session = connectHttp2("http://orders.weir", {
+      createConnection: () => clientSocket(socket),
+    });
+    onTestFinished(() => session.destroy());
+    const asked = once(session, "goaway");
+    const [headers] = await once(session.request({ ":path": "/" }).end().resume(), "response");
+    expect(headers[":status"]).toBe(403);
+    expect((await asked)[0]).toBe(0);
+  },
+);
+
 test("in strict mode no plaintext is sent, unless the service's Access says so", async () => {
   const mesh = await aJoinedMesh();
   await registered(mesh.address, "old", (await aServer(echo)).port);
