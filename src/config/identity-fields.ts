@@ -12,12 +12,18 @@ export const identityShape = {
   identity: z.string().min(1).optional(),
 };
 
+export interface ControlPlaneOrigin {
+  /** No setting and no token names it, so a saved identity does. */
+  readonly isControlPlaneDefault?: boolean;
+}
+
 /** The control plane of a program whose settings name none: as its join token says. */
 export function withTokenAddresses<
   Settings extends { readonly join?: string | undefined; readonly controlPlane: string[] },
->(settings: Settings, isDefault: boolean): Settings {
+>(settings: Settings, isDefault: boolean): Settings & ControlPlaneOrigin {
+  if (!isDefault) return settings;
   const { addresses = [] } = parseJoinToken(settings.join ?? "") ?? {};
-  return isDefault && addresses.length > 0
+  return addresses.length > 0
     ? { ...settings, controlPlane: [...addresses] }
-    : settings;
+    : { ...settings, isControlPlaneDefault: true };
 }

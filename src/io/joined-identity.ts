@@ -12,6 +12,12 @@ export interface IdentitySettings {
   /** `""` for none. */
   readonly stateDir: string;
   readonly controlPlane: readonly string[];
+  readonly isControlPlaneDefault?: boolean;
+}
+
+export interface JoinedIdentity extends OpenIdentity {
+  /** In place of the setting. */
+  readonly controlPlane: string[];
 }
 
 /**
@@ -20,10 +26,10 @@ export interface IdentitySettings {
  * @returns `undefined` for a program that has not joined. @throws MeshError
  */
 export async function joinedIdentity(
-  { join, identity, stateDir, controlPlane: addresses }: IdentitySettings,
+  { join, identity, stateDir, controlPlane, isControlPlaneDefault }: IdentitySettings,
   log: Log,
   patienceMs: number,
-): Promise<OpenIdentity | undefined> {
+): Promise<JoinedIdentity | undefined> {
   const folder = identity ?? (stateDir === "" ? NO_IDENTITY : joinPath(stateDir, "identity"));
   if (folder === NO_IDENTITY) {
     if (join === undefined) return undefined;
@@ -33,6 +39,9 @@ export async function joinedIdentity(
   }
   if ((join ?? identity) === undefined && !existsSync(joinPath(folder, "identity")))
     return undefined;
-  const { openIdentity } = await import("./member/open-identity.ts");
-  return openIdentity({ folder, join, addresses, clock, log, patienceMs });
+  const { openIdentity, savedReplicas } = await import("./member/open-identity.ts");
+  const saved = isControlPlaneDefault ? savedReplicas(folder) : [];
+  const addresses = [...(saved.length > 0 ? saved : controlPlane)];
+  const opened = await openIdentity({ folder, join, addresses, clock, log, patienceMs });
+  return { ...opened, controlPlane: addresses };
 }

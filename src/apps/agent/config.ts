@@ -1,5 +1,5 @@
 import { AUTO, LOOPBACK } from "../../client/own-address.ts";
-import { withTokenAddresses } from "../../config/identity-fields.ts";
+import { type ControlPlaneOrigin, withTokenAddresses } from "../../config/identity-fields.ts";
 import {
   parseSettings,
   type SettingSource,
@@ -25,7 +25,8 @@ import { type SpansTarget, spansTarget } from "./config-traces.ts";
 /** The complete configuration of an agent. */
 export interface AgentConfig
   extends Omit<AgentSettings, "instances" | "routes" | "subscribe" | "services" | "tcp" | "traces">,
-    WatchPlan {
+    WatchPlan,
+    ControlPlaneOrigin {
   readonly instances: readonly InboundInstance[];
   readonly routes: readonly PathRoute[];
   readonly tcp: readonly TcpPort[];
@@ -117,6 +118,7 @@ export function gatewayConfigFrom(input: AgentConfigInput): AgentConfig {
     ...{ tcp: [], instances: [], routes: [] },
     traces: spansTarget(settings.traces, env)?.url,
     gateway: gatewaySettings(own),
+    isControlPlaneDefault: own.isControlPlaneDefault ?? false,
     sources,
   };
 }

@@ -7,10 +7,9 @@ import { hostPartOfId } from "../../core/model/names.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
-import { joinedIdentity } from "../../io/joined-identity.ts";
+import { type JoinedIdentity, joinedIdentity } from "../../io/joined-identity.ts";
 import { type OpenListenerSecurity, openListenerSecurity } from "../../io/listener-security.ts";
 import { systemNetwork } from "../../io/local-network.ts";
-import type { OpenIdentity } from "../../io/member/open-identity.ts";
 import { programLog } from "../../io/program-log.ts";
 import { releaseStartMemory } from "../../io/release-memory.ts";
 import { systemClock } from "../../io/system-clock.ts";
@@ -70,16 +69,24 @@ export async function runAgent(
 ): Promise<RunningAgent> {
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, systemClock, log);
-  let joined: OpenIdentity | undefined;
+  let joined: JoinedIdentity | undefined;
   let stopWorkloads: (() => void) | undefined;
   try {
     joined = await joinedIdentity(config, log, JOIN_PATIENCE_MS);
     const identity = joined?.identity ?? startedFor.identity;
-    stopWorkloads = await openWorkloads(config, identity, log);
-    const resolved = await withInboundAddresses(config, systemNetwork, identity !== undefined);
+    const remembered = config.isControlPlaneDefault && joined?.controlPlane;
+    const located = (given: AgentConfig): AgentConfig =>
+      remembered && given.isControlPlaneDefault ? { ...given, controlPlane: remembered } : given;
+    stopWorkloads = await openWorkloads(located(config), identity, log);
+    const isJoined = identity !== undefined;
+    const resolved = await withInboundAddresses(located(config), systemNetwork, isJoined);
     const own = { softwareVersion, log, security, identity, member: joined?.identity };
     const agent = await startAgent(resolved, { ...startedFor, ...own });
-    return { ...agent, stop: () => agent.stop().finally(stopWorkloads).finally(joined?.stop) };
+    return {
+      ...agent,
+      reload: (wanted) => agent.reload(located(wanted)),
+      stop: () => agent.stop().finally(stopWorkloads).finally(joined?.stop),
+    };
   } catch (error) {
     security.stop();
     stopWorkloads?.();

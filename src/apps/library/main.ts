@@ -67,10 +67,12 @@ export const Mesh = {
   async connect(options: ConnectOptions = {}): Promise<Mesh> {
     const { timeoutMs = CONNECT_TIMEOUT_MS, signal, log, ...settings } = options;
     signal?.throwIfAborted();
-    const config = meshConfigFrom(settings, process.env);
+    const given = meshConfigFrom(settings, process.env);
     const level = process.env["WEIR_LOG_LEVEL"] ?? "warn";
     const ownLog = log ?? pinoLog(level, "weir-mesh");
-    const world = meshWorld(config, ownLog, await joinedIdentity(config, ownLog, timeoutMs));
+    const joined = await joinedIdentity(given, ownLog, timeoutMs);
+    const config = { ...given, controlPlane: joined?.controlPlane ?? given.controlPlane };
+    const world = meshWorld(config, ownLog, joined);
     const mesh = new OpenMesh(config, config.id === "" ? newId() : config.id, world);
     await mesh.open(timeoutMs, signal);
     return mesh;

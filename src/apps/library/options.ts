@@ -1,6 +1,10 @@
 import { z } from "zod";
 import { flag } from "../../config/fields.ts";
-import { identityShape, withTokenAddresses } from "../../config/identity-fields.ts";
+import {
+  type ControlPlaneOrigin,
+  identityShape,
+  withTokenAddresses,
+} from "../../config/identity-fields.ts";
 import { parseSettings, settingsError } from "../../config/parse-settings.ts";
 import { filePath } from "../../config/security-fields.ts";
 import { idField, nameField } from "../../config/word-fields.ts";
@@ -50,7 +54,8 @@ export type MeshSettings = z.input<typeof meshSchema>;
 
 /** The complete configuration of a mesh. */
 export type MeshConfig = Omit<z.output<typeof meshSchema>, "subscribe" | "services"> &
-  DataPlaneConfig;
+  DataPlaneConfig &
+  ControlPlaneOrigin;
 
 /** Options that can also come from environment variables. */
 const VARIABLES = {

@@ -38,6 +38,11 @@ function stemsFrom({ certificates: [first = ""] }: SavedIdentity, { id }: JoinTo
   return identityIn(new X509Certificate(first))?.holder.startsWith(`${id}.`) === true;
 }
 
+/** Where the identity in a folder last knew replicas to be. @throws MeshError */
+export function savedReplicas(folder: string): readonly string[] {
+  return readIdentity(folder)?.replicas ?? [];
+}
+
 export interface OpenIdentity {
   readonly identity: KeptIdentity;
   stop(): Promise<void>;

@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, readFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/free-port.ts";
@@ -30,9 +30,14 @@ test("init, token and join make a mesh that a backup brings back, and no output 
   const server = await serve("first");
   const { out: token } = await run("token create --service orders");
   const agent = start(`agent --join ${token} --listen 127.0.0.1:0 --admin 127.0.0.1:0`);
-  await waitUntil("the agent is connected", 60_000, async () =>
-    (await run("agents")).out.includes("SYNCED"),
-  );
+  const isConnected = async (id: string) =>
+    new RegExp(`${id}.*SYNCED`).test((await run("agents")).out);
+  await waitUntil("the agent is connected", 60_000, () => isConnected(""));
+  await agent.end();
+  start("agent --id without-token --listen 127.0.0.1:0 --admin 127.0.0.1:0");
+  await waitUntil("it remembers the control plane", 60_000, () => isConnected("without-token"));
+  writeFileSync(join(cwd, "typo.yaml"), "{ kind: Access, name: ordrs, spec: { allow: [] } }");
+  expect((await run("apply -f typo.yaml")).err).toContain("default/ordrs has no instances");
   expect((await run("token list")).out).toMatch(/default\/orders +1 of 1/);
   expect((await run("services --identity none")).code).toBe(5);
   expect((await run("token create --service orders --identity .weir/agent/identity")).code).toBe(5);

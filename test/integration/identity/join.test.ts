@@ -103,7 +103,10 @@ test("a renewal keeps the identity, needs the former key, and ends with a revoca
     .getTrust({ knownVersion: 1_000n, problem: "" }, 20_000)
     .catch(String);
   await api.listServices("default");
-  await cluster.api().identity.revoke({ name: holder });
+  const revoke = (name: string) => cluster.api().identity.revoke({ name });
+  await expect(revoke(`${holder.slice(0, 10)}.${"0".repeat(16)}`)).rejects.toThrow(holder);
+  expect((await revoke("0123456789")).ids).toEqual([]);
+  expect((await revoke(holder)).ids).toEqual(["spiffe://weir/ns/default/svc/orders"]);
   expect(await waiting).toContain("was revoked");
   await expect(api.listServices("default")).rejects.toThrow("was revoked");
   await expect(member.renew()).rejects.toThrow(/was revoked; join again/);

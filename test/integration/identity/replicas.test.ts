@@ -124,7 +124,10 @@ test("a revoked replica cannot open the next root, and a second init is named", 
   const { nats, cluster, second } = await twoReplicas("strict");
   const { replicas } = await cluster.api().identity.getAuthority({});
   const name = replicas.find(({ replicaId }) => replicaId === "two")?.holder ?? "";
-  expect(await cluster.api().identity.revoke({ name })).toEqual({ replicaIds: ["two"] });
+  expect(await cluster.api().identity.revoke({ name })).toEqual({
+    replicaIds: ["two"],
+    ids: ["spiffe://weir/replica/two"],
+  });
   const isOut = () => {
     try {
       return new LocalAuthority(second.stateDir).read() === undefined;

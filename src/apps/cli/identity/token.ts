@@ -112,9 +112,15 @@ async function revoke(
   name: string,
   options: ConnectionOptions,
 ): Promise<void> {
-  const { replicaIds } = await withApi(context, options, (api) => api.identity.revoke({ name }));
-  if (options.output === "json") printJson(context, { revoked: name, replicaIds });
-  else context.terminal.out(`${name} is revoked\n`);
+  const { replicaIds, ids } = await withApi(context, options, (api) =>
+    api.identity.revoke({ name }),
+  );
+  if (options.output === "json") printJson(context, { revoked: name, replicaIds, ids });
+  else context.terminal.out(`${name} is revoked${ids.length > 0 ? `: ${ids.join(", ")}` : ""}\n`);
+  if (ids.length === 0)
+    context.terminal.say(
+      `warning: no record shows that ${name} ever joined. A token is forgotten a day after it expires, so compare the name with the audit log, or with \`weir whoami\` on that machine`,
+    );
   if (replicaIds.length === 0) return;
   context.terminal.say(
     `the replica ${replicaIds.join(", ")} knows the root's key; replace that with \`weir ca rotate\`, and add --compromised if it may have been stolen`,

@@ -13,6 +13,7 @@ import { routeWarnings } from "../routes/route-warnings.ts";
 import { type Column, printable, table } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
 import { MAX_FILES_MIB, parseResources, type Wanted } from "./documents.ts";
+import { idleGuards } from "./idle-guards.ts";
 
 /** Resources that are waited for at once. */
 const WAITS_AT_ONCE = 16;
@@ -103,7 +104,10 @@ export async function report(
     terminal.out(`${labelOf(change.resource)} ${outcomeOf(change)} (${suffix})\n`);
   }
   const stored = changes.flatMap(({ resource }) => resource ?? []);
-  const warnings = await routeWarnings(context, api, options, stored);
+  const warnings = [
+    ...(await idleGuards(api, stored)),
+    ...(await routeWarnings(context, api, options, stored)),
+  ];
   for (const warning of isJson ? [] : warnings) terminal.say(`warning: ${printable(warning)}`);
   const waited = options.wait ? await waitFor(context, api, changes, options.deadline) : undefined;
   if (waited?.pending.length) verdict.exitCode = EXIT.timeout;

@@ -27,7 +27,14 @@ function rowsOf(
     ["role", [role || "none"]],
     ["holder", holder ? [holder] : []],
     ["mode", [mode || "no identities: `weir init` has not run"]],
-    ["rights", may.length > 0 ? may : ["none: join with a token of `weir token create`"]],
+    [
+      "rights",
+      may.length > 0
+        ? may
+        : [
+            "none: name the folder of your identity with --identity, or join with a token of `weir token create`",
+          ],
+    ],
     ["addresses", addresses.length > 0 ? [addresses.join(", ")] : []],
     [
       "quotas",

@@ -186,6 +186,8 @@ export interface RevokeRequest {
 export interface RevokeResponse {
   /** Replicas among them. They know the root's key until it is rotated. */
   replicaIds: string[];
+  /** The identities that the name stands for. Empty when no record is left of it, as for a mistyped one. */
+  ids: string[];
 }
 
 /** See IdentityService.Rotate. */
@@ -1314,13 +1316,16 @@ export const RevokeRequest: MessageFns<RevokeRequest> = {
 };
 
 function createBaseRevokeResponse(): RevokeResponse {
-  return { replicaIds: [] };
+  return { replicaIds: [], ids: [] };
 }
 
 export const RevokeResponse: MessageFns<RevokeResponse> = {
   encode(message: RevokeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.replicaIds) {
       writer.uint32(10).string(v!);
+    }
+    for (const v of message.ids) {
+      writer.uint32(18).string(v!);
     }
     return writer;
   },
@@ -1344,6 +1349,14 @@ export const RevokeResponse: MessageFns<RevokeResponse> = {
             }
 
             message.replicaIds.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.ids.push(reader.string());
             continue;
           }
         }

@@ -1,4 +1,5 @@
 import { isIdSegment, ROLES, type Role, spiffeId } from "../../../../core/identity/spiffe-id.ts";
+import { isRevoked } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { isName } from "../../../../core/model/names.ts";
 import { echo } from "../../../../core/model/text.ts";
@@ -96,6 +97,25 @@ export function idsOf(
   { role, names }: Pick<Token, "role" | "names">,
 ): string[] {
   return names.map((name) => spiffeId({ trustDomain, role, name }));
+}
+
+/**
+ * The SPIFFE IDs of a holder or of a token's id; none when its token is forgotten.
+ * @throws MeshError RESOURCE_NOT_FOUND for a holder that never joined
+ */
+export function idsOfHolder({ tokens, replicas, trustDomain }: Authority, name: string): string[] {
+  const names = replicas
+    .filter(({ holder }) => isRevoked({ revoked: [name] }, holder))
+    .map(({ replicaId }) => replicaId);
+  if (names.length > 0) return idsOf(trustDomain, { role: "replica", names });
+  const [id, keyId] = name.split(".");
+  const token = tokens.find((one) => one.id === id);
+  if (token === undefined) return [];
+  if (keyId === undefined || token.lastKeys.includes(keyId)) return idsOf(trustDomain, token);
+  if (token.used > token.lastKeys.length) return [];
+  const holders = token.lastKeys.map((key) => `${id}.${key}`).join(", ") || "none";
+  const message = `${name} never joined; the holders of token ${id} are: ${holders}`;
+  throw new MeshError("RESOURCE_NOT_FOUND", message);
 }
 
 /** What a caller shows. Hashes are compared, so the time that it takes reveals nothing of the secret. */

@@ -16,7 +16,7 @@ import {
   withRevoked,
   withRotationFinished,
 } from "../core/authority.ts";
-import { newToken, type TokenWish, withToken } from "../core/tokens.ts";
+import { idsOfHolder, newToken, type TokenWish, withToken } from "../core/tokens.ts";
 import type { Signer, SigningPair } from "../ports/signer.ts";
 import { newTokenId, type OpenAuthority, rotated } from "./roots.ts";
 import type { SharedAuthority } from "./shared-authority.ts";
@@ -105,17 +105,21 @@ export class Administration {
     });
   }
 
-  /** @returns the ids of the replicas that this removed */
-  async revoke(name: string): Promise<string[]> {
+  /** @returns the identities of that name, if they are known, and the ids of the replicas that this removed */
+  async revoke(name: string): Promise<{ ids: string[]; replicaIds: string[] }> {
     if (!/^[0-9a-f]{10}(\.[0-9a-f]{16})?$/.test(name))
       throw wrong(
         "name",
         "must be a token's id of `weir token list`, or a holder of `weir whoami` or the audit log",
       );
     const before = this.#options.shared.current.authority.replicas;
-    const { replicas } = await this.#change((one, nowMs) => withRevoked(one, name, nowMs));
+    let ids: string[] = [];
+    const { replicas } = await this.#change((one, nowMs) => {
+      ids = idsOfHolder(one, name);
+      return withRevoked(one, name, nowMs);
+    });
     const gone = before.filter(({ holder }) => !replicas.some((one) => one.holder === holder));
-    return gone.map(({ replicaId }) => replicaId);
+    return { ids, replicaIds: gone.map(({ replicaId }) => replicaId) };
   }
 
   async rotate(rotation: Rotation): Promise<void> {

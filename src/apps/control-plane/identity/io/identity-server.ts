@@ -110,9 +110,9 @@ function operatorHandlers(
       await allowed(context, `delete token ${textWithoutSecrets(id)}`).deleteToken(id);
       return {};
     }),
-    revoke: unary(async ({ name }, context) => ({
-      replicaIds: await allowed(context, `revoke ${textWithoutSecrets(name)}`).revoke(name),
-    })),
+    revoke: unary(async ({ name }, context) =>
+      allowed(context, `revoke ${textWithoutSecrets(name)}`).revoke(name),
+    ),
     rotate: unary(async ({ step, caCert: cert, caKey: key, certificateTtlSeconds }, context) => {
       const own = cert === "" && key === "" ? undefined : { cert, key };
       const leafLifeMs = certificateTtlSeconds * 1_000 || undefined;

@@ -20,14 +20,16 @@ export function refusalText(book: Rulebook, subject: Subject, wish: Wish, port?:
     const role = book.describeRole(subject).join(" and ");
     return `${what}: the role ${subject.role} allows ${role}, and no grant gives more; ${grant}`;
   }
-  return `${what}: ${strangerText(port)}${port === undefined ? `, or ${grant}` : ""}`;
+  // A grant to anonymous callers is one to all that reach the port.
+  const mayGrant = port === undefined && subject.names[0] !== "caller/anonymous";
+  return `${what}: ${strangerText(port)}${mayGrant ? `, or ${grant}` : ""}`;
 }
 
 /** For a caller that has no right at all. */
 export function strangerText(port: string | undefined): string {
   const remedy =
     port === undefined
-      ? "join with a token of `weir token create`"
+      ? "name the folder of your identity with --identity or WEIR_IDENTITY, or join with a token of `weir token create`"
       : `set ports.${port} in a Rights resource to the identity that this port acts as`;
   return `in strict mode, callers without an identity of the mesh have no rights; ${remedy}`;
 }
