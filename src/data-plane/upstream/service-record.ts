@@ -1,6 +1,7 @@
 import { readRules, routingResources } from "../../config/route-documents.ts";
 import { readBalancing } from "../../core/balancing/balancing.ts";
 import type { ApplyResult } from "../../core/discovery/apply-result.ts";
+import type { EndpointsUpdate, ServiceUpdate } from "../../core/discovery/update.ts";
 import { LIMITS_KIND } from "../../core/limits/limit-spec.ts";
 import type { ServiceDefaults } from "../../core/model/instance.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
@@ -19,6 +20,24 @@ export interface ServiceRecord {
   resources: readonly DeliveredResource[] | undefined;
   /** The policy that the service asks for, if this agent does not know it; `""` otherwise. */
   unknownPolicy: string;
+  /** Of the replica that sent it; `undefined` for a saved one. */
+  recordEpoch?: number;
+}
+
+export type RecordContent = Partial<Pick<ServiceUpdate, "defaults" | "resources">>;
+
+/**
+ * A replica sends a record before the endpoints, but none for a service of which it never had one. So settled endpoints
+ * without it say that what this agent holds was deleted before that replica started.
+ */
+export function isRecordGone(
+  record: ServiceRecord,
+  update: EndpointsUpdate,
+  epoch: number,
+): boolean {
+  const isHeld = (record.defaults ?? record.resources) !== undefined;
+  // A replica makes the record with the first registration.
+  return isHeld && update.settled && update.kind !== "absent" && record.recordEpoch !== epoch;
 }
 
 /** Balances as the service's defaults say. @returns why this agent cannot; `""` when it can. */

@@ -76,6 +76,19 @@ test("the first request subscribes, and all wait for the same answer", async () 
   expect(table.lookup("default", "orders")).toBe(first);
 });
 
+test("a record that was deleted before the replica started ends with its settled endpoints", () => {
+  const { table } = tableWith();
+  const { defaults } = record("round_robin");
+  const resources = [{ kind: "Access", revision: 1, spec: '{"allow":[]}' }];
+  table.subscribe("default", "orders");
+  table.apply({ ...record("round_robin"), resources }, EPOCH);
+  table.apply(snapshot([A]), EPOCH);
+  table.apply({ ...snapshot([A]), settled: false }, EPOCH + 1);
+  expect(table.entry(KEY)).toMatchObject({ defaults, resources });
+  table.apply(snapshot([A]), EPOCH + 1);
+  expect(table.entry(KEY)).toMatchObject({ defaults: undefined, resources: undefined });
+});
+
 test("`absent` answers a subscription, `pending` does not", async () => {
   const { table, clock } = tableWith();
   const waiting = table.waitFor("default", "orders", 1_000);

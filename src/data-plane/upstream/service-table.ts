@@ -2,7 +2,7 @@ import type { Requests, WatchedServices } from "../../client/endpoint-watch.ts";
 import type { ApplyResult } from "../../core/discovery/apply-result.ts";
 import { EndpointSet } from "../../core/discovery/endpoint-set.ts";
 import { MAX_SUBSCRIPTIONS } from "../../core/discovery/subscription.ts";
-import type { ServiceUpdate, Update } from "../../core/discovery/update.ts";
+import type { Update } from "../../core/discovery/update.ts";
 import type { SecurityMode } from "../../core/identity/trust.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { ServiceDefaults } from "../../core/model/instance.ts";
@@ -15,6 +15,8 @@ import type { LongConnections } from "./long-connections.ts";
 import {
   followDefaults,
   followResources,
+  isRecordGone,
+  type RecordContent,
   refusedRecord,
   type ServiceRecord,
 } from "./service-record.ts";
@@ -178,7 +180,6 @@ export class ServiceTable implements WatchedServices, Requests {
     }
   }
 
-  /** Call it after a change of the allowed sockets. */
   socketsChanged(): void {
     for (const { key, upstream } of this.#entries.values()) {
       if (upstream.forbidden === undefined) continue;
@@ -251,7 +252,7 @@ export class ServiceTable implements WatchedServices, Requests {
     const known = this.#entries.get(serviceKey(namespace, service));
     const entry = known ?? (this.wantsAll ? this.#add(namespace, service) : undefined);
     if (entry === undefined) return undefined;
-    if (update.type === "service") return this.#applyRecord(entry, update);
+    if (update.type === "service") return this.#applyRecord(entry, update, epoch);
     const result = entry.set.apply(update, epoch);
     const wasWaiting = entry.origin === "waiting";
     if (result.changed) {
@@ -260,6 +261,7 @@ export class ServiceTable implements WatchedServices, Requests {
       this.#reportForbidden(entry);
     }
     if (result.outcome === "applied") {
+      if (isRecordGone(entry, update, epoch)) this.#applyRecord(entry, {}, epoch);
       this.#options.longConnections?.evicted(entry.upstream, result.evicted);
       const exists = update.kind !== "absent" || update.exists;
       this.#noteUse(entry, exists);
@@ -272,7 +274,8 @@ export class ServiceTable implements WatchedServices, Requests {
     return result;
   }
 
-  #applyRecord(entry: ServiceEntry, update: ServiceUpdate): ApplyResult | undefined {
+  #applyRecord(entry: ServiceEntry, update: RecordContent, epoch: number): ApplyResult | undefined {
+    entry.recordEpoch = epoch;
     const refusal = this.#setResources(entry, update.resources);
     const fault = this.#setDefaults(entry, update.defaults);
     this.#secure(entry);
