@@ -53,7 +53,7 @@ const regex = text.max(MAX_REGEX_LENGTH).superRefine((source, context) => {
   } catch (error) {
     const why = String(error).split(": ").at(-1)?.toLowerCase();
     context.addIssue(
-      `is not a regular expression that runs in linear time (${why}); backreferences, lookaround and counts above 16 are not`,
+      `is not a regular expression that runs in linear time (${why}); use no backreferences, lookaround or counts above 16`,
     );
   }
 });
@@ -68,6 +68,10 @@ function exactlyOne<Shape extends z.ZodRawShape>(shape: Shape) {
 
 const path = text.max(1_024).regex(/^\/[!"$->@-~]*$/, {
   error: "must start with a slash, and have no query, space or character beyond ASCII",
+});
+
+const prefix = path.refine((one) => !one.endsWith("*"), {
+  error: "matches everything below it already: leave the * out",
 });
 
 const NO_HOST = { error: "must be a host name without a port, like shop.example.com" };
@@ -109,7 +113,7 @@ const grpcName = text.regex(/^[A-Za-z_][\w.]*$/, { error: "must be a name like s
 const match = z
   .strictObject({
     host: hostPattern,
-    path: exactlyOne({ exact: path, prefix: path, regex }),
+    path: exactlyOne({ exact: path, prefix, regex }),
     grpc: z.strictObject({ service: grpcName, method: grpcName.optional() }),
     method: text.regex(/^[A-Z][A-Z-]*$/, { error: "must be a method in capitals, like GET" }),
     headers: named(valueMatch, nameFault),

@@ -3,6 +3,7 @@ import type { LocalInstance } from "../../client/local-instance.ts";
 import type { Reloaded } from "../../config/reload.ts";
 import { withoutPort } from "../../core/model/host-port.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import { serviceKey } from "../../core/model/names.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
 import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
@@ -12,7 +13,7 @@ import { AccessLog, type Tap } from "../../data-plane/telemetry/access-log.ts";
 import { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
 import { Tracing } from "../../data-plane/telemetry/request-trace.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
-import type { Edge } from "../../ports/gateway.ts";
+import type { Edge, GatewaySettings } from "../../ports/gateway.ts";
 import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
 import type { SpanWriter } from "../../ports/span-writer.ts";
 import { adminPages } from "./admin.ts";
@@ -87,6 +88,7 @@ export function assembleAgent(
   const entrances = inbound.flatMap((ports) => ports.entrances);
   const pages = adminPages({
     ...figuresOf(plane, world),
+    whyNotReady: () => [...plane.whyNotReady(), ...whyNoRoute(plane, config.gateway?.route)],
     agentId: () => agentId,
     config: () => config.sources,
     tap,
@@ -135,6 +137,15 @@ function addInstances(
     plane.add(ports.registered(rest.splice(0, ports.entrances.length)), (at) => ports.located(at));
 }
 
+/** A gateway without its Route answers every request with 404. */
+function whyNoRoute({ table }: DataPlane, route: GatewaySettings["route"] | undefined): string[] {
+  if (route === undefined) return [];
+  const key = serviceKey(route.namespace, route.service);
+  const entry = table.entry(key);
+  if (entry?.origin === "waiting" || entry?.upstream.rules !== undefined) return [];
+  return [`there is no Route ${key}: check --route, or create it with \`weir apply\``];
+}
+
 /** What the admin pages show of the data plane. */
 function figuresOf(
   plane: DataPlane,
@@ -142,7 +153,6 @@ function figuresOf(
 ) {
   return {
     version,
-    whyNotReady: () => plane.whyNotReady(),
     services: () => plane.table.entries(),
     instances: () => plane.instances(),
     watch: () => plane.connection,

@@ -176,8 +176,11 @@ test("the command starts, and names what is missing", async () => {
   expect(err).toMatch(/--route NAME.*--https-cert FILE/s);
   const plane = await aJoinedMesh();
   const flags = `--route edge --http 127.0.0.1:0 --admin 127.0.0.1:0 --control-plane ${plane.address}`;
-  const [, url = ""] = await terminal
-    .start("gateway", ...flags.split(" "))
-    .line(/public requests +(\S+)/);
+  const gateway = terminal.start("gateway", ...flags.split(" "));
+  const [, url = ""] = await gateway.line(/public requests +(\S+)/);
+  const [, admin = ""] = await gateway.line(/readiness, metrics +(\S+)/);
+  await expect
+    .poll(async () => (await fetch(`${admin}/ready`)).text(), { timeout: 30_000 })
+    .toContain("there is no Route default/edge");
   expect((await fetch(url)).status).toBe(404);
 }, 60_000);

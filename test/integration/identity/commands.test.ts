@@ -37,7 +37,7 @@ test("init, token and join make a mesh that a backup brings back, and no output 
   start("agent --id without-token --listen 127.0.0.1:0 --admin 127.0.0.1:0");
   await waitUntil("it remembers the control plane", 60_000, () => isConnected("without-token"));
   writeFileSync(join(cwd, "typo.yaml"), "{ kind: Access, name: ordrs, spec: { allow: [] } }");
-  expect((await run("apply -f typo.yaml")).err).toContain("default/ordrs has no instances");
+  expect((await run("apply -f typo.yaml")).err).toContain("default/ordrs has no effect yet");
   expect((await run("token list")).out).toMatch(/default\/orders +1 of 1/);
   expect((await run("services --identity none")).code).toBe(5);
   expect((await run("token create --service orders --identity .weir/agent/identity")).code).toBe(5);

@@ -1,30 +1,45 @@
+import { LIMITS_KIND, type LimitsSpec } from "../../../core/limits/limit-spec.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
+import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
 import type { Resource } from "../../../gen/weir/v1/resource.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 
-/** With a mistyped name, these leave the intended service unprotected, and nothing fails. */
-const GUARDS: readonly string[] = ["Access", "BackendTls", "Limits"];
+/** When one of these has no effect, its service is unprotected and nothing fails. */
+const GUARDS: readonly string[] = ["Access", "BackendTls", LIMITS_KIND];
 
-/** Warnings about resources that protect a service without instances. */
+/** Warnings about resources that protect less than they seem to. */
 export async function idleGuards(
   api: ControlPlaneApi,
   resources: readonly Resource[],
 ): Promise<string[]> {
-  const guards = resources.flatMap(({ name, spec }) =>
-    name !== undefined && spec !== "" && GUARDS.includes(name.kind) ? [name] : [],
-  );
   const warnings: string[] = [];
-  for (const namespace of new Set(guards.map((one) => one.namespace))) {
-    // The change is stored, and the caller may lack the right to list.
-    const services = await api.listServices(namespace).catch((error: unknown) => {
-      if (!(error instanceof MeshError)) throw error;
-    });
-    if (services === undefined) continue;
-    const known = new Set(services.flatMap((one) => (one.instanceCount > 0 ? one.name : [])));
-    for (const { kind, name } of guards.filter((one) => one.namespace === namespace)) {
-      if (known.has(name)) continue;
-      warnings.push(`${namespace}/${name} has no instances, so its ${kind} has no effect yet`);
-    }
+  for (const { name, spec } of resources) {
+    if (name === undefined || spec === "" || !GUARDS.includes(name.kind)) continue;
+    const { kind, namespace, name: service } = name;
+    const listed = await api.listInstances(namespace, service, new Map()).catch(unlisted);
+    if (listed === undefined) continue;
+    const unmarked = listed.filter(({ instance }) => !speaksMeshTls(instance)).length;
+    const subject = `${kind} ${namespace}/${service}`;
+    if (listed.length === 0)
+      warnings.push(`${subject} has no effect yet: that service has no instances`);
+    else if (unmarked > 0 && kind === "Access")
+      warnings.push(
+        `${subject} is not enforced at ${unmarked} of ${listed.length} instances: they are behind no agent that has joined`,
+      );
+    else if (unmarked > 0 && kind === LIMITS_KIND && needsInbound(JSON.parse(spec)))
+      warnings.push(
+        `${subject}: concurrency and rates at instances hold only behind an inbound listener; check that their agents have --inbound`,
+      );
   }
   return warnings;
+}
+
+/** The change is stored, so a list that fails, as for a lack of rights, is no failure of the command. */
+function unlisted(error: unknown): [] | undefined {
+  if (!(error instanceof MeshError)) throw error;
+  return error.code === "SERVICE_NOT_FOUND" ? [] : undefined;
+}
+
+function needsInbound({ rates = [], concurrency }: LimitsSpec): boolean {
+  return concurrency !== undefined || rates.some(({ at }) => at === "instances");
 }

@@ -21,7 +21,10 @@ export function checkSpec(kind: ResourceKind, json: string): string | FieldViola
   }
   const { data, error } = kind.schema.safeParse(value);
   if (error !== undefined) {
-    return error.issues.slice(0, MAX_VIOLATIONS).map((issue) => violationOf(kind, issue));
+    // A misspelt field is the cause of the one that is missing.
+    const rank = ({ code }: z.core.$ZodIssue): number => (code === "unrecognized_keys" ? 0 : 1);
+    const issues = error.issues.toSorted((a, b) => rank(a) - rank(b)).slice(0, MAX_VIOLATIONS);
+    return issues.map((issue) => violationOf(kind, issue));
   }
   const text = canonicalJson(data);
   return utf8Length(text) > MAX_SPEC_BYTES ? tooLarge : text;
@@ -33,12 +36,34 @@ export function jsonSchemaOf({ schema, description }: ResourceKind): object {
   return { description, ...rest };
 }
 
-function violationOf({ name, schema }: ResourceKind, issue: z.core.$ZodIssue): FieldViolation {
+function violationOf(kind: ResourceKind, issue: z.core.$ZodIssue): FieldViolation {
   const field = ["spec", ...issue.path].join(".").slice(0, 200);
-  if (issue.code !== "unrecognized_keys") return { field, description: issue.message };
+  const isNoObject = issue.code === "invalid_type" && issue.message.includes("expected object");
+  if (issue.code !== "unrecognized_keys" && !isNoObject)
+    return { field, description: issue.message };
+  const fields = fieldsAt(kind, issue.path);
+  const listed = fields.length === 0 ? "" : `; its fields are ${fields.join(", ")}`;
+  if (issue.code !== "unrecognized_keys") return { field, description: issue.message + listed };
   const [key = ""] = issue.keys;
-  const isTop = issue.path.length === 0 && schema instanceof z.ZodObject;
-  const meant = isTop ? closest(key, Object.keys(schema.shape)) : undefined;
-  const hint = meant === undefined ? "" : `; did you mean "${meant}"?`;
-  return { field, description: `${echo(key)} is not a field of ${name}${hint}` };
+  const meant = closest(key, fields);
+  const hint = meant === undefined ? listed : `; did you mean "${meant}"?`;
+  const owner = issue.path.findLast((step) => typeof step === "string") ?? kind.name;
+  return { field, description: `${echo(key)} is not a field of ${owner}${hint}` };
+}
+
+interface SchemaNode {
+  readonly properties?: Readonly<Record<PropertyKey, SchemaNode>>;
+  readonly items?: SchemaNode;
+}
+
+const jsonSchemas = new WeakMap<ResourceKind, SchemaNode>();
+
+function fieldsAt(kind: ResourceKind, path: readonly PropertyKey[]): string[] {
+  const root: SchemaNode = jsonSchemas.get(kind) ?? jsonSchemaOf(kind);
+  jsonSchemas.set(kind, root);
+  const node = path.reduce<SchemaNode | undefined>(
+    (at, step) => (typeof step === "number" ? at?.items : at?.properties?.[step]),
+    root,
+  );
+  return Object.keys(node?.properties ?? {});
 }

@@ -77,7 +77,7 @@ export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): st
     const { backend } = those[0] ?? {};
     const endpoints = backend && endpointsOf(backend.service);
     if (!backend || !endpoints || healthyCount(backend, endpoints) > 0) return [];
-    return `the backend ${text} (${namesOf(those.map(({ rule }) => rule.name))})`;
+    return `the backend ${text} (in ${namesOf(those.map(({ rule }) => rule.name))})`;
   });
 }
 
