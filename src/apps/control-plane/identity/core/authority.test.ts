@@ -1,0 +1,181 @@
+import { describe, expect, test } from "vitest";
+import {
+  type Authority,
+  chainOf,
+  DAY_MS,
+  GRACE_MS,
+  MAX_REPLICAS,
+  MAX_REVOKED,
+  numbered,
+  type Root,
+  type Token,
+  tidied,
+  trustOf,
+  withNewGeneration,
+  withReplica,
+  withRevoked,
+  withRoot,
+  withRotationFinished,
+} from "./authority.ts";
+import {
+  idsOfHolder,
+  MAX_TOKENS,
+  newToken,
+  type TokenWish,
+  validToken,
+  withToken,
+  withTokenUsed,
+} from "./tokens.ts";
+
+const HOUR_MS = 3_600_000;
+
+const root = (name: string): Root => ({
+  ...{ cert: name, anchor: name, pin: name, chain: "", cross: `${name}-cross`, succession: "" },
+  ...{ isOwn: false, expiresAtMs: Infinity, state: "active", untilMs: 0 },
+});
+const replica = (id: string) => ({ replicaId: id, holder: `${id}.k`, publicKey: id, sealed: "" });
+
+const BASE: Authority = {
+  ...{ id: "a", trustDomain: "weir", version: 1, trustVersion: 1, generation: 1, mode: "strict" },
+  ...{ leafLifeMs: DAY_MS, longLeavesUntilMs: 0, tokens: [], revoked: [] },
+  roots: [root("A")],
+  replicas: [replica("one")],
+};
+
+function aToken(wish: Partial<TokenWish> = {}, id = "t") {
+  const usual = { role: "service", names: ["shop/cart"], isBearer: false, uses: 0 };
+  const made = { id, secretHash: "hash", createdBy: "admin" };
+  return newToken({ ...usual, ttlMs: undefined, ...wish }, made, 0);
+}
+
+const holding = (...tokens: Token[]): Authority => ({ ...BASE, tokens });
+const statesOf = ({ roots }: Authority) => roots.map(({ state }) => state);
+
+describe("roots", () => {
+  const rotated = withRoot(holding(aToken()), root("B"), 0, false);
+
+  test("a former root is trusted until its last leaf has expired, and renews for a month more", () => {
+    expect([trustOf(rotated).roots, chainOf(rotated)]).toEqual(["AB", "B-cross"]);
+    expect(statesOf(tidied(rotated, DAY_MS))).toEqual(["trusted", "active"]);
+    const retired = tidied(rotated, DAY_MS + 60_000);
+    expect([trustOf(retired).roots, chainOf(retired)]).toEqual(["B", ""]);
+    expect(tidied(retired, DAY_MS + GRACE_MS).roots[0]?.state).toBe("retired");
+    expect(statesOf(tidied(retired, 2 * DAY_MS + GRACE_MS))).toEqual(["dead", "active"]);
+  });
+
+  test("a shorter life of leaves does not shorten the trust in those that were issued before", () => {
+    const shortened = withRoot(withNewGeneration(BASE, 0, HOUR_MS), root("B"), 0, false);
+    expect(trustOf(tidied(shortened, DAY_MS)).roots).toBe("AB");
+  });
+
+  test("one rotation runs at a time, and can be ended early", () => {
+    expect(() => withRoot(rotated, root("C"), 0, false)).toThrow("--finish");
+    expect(() => withRotationFinished(BASE, 0)).toThrow("no rotation is under way");
+    const next = withRoot(withRotationFinished(rotated, 0), root("C"), 0, false);
+    expect(statesOf(next)).toEqual(["retired", "trusted", "active"]);
+  });
+
+  test("a compromise voids all roots and tokens at once", () => {
+    const next = withRoot(rotated, root("C"), 0, true);
+    expect([statesOf(next), next.tokens]).toEqual([["dead", "dead", "active"], []]);
+  });
+
+  test("members hear only of changes to what they trust", () => {
+    expect(numbered(holding(aToken()), BASE)).toMatchObject({ version: 2, trustVersion: 1 });
+    expect(numbered(withNewGeneration(BASE, 0), BASE, 5)).toMatchObject({ trustVersion: 6 });
+    expect(tidied(BASE, DAY_MS)).toBe(BASE);
+  });
+});
+
+describe("revocations", () => {
+  test("one lasts for as long as its holder could renew", () => {
+    const revoked = withRevoked(withRevoked(holding(aToken()), "t", 0), "t", 0);
+    expect([trustOf(revoked).revoked, revoked.tokens]).toEqual([["t"], []]);
+    expect(tidied(revoked, DAY_MS + GRACE_MS).revoked).toHaveLength(1);
+    expect(tidied(revoked, 3 * DAY_MS + GRACE_MS).revoked).toEqual([]);
+  });
+
+  test("the last replica stays", () => {
+    expect(() => withRevoked(BASE, "one.k", 0)).toThrow("no replica would be left");
+    const two = withReplica(withReplica(BASE, replica("two")), replica("two"));
+    expect(withRevoked(two, "one", 0).replicas).toEqual([replica("two")]);
+  });
+
+  test("revocations and replicas have limits", () => {
+    const revoked = Array.from({ length: MAX_REVOKED }, (_, i) => ({ name: `${i}`, untilMs: 1 }));
+    expect(() => withRevoked({ ...BASE, revoked }, "t", 0)).toThrow("are the limit");
+    const replicas = Array.from({ length: MAX_REPLICAS }, (_, i) => replica(`${i}`));
+    expect(() => withReplica({ ...BASE, replicas }, replica("more"))).toThrow("are the limit");
+  });
+
+  test("a name is confirmed, refused, or not known", () => {
+    const known = holding({ ...aToken(), used: 1, lastKeys: ["k"] });
+    const cart = ["spiffe://weir/ns/shop/svc/cart"];
+    expect([idsOfHolder(known, "t"), idsOfHolder(known, "t.k")]).toEqual([cart, cart]);
+    expect(idsOfHolder(known, "one.k")).toEqual(["spiffe://weir/replica/one"]);
+    expect(() => idsOfHolder(known, "t.x")).toThrow("the holders of token t are: t.k");
+    expect(() => idsOfHolder(holding(aToken()), "t.x")).toThrow("are: none");
+    expect(idsOfHolder(known, "other.k")).toEqual([]);
+    expect(idsOfHolder(holding({ ...aToken(), used: 17, lastKeys: ["k"] }), "t.x")).toEqual([]);
+  });
+});
+
+describe("tokens", () => {
+  test("a join token is for one machine and an hour, a bearer token for 30 days", () => {
+    expect(aToken()).toMatchObject({ uses: 1, expiresAtMs: HOUR_MS });
+    expect(aToken({ isBearer: true })).toMatchObject({ uses: 0, expiresAtMs: 30 * DAY_MS });
+    expect(aToken({ role: "reader", names: ["ci", "ci"] }).names).toEqual(["ci"]);
+    expect(aToken({ role: "replica", names: [], uses: 2 }).uses).toBe(2);
+  });
+
+  test.each<[Partial<TokenWish>, string]>([
+    [{ role: "root" }, "is none of"],
+    [{ role: "replica", names: [], isBearer: true }, "has no bearer token"],
+    [{ role: "replica" }, "--replica-id"],
+    [{ role: "operator", names: [] }, "give one name"],
+    [{ role: "operator", names: ["a/b"] }, "give one name"],
+    [{ names: [] }, "give 1..16 services"],
+    [{ names: ["a/b", "a/c"], isBearer: true }, "for one service"],
+    [{ names: ["cart"] }, "NAMESPACE/SERVICE"],
+    [{ names: ["shop/Cart"] }, "NAMESPACE/SERVICE"],
+    [{ uses: 1, isBearer: true }, "until it expires"],
+    [{ uses: 1_000_001 }, "1..1000000"],
+    [{ ttlMs: 999 }, "366 days"],
+    [{ ttlMs: 367 * DAY_MS }, "366 days"],
+  ])("%j is refused", (wish, why) => {
+    expect(() => aToken(wish)).toThrow(why);
+  });
+
+  test("it is valid with its secret, as its own kind, until it expires", () => {
+    const token = aToken();
+    const judge = (change: object, nowMs = 0) =>
+      validToken(tidied(holding(token), nowMs), { ...token, ...change }, nowMs);
+    expect(judge({})).toBe(token);
+    for (const change of [{ id: "u" }, { secretHash: "guess" }, { isBearer: true }])
+      expect(judge(change)).toContain("is not known");
+    expect(judge({}, HOUR_MS)).toContain("has expired");
+    expect(judge({}, HOUR_MS + DAY_MS)).toContain("is not known");
+  });
+
+  test.each([
+    [1, "once"],
+    [2, "2 times"],
+  ])("with %i uses it admits as many keys, each of them again", (uses, times) => {
+    let authority = holding(aToken({ uses }), aToken({}, "other"));
+    const join = (key: string) => {
+      authority = withTokenUsed(authority, authority.tokens[0] as Token, key);
+    };
+    for (const key of ["a", "b"].slice(0, uses)) join(key);
+    join("a");
+    expect(authority.tokens.map(({ used }) => used)).toEqual([uses, 0]);
+    expect(() => join("c")).toThrow(`already used ${times}`);
+  });
+
+  test("tokens that have ended make room, and valid ones never do", () => {
+    const valid = Array.from({ length: MAX_TOKENS - 1 }, (_, i) => aToken({}, `${i}`));
+    const full = withToken(holding(...valid, { ...aToken(), used: 1 }), aToken({}, "new"), 0);
+    expect(full.tokens.map(({ id }) => id).slice(-2)).toEqual([`${MAX_TOKENS - 2}`, "new"]);
+    expect(() => withToken(full, aToken(), 0)).toThrow("no more fit");
+    expect(withToken(full, aToken(), HOUR_MS).tokens[0]?.id).toBe("1");
+  });
+});

@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { bearerTokenText, joinTokenText, parseBearerToken, readJoinToken } from "./token-text.ts";
+
+const PARTS = { id: "0123456789", secret: "s".repeat(32), pin: "p".repeat(43) };
+
+test.each([[[]], [["cp-1.example.com:7400", "[::1]:7400"]]])(
+  "a join token is read as it was written, with the addresses %j",
+  (addresses) => {
+    const token = { ...PARTS, addresses };
+    expect(readJoinToken(`${joinTokenText(token)}\n`)).toEqual(token);
+  },
+);
+
+test("a token that was cut off is refused, and not repeated", () => {
+  const whole = joinTokenText({ ...PARTS, addresses: ["cp:7400"] });
+  for (const text of [whole.slice(0, 60), whole.slice(0, -5), bearerTokenText(PARTS)])
+    expect(() => readJoinToken(text)).toThrow(/^(?!.*sss).*not a whole join token/);
+});
+
+test("a join token is no bearer token", () => {
+  expect(parseBearerToken(bearerTokenText(PARTS))).toEqual({ id: PARTS.id, secret: PARTS.secret });
+  expect(parseBearerToken(joinTokenText({ ...PARTS, addresses: [] }))).toBeUndefined();
+});
