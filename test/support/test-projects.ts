@@ -20,8 +20,11 @@ const FULL = [
 /** A simulation beside its source. Under the coverage of unit tests it takes many times as long. */
 const UNCOVERED = ["src/data-plane/upstream/explained-picks.test.ts"];
 
-/** Integration tests that need a process in which no mesh has ever been open. */
-const PRISTINE = ["test/integration/library/grpc-mesh-open-close.test.ts"];
+/** Integration tests that need a process in which the library has never been loaded. */
+const PRISTINE = [
+  "test/integration/library/grpc-mesh-open-close.test.ts",
+  "test/integration/security/mutual-tls-library.test.ts",
+];
 
 function files(include: string[], exclude: string[] = []) {
   return { include, exclude: [...exclude, "**/node_modules/**"] };
