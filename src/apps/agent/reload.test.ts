@@ -10,6 +10,7 @@ test.each([
   ["", "timeouts: { request: 1s }\nlisten: 127.0.0.1:1", ["timeouts"], ["listen"]],
   ["", "subscribe: [a]", ["subscribe"], []],
   ["", 'subscribe: ["*"]', [], ["subscribe"]],
+  ["", "controlPlane: [127.0.0.1:1]", [], ["controlPlane"]],
   ["", "tokenFile: tokens", [], ["tokenFile"]],
   [instance(), `namespace: shop\n${instance()}`, [], ["instances", "namespace"]],
   [

@@ -17,6 +17,12 @@ const LIVE = [
   ] as const),
 ];
 
+/** Fields that are derived from a setting. */
+const SETTING_OF: Readonly<Record<string, string>> = {
+  subscribeAll: "subscribe",
+  isControlPlaneDefault: "controlPlane",
+};
+
 /** Which of the wanted settings a running agent takes. */
 export function planAgentReload(
   running: AgentConfig,
@@ -34,7 +40,7 @@ export function planAgentReload(
     const isApplied = applied.some((name) => old.name.split(".")[0] === name);
     return (isApplied ? wanted.sources.find(({ name }) => name === old.name) : undefined) ?? old;
   });
-  const names = needRestart.map((name) => (name === "subscribeAll" ? "subscribe" : name));
+  const names = needRestart.map((name) => SETTING_OF[name] ?? name);
   return {
     settings: { ...settings, sources },
     applied,
