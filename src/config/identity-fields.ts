@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { NOT_A_JOIN_TOKEN, parseJoinToken } from "../core/identity/token-text.ts";
+import { filePath } from "./security-fields.ts";
 
 /** A token of `weir token create`. Needed once; later starts use what it was traded for. */
 export const joinToken = z
@@ -10,6 +11,20 @@ export const identityShape = {
   join: joinToken.optional(),
   /** The folder of key and certificates. Default: `identity` in the state directory. */
   identity: z.string().min(1).optional(),
+};
+
+/** How a program that has not joined reaches the control plane. */
+export const controlPlaneAccessShape = {
+  // Connections use TLS when one of these is set.
+  controlPlaneTls: z
+    .strictObject({
+      ca: filePath.optional(),
+      cert: filePath.optional(),
+      key: filePath.optional(),
+      serverName: z.string().min(1).optional(),
+    })
+    .prefault({}),
+  controlPlaneTokenFile: filePath.optional(),
 };
 
 export interface ControlPlaneOrigin {

@@ -172,6 +172,7 @@ export class FakeCli {
       agent: configure("agent"),
       dev: configure("dev"),
       gateway: configure("gateway"),
+      kubernetes: configure("kubernetes"),
       haproxy: (settings) => configure("haproxy")({ settings: JSON.stringify(settings) }),
       demo: () => configure("demo")({}),
       mirror: (config) => {

@@ -3,6 +3,7 @@ import type { RegistrationView } from "../../client/local-registration.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { whyNoCandidate } from "../../core/balancing/reason.ts";
 import { formatAddress } from "../../core/model/instance.ts";
+import { METRICS_CONTENT_TYPE } from "../../core/model/metrics-text.ts";
 import { splitServiceKey } from "../../core/model/names.ts";
 import { readinessText } from "../../core/model/readiness-check.ts";
 import type { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
@@ -33,8 +34,6 @@ export interface AdminInput {
   /** Services whose requests this agent takes for its own instances. */
   readonly inboundServices: ReadonlySet<string>;
 }
-
-const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 /** The agent's admin pages. */
 export function adminPages(input: AdminInput): PlainRoutes {

@@ -1,7 +1,7 @@
 import { availableParallelism, platform } from "node:os";
 import { z } from "zod";
 import { address, duration, flag, words } from "../../config/fields.ts";
-import { identityShape } from "../../config/identity-fields.ts";
+import { controlPlaneAccessShape, identityShape } from "../../config/identity-fields.ts";
 import { logShape } from "../../config/log-fields.ts";
 import { filePath, securityShape } from "../../config/security-fields.ts";
 import { idField, oneOf, serviceField, wholeNumber } from "../../config/word-fields.ts";
@@ -50,16 +50,7 @@ export const agentSchema = z.strictObject({
   ...logShape,
   ...securityShape,
   ...identityShape,
-  // For connections to the control plane, which use TLS when one of these is set.
-  controlPlaneTls: z
-    .strictObject({
-      ca: filePath.optional(),
-      cert: filePath.optional(),
-      key: filePath.optional(),
-      serverName: z.string().min(1).optional(),
-    })
-    .prefault({}),
-  controlPlaneTokenFile: filePath.optional(),
+  ...controlPlaneAccessShape,
   // Keeps certificates and sockets there for programs that speak mutual TLS themselves.
   workloadDir: z.string().min(1).optional(),
   takeOver: flag.default(false),

@@ -38,6 +38,11 @@ export const VERBS: readonly Verb[] = [
     load: async () => (await import("./programs/programs.ts")).defineGateway,
   },
   {
+    name: "kubernetes",
+    description: "join the Services, pods and Gateways of a Kubernetes cluster to the mesh",
+    load: async () => (await import("./programs/programs.ts")).defineKubernetes,
+  },
+  {
     name: "dev",
     description: "run control plane and agent in one process",
     load: async () => (await import("./programs/programs.ts")).defineDev,

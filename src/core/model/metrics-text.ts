@@ -1,5 +1,8 @@
 /** Prometheus' text format. Source: prometheus.io/docs/instrumenting/exposition_formats, 0.0.4. */
 
+/** Of a response that holds this text. */
+export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
+
 export type Labels = Readonly<Record<string, string>>;
 
 export interface Sample {

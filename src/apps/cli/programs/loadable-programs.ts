@@ -7,6 +7,7 @@ import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import {
   agentLines,
+  controllerLines,
   demoLines,
   devLines,
   gatewayLines,
@@ -81,6 +82,8 @@ export function loadablePrograms(options: ProgramOptions): Programs {
       return loadableAgent(read, command, options);
     },
     gateway: (flags) => loadableGateway(() => inputOf(flags, "WEIR_GATEWAY_CONFIG"), context),
+    kubernetes: async (flags) =>
+      loadableController(inputOf(flags, "WEIR_KUBERNETES_CONFIG"), context),
     async dev(flags) {
       const { devConfigFrom } = await import("../../dev/config.ts");
       const config = devConfigFrom(inputOf(flags));
@@ -148,6 +151,16 @@ async function loadableGateway(inputOf: () => Input, context: CliContext): Promi
       stop: () => gateway.stop(),
       reload: async () => gateway.reload(read()),
     };
+  });
+}
+
+async function loadableController(input: Input, context: CliContext): Promise<Configured> {
+  const { controllerConfigFrom } = await import("../../kubernetes/config.ts");
+  const config = controllerConfigFrom(input);
+  return configured(config.sources, context.env, async () => {
+    const { runController } = await import("../../kubernetes/main.ts");
+    const controller = await runController(config, context.version);
+    return { lines: controllerLines(controller), stop: () => controller.stop() };
   });
 }
 

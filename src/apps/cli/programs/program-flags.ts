@@ -148,6 +148,23 @@ export function withGatewayFlags(command: Command): Command {
     .option("--take-over", "share the ports with a running gateway, to replace it");
 }
 
+/** Adds the flags of `weir kubernetes`. */
+export function withKubernetesFlags(command: Command): Command {
+  return withLogFlags(command)
+    .option("--config <file>", "settings file (YAML)")
+    .option(
+      "--kubeconfig <file>",
+      "the cluster (default: KUBECONFIG, this pod's, or ~/.kube/config)",
+    )
+    .option("--context <name>", "context of that file (default: its current one)")
+    .option("--control-plane <host:port,...>", "control planes, tried in turn")
+    .option("--admin <host:port>", "metrics and readiness (default 127.0.0.1:15003)")
+    .option("--state-dir <folder>", "folder that keeps its identity")
+    .option("--join <token>", "trade this token for an identity (WEIR_JOIN)")
+    .option("--identity <folder>", "where the identity is kept (default: in --state-dir)")
+    .option("--insecure", "allow plaintext from other machines on --admin");
+}
+
 /** Adds the flags for the command of `weir agent -- COMMAND`. */
 function withCommandFlags(command: Command): Command {
   return command

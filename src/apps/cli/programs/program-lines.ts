@@ -169,6 +169,14 @@ export function mirrorLines({ pairs, direction, registry }: MirrorConfig): strin
   );
 }
 
+/** For `weir kubernetes`. */
+export function controllerLines(of: {
+  readonly server: string;
+  readonly adminUrl: string;
+}): string[] {
+  return [`Kubernetes             ${of.server}`, `readiness, metrics     ${of.adminUrl}`];
+}
+
 /** For `weir migrate ... --run` and `--remove`. */
 export function migrationLines({ servers, from, isRemoval }: MigrationConfig): string[] {
   const server = servers.join(", ");

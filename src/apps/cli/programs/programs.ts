@@ -12,6 +12,7 @@ import {
   withAgentFlags,
   withDevFlags,
   withGatewayFlags,
+  withKubernetesFlags,
   withServerFlags,
 } from "./program-flags.ts";
 
@@ -52,6 +53,7 @@ export interface Programs {
   /** @param command program and arguments to start once the agent is ready; empty for none. */
   agent(flags: Flags, command: readonly string[]): Promise<Configured>;
   gateway(flags: Flags): Promise<Configured>;
+  kubernetes(flags: Flags): Promise<Configured>;
   dev(flags: Flags): Promise<Configured>;
   haproxy(settings: HaproxySettings): Promise<Configured>;
   /** Demonstrates a mesh of its own, then ends. */
@@ -97,6 +99,18 @@ export function defineGateway(
 ): void {
   withGatewayFlags(command).action((flags: Flags) =>
     runProgram(context, verdict, () => programs.gateway(flags)),
+  );
+}
+
+/** `weir kubernetes`. */
+export function defineKubernetes(
+  command: Command,
+  context: CliContext,
+  verdict: Verdict,
+  programs: Programs,
+): void {
+  withKubernetesFlags(command).action((flags: Flags) =>
+    runProgram(context, verdict, () => programs.kubernetes(flags)),
   );
 }
 

@@ -1,4 +1,5 @@
 import { type Instance, NO_METADATA } from "../../../core/model/instance.ts";
+import { METRICS_CONTENT_TYPE } from "../../../core/model/metrics-text.ts";
 import { DEFAULT_NAMESPACE, type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { readinessText } from "../../../core/model/readiness-check.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
@@ -84,7 +85,7 @@ export function adminPages(
     "/metrics": ({ caller }) => ({
       status: 200,
       body: serverMetrics(plane, admin.status(caller)) + alarmMetrics(alarms),
-      contentType: "text/plain; version=0.0.4; charset=utf-8",
+      contentType: METRICS_CONTENT_TYPE,
     }),
     "/services": ({ caller }) => ({
       status: 200,

@@ -1,0 +1,17 @@
+import type { MetricsText } from "../../core/model/metrics-text.ts";
+import type { ClientDependencies } from "../../ports/client-dependencies.ts";
+import type { KubernetesApi } from "../../ports/kubernetes-api.ts";
+
+/** What the controller needs from outside. */
+export interface ControllerWorld extends ClientDependencies {
+  readonly kubernetes: KubernetesApi;
+}
+
+/** One running job of the controller. */
+export interface ControllerPart {
+  /** What it still waits for; empty when it is ready. */
+  whyNotReady(): readonly string[];
+  writeMetrics(text: MetricsText): void;
+  /** Leaves everything as it is, for the next controller. */
+  stop(): void | Promise<void>;
+}

@@ -1,0 +1,59 @@
+import { clientDependencies } from "../../io/client-dependencies.ts";
+import { startAdmin } from "../../io/http/admin-listener.ts";
+import { joinedIdentity } from "../../io/joined-identity.ts";
+import { openKubernetes } from "../../io/kubernetes/kubernetes-api.ts";
+import { openListenerSecurity } from "../../io/listener-security.ts";
+import { programLog } from "../../io/program-log.ts";
+import { systemClock as clock } from "../../io/system-clock.ts";
+import type { ControllerConfig } from "./config.ts";
+import { startController } from "./start.ts";
+
+/** A controller is often installed together with its control plane. */
+const JOIN_PATIENCE_MS = 60_000;
+
+export interface RunningController {
+  /** The URL of the API server. */
+  readonly server: string;
+  readonly adminUrl: string;
+  stop(): Promise<void>;
+}
+
+/** Starts `weir kubernetes`. @throws MeshError when files cannot be used, a port is taken, or the join fails */
+export async function runController(
+  config: ControllerConfig,
+  softwareVersion: string,
+): Promise<RunningController> {
+  const { env } = process;
+  const log = programLog({ env, name: "kubernetes", format: config.logFormat });
+  const stops: (() => unknown)[] = [];
+  const stop = async (): Promise<void> => {
+    for (const one of stops.splice(0).reverse()) await one();
+  };
+  try {
+    const kubernetes = openKubernetes({ ...config, env }, { clock, random: Math.random, log });
+    stops.push(() => kubernetes.close());
+    const security = openListenerSecurity(config, clock, log);
+    stops.push(() => security.stop());
+    const joined = await joinedIdentity(config, log, JOIN_PATIENCE_MS);
+    stops.push(() => joined?.stop());
+    const { controlPlaneTls, controlPlaneTokenFile: tokenFile, insecure } = config;
+    const credentials = {
+      tokenFile,
+      token: env["WEIR_TOKEN"] || undefined,
+      member: joined?.identity,
+    };
+    const access = { ...controlPlaneTls, ...credentials, insecure, program: "agent" } as const;
+    const controller = startController(
+      { ...config, controlPlane: joined?.controlPlane ?? config.controlPlane },
+      { ...clientDependencies(access, softwareVersion, log), kubernetes },
+    );
+    stops.push(() => controller.stop());
+    const admin = await startAdmin(config.admin, controller.pages, { security });
+    stops.push(() => admin.stop());
+    const scheme = security.certificates === undefined ? "http" : "https";
+    return { server: kubernetes.server, adminUrl: `${scheme}://${admin.address}`, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}

@@ -1,0 +1,41 @@
+import { METRICS_CONTENT_TYPE, MetricsText } from "../../core/model/metrics-text.ts";
+import type { PlainRoutes } from "../../ports/admin-http.ts";
+import type { ControllerConfig } from "./config.ts";
+import type { ControllerPart, ControllerWorld } from "./controller-part.ts";
+
+export interface Controller {
+  /** Of its admin port. */
+  readonly pages: PlainRoutes;
+  stop(): Promise<void>;
+}
+
+/** Starts the parts that the settings ask for. They connect by themselves, again and again. */
+export function startController(_config: ControllerConfig, _world: ControllerWorld): Controller {
+  const parts: ControllerPart[] = [
+    // services
+    // gateways
+    // injection
+  ];
+  const ready = () => {
+    const missing = parts.flatMap((part) => part.whyNotReady());
+    return { status: missing.length === 0 ? 200 : 503, body: `${missing.join("\n") || "ready"}\n` };
+  };
+  const metrics = () => {
+    const text = new MetricsText();
+    for (const part of parts) part.writeMetrics(text);
+    return {
+      status: 200,
+      contentType: METRICS_CONTENT_TYPE,
+      body: text.toString(),
+    };
+  };
+  return {
+    pages: {
+      "/healthz": () => ({ status: 200, body: "ok\n" }),
+      "/ready": ready,
+      "/readyz": ready,
+      "/metrics": metrics,
+    },
+    stop: async () => void (await Promise.all(parts.map((part) => part.stop()))),
+  };
+}

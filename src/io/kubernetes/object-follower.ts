@@ -1,0 +1,191 @@
+import type { IncomingMessage } from "node:http";
+import {
+  type KubernetesKind,
+  type KubernetesObject,
+  objectKey,
+} from "../../core/kubernetes/object.ts";
+import type { Random } from "../../core/model/random.ts";
+import { Backoff } from "../../core/resilience/backoff.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { FollowedObjects, FollowOptions } from "../../ports/kubernetes-api.ts";
+import type { Log } from "../../ports/log.ts";
+import {
+  type ApiConnection,
+  hasStatus,
+  queryOf,
+  type Status,
+  statusError,
+} from "./api-connection.ts";
+
+/** The server ends each watch after this time, so one that stays silent for longer is dead. */
+const WATCH_S = 20;
+const WATCH_SILENCE_MS = (WATCH_S + 5) * 1_000;
+/** A watch that ends sooner, and empty, is not repeated at once. */
+const SHORT_WATCH_MS = 1_000;
+const BACKOFF = { minMs: 100, baseMs: 200, capMs: 5_000 };
+
+export interface FollowerWorld {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+}
+
+type WatchEvent<T> =
+  | { readonly type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; readonly object: T }
+  | { readonly type: "ERROR"; readonly object: Status };
+
+/** Lists once, then watches from the last version that it saw, and lists again only when the server has forgotten that version. */
+export class ObjectFollower<Given extends KubernetesObject, Kept> implements FollowedObjects<Kept> {
+  readonly objects = new Map<string, Kept>();
+  isListed = false;
+  isUnknownKind = false;
+  problem: string | undefined = "not listed yet";
+  readonly #kind: KubernetesKind;
+  readonly #options: FollowOptions<Given, Kept>;
+  readonly #world: FollowerWorld & { readonly connection: ApiConnection };
+  readonly #backoff: Backoff;
+  /** Of each object, so that a second list reports only what has changed. */
+  readonly #versions = new Map<string, string | undefined>();
+  readonly #stopped = new AbortController();
+  #version: string | undefined;
+  #reported: string | undefined;
+  #cancelRetry: (() => void) | undefined;
+
+  constructor(
+    kind: KubernetesKind,
+    options: FollowOptions<Given, Kept>,
+    world: FollowerWorld & { readonly connection: ApiConnection },
+  ) {
+    this.#kind = kind;
+    this.#options = options;
+    this.#world = world;
+    this.#backoff = new Backoff(world.random, BACKOFF);
+    void this.#run();
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+    this.#cancelRetry?.();
+  }
+
+  async #run(): Promise<void> {
+    const { clock } = this.#world;
+    try {
+      for (let isUseful = true; isUseful; ) {
+        this.#version ??= await this.#list();
+        const [version, startMs] = [this.#version, clock.nowMs()];
+        await this.#watch();
+        isUseful = this.#version !== version || clock.nowMs() - startMs >= SHORT_WATCH_MS;
+        if (isUseful) this.#backoff.reset();
+      }
+    } catch (error) {
+      if (!this.#stopped.signal.aborted) this.#failed(error);
+    }
+    if (this.#stopped.signal.aborted) return;
+    this.#cancelRetry = clock.after(this.#backoff.nextMs(), () => void this.#run());
+  }
+
+  async #list(): Promise<string> {
+    const { signal } = this.#stopped;
+    const missing = new Set(this.objects.keys());
+    let version = "";
+    for await (const page of this.#world.connection.pages<Given>(
+      this.#kind,
+      this.#options,
+      signal,
+    )) {
+      for (const object of page.items ?? []) missing.delete(this.#put(object));
+      version = page.metadata.resourceVersion;
+    }
+    signal.throwIfAborted();
+    for (const key of missing) this.#delete(key);
+    this.isListed = true;
+    this.isUnknownKind = false;
+    this.problem = undefined;
+    this.#notify(() => this.#options.onListed?.());
+    return version;
+  }
+
+  async #watch(): Promise<void> {
+    const { connection, log } = this.#world;
+    const path = queryOf(this.#kind, this.#options, {
+      watch: "true",
+      allowWatchBookmarks: "true",
+      resourceVersion: this.#version,
+      timeoutSeconds: String(WATCH_S),
+    });
+    const { signal } = this.#stopped;
+    const response = await connection.open({ path, signal, silenceMs: WATCH_SILENCE_MS });
+    if (this.#reported !== undefined)
+      log.info({ kind: this.#kind.plural }, "watching Kubernetes again");
+    this.problem = undefined;
+    this.#reported = undefined;
+    for await (const line of linesOf(response)) {
+      signal.throwIfAborted();
+      const event = JSON.parse(line) as WatchEvent<Given>;
+      if (event.type === "ERROR") throw statusError(event.object);
+      if (event.type === "DELETED") this.#delete(objectKey(event.object.metadata));
+      else if (event.type !== "BOOKMARK") this.#put(event.object);
+      this.#version = event.object.metadata.resourceVersion;
+    }
+  }
+
+  #failed(error: unknown): void {
+    const { connection, log } = this.#world;
+    const { message } = connection.failure(error);
+    // A server whose data was restored has not reached our version, and reports that as 504.
+    const isForgotten = hasStatus(error, 410) || hasStatus(error, 504);
+    this.isUnknownKind = hasStatus(error, 404);
+    if (isForgotten || this.isUnknownKind) this.#version = undefined;
+    this.problem = message;
+    if (hasStatus(error, 410) || this.isUnknownKind || this.#reported === message) return;
+    this.#reported = message;
+    log.warn(
+      { kind: this.#kind.plural, problem: message },
+      "cannot watch Kubernetes; keeping what is known",
+    );
+  }
+
+  #put(object: Given): string {
+    const { resourceVersion } = object.metadata;
+    const key = objectKey(object.metadata);
+    if (this.objects.has(key) && this.#versions.get(key) === resourceVersion) return key;
+    this.#notify(() => {
+      const [kept, former] = [this.#options.keep(object), this.objects.get(key)];
+      this.objects.set(key, kept);
+      this.#versions.set(key, resourceVersion);
+      this.#options.onChange?.(key, kept, former);
+    });
+    return key;
+  }
+
+  #delete(key: string): void {
+    const former = this.objects.get(key);
+    this.#versions.delete(key);
+    if (this.objects.delete(key))
+      this.#notify(() => this.#options.onChange?.(key, undefined, former));
+  }
+
+  /** One object that a listener cannot handle must not hold back all later ones. */
+  #notify(listener: () => void): void {
+    try {
+      listener();
+    } catch (err) {
+      this.#world.log.error(
+        { kind: this.#kind.plural, err },
+        "cannot handle a change in Kubernetes",
+      );
+    }
+  }
+}
+
+/** Whole lines only: a response that breaks off ends in a part of one. */
+async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
+  let rest = "";
+  for await (const piece of response.setEncoding("utf8")) {
+    const [first = "", ...others] = (piece as string).split("\n");
+    const lines = [rest + first, ...others];
+    rest = lines.pop() ?? "";
+    yield* lines;
+  }
+}

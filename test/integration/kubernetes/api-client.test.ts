@@ -1,0 +1,232 @@
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import type { TLSSocket } from "node:tls";
+import { describe, expect, onTestFinished, test } from "vitest";
+import type { KubernetesObject } from "../../../src/core/kubernetes/object.ts";
+import { openKubernetes } from "../../../src/io/kubernetes/kubernetes-api.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { quietLog } from "../../support/control-plane.ts";
+import { FakeClock } from "../../support/fake-clock.ts";
+import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+const PODS = { apiVersion: "v1", kind: "Pod", plural: "pods" };
+const pod = (name: string, app = "a") => ({
+  metadata: { namespace: "shop", name, labels: { app } },
+});
+
+async function following(
+  names: readonly string[],
+  before = (_: Awaited<ReturnType<typeof aFakeApiServer>>) => {},
+) {
+  const [server, clock] = [await aFakeApiServer(), new FakeClock()];
+  for (const name of names) server.put(PODS, pod(name));
+  before(server);
+  const changes: string[] = [];
+  const followed = server.client(clock).follow(PODS, {
+    keep: ({ metadata }: KubernetesObject) => metadata.labels?.["app"],
+    onChange: (key, kept) => {
+      changes.push(`${key}=${kept}`);
+      if (kept === "broken") throw new Error("a listener's fault");
+    },
+  });
+  onTestFinished(() => followed.stop());
+  const until = (check: () => boolean, stepMs = 500) =>
+    waitUntil("the follower", 20_000, () => check() || void clock.advance(stepMs));
+  return { server, followed, changes, until };
+}
+
+describe("a followed kind", () => {
+  test("is listed in pages, and then watched", async () => {
+    const { server, followed, changes, until } = await following(
+      Array.from({ length: 250 }, (_, i) => `p${i}`),
+    );
+    await until(() => server.watchCount === 1, 0);
+    expect([followed.objects.size, followed.isListed, followed.problem]).toEqual([
+      250,
+      true,
+      undefined,
+    ]);
+    expect(server.requests.map(({ query }) => query.has("watch"))).toEqual([
+      false,
+      false,
+      false,
+      true,
+    ]);
+    server.put(PODS, pod("p1", "broken"));
+    server.delete(PODS, "shop/p2");
+    await until(() => changes.length === 252, 0);
+    expect(changes.slice(250)).toEqual(["shop/p1=broken", "shop/p2=undefined"]);
+  });
+
+  test("stays whole while the server is away, and gets only the differences after a 410", async () => {
+    const { server, followed, changes, until } = await following(["a", "b", "c"]);
+    await until(() => server.watchCount === 1, 0);
+    server.stop();
+    await until(() => followed.problem?.includes("ECONNREFUSED") === true);
+    expect(followed.objects.size).toBe(3);
+    server.delete(PODS, "shop/a");
+    server.put(PODS, pod("b", "new"));
+    server.compact();
+    await server.start();
+    await until(() => changes.length >= 5);
+    expect(changes.slice(3)).toEqual(["shop/b=new", "shop/a=undefined"]);
+  });
+
+  test.each([
+    ["a list that breaks off", failure(410, "expired")],
+    ["a lost right", failure(403, "forbidden")],
+    ["a removed kind", failure(404, "not found")],
+    ["another server's 200", [200, {}] as const],
+  ])("loses nothing to %s", async (_, reply) => {
+    const { server, followed, until } = await following(
+      Array.from({ length: 101 }, (_, i) => `p${i}`),
+    );
+    await until(() => server.watchCount === 1, 0);
+    server.stop();
+    server.put(PODS, pod("p0", "new"));
+    server.compact();
+    let refused = 0;
+    server.intercept = ({ query }) => (query.has("continue") && ++refused ? reply : undefined);
+    await server.start();
+    await until(() => refused >= 2);
+    expect(followed.objects.size).toBe(101);
+    expect(followed.problem).toBeDefined();
+  });
+
+  test("replaces a silent watch, without another list", async () => {
+    const { server, followed, until } = await following(["a"]);
+    await until(() => server.watchCount === 1, 0);
+    server.silenceWatches();
+    server.put(PODS, pod("b"));
+    await until(() => followed.objects.has("shop/b"), 5_000);
+    expect(server.requests.filter(({ query }) => !query.has("watch"))).toHaveLength(1);
+  });
+
+  test("is found when it is installed later", async () => {
+    const { server, followed, until } = await following(["a"], (fake) => {
+      fake.intercept = () => failure(404, "not found");
+    });
+    await until(() => followed.isUnknownKind);
+    expect(followed.isListed).toBe(false);
+    server.intercept = () => undefined;
+    await until(() => followed.isListed);
+    expect([followed.isUnknownKind, followed.objects.size]).toEqual([false, 1]);
+  });
+});
+
+describe("a call", () => {
+  test("waits as long as a 429 asks, and gives up on a server that hangs", async () => {
+    const [server, clock] = [await aFakeApiServer(), new FakeClock()];
+    const times: number[] = [];
+    server.intercept = () => (times.push(clock.nowMs()) < 3 ? failure(429, "slow down") : "hang");
+    let code: string | undefined;
+    void server
+      .client(clock)
+      .list(PODS)
+      .catch((error) => {
+        code = error.code;
+      });
+    await waitUntil(
+      "the failure",
+      20_000,
+      () => code ?? void clock.advance(times.length < 3 ? 500 : 10_000),
+    );
+    expect(code).toBe("TIMEOUT");
+    expect(times).toHaveLength(3);
+    expect((times[1] ?? 0) - (times[0] ?? 0)).toBeGreaterThanOrEqual(2_000);
+  });
+
+  test("changes an object only if it is the one that the caller saw", async () => {
+    const api = (await aFakeApiServer()).client();
+    const first = await api.create<KubernetesObject>(PODS, pod("a"), "shop");
+    await api.patch(PODS, first.metadata, { status: { phase: "Running" } }, "status");
+    await expect(api.replace(PODS, first)).rejects.toMatchObject({ code: "ETAG_MISMATCH" });
+    await expect(api.remove(PODS, { ...first.metadata, uid: "other" })).rejects.toThrow("409");
+    await api.remove(PODS, first.metadata);
+    await api.remove(PODS, first.metadata);
+    expect(await api.get(PODS, first.metadata)).toBeUndefined();
+  });
+});
+
+describe("a kubeconfig", () => {
+  function opened(folder: string, cluster: object, user: object, context?: string) {
+    const [clusters, users] = [[{ name: "c", cluster }], [{ name: "u", user }]];
+    const contexts = [{ name: "x", context: { cluster: "c", user: "u" } }];
+    const paths = ["first", "missing", "second"].map((name) => join(folder, name));
+    writeFileSync(join(folder, "first"), JSON.stringify({ "current-context": "x", users }));
+    writeFileSync(join(folder, "second"), JSON.stringify({ contexts, clusters }));
+    const world = { clock: systemClock, random: () => 0, log: quietLog };
+    const api = openKubernetes({ context, env: { KUBECONFIG: paths.join(":") } }, world);
+    onTestFinished(() => api.close());
+    return api;
+  }
+
+  test("has its token file read for each request", async () => {
+    const [server, folder] = [await aFakeApiServer(), scratchFolder()];
+    writeFileSync(join(folder, "token"), "old\n");
+    const api = opened(folder, { server: server.url }, { tokenFile: "token" });
+    await api.list(PODS);
+    writeFileSync(join(folder, "token"), "new\n");
+    await api.list(PODS);
+    expect(server.requests.map(({ token }) => token)).toEqual(["old", "new"]);
+  });
+
+  test("has its plugin run once, and again when the token is refused", async () => {
+    const [server, folder] = [await aFakeApiServer(), scratchFolder()];
+    const script = `echo >> "$RUNS"; echo "{\\"status\\": {\\"token\\": \\"t$(/usr/bin/wc -l < "$RUNS")\\"}}"`;
+    const env = [{ name: "RUNS", value: join(folder, "runs") }];
+    const exec = {
+      apiVersion: "client.authentication.k8s.io/v1",
+      command: "/bin/sh",
+      args: ["-c", script],
+      env,
+    };
+    const api = opened(folder, { server: server.url }, { exec });
+    await Promise.all([api.list(PODS), api.list(PODS)]);
+    server.intercept = ({ token }) => (token === "t1" ? failure(401, "Unauthorized") : undefined);
+    await api.list(PODS);
+    expect(server.requests.map(({ token }) => token)).toEqual(["t1", "t1", "t1", "t2"]);
+  });
+
+  test("gives a client certificate, and the CA that the server must have", async () => {
+    const folder = scratchFolder();
+    const ca = new TestCa(folder);
+    const [own, client] = [ca.issue(), ca.issue({ commonName: "operator" })];
+    const tls = {
+      cert: readFileSync(own.cert),
+      key: readFileSync(own.key),
+      ca: ca.pem,
+      requestCert: true,
+    };
+    const server = createServer(tls, ({ socket }, response) => {
+      response.end(JSON.stringify((socket as TLSSocket).getPeerCertificate().subject));
+    }).listen(0, "127.0.0.1");
+    onTestFinished(() => void server.close());
+    await once(server, "listening");
+    const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const user = {
+      "client-certificate": client.cert,
+      "client-key-data": readFileSync(client.key, "base64"),
+    };
+    const api = opened(folder, { server: url, "certificate-authority": ca.path }, user);
+    expect(await api.get(PODS, { name: "a" })).toEqual({ CN: "operator" });
+    await expect(opened(folder, { server: url }, user).get(PODS, { name: "a" })).rejects.toThrow(
+      /certificate/,
+    );
+  });
+
+  test.each([
+    [{ server: "https://a" }, {}, "y", "has no context y; its contexts: x"],
+    [{ server: "a" }, {}, "x", "is not a kubeconfig: clusters.0.cluster.server"],
+    [{ server: "https://a", "proxy-url": "http://b" }, {}, "x", "proxy-url is not supported"],
+    [{ server: "https://a" }, { tokenFile: "none" }, "x", "cannot read"],
+  ])("is refused with its cause: %j %j %s", (cluster, user, context, message) => {
+    expect(() => opened(scratchFolder(), cluster, user, context)).toThrow(message);
+  });
+});
