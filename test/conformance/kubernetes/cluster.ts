@@ -1,0 +1,216 @@
+import { execFile } from "node:child_process";
+import { generateKeyPairSync, randomUUID } from "node:crypto";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Program, Stage } from "../../e2e/harness/stage.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { Api, type ApiAccess } from "./api.ts";
+import { builtInImages, type Image } from "./images.ts";
+import { containerFiles, type KubeletSettings, type Running } from "./kubelet/files.ts";
+import { API_SERVICE_IP, isInside, NODE_IP, SERVICE_RANGE } from "./network.ts";
+import { kubernetesPrograms } from "./programs.ts";
+
+const KUBELET = fileURLToPath(new URL("kubelet/main.ts", import.meta.url));
+
+const ETCD_URL = "http://127.0.0.1:2379";
+const API_PORT = 6443;
+
+/** An API server needs 3 s on a quiet machine, and a minute on an overloaded one. */
+const START_TIMEOUT_MS = 180_000;
+
+export interface ClusterOptions {
+  /** By the last part of the name, without the tag. A container of any other image runs nothing, and is ready. */
+  readonly images?: Readonly<Record<string, Image>>;
+  /** Only etcd and the API server: the scenario writes pods' status and EndpointSlices itself. */
+  readonly isBare?: boolean;
+}
+
+/** Names a container. */
+export interface ContainerName {
+  readonly namespace: string;
+  readonly pod: string;
+  readonly container: string;
+}
+
+/** A real Kubernetes control plane with a stand-in for its nodes. It ends with the stage. */
+export class Cluster {
+  readonly api: Api;
+  readonly access: ApiAccess;
+  /** Path of an administrator's kubeconfig. */
+  readonly kubeconfig: string;
+  /** For programs that call `kubectl` or read `KUBECONFIG`. */
+  readonly env: Readonly<Record<string, string>>;
+  readonly #stage: Stage;
+  readonly #programs: string;
+  readonly #folder: string;
+  readonly #ca: TestCa;
+  readonly #apiFlags: readonly string[];
+  #apiServer: Program | undefined;
+
+  private constructor(stage: Stage, programs: string) {
+    this.#stage = stage;
+    this.#programs = programs;
+    this.#folder = join(stage.directory, "cluster");
+    mkdirSync(this.#folder);
+    this.#ca = new TestCa(this.#folder);
+    this.access = { url: `https://${NODE_IP}:${API_PORT}`, token: randomUUID(), ca: this.#ca.pem };
+    this.api = new Api(this.access);
+    this.kubeconfig = this.writeKubeconfig("admin", this.access.token);
+    const path = `${programs}:${process.env["PATH"]}`;
+    this.env = { PATH: path, HOME: this.#folder, KUBECONFIG: this.kubeconfig };
+    const names = `IP:${NODE_IP},IP:${API_SERVICE_IP},DNS:kubernetes.default.svc,DNS:kubernetes.default.svc.cluster.local`;
+    const { cert, key } = this.#ca.issue({ names });
+    const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
+    const signer = this.#write("signer.key", privateKey.export({ type: "pkcs1", format: "pem" }));
+    const users = this.#write("users.csv", `${this.access.token},admin,admin,system:masters\n`);
+    this.#apiFlags = flags({
+      "advertise-address": NODE_IP,
+      "authorization-mode": "RBAC",
+      "bind-address": NODE_IP,
+      "etcd-servers": ETCD_URL,
+      "secure-port": API_PORT,
+      "service-account-issuer": "https://kubernetes.default.svc.cluster.local",
+      "service-account-key-file": signer,
+      "service-account-signing-key-file": signer,
+      "service-cluster-ip-range": SERVICE_RANGE,
+      "tls-cert-file": cert,
+      "tls-private-key-file": key,
+      "token-auth-file": users,
+    });
+  }
+
+  /** Only in a scenario that `runInside` started. */
+  static async start(stage: Stage, options: ClusterOptions = {}): Promise<Cluster> {
+    if (!isInside()) throw new Error("a cluster starts only in a scenario of runInside");
+    const cluster = new Cluster(stage, await kubernetesPrograms());
+    const data = join(cluster.#folder, "etcd");
+    cluster.#launch("etcd", flags({ "data-dir": data, "unsafe-no-fsync": true }));
+    await cluster.startApiServer();
+    if (options.isBare !== true) await cluster.#startNodes(options.images ?? {});
+    stage.note("Kubernetes is up");
+    return cluster;
+  }
+
+  /** @returns stdout. @throws Error with stderr */
+  kubectl(args: readonly string[], input = ""): Promise<string> {
+    return this.#run(["kubectl", ...args], input);
+  }
+
+  /** @returns stdout. @throws Error with stderr */
+  helm(args: readonly string[]): Promise<string> {
+    return this.#run(["helm", ...args]);
+  }
+
+  /** Creates or changes objects, given as YAML or as values. */
+  async apply(objects: string | readonly object[]): Promise<void> {
+    const list = { apiVersion: "v1", kind: "List", items: objects };
+    const input = typeof objects === "string" ? objects : JSON.stringify(list);
+    await this.kubectl(["apply", "--server-side", "--force-conflicts", "--filename=-"], input);
+  }
+
+  /** @returns the path of a kubeconfig with that token, such as one of `kubectl create token`. */
+  writeKubeconfig(name: string, token: string): string {
+    const cluster = { server: this.access.url, "certificate-authority": this.#ca.path };
+    const config = {
+      apiVersion: "v1",
+      kind: "Config",
+      clusters: [{ name, cluster }],
+      users: [{ name, user: { token } }],
+      contexts: [{ name, context: { cluster: name, user: name } }],
+      "current-context": name,
+    };
+    return this.#write(`${name}.kubeconfig`, JSON.stringify(config));
+  }
+
+  /** Kills the API server; etcd keeps its data. */
+  async stopApiServer(): Promise<void> {
+    this.#apiServer?.signal("SIGKILL");
+    await this.#apiServer?.exited;
+  }
+
+  /** Resolves when it is ready. */
+  async startApiServer(): Promise<void> {
+    this.#apiServer = this.#launch("kube-apiserver", this.#apiFlags);
+    await this.#until("/readyz");
+  }
+
+  /** As `kubectl exec`. @returns stdout. */
+  exec(name: ContainerName, command: readonly string[]): Promise<string> {
+    return this.#run([...this.#running(name).within, ...command]);
+  }
+
+  /** As `kubectl logs`, of all runs of that container. */
+  logs(name: ContainerName): string {
+    return readFileSync(containerFiles(this.#stage.directory, name).log, "utf8");
+  }
+
+  /** Of the container's first process, to signal or measure it. */
+  pid(name: ContainerName): number {
+    return this.#running(name).pid;
+  }
+
+  #running(name: ContainerName): Running {
+    const { running } = containerFiles(this.#stage.directory, name);
+    return JSON.parse(readFileSync(running, "utf8")) as Running;
+  }
+
+  async #startNodes(images: Readonly<Record<string, Image>>): Promise<void> {
+    this.#launch(
+      "kube-controller-manager",
+      flags({
+        // It would evict the pods of nodes that renew no lease.
+        controllers: "*,-node-lifecycle-controller",
+        "flex-volume-plugin-dir": join(this.#folder, "volume-plugins"),
+        "kube-api-burst": 500,
+        "kube-api-qps": 250,
+        kubeconfig: this.kubeconfig,
+        "leader-elect": false,
+        "root-ca-file": this.#ca.path,
+        "secure-port": 0,
+        "service-account-private-key-file": join(this.#folder, "signer.key"),
+      }),
+    );
+    const settings: KubeletSettings = {
+      access: this.access,
+      folder: this.#stage.directory,
+      images: { ...builtInImages(this.#folder), ...images },
+    };
+    this.#stage.script("kubelet", KUBELET, [this.#write("kubelet.json", JSON.stringify(settings))]);
+    await this.#until("/api/v1/nodes/node-b");
+    await this.#until("/api/v1/namespaces/default/serviceaccounts/default");
+  }
+
+  #launch(name: string, args: readonly string[]): Program {
+    const program = this.#stage.foreign(name, [join(this.#programs, name), ...args]);
+    // A graceful end waits for open watches.
+    this.#stage.onClose(() => void program.signal("SIGKILL"));
+    return program;
+  }
+
+  async #until(path: string): Promise<void> {
+    await waitUntil(path, START_TIMEOUT_MS, () => this.api.call("GET", path));
+  }
+
+  #write(name: string, content: string | Buffer): string {
+    const path = join(this.#folder, name);
+    writeFileSync(path, content, { mode: 0o600 });
+    return path;
+  }
+
+  #run([program = "", ...args]: readonly string[], input = ""): Promise<string> {
+    return new Promise((resolve, reject) => {
+      const options = { env: this.env, maxBuffer: Number.POSITIVE_INFINITY };
+      const child = execFile(program, args, options, (error, stdout) => {
+        if (error === null) resolve(stdout);
+        else reject(new Error(`${error.message}${stdout}`));
+      });
+      child.stdin?.on("error", () => undefined).end(input);
+    });
+  }
+}
+
+function flags(values: Readonly<Record<string, string | number | boolean>>): string[] {
+  return Object.entries(values).map(([name, value]) => `--${name}=${value}`);
+}

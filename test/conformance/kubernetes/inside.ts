@@ -1,0 +1,42 @@
+import { spawn } from "node:child_process";
+import type { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
+import { kubernetesPrograms } from "./programs.ts";
+
+const ENTRY = fileURLToPath(new URL("inside-main.ts", import.meta.url));
+
+/** The namespaces have no names, and the kernel ends every process in them when the first one ends. */
+const UNSHARE = ["--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"];
+
+/** The shell stays as process 1, which must collect orphans. */
+const INIT = ["sh", "-c", '"$@"; exit $?', "init"];
+
+/** What the scenario's process reports at its end. */
+export type Outcome<T> = { readonly value: T } | { readonly error: string };
+
+/**
+ * Calls an export of a module, `(options, say) => Promise<T>`, in a process with network, mount and process namespaces
+ * of its own. Only there can a `Cluster` start. Options and result travel as JSON.
+ */
+export async function runInside<T>(
+  moduleUrl: string,
+  exportName: string,
+  options: unknown,
+  say: (line: string) => void,
+): Promise<T> {
+  if (process.getuid?.() !== 0) throw new Error("the test cluster needs root, for its namespaces");
+  // The namespace has no route to a package registry.
+  await kubernetesPrograms();
+  const call = [process.execPath, ENTRY, moduleUrl, exportName, JSON.stringify(options ?? {})];
+  const child = spawn("setpriv", ["--pdeathsig", "KILL", "unshare", ...UNSHARE, ...INIT, ...call], {
+    stdio: ["ignore", "ignore", "pipe", "pipe"],
+  });
+  child.once("error", (error) => say(`install util-linux: ${error.message}`));
+  child.stderr?.setEncoding("utf8").on("data", (lines: string) => say(lines.trimEnd()));
+  const reported = await text(child.stdio[3] as Readable);
+  if (reported === "") throw new Error(`${exportName} ended without a result`);
+  const outcome = JSON.parse(reported) as Outcome<T>;
+  if ("error" in outcome) throw new Error(outcome.error);
+  return outcome.value;
+}

@@ -1,0 +1,158 @@
+import { createPodNetwork, NODE_IP, type PodNetwork } from "../network.ts";
+import { Container } from "./container.ts";
+import type { PodObject } from "./objects.ts";
+import { PodInputs } from "./pod-inputs.ts";
+import { log, type Node, pause, persist } from "./shared.ts";
+
+/** How often missing volumes are looked for, and how often tokens are checked for renewal. */
+const WAIT_MS = 500;
+const REFRESH_MS = 30_000;
+
+/** Runs one pod, from its volumes to its removal from the API. */
+export class Pod {
+  readonly namespace: string;
+  readonly #node: Node;
+  readonly #object: PodObject;
+  readonly #network: PodNetwork;
+  readonly #inputs: PodInputs;
+  readonly #inits: readonly Container[];
+  readonly #sidecars: readonly Container[];
+  readonly #mains: readonly Container[];
+  readonly #terminating = new AbortController();
+  readonly #killed = new AbortController();
+  readonly #startTime = new Date();
+  readonly #conditions = new Map<string, { status: string; lastTransitionTime: Date }>();
+  readonly #ended: Promise<void>;
+  #phase = "Pending";
+  #reports: Promise<void> = Promise.resolve();
+  #reported = "";
+
+  /** @param number decides the address. */
+  constructor(node: Node, pod: PodObject, number: number) {
+    this.namespace = pod.metadata.namespace;
+    this.#node = node;
+    this.#object = pod;
+    const network = createPodNetwork(number);
+    const inputs = new PodInputs(node, pod, network.ip);
+    this.#network = network;
+    this.#inputs = inputs;
+    const onChange = (): void => this.#report();
+    const around = { node, pod, network, inputs, killed: this.#killed.signal, onChange };
+    this.#inits = (pod.spec.initContainers ?? []).map((spec) => new Container(spec, around));
+    this.#sidecars = this.#inits.filter(({ spec }) => spec.restartPolicy === "Always");
+    this.#mains = pod.spec.containers.map((spec) => new Container(spec, around));
+    this.#ended = this.#run();
+  }
+
+  /** Writes changed Secrets, ConfigMaps and tokens. */
+  refreshVolumes(): void {
+    this.#inputs.refresh().catch(() => undefined);
+  }
+
+  /** Stops the containers, and then removes the pod from the API. */
+  terminate(graceSeconds: number): void {
+    setTimeout(() => this.kill(), graceSeconds * 1_000);
+    if (this.#terminating.signal.aborted) return;
+    this.#terminating.abort();
+    const options = { gracePeriodSeconds: 0, preconditions: { uid: this.#object.metadata.uid } };
+    void Promise.all([this.#stop(), this.#ended])
+      .then(() => this.#reports)
+      .then(() => persist(() => this.#node.api.call("DELETE", this.#path, options)));
+  }
+
+  kill(): void {
+    this.#killed.abort();
+  }
+
+  get #path(): string {
+    return `/api/v1/namespaces/${this.namespace}/pods/${this.#object.metadata.name}`;
+  }
+
+  async #run(): Promise<void> {
+    await this.#awaitInputs();
+    const refresher = setInterval(() => this.refreshVolumes(), REFRESH_MS);
+    if (await this.#initialize()) {
+      this.#phase = "Running";
+      await Promise.all(this.#mains.map((main) => main.run(this.#object.spec.restartPolicy)));
+    }
+    await this.#stop();
+    clearInterval(refresher);
+    this.#network.remove();
+    this.#phase = this.#mains.every(({ exitCode }) => exitCode === 0) ? "Succeeded" : "Failed";
+    this.#report();
+  }
+
+  async #awaitInputs(): Promise<void> {
+    const { signal } = this.#terminating;
+    for (let said = ""; !signal.aborted; await pause(WAIT_MS, signal)) {
+      try {
+        await this.#inputs.refresh();
+        for (const { spec } of [...this.#inits, ...this.#mains]) this.#inputs.environment(spec);
+        return;
+      } catch (error) {
+        if (said !== String(error)) log(`${this.#path} waits: ${String(error)}`);
+        said = String(error);
+      }
+    }
+  }
+
+  async #initialize(): Promise<boolean> {
+    for (const init of this.#inits) {
+      if (this.#terminating.signal.aborted) return false;
+      if (this.#sidecars.includes(init)) {
+        void init.run("Always");
+        await init.started;
+      } else {
+        await init.run(this.#object.spec.restartPolicy === "Never" ? "Never" : "OnFailure");
+        if (init.exitCode !== 0) return false;
+      }
+    }
+    return !this.#terminating.signal.aborted;
+  }
+
+  /** As the kubelet: all preStop hooks start at once, and sidecars get their signal last, in reverse order. */
+  async #stop(): Promise<void> {
+    const others = [...this.#inits, ...this.#mains].filter((one) => !this.#sidecars.includes(one));
+    let earlier: Promise<unknown> = Promise.all(others.map((container) => container.stop()));
+    for (const sidecar of this.#sidecars.toReversed()) {
+      earlier = Promise.all([earlier, sidecar.stop(earlier)]);
+    }
+    await earlier;
+  }
+
+  #report(): void {
+    const send = async (): Promise<void> => {
+      const patch = { metadata: { uid: this.#object.metadata.uid }, status: this.#status() };
+      if (JSON.stringify(patch) === this.#reported) return;
+      await this.#node.api.call("PATCH", `${this.#path}/status`, patch);
+      this.#reported = JSON.stringify(patch);
+    };
+    this.#reports = this.#reports.then(() => persist(send));
+  }
+
+  #status(): object {
+    const isReady = [...this.#sidecars, ...this.#mains].every((container) => container.isReady);
+    const facts = {
+      PodScheduled: true,
+      Initialized: this.#phase !== "Pending",
+      ContainersReady: isReady,
+      Ready: isReady,
+    };
+    for (const [type, isTrue] of Object.entries(facts)) {
+      const status = isTrue ? "True" : "False";
+      if (this.#conditions.get(type)?.status === status) continue;
+      this.#conditions.set(type, { status, lastTransitionTime: new Date() });
+    }
+    const { ip } = this.#network;
+    return {
+      phase: this.#phase,
+      startTime: this.#startTime,
+      hostIP: NODE_IP,
+      podIP: ip,
+      podIPs: [{ ip }],
+      conditions: [...this.#conditions].map(([type, condition]) => ({ type, ...condition })),
+      initContainerStatuses: this.#inits.map(({ status }) => status),
+      containerStatuses: this.#mains.map(({ status }) => status),
+    };
+  }
+}
