@@ -7,8 +7,17 @@ export const joinToken = z
   .string()
   .refine((text) => parseJoinToken(text) !== undefined, { error: NOT_A_JOIN_TOKEN });
 
+/** Of a root of the cluster's CA. It is no secret. */
+export const pinField = z.string().regex(/^[\w-]{43}$/, {
+  error: "is not a pin of 43 characters; `weir ca status -o json` shows it",
+});
+
 export const identityShape = {
   join: joinToken.optional(),
+  /** In place of `join`: the token of a Kubernetes service account. It is read again for each renewal. */
+  joinTokenFile: z.string().min(1).optional(),
+  /** That token is sent only to a replica of this CA. */
+  joinPin: pinField.optional(),
   /** The folder of key and certificates. Default: `identity` in the state directory. */
   identity: z.string().min(1).optional(),
 };

@@ -3,11 +3,11 @@ import { join as joinPath } from "node:path";
 import { NO_IDENTITY } from "../core/identity/trust.ts";
 import { MeshError } from "../core/model/mesh-error.ts";
 import type { Log } from "../ports/log.ts";
+import type { JoinSettings } from "./member/join-credential.ts";
 import type { OpenIdentity } from "./member/open-identity.ts";
 import { systemClock as clock } from "./system-clock.ts";
 
-export interface IdentitySettings {
-  readonly join?: string | undefined;
+export interface IdentitySettings extends JoinSettings {
   readonly identity?: string | undefined;
   /** `""` for none. */
   readonly stateDir: string;
@@ -26,10 +26,12 @@ export interface JoinedIdentity extends OpenIdentity {
  * @returns `undefined` for a program that has not joined. @throws MeshError
  */
 export async function joinedIdentity(
-  { join, identity, stateDir, controlPlane, isControlPlaneDefault }: IdentitySettings,
+  settings: IdentitySettings,
   log: Log,
   patienceMs: number,
 ): Promise<JoinedIdentity | undefined> {
+  const { identity, stateDir, controlPlane, isControlPlaneDefault } = settings;
+  const join = settings.join ?? settings.joinTokenFile ?? settings.joinPin;
   const folder = identity ?? (stateDir === "" ? NO_IDENTITY : joinPath(stateDir, "identity"));
   if (folder === NO_IDENTITY) {
     if (join === undefined) return undefined;
@@ -42,6 +44,6 @@ export async function joinedIdentity(
   const { openIdentity, savedReplicas } = await import("./member/open-identity.ts");
   const saved = isControlPlaneDefault ? savedReplicas(folder) : [];
   const addresses = [...(saved.length > 0 ? saved : controlPlane)];
-  const opened = await openIdentity({ folder, join, addresses, clock, log, patienceMs });
+  const opened = await openIdentity({ ...settings, folder, addresses, clock, log, patienceMs });
   return { ...opened, controlPlane: addresses };
 }

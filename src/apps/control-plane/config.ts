@@ -21,6 +21,7 @@ import { idField } from "../../config/word-fields.ts";
 import { DEFAULT_SETTLE_AFTER_MS } from "../../core/discovery/settling.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { DEFAULT_RETENTION_MS } from "../../core/registry/retention.ts";
+import { kubernetesShape, kubernetesViolations } from "./identity/settings.ts";
 
 export const schema = z.object({
   /** gRPC. Loopback by default, because the port is unprotected by default. */
@@ -53,6 +54,7 @@ export const schema = z.object({
   registryHosts: words.pipe(z.array(z.string().toLowerCase())).default([]),
   /** A file that says where alarms go; without it there are none. */
   alarms: filePath.optional(),
+  ...kubernetesShape,
   ...logShape,
   ...natsShape,
   ...securityShape,
@@ -79,10 +81,13 @@ export function serverConfigFrom(
   };
   const { stateDir, join } = settings;
   // Its ports refuse strangers from other machines, unless `insecure` allows them.
-  const hasCa = stateDir !== undefined && (join !== undefined || isInitialised(stateDir));
+  const hasCa =
+    stateDir !== undefined &&
+    ((join ?? settings.kubernetesFounder) !== undefined || isInitialised(stateDir));
   const violations = [
     ...securityViolations(settings, hasCa ? {} : { listen, admin, ...doors }),
     ...joinViolations(settings),
+    ...kubernetesViolations(settings, hasCa),
     ...openPortViolations(settings, { dns }),
     ...natsViolations(settings),
     ...nacosViolations(settings),

@@ -95,7 +95,7 @@ export async function runServer(
     ca?.stop();
   };
   try {
-    ca = await openClusterCa(config, log);
+    ca = await openClusterCa(config, process.env, log);
     const secured = { ...security, mesh: ca?.callers, ca, stop };
     const own: ServerCheck | undefined = check && ((at, isTls) => check(at, isTls, ca?.identity));
     return await startServer(config, softwareVersion, log, secured, own);

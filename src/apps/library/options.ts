@@ -62,6 +62,8 @@ const VARIABLES = {
   controlPlane: "WEIR_CONTROL_PLANE",
   namespace: "WEIR_NAMESPACE",
   join: "WEIR_JOIN",
+  joinTokenFile: "WEIR_JOIN_TOKEN_FILE",
+  joinPin: "WEIR_JOIN_PIN",
   identity: "WEIR_IDENTITY",
   token: "WEIR_TOKEN",
   tokenFile: "WEIR_TOKEN_FILE",

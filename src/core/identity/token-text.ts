@@ -44,3 +44,13 @@ export function parseBearerToken(text: string): Pick<JoinToken, "id" | "secret">
   const [, id, secret = ""] = BEARER.exec(text) ?? [];
   return id === undefined ? undefined : { id, secret };
 }
+
+/** What the token of a Kubernetes service account must be made for, so that no token of the API or of another system joins. */
+export const ACCOUNT_AUDIENCE = "weir";
+
+/** Begins the holders that joined by a service account, where others have the id of their token. */
+export const ACCOUNT_HOLDER = "k8s-";
+
+export function isAccountHolder(holder: string): boolean {
+  return holder.startsWith(ACCOUNT_HOLDER);
+}

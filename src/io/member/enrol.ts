@@ -1,4 +1,3 @@
-import { type JoinToken, joinTokenText } from "../../core/identity/token-text.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { allFailed, isTransient } from "../../core/model/transient-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
@@ -14,6 +13,7 @@ import {
 } from "../grpc/client/identity-client.ts";
 import { newKey, publicKeyOf, signText } from "../identity/keys.ts";
 import type { SavedIdentity } from "./identity-folder.ts";
+import type { JoinCredential } from "./join-credential.ts";
 
 /** A fleet that starts at once waits in the signer's queue. */
 const ISSUE_TIMEOUT_MS = 15_000;
@@ -46,15 +46,16 @@ async function atAny<T>(
 
 /** The secret goes only to a server that the pin proves. @param replicaId `""` unless a replica joins. @throws MeshError */
 export async function redeem(
-  token: JoinToken,
+  token: JoinCredential,
   { key, replicaId }: { readonly key: string; readonly replicaId: string },
   { addresses, clock, log, patienceMs = 0 }: Enrolling,
 ): Promise<JoinResponse> {
-  const request = { token: joinTokenText(token), publicKey: publicKeyOf(key), replicaId };
-  const join = (api: IdentityApi) => api.join(request, ISSUE_TIMEOUT_MS);
+  const publicKey = publicKeyOf(key);
   const backoff = new Backoff(Math.random, { baseMs: 200, capMs: 3_000 });
   const untilMs = clock.nowMs() + patienceMs;
   for (;;) {
+    const request = { ...token.shown(), publicKey, replicaId };
+    const join = (api: IdentityApi) => api.join(request, ISSUE_TIMEOUT_MS);
     try {
       return await atAny(addresses, async (address) =>
         callWith(address, await pinnedRoots(address, token.pin), join),
@@ -71,7 +72,7 @@ export async function redeem(
 }
 
 /** @throws MeshError */
-export async function joined(token: JoinToken, enrolling: Enrolling): Promise<SavedIdentity> {
+export async function joined(token: JoinCredential, enrolling: Enrolling): Promise<SavedIdentity> {
   const key = newKey();
   const response = await redeem(token, { key, replicaId: "" }, enrolling);
   return savedOf(response, key, enrolling.addresses, enrolling.clock);

@@ -1,5 +1,4 @@
 import { X509Certificate } from "node:crypto";
-import type { JoinToken } from "../../core/identity/token-text.ts";
 import type { MemberTrust } from "../../core/identity/trust.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
@@ -8,6 +7,7 @@ import { repeat } from "../../timing/repeat.ts";
 import { identityIn } from "../identity/peer-identity.ts";
 import { type Enrolling, joined, renewed } from "./enrol.ts";
 import { type SavedIdentity, saveIdentity } from "./identity-folder.ts";
+import type { JoinCredential } from "./join-credential.ts";
 
 /** Renewal goes by the wall clock, which a timer would not follow through a sleep. */
 const CHECK_MS = 1_000;
@@ -21,7 +21,7 @@ const REFUSED_RETRY_MS = 60_000;
 export interface KeptIdentityOptions extends Enrolling {
   readonly folder: string;
   /** Used again when the certificate cannot be renewed any more. */
-  readonly token?: JoinToken | undefined;
+  readonly token?: JoinCredential | undefined;
 }
 
 /** A member's certificates and trust: renewed at half of their life, and saved after each change. */
@@ -118,13 +118,8 @@ export class KeptIdentity implements MeshIdentity {
   }
 
   async #renew(): Promise<void> {
-    const { clock, log, token } = this.#options;
-    const enrolling = { clock, log, addresses: this.addresses };
     try {
-      const next = await renewed(this.#saved, enrolling).catch((error: MeshError) => {
-        if (token === undefined || !error.message.includes("expired more than")) throw error;
-        return joined(token, enrolling);
-      });
+      const next = await this.#next();
       const { trust } = this.#saved;
       this.#svids = svidsOf(next);
       this.#replace({ ...next, trust: next.trust.version > trust.version ? next.trust : trust });
@@ -134,6 +129,19 @@ export class KeptIdentity implements MeshIdentity {
       throw error;
     }
     await this.#saving;
+  }
+
+  async #next(): Promise<SavedIdentity> {
+    const { clock, log, token } = this.#options;
+    const enrolling = { clock, log, addresses: this.addresses };
+    if (token?.isAccount === true) {
+      const next = await joined({ ...token, pin: this.#saved.trust.pin }, enrolling);
+      return { ...next, replicas: this.#saved.replicas };
+    }
+    return renewed(this.#saved, enrolling).catch((error: MeshError) => {
+      if (token === undefined || !error.message.includes("expired more than")) throw error;
+      return joined(token, enrolling);
+    });
   }
 
   #succeeded(): void {

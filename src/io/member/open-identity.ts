@@ -1,6 +1,5 @@
 import { X509Certificate } from "node:crypto";
 import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
-import { type JoinToken, readJoinToken } from "../../core/identity/token-text.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { identityIn } from "../identity/peer-identity.ts";
 import { type Enrolling, joined } from "./enrol.ts";
@@ -11,18 +10,18 @@ import {
   type SavedIdentity,
   saveIdentity,
 } from "./identity-folder.ts";
+import { credentialOf, type JoinCredential, type JoinSettings } from "./join-credential.ts";
 import { KeptIdentity } from "./kept-identity.ts";
 
-export interface IdentitySource extends Enrolling {
+/** A token is used unless the folder holds what it was traded for, so a restart needs no new one. */
+export interface IdentitySource extends Enrolling, JoinSettings {
   readonly folder: string;
-  /** A join token. It is used unless the folder holds what it was traded for, so a restart needs no new one. */
-  readonly join?: string | undefined;
 }
 
 /** The identity in a folder, after a join if that is needed. @throws MeshError */
 export async function loadIdentity(source: IdentitySource): Promise<KeptIdentity> {
-  const { folder, join } = source;
-  const token = join === undefined ? undefined : readJoinToken(join);
+  const { folder } = source;
+  const token = credentialOf(source);
   let saved = readIdentity(folder);
   if (token !== undefined && (saved === undefined || !stemsFrom(saved, token))) {
     prepareFolder(folder);
@@ -34,8 +33,8 @@ export async function loadIdentity(source: IdentitySource): Promise<KeptIdentity
   throw new MeshError("INVALID_ARGUMENT", message);
 }
 
-function stemsFrom({ certificates: [first = ""] }: SavedIdentity, { id }: JoinToken): boolean {
-  return identityIn(new X509Certificate(first))?.holder.startsWith(`${id}.`) === true;
+function stemsFrom({ certificates: [first = ""] }: SavedIdentity, token: JoinCredential): boolean {
+  return token.hasMade(identityIn(new X509Certificate(first))?.holder ?? "");
 }
 
 /** Where the identity in a folder last knew replicas to be. @throws MeshError */
@@ -50,9 +49,12 @@ export interface OpenIdentity {
 
 /** For a program that keeps running. Once it has joined, it starts without a control plane. @throws MeshError */
 export async function openIdentity(source: IdentitySource): Promise<OpenIdentity> {
-  const { folder, join } = source;
-  const [saved] = join === undefined ? [] : (readIdentity(folder)?.certificates ?? []);
-  const name = saved && identityIn(new X509Certificate(saved))?.id;
+  const { folder } = source;
+  const token = credentialOf(source);
+  const saved = token && readIdentity(folder);
+  const isOwn = token?.isAccount === true && saved !== undefined && stemsFrom(saved, token);
+  const [first] = saved === undefined || isOwn ? [] : saved.certificates;
+  const name = first && identityIn(new X509Certificate(first))?.id;
   // WEIR_IDENTITY of an operator's shell also reaches the programs that are started there.
   if (name !== undefined && parseSpiffeId(name)?.role !== "service") {
     const message = `${folder} holds ${name}, which a join would replace; choose another folder with --identity or WEIR_IDENTITY`;

@@ -7,6 +7,7 @@ import { callWith } from "../../../src/io/grpc/client/identity-client.ts";
 import { newKey, publicKeyOf, signText } from "../../../src/io/identity/keys.ts";
 import { identityIn } from "../../../src/io/identity/peer-identity.ts";
 import { redeem } from "../../../src/io/member/enrol.ts";
+import { tokenCredential } from "../../../src/io/member/join-credential.ts";
 import { openIdentity } from "../../../src/io/member/open-identity.ts";
 import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -41,7 +42,7 @@ test("of many that join at once, exactly as many succeed as the token allows", a
 
 test("a join whose response was lost is repeated, and a restart needs no new token", async () => {
   const cluster = await secureCluster();
-  const token = readJoinToken(await cluster.token("service", ORDERS));
+  const token = tokenCredential(readJoinToken(await cluster.token("service", ORDERS)));
   const same = { key: newKey(), replicaId: "" };
   await redeem(token, same, cluster.around);
   expect((await redeem(token, same, cluster.around)).certificates).toHaveLength(1);

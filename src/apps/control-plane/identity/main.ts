@@ -3,12 +3,14 @@ import { readJoinToken } from "../../../core/identity/token-text.ts";
 import { hostOf } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { redeem } from "../../../io/member/enrol.ts";
+import { credentialOf } from "../../../io/member/join-credential.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
 import type { Bus } from "../../../ports/bus.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ServerConfig } from "../config.ts";
+import { activeRoot } from "./core/authority.ts";
 import { AuthenticatedBus } from "./io/authenticated-bus.ts";
-import { ClusterCa } from "./io/cluster-ca.ts";
+import { ClusterCa, type ClusterCaOptions } from "./io/cluster-ca.ts";
 import {
   newReplicaKey,
   type ReplicaFiles,
@@ -16,6 +18,7 @@ import {
   saveAuthority,
   verified,
 } from "./io/signed-authority.ts";
+import type { ReplicaKubernetes } from "./kubernetes/main.ts";
 
 /** Replicas that start together wait for the first one, and for NATS. */
 const JOIN_PATIENCE_MS = 60_000;
@@ -26,43 +29,84 @@ const REFUSAL_LOG_MS = 60_000;
 /** The CA of a replica, after a join if that is needed. @returns `undefined` for one that has none. @throws MeshError */
 export async function openClusterCa(
   config: ServerConfig,
+  env: Readonly<Record<string, string | undefined>>,
   log: Log,
 ): Promise<ClusterCa | undefined> {
-  const { stateDir, replicaId, insecure, tls } = config;
+  const { stateDir } = config;
   if (stateDir === undefined) return undefined;
-  const files = readReplicaFiles(stateDir) ?? (await joinCluster(stateDir, config, log));
-  if (files === undefined) return undefined;
+  const kubernetes = config.kubernetesAccounts
+    ? (await import("./kubernetes/main.ts")).openReplicaKubernetes(config, env, log)
+    : undefined;
+  let ca: ClusterCa | undefined;
+  try {
+    const files =
+      readReplicaFiles(stateDir) ?? (await firstFiles(stateDir, config, kubernetes, log));
+    if (files === undefined) return undefined;
+    ca = newCa(stateDir, config, { files, log, accounts: kubernetes?.accounts });
+    await ca.prepare();
+  } catch (error) {
+    ca?.stop();
+    kubernetes?.stop();
+    throw error;
+  }
+  const { shared } = ca;
+  kubernetes?.publishPin(() => shared.current.authority);
+  ca.onStop(() => kubernetes?.stop());
+  return ca;
+}
+
+function newCa(
+  stateDir: string,
+  config: ServerConfig,
+  own: Pick<ClusterCaOptions, "files" | "log" | "accounts">,
+): ClusterCa {
+  const { replicaId, insecure, tls } = config;
   let saving = Promise.resolve();
-  const ca = new ClusterCa({
-    ...{ files, clock, log, replicaId, hosts: hostsOf(config) },
+  return new ClusterCa({
+    ...{ ...own, clock, replicaId, hosts: hostsOf(config) },
     allowsStrangers: insecure || tls.cert !== undefined,
     save(state) {
       saving = saving.catch(() => undefined).then(() => saveAuthority(stateDir, state));
       return saving;
     },
   });
-  await ca.prepare().catch((error: unknown) => {
-    ca.stop();
-    throw error;
-  });
-  return ca;
 }
 
-async function joinCluster(
+/** For a replica without a CA: joins by a token or by its service account, or makes the CA. */
+async function firstFiles(
   stateDir: string,
-  { join, replicaId }: ServerConfig,
+  config: ServerConfig,
+  kubernetes: ReplicaKubernetes | undefined,
   log: Log,
 ): Promise<ReplicaFiles | undefined> {
-  if (join === undefined) return undefined;
-  const token = readJoinToken(join);
+  const { join, joinTokenFile, replicaId, kubernetesFounder, kubernetesPeers = [] } = config;
+  const joinPin =
+    join === undefined ? await kubernetes?.awaitPin(kubernetesFounder === replicaId) : undefined;
+  if (kubernetesFounder !== undefined && joinPin === undefined) return found(stateDir, log);
+  const token = credentialOf({ join, joinTokenFile, joinPin });
+  if (token === undefined) return undefined;
+  const addresses = join === undefined ? kubernetesPeers : readJoinToken(join).addresses;
   const key = await newReplicaKey(stateDir);
-  const enrolling = { addresses: token.addresses, clock, log, patienceMs: JOIN_PATIENCE_MS };
+  const enrolling = { addresses, clock, log, patienceMs: JOIN_PATIENCE_MS };
   const { authority } = await redeem(token, { key, replicaId }, enrolling);
   const state = verified(authority, token.pin);
   if (state === undefined)
     throw new MeshError("PROTOCOL_VIOLATION", "the CA that the replica sent is not the pinned one");
   await saveAuthority(stateDir, state);
   return { key, state };
+}
+
+async function found(stateDir: string, log: Log): Promise<ReplicaFiles | undefined> {
+  const { LocalAuthority } = await import("./io/local-authority.ts");
+  const wish = {
+    trustDomain: "weir",
+    mode: "strict",
+    leafLifeMs: undefined,
+    own: undefined,
+  } as const;
+  const { pin } = activeRoot(await new LocalAuthority(stateDir).initialise(wish));
+  log.info({ audit: "init", pin }, "this replica made the cluster's CA");
+  return readReplicaFiles(stateDir);
 }
 
 function hostsOf({ listen, admin, advertise = listen, registryHosts }: ServerConfig): string[] {

@@ -70,6 +70,8 @@ export interface JoinRequest {
   publicKey: string;
   /** Set by a replica, which needs a token of the role `replica`. */
   replicaId: string;
+  /** In place of `token`: that of a Kubernetes service account, with the audience `weir`. Such a holder renews by joining again. */
+  serviceAccountToken: string;
 }
 
 /** See IdentityService.Join. */
@@ -530,7 +532,7 @@ export const GetRootsResponse: MessageFns<GetRootsResponse> = {
 };
 
 function createBaseJoinRequest(): JoinRequest {
-  return { token: "", publicKey: "", replicaId: "" };
+  return { token: "", publicKey: "", replicaId: "", serviceAccountToken: "" };
 }
 
 export const JoinRequest: MessageFns<JoinRequest> = {
@@ -543,6 +545,9 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     }
     if (message.replicaId !== "") {
       writer.uint32(26).string(message.replicaId);
+    }
+    if (message.serviceAccountToken !== "") {
+      writer.uint32(34).string(message.serviceAccountToken);
     }
     return writer;
   },
@@ -582,6 +587,14 @@ export const JoinRequest: MessageFns<JoinRequest> = {
             }
 
             message.replicaId = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.serviceAccountToken = reader.string();
             continue;
           }
         }

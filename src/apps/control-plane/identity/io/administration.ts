@@ -107,7 +107,7 @@ export class Administration {
 
   /** @returns the identities of that name, if they are known, and the ids of the replicas that this removed */
   async revoke(name: string): Promise<{ ids: string[]; replicaIds: string[] }> {
-    if (!/^[0-9a-f]{10}(\.[0-9a-f]{16})?$/.test(name))
+    if (!/^(k8s-)?[0-9a-f]{10}(\.[0-9a-f]{16})?$/.test(name))
       throw wrong(
         "name",
         "must be a token's id of `weir token list`, or a holder of `weir whoami` or the audit log",

@@ -7,6 +7,7 @@ import type { MeshCallers } from "../../../../ports/mesh-callers.ts";
 import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
 import { repeat } from "../../../../timing/repeat.ts";
 import { type Authority, activeRoot, tidied, trustedRoots } from "../core/authority.ts";
+import type { Accounts } from "../ports/accounts.ts";
 import type { AuthorityStore } from "../ports/authority-store.ts";
 import { Administration, type AdministrationOptions } from "./administration.ts";
 import type { BusKeys } from "./authenticated-bus.ts";
@@ -28,6 +29,7 @@ const MAX_UNRENEWED = 100;
 
 export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaName {
   readonly allowsStrangers: boolean;
+  readonly accounts?: Accounts | undefined;
 }
 
 /** The CA at one replica: its parts, and the work that no caller asks for. */
@@ -52,7 +54,7 @@ export class ClusterCa {
   #busKeys: { readonly of: OpenAuthority; readonly keys: BusKeys } | undefined;
 
   constructor(options: ClusterCaOptions) {
-    const { clock, allowsStrangers } = options;
+    const { clock, allowsStrangers, accounts } = options;
     const { sign } = this.#signer;
     const shared = new SharedAuthority(options);
     const members = new Members(() => shared.current.authority, clock);
@@ -64,7 +66,7 @@ export class ClusterCa {
     this.#certificate = new ReplicaCertificate(options, issuer, clock);
     this.shared = shared;
     this.members = members;
-    this.enrolment = new Enrolment({ shared, members, issuer, clock });
+    this.enrolment = new Enrolment({ shared, members, issuer, clock, accounts });
     this.administration = new Administration({
       shared,
       sign,
@@ -145,6 +147,10 @@ export class ClusterCa {
       repeat(this.#clock, TICK_MS, () => this.#tick()),
     );
     this.#tick();
+  }
+
+  onStop(stop: () => void): void {
+    this.#stops.push(stop);
   }
 
   stop(): void {

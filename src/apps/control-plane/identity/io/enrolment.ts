@@ -1,5 +1,9 @@
 import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
-import { readJoinToken } from "../../../../core/identity/token-text.ts";
+import {
+  ACCOUNT_HOLDER,
+  isAccountHolder,
+  readJoinToken,
+} from "../../../../core/identity/token-text.ts";
 import { isRevoked, type MemberTrust } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { isInstanceId } from "../../../../core/model/names.ts";
@@ -7,11 +11,13 @@ import { invalidArgument } from "../../../../core/model/violations.ts";
 import { certificatesIn, digestOf, isSignedBy } from "../../../../io/identity/keys.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { pause } from "../../../../timing/pause.ts";
+import { grantOf } from "../core/accounts.ts";
 import { type Authority, GRACE_MS, type Token, trustOf, withReplica } from "../core/authority.ts";
 import { idsOf, type Shown, validToken, withTokenUsed } from "../core/tokens.ts";
+import type { Accounts } from "../ports/accounts.ts";
 import type { Issuer } from "./issuer.ts";
 import type { Issued, Members } from "./members.ts";
-import { holderOf, type OpenAuthority } from "./roots.ts";
+import { hexDigestOf, holderOf, type OpenAuthority } from "./roots.ts";
 import { isPublicKey, seal } from "./sealed-secrets.ts";
 import type { SharedAuthority } from "./shared-authority.ts";
 
@@ -54,6 +60,8 @@ export interface EnrolmentOptions {
   readonly members: Members;
   readonly issuer: Issuer;
   readonly clock: Clock;
+  /** `undefined` where pods cannot join. */
+  readonly accounts: Accounts | undefined;
 }
 
 /** Trades tokens and former certificates for new ones. The identity is always that of the credential: a caller chooses only its key. */
@@ -84,6 +92,36 @@ export class Enrolment {
       return { authority: withReplica(used, replica), secrets };
     });
     return certify(issuer, open, { ...token, holder, publicKey }, clock.wallMs());
+  }
+
+  /** Writes nothing unless a replica joins, so pods start without a quorum. @throws MeshError */
+  async joinAccount(token: string, publicKey: string, replicaId: string): Promise<Certified> {
+    const { shared, issuer, clock, accounts, members } = this.#options;
+    if (accounts === undefined) {
+      const message =
+        "this replica accepts no service accounts; start the replicas with --kubernetes-accounts";
+      throw new MeshError("INVALID_ARGUMENT", message);
+    }
+    if (shared.problem !== "") throw new MeshError("STORAGE_FAILED", shared.problem);
+    checkKey(publicKey);
+    const account = await accounts.review(token);
+    const grant = grantOf(account, accounts.roles, replicaId);
+    const id = ACCOUNT_HOLDER + hexDigestOf(`${account.namespace}/${account.name}`, 5);
+    const holder = holderOf(id, account.pod?.uid ?? "");
+    if (isRevoked(members.trust, holder))
+      throw new MeshError("UNAUTHENTICATED", `holder ${holder} was revoked`);
+    this.#count(holder);
+    if (grant.role === "replica") {
+      await shared.update(({ authority, secrets }) => {
+        // Its predecessor lost its volume, and with it its key.
+        const replicas = authority.replicas.filter(
+          (one) => one.replicaId !== replicaId || shared.isOwn(one),
+        );
+        const replica = { replicaId, holder, publicKey, sealed: seal(secrets, publicKey) };
+        return { authority: withReplica({ ...authority, replicas }, replica), secrets };
+      });
+    }
+    return certify(issuer, shared.current, { ...grant, holder, publicKey }, clock.wallMs());
   }
 
   /** @param signature of `publicKey`, by the key of `chain`. @throws MeshError */
@@ -131,6 +169,7 @@ export class Enrolment {
   #whyNotRenewed(former: Issued): string | undefined {
     const { members, clock } = this.#options;
     if (isRevoked(members.trust, former.holder)) return `holder ${former.holder} was revoked`;
+    if (isAccountHolder(former.holder)) return "a pod renews with its --join-token-file";
     if (former.expiresAtMs + GRACE_MS < clock.wallMs()) return "it expired more than 30 days ago";
     return (members.rootOf(former)?.state ?? "dead") === "dead"
       ? "its root was withdrawn"

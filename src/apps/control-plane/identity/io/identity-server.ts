@@ -58,8 +58,12 @@ function memberHandlers(
         return { cert, anchor, succession };
       }),
     })),
-    join: unary(async ({ token, publicKey, replicaId }, { principal: { peer } }) => {
-      const joined = ca().enrolment.join(token, publicKey, replicaId);
+    join: unary(async (request, { principal: { peer } }) => {
+      const { token, serviceAccountToken, publicKey, replicaId } = request;
+      const joined =
+        serviceAccountToken === ""
+          ? ca().enrolment.join(token, publicKey, replicaId)
+          : ca().enrolment.joinAccount(serviceAccountToken, publicKey, replicaId);
       const { holder, ids, certificates, trust } = await joined.catch((error: Error) => {
         guard.refusedJoin(peer, error.message);
         throw error;

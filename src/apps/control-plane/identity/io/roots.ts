@@ -47,7 +47,11 @@ export interface Founding extends RootWish {
 
 /** The holder that a key gets when it joins with a token. */
 export function holderOf(tokenId: string, publicKey: string): string {
-  return `${tokenId}.${Buffer.from(digestOf(publicKey), "base64url").toString("hex", 0, 8)}`;
+  return `${tokenId}.${hexDigestOf(publicKey, 8)}`;
+}
+
+export function hexDigestOf(text: string, bytes: number): string {
+  return Buffer.from(digestOf(text), "base64url").toString("hex", 0, bytes);
 }
 
 export function newTokenId(): string {

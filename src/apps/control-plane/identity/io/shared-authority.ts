@@ -1,8 +1,9 @@
 import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { publicKeyOf } from "../../../../io/identity/keys.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { pause } from "../../../../timing/pause.ts";
-import { activeRoot, numbered } from "../core/authority.ts";
+import { activeRoot, numbered, type Replica } from "../core/authority.ts";
 import type { AuthorityStore } from "../ports/authority-store.ts";
 import type { OpenAuthority } from "./roots.ts";
 import {
@@ -70,6 +71,11 @@ export class SharedAuthority {
   get problem(): string {
     if (this.#isRemoved) return REMOVED;
     return this.#stored === "foreign" ? FOREIGN : "";
+  }
+
+  /** Whether an entry of `replicas` is this replica's. */
+  isOwn({ publicKey }: Replica): boolean {
+    return publicKey === publicKeyOf(this.#options.files.key);
   }
 
   onChange(listener: () => void): () => void {

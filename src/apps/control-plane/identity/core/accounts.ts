@@ -1,0 +1,76 @@
+import type { Role } from "../../../../core/identity/spiffe-id.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { isName } from "../../../../core/model/names.ts";
+import { echo } from "../../../../core/model/text.ts";
+import type { Token } from "./authority.ts";
+
+/** A service account of Kubernetes, as the API server confirmed it. */
+export interface Account {
+  readonly namespace: string;
+  readonly name: string;
+  /** `undefined` for a token that is bound to no pod. */
+  readonly pod: { readonly name: string; readonly uid: string } | undefined;
+}
+
+/** The `status` of a TokenReview. */
+export interface ReviewStatus {
+  readonly authenticated?: boolean;
+  readonly audiences?: readonly string[];
+  readonly error?: string;
+  readonly user?: {
+    readonly username?: string;
+    readonly extra?: Readonly<Record<string, readonly string[]>>;
+  };
+}
+
+/** `NAMESPACE/ACCOUNT=ROLE` */
+export const ROLE_RULE = /^[a-z0-9-]+\/[a-z0-9.-]+=(operator|reader|replica)$/;
+
+/** @throws MeshError UNAUTHENTICATED */
+export function accountOf(status: ReviewStatus, audience: string): Account {
+  const { authenticated, audiences = [], error = "it gave no reason", user = {} } = status;
+  if (authenticated !== true) throw refused(`Kubernetes refused the token: ${error}`);
+  // An authenticator that ignores audiences confirms any token of the API.
+  if (!audiences.includes(audience)) throw refused(`the token is not for the audience ${audience}`);
+  const { username = "", extra = {} } = user;
+  const [, namespace, name] = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(username) ?? [];
+  if (namespace === undefined || name === undefined)
+    throw refused(`${echo(username)} is no service account`);
+  const [pod] = extra["authentication.kubernetes.io/pod-name"] ?? [];
+  const [uid] = extra["authentication.kubernetes.io/pod-uid"] ?? [];
+  return { namespace, name, pod: pod && uid ? { name: pod, uid } : undefined };
+}
+
+/**
+ * An account is the service of its name, unless a rule gives it another role.
+ * @param replicaId `""` unless a replica joins
+ * @throws MeshError UNAUTHENTICATED
+ */
+export function grantOf(
+  { namespace, name, pod }: Account,
+  rules: readonly string[],
+  replicaId: string,
+): Pick<Token, "role" | "names"> {
+  const key = `${namespace}/${name}`;
+  const rule = rules.find((one) => one.startsWith(`${key}=`));
+  const role = (rule?.slice(key.length + 1) ?? "service") as Role;
+  if (role === "replica") {
+    if (replicaId === pod?.name) return { role, names: [] };
+    throw refused(
+      `the service account ${key} is for replicas whose --replica-id is their pod's name`,
+    );
+  }
+  if (replicaId !== "")
+    throw refused(
+      `the service account ${key} is no replica's; add ${key}=replica to --kubernetes-roles`,
+    );
+  if (role !== "service") return { role, names: [`${namespace}.${name}`] };
+  if (isName(name)) return { role, names: [key] };
+  throw refused(
+    `the service account ${key} cannot name a service: use at most 63 of a-z, 0-9 and -`,
+  );
+}
+
+function refused(why: string): MeshError {
+  return new MeshError("UNAUTHENTICATED", why);
+}

@@ -1,0 +1,59 @@
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import type { Environment } from "../../../../io/kubernetes/credentials.ts";
+import { openKubernetes } from "../../../../io/kubernetes/kubernetes-api.ts";
+import { systemClock as clock } from "../../../../io/system-clock.ts";
+import type { Log } from "../../../../ports/log.ts";
+import { pause } from "../../../../timing/pause.ts";
+import type { Authority } from "../core/authority.ts";
+import { clusterAccounts } from "../io/cluster-accounts.ts";
+import { PinMap } from "../io/pin-map.ts";
+import type { Accounts } from "../ports/accounts.ts";
+import type { KubernetesSettings } from "../settings.ts";
+
+/** The founder may still wait for its volume or its image. */
+const PIN_PATIENCE_MS = 300_000;
+const PIN_RETRY_MS = 500;
+
+/** What a replica uses of Kubernetes. */
+export interface ReplicaKubernetes {
+  readonly accounts: Accounts;
+  /** For a replica without a CA. @returns the pin to join by; `undefined` when it is to make the CA. @throws MeshError */
+  awaitPin(isFounder: boolean): Promise<string | undefined>;
+  publishPin(authority: () => Authority): void;
+  stop(): void;
+}
+
+/** Calls nothing yet, so a replica that has its CA starts while the API server is away. @throws MeshError */
+export function openReplicaKubernetes(
+  settings: KubernetesSettings,
+  env: Environment,
+  log: Log,
+): ReplicaKubernetes {
+  const { kubeconfig, kubernetesRoles = [], kubernetesPinMap } = settings;
+  const api = openKubernetes({ kubeconfig, env }, { clock, log, random: Math.random });
+  const map = kubernetesPinMap === undefined ? undefined : new PinMap(api, kubernetesPinMap);
+  let stopPublishing: (() => void) | undefined;
+  return {
+    accounts: clusterAccounts(api, kubernetesRoles),
+    async awaitPin(isFounder) {
+      const untilMs = clock.nowMs() + PIN_PATIENCE_MS;
+      let said = "";
+      while (clock.nowMs() < untilMs) {
+        const read = await map?.read().catch((error: MeshError) => error);
+        if (typeof read === "string" || (read === undefined && isFounder)) return read;
+        const why = read?.message ?? `${settings.kubernetesFounder} has not published its pin yet`;
+        if (why !== said) log.info({ configMap: map?.key }, `waiting for the CA: ${why}`);
+        said = why;
+        await pause(clock, PIN_RETRY_MS);
+      }
+      throw new MeshError("TIMEOUT", `this replica got no CA: ${said}`);
+    },
+    publishPin(authority) {
+      stopPublishing = map?.keep(authority, clock, log);
+    },
+    stop() {
+      stopPublishing?.();
+      api.close();
+    },
+  };
+}

@@ -1,0 +1,62 @@
+import { z } from "zod";
+import { addresses, flag, words } from "../../../config/fields.ts";
+import type { SettingViolation } from "../../../config/parse-settings.ts";
+import { filePath } from "../../../config/security-fields.ts";
+import { idField } from "../../../config/word-fields.ts";
+import { ROLE_RULE } from "./core/accounts.ts";
+
+const roleRule = z.string().regex(ROLE_RULE, {
+  error: ({ input }) => `${input} is not NAMESPACE/ACCOUNT=ROLE, with operator, reader or replica`,
+});
+
+/** How a replica uses the service accounts of a Kubernetes cluster. */
+export const kubernetesShape = {
+  kubernetesAccounts: flag.default(false),
+  /** Default: the credentials of this pod. */
+  kubeconfig: filePath.optional(),
+  kubernetesRoles: words.pipe(z.array(roleRule)).optional(),
+  /** The ConfigMap whose key `pin` tells pods and new replicas which CA to trust. */
+  kubernetesPinMap: z
+    .string()
+    .regex(/^[a-z0-9-]+\/[a-z0-9.-]+$/, { error: "must be NAMESPACE/NAME of a ConfigMap" })
+    .optional(),
+  /** Only one replica may make the CA, so that two that start together do not make two. */
+  kubernetesFounder: idField.optional(),
+  kubernetesPeers: addresses.optional(),
+  joinTokenFile: filePath.optional(),
+};
+
+const schema = z.object(kubernetesShape);
+
+export type KubernetesSettings = z.infer<typeof schema>;
+
+const FOR_REPLICAS = ["kubernetesFounder", "kubernetesPeers", "joinTokenFile"] as const;
+const NEED_ACCOUNTS = [
+  "kubeconfig",
+  "kubernetesRoles",
+  "kubernetesPinMap",
+  ...FOR_REPLICAS,
+] as const;
+
+/** @param hasCa whether the replica has a CA, or will get one */
+export function kubernetesViolations(
+  settings: KubernetesSettings & { readonly join?: string | undefined },
+  hasCa: boolean,
+): SettingViolation[] {
+  const each = (names: readonly (keyof KubernetesSettings)[], description: string) =>
+    names.map((name) => ({ path: [name], description }));
+  const isSet = (name: keyof KubernetesSettings) => settings[name] !== undefined;
+  if (!settings.kubernetesAccounts)
+    return each(NEED_ACCOUNTS.filter(isSet), "has no effect without --kubernetes-accounts");
+  if (!hasCa) {
+    const remedy = "run `weir init`, or add --join or --kubernetes-founder";
+    return each(["kubernetesAccounts"], `needs a CA in --state-dir: ${remedy}`);
+  }
+  if (!FOR_REPLICAS.some(isSet)) return [];
+  if (settings.join !== undefined)
+    return each(FOR_REPLICAS.filter(isSet), "has no effect beside --join");
+  return each(
+    [...FOR_REPLICAS, "kubernetesPinMap" as const].filter((name) => !isSet(name)),
+    "is missing; --kubernetes-founder, --kubernetes-peers, --kubernetes-pin-map and --join-token-file go together",
+  );
+}

@@ -1,0 +1,57 @@
+import {
+  isAccountHolder,
+  type JoinToken,
+  joinTokenText,
+  readJoinToken,
+} from "../../core/identity/token-text.ts";
+import { MeshError } from "../../core/model/mesh-error.ts";
+import { readSecretFile } from "../tls/file-error.ts";
+
+/** What a member trades for certificates: a join token, or the token of its pod's service account. */
+export interface JoinCredential {
+  readonly pin: string;
+  /** It is shown again for each renewal, so that renewals end with the pod. */
+  readonly isAccount: boolean;
+  /** @throws MeshError */
+  shown(): { readonly token: string; readonly serviceAccountToken: string };
+  /** Whether a holder stems from it. */
+  hasMade(holder: string): boolean;
+}
+
+export interface JoinSettings {
+  /** A join token. */
+  readonly join?: string | undefined;
+  readonly joinTokenFile?: string | undefined;
+  readonly joinPin?: string | undefined;
+}
+
+/** @returns `undefined` when the settings name none. @throws MeshError INVALID_ARGUMENT */
+export function credentialOf(settings: JoinSettings): JoinCredential | undefined {
+  const { join, joinTokenFile, joinPin } = settings;
+  if (joinTokenFile === undefined && joinPin === undefined)
+    return join === undefined ? undefined : tokenCredential(readJoinToken(join));
+  if (join !== undefined)
+    throw wrong("give --join, or --join-token-file with --join-pin, but not both");
+  if (joinTokenFile === undefined || joinPin === undefined)
+    throw wrong("--join-token-file and --join-pin go together; `weir ca status` shows the pin");
+  return {
+    pin: joinPin,
+    isAccount: true,
+    // The kubelet replaces the file.
+    shown: () => ({ token: "", serviceAccountToken: readSecretFile(joinTokenFile).trim() }),
+    hasMade: isAccountHolder,
+  };
+}
+
+export function tokenCredential(token: JoinToken): JoinCredential {
+  return {
+    pin: token.pin,
+    isAccount: false,
+    shown: () => ({ token: joinTokenText(token), serviceAccountToken: "" }),
+    hasMade: (holder) => holder.startsWith(`${token.id}.`),
+  };
+}
+
+function wrong(message: string): MeshError {
+  return new MeshError("INVALID_ARGUMENT", message);
+}

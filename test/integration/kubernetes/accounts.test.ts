@@ -1,0 +1,117 @@
+import { X509Certificate } from "node:crypto";
+import { join } from "node:path";
+import { describe, expect, it } from "vitest";
+import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
+import { identityIn } from "../../../src/io/identity/peer-identity.ts";
+import type { KeptIdentity } from "../../../src/io/member/kept-identity.ts";
+import { loadIdentity } from "../../../src/io/member/open-identity.ts";
+import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
+import { secureCluster } from "../../support/secure-cluster.ts";
+
+async function aMesh(flags: Record<string, unknown> = {}) {
+  const kubernetes = await aClusterWithAccounts();
+  const cluster = await secureCluster({}, { ...kubernetes.flags, ...flags });
+  const { pin } = cluster.operator.trust();
+  const joinAs = ({ folder, tokenFile }: ReturnType<typeof kubernetes.pod>, joinPin = pin) =>
+    loadIdentity({
+      ...cluster.around,
+      folder: join(folder, "id"),
+      joinTokenFile: tokenFile,
+      joinPin,
+    });
+  return { ...kubernetes, cluster, joinAs };
+}
+
+function holderOf(identity: KeptIdentity): string {
+  return identityIn(new X509Certificate(identity.svids()[0].cert))?.holder ?? "";
+}
+
+describe("a pod", () => {
+  it("is the service of its account, unless the replicas give that another role", async () => {
+    const { pod, joinAs } = await aMesh({ kubernetesRoles: "weir/controller=operator" });
+    const ids = [];
+    for (const account of ["shop/orders", "weir/controller", "shop/controller"])
+      ids.push((await joinAs(pod(account))).svids().map(({ id }) => id));
+    expect(ids).toEqual([
+      ["spiffe://weir/ns/shop/svc/orders"],
+      ["spiffe://weir/operator/weir.controller"],
+      ["spiffe://weir/ns/shop/svc/controller"],
+    ]);
+  });
+
+  it("renews with its present token, also after a rotation, and no longer once it is gone", async () => {
+    const { pod, joinAs, cluster } = await aMesh();
+    const orders = pod("shop/orders");
+    const identity = await joinAs(orders);
+    const [holder, [{ cert }]] = [holderOf(identity), identity.svids()];
+    const rotation = { step: "root", caCert: "", caKey: "", certificateTtlSeconds: 0 };
+    await cluster.api().identity.rotate(rotation);
+    orders.replaceToken();
+    await identity.renew();
+    expect(identity.svids()[0].cert).not.toBe(cert);
+    expect(holderOf(identity)).toBe(holder);
+    orders.remove();
+    // The replica's own certificate follows a rotation within a second.
+    await expect
+      .poll(() => identity.renew().catch(String), { timeout: 30_000 })
+      .toContain("Kubernetes refused the token: invalid token");
+    const copy = await cluster.identityIn(join(orders.folder, "id"));
+    await expect(copy.renew()).rejects.toThrow("a pod renews with its --join-token-file");
+  });
+
+  it("keeps its identity through a restart while the API server is away, and renews afterwards", async () => {
+    const { pod, joinAs, server } = await aMesh();
+    const orders = pod("shop/orders");
+    const [{ cert }] = (await joinAs(orders)).svids();
+    server.stop();
+    const restarted = await joinAs(orders);
+    await expect(restarted.renew()).rejects.toMatchObject({ code: "NOT_SYNCED" });
+    expect(restarted.svids()[0].cert).toBe(cert);
+    await server.start();
+    await restarted.renew();
+    expect(restarted.problem).toBe("");
+  });
+
+  it("can be revoked alone, or with all pods of its account", async () => {
+    const { pod, joinAs, cluster } = await aMesh();
+    const [first, second] = [await joinAs(pod("shop/orders")), await joinAs(pod("shop/orders"))];
+    await cluster.api().identity.revoke({ name: holderOf(first) });
+    await expect(first.renew()).rejects.toThrow("was revoked");
+    await second.renew();
+    await cluster.api().identity.revoke({ name: holderOf(first).split(".")[0] ?? "" });
+    await expect(joinAs(pod("shop/orders"))).rejects.toThrow("was revoked");
+  });
+
+  it("is refused with a token for another audience, and sends none to another CA", async () => {
+    const { pod, joinAs, server } = await aMesh();
+    await expect(joinAs(pod("shop/orders"), "x".repeat(43))).rejects.toThrow("nothing was sent");
+    expect(server.requests).toEqual([]);
+    await expect(joinAs(pod("shop/orders", "pod-1", "api"))).rejects.toThrow("Kubernetes refused");
+  });
+
+  it("is told when the replicas accept no accounts, or its settings are incomplete", async () => {
+    const { pod, joinAs, cluster } = await aMesh({
+      kubernetesAccounts: false,
+      kubeconfig: undefined,
+    });
+    const orders = pod("shop/orders");
+    await expect(joinAs(orders)).rejects.toThrow("start the replicas with --kubernetes-accounts");
+    const half = { ...cluster.around, folder: orders.folder, joinTokenFile: orders.tokenFile };
+    await expect(loadIdentity(half)).rejects.toThrow(
+      "--join-token-file and --join-pin go together",
+    );
+    await expect(loadIdentity({ ...half, join: "token" })).rejects.toThrow("but not both");
+  });
+});
+
+it.each([
+  [{ kubernetesRoles: "a/b=operator" }, "has no effect without --kubernetes-accounts"],
+  [{ kubernetesAccounts: true }, "needs a CA in --state-dir"],
+  [{ kubernetesAccounts: true, kubernetesRoles: "a/b=root" }, "is not NAMESPACE/ACCOUNT=ROLE"],
+  [
+    { kubernetesAccounts: true, stateDir: "s", kubernetesFounder: "a" },
+    "kubernetesPinMap: is missing",
+  ],
+])("a replica refuses the settings %j", (flags, message) => {
+  expect(() => serverConfigFrom({ flags, env: {} })).toThrow(message);
+});

@@ -1,0 +1,43 @@
+import { randomUUID } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { scratchFolder } from "../scratch-folder.ts";
+import { aFakeApiServer } from "./fake-api-server.ts";
+
+/** A fake API server that reviews the tokens of its pods, until the test ends. */
+export async function aClusterWithAccounts() {
+  const server = await aFakeApiServer();
+  const users = new Map<string, { readonly user: object; readonly audience: string }>();
+  server.intercept = ({ plural, body }) => {
+    if (plural !== "tokenreviews") return undefined;
+    const { token, audiences } = (body?.["spec"] ?? {}) as { token: string; audiences: string[] };
+    const { user, audience = "" } = users.get(token) ?? {};
+    const isValid = user !== undefined && audiences.includes(audience);
+    const status = isValid ? { authenticated: true, audiences, user } : { error: "invalid token" };
+    return [201, { status }];
+  };
+  /** @param account `NAMESPACE/NAME` */
+  const pod = (account: string, name = "pod-1", audience = "weir") => {
+    const folder = scratchFolder();
+    const tokenFile = join(folder, "token");
+    const user = {
+      username: `system:serviceaccount:${account.replace("/", ":")}`,
+      extra: {
+        "authentication.kubernetes.io/pod-name": [name],
+        "authentication.kubernetes.io/pod-uid": [randomUUID()],
+      },
+    };
+    let token = "";
+    /** As the kubelet does; the former token ends. */
+    const replaceToken = (): void => {
+      users.delete(token);
+      token = `head.${randomUUID()}.signature`;
+      users.set(token, { user, audience });
+      writeFileSync(tokenFile, `${token}\n`);
+    };
+    replaceToken();
+    return { folder, tokenFile, replaceToken, remove: () => void users.delete(token) };
+  };
+  const flags = { kubernetesAccounts: true, kubeconfig: server.kubeconfig };
+  return { server, pod, flags };
+}
