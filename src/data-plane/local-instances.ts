@@ -100,7 +100,7 @@ function probeOf(
 ): ProbePlan | undefined {
   if (probe?.none === true || address.kind === "unix") return undefined;
   const { interval, timeout, rise, fall } = probe ?? DEFAULT_PROBE;
-  const at = { host: address.value, port };
+  const at = { host: address.value, port: probe?.port ?? port };
   // Many frameworks reject unknown hosts, so a probe names the service and not the address.
   const authority = probe?.host ?? meshHost;
   let target: ProbeTarget = { kind: "tcp", ...at };

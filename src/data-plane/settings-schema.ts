@@ -41,6 +41,8 @@ const probe = z.strictObject({
     .string()
     .regex(/^[A-Za-z0-9.:[\]_-]+$/, { error: "must be a host name, like shop.example.com" })
     .optional(),
+  // Default: the instance's first port.
+  port: wholeNumber(1, 65_535).optional(),
   interval: timeout.default(2_000),
   timeout: timeout.default(1_000),
   rise: wholeNumber(1, 100).default(2),

@@ -11,7 +11,7 @@ import { agentSchema } from "./config-schema.ts";
 export const gatewaySchema = agentSchema
   .omit({ listen: true, routes: true, routeHosts: true, tcp: true, instances: true })
   .omit({ stopTimeout: true, stopSignals: true, forwardSighup: true, shareTerminal: true })
-  .omit({ drainDeadline: true, workloadDir: true })
+  .omit({ drainDeadline: true, workloadDir: true, sidecar: true })
   .extend({
     admin: address.default("127.0.0.1:15002"),
     stateDir: z.string().min(1).default(".weir/gateway"),

@@ -53,6 +53,10 @@ export const agentSchema = z.strictObject({
   ...controlPlaneAccessShape,
   // Keeps certificates and sockets there for programs that speak mutual TLS themselves.
   workloadDir: z.string().min(1).optional(),
+  // Set by `weir inject`: the port for the kubelet's probes and hooks, and the file whose creation starts the drain.
+  sidecar: z
+    .strictObject({ host: z.string().min(1), port: wholeNumber(1, 65_535), leaveFile: filePath })
+    .optional(),
   takeOver: flag.default(false),
   // Processes that take requests. One is enough for a sidecar, and each costs as much memory as the first.
   workers: z

@@ -50,6 +50,8 @@ export interface RunningAgent {
   readonly log: Log;
   /** Whether it is ready for requests; `text` says what it waits for. */
   readiness(): { readonly isReady: boolean; readonly text: string };
+  /** Whether all instances are healthy, and registered unless the control plane is away. */
+  isServing(): boolean;
   /** Reads certificates and tokens again, and takes new settings. @throws MeshError when a file is invalid; the last valid ones stay in use. */
   reload(wanted: AgentConfig): Promise<Reloaded>;
   /**
@@ -82,10 +84,11 @@ export async function runAgent(
     const resolved = await withInboundAddresses(located(config), systemNetwork, isJoined);
     const own = { softwareVersion, log, security, identity, member: joined?.identity };
     const agent = await startAgent(resolved, { ...startedFor, ...own });
+    const closeSidecar = await sidecarOf(config, agent);
     return {
       ...agent,
       reload: (wanted) => agent.reload(located(wanted)),
-      stop: () => agent.stop().finally(stopWorkloads).finally(joined?.stop),
+      stop: () => agent.stop().finally(closeSidecar).finally(stopWorkloads).finally(joined?.stop),
     };
   } catch (error) {
     security.stop();
@@ -93,6 +96,17 @@ export async function runAgent(
     await joined?.stop();
     throw error;
   }
+}
+
+/** Loaded only by agents in pods. @returns closes it */
+async function sidecarOf({ sidecar }: AgentConfig, agent: RunningAgent) {
+  if (sidecar === undefined) return undefined;
+  const { openSidecar } = await import("./sidecar/main.ts");
+  const isReady = () => agent.readiness().isReady;
+  return openSidecar(sidecar, { ...agent, isReady }).catch(async (error: unknown) => {
+    await agent.stop();
+    throw error;
+  });
 }
 
 /** Loaded only by agents that keep certificates for other programs. */
@@ -187,6 +201,7 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
     isTls: security.certificates !== undefined,
     needsToken: config.tokenFile !== undefined,
     readiness: () => readinessOf(agent.pages),
+    isServing: agent.isServing,
     reload: (wanted) => reload({ agent, workers }, security, wanted, identity !== undefined),
   };
 }

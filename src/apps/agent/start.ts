@@ -39,6 +39,8 @@ export interface Agent {
   readonly inbound: readonly InboundEntrance[];
   readonly pages: PlainRoutes;
   readonly tap: RequestTap;
+  /** Whether all instances are healthy, and registered unless the control plane is away. */
+  isServing(): boolean;
   /** The settings in force. */
   config(): AgentConfig;
   /**
@@ -100,6 +102,7 @@ export function assembleAgent(
     inbound: entrances,
     pages,
     tap,
+    isServing: () => isServing(plane),
     config: () => config,
     start(id, bound) {
       agentId = id;
@@ -124,6 +127,13 @@ export function assembleAgent(
     },
     stop: () => Promise.all([plane.stop(), world.spans?.stop()]).then(() => undefined),
   };
+}
+
+function isServing(plane: DataPlane): boolean {
+  const isAway = !plane.connection.isConnected;
+  return plane
+    .instances()
+    .every(({ health, status }) => health === "healthy" && (status === "registered" || isAway));
 }
 
 /** @param bound the addresses of all entrances, in their order */

@@ -203,6 +203,11 @@ export const VERBS: readonly Verb[] = [
     load: async () => (await import("./mirror.ts")).defineMirror,
   },
   {
+    name: "inject",
+    description: "add the agent to the pods of Kubernetes manifests",
+    load: async () => (await import("./inject/inject.ts")).defineInject,
+  },
+  {
     name: "init",
     description: "make the certificate authority of a secure cluster",
     load: async () => (await import("./identity/init.ts")).defineInit,

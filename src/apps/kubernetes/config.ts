@@ -14,6 +14,7 @@ import {
   settingsError,
 } from "../../config/parse-settings.ts";
 import { filePath, securityShape, securityViolations } from "../../config/security-fields.ts";
+import { injectionShape, injectionViolations } from "./injection/settings.ts";
 
 const controllerSchema = z.strictObject({
   controlPlane: addresses.default(["127.0.0.1:7400"]),
@@ -23,6 +24,7 @@ const controllerSchema = z.strictObject({
   admin: address.default("127.0.0.1:15003"),
   // Holds only the identity.
   stateDir: z.string().min(1).default(".weir/kubernetes"),
+  ...injectionShape,
   ...logShape,
   ...securityShape,
   ...identityShape,
@@ -38,7 +40,10 @@ export interface ControllerConfig extends z.infer<typeof controllerSchema>, Cont
 /** @throws MeshError INVALID_ARGUMENT that lists every problem with its location and its fix. */
 export function controllerConfigFrom(input: RawSettings): ControllerConfig {
   const { settings, sources, placeOf } = parseSettings(controllerSchema, input);
-  const violations = securityViolations(settings, { admin: settings.admin });
+  const violations = [
+    ...securityViolations(settings, { admin: settings.admin }),
+    ...injectionViolations(settings),
+  ];
   if (violations.length > 0) throw settingsError(violations, placeOf);
   return { ...withTokenAddresses(settings, placeOf(["controlPlane"]) === "default"), sources };
 }

@@ -6,6 +6,7 @@ import { openListenerSecurity } from "../../io/listener-security.ts";
 import { programLog } from "../../io/program-log.ts";
 import { systemClock as clock } from "../../io/system-clock.ts";
 import type { ControllerConfig } from "./config.ts";
+import { openWebhook } from "./injection/main.ts";
 import { startController } from "./start.ts";
 
 /** A controller is often installed together with its control plane. */
@@ -43,9 +44,15 @@ export async function runController(
       member: joined?.identity,
     };
     const access = { ...controlPlaneTls, ...credentials, insecure, program: "agent" } as const;
+    const controlPlane = joined?.controlPlane ?? config.controlPlane;
+    const ofPods = () => ({
+      controlPlane: config.podControlPlane ?? controlPlane,
+      pin: joined?.identity.trust().pin,
+    });
+    stops.push(await openWebhook(config, ofPods, log));
     const controller = startController(
-      { ...config, controlPlane: joined?.controlPlane ?? config.controlPlane },
-      { ...clientDependencies(access, softwareVersion, log), kubernetes },
+      { ...config, controlPlane },
+      { ...clientDependencies(access, softwareVersion, log), kubernetes, ofPods },
     );
     stops.push(() => controller.stop());
     const admin = await startAdmin(config.admin, controller.pages, { security });

@@ -14,7 +14,6 @@ export function startController(_config: ControllerConfig, _world: ControllerWor
   const parts: ControllerPart[] = [
     // services
     // gateways
-    // injection
   ];
   const ready = () => {
     const missing = parts.flatMap((part) => part.whyNotReady());

@@ -40,8 +40,9 @@ type Input = {
 export function loadablePrograms(options: ProgramOptions): Programs {
   const { context, readText } = options;
   let hadSettings = false;
-  const inputOf = ({ config, ...flags }: Flags, variable = "WEIR_CONFIG"): Input => {
+  const inputOf = ({ config, configText, ...flags }: Flags, variable = "WEIR_CONFIG"): Input => {
     const { env } = context;
+    if (typeof configText === "string") return textInput({ flags, env }, configText, config);
     const path = config ?? env[variable];
     if (typeof path !== "string" || path === "") return { flags, env };
     const text = readSettings(readText, path);
@@ -109,6 +110,11 @@ export function loadablePrograms(options: ProgramOptions): Programs {
   };
 }
 
+function textInput(input: Input, text: string, config: unknown): Input {
+  if (config === undefined) return { ...input, file: { path: "--config-text", text } };
+  throw new MeshError("INVALID_ARGUMENT", "give --config or --config-text, but not both");
+}
+
 function loadableAgent(
   read: () => AgentConfig,
   command: readonly string[],
@@ -118,13 +124,15 @@ function loadableAgent(
   const hasCommand = command.length > 0;
   const startAgent = async () => {
     const { runAgent } = await import("../../agent/main.ts");
-    const movable = movablePorts(config.sources, hasCommand);
-    const agent = await runAgent(config, context.version, { movable, hasCommand });
+    const isProxy = hasCommand || config.sidecar !== undefined;
+    // The other containers of a pod know the default ports only.
+    const movable = movablePorts(config.sidecar ? [] : config.sources, hasCommand);
+    const agent = await runAgent(config, context.version, { movable, hasCommand: isProxy });
     const unused = hasCommand ? [] : config.sources.filter(isForCommand).map(({ name }) => name);
     if (unused.length > 0)
       agent.log.warn({ unused }, "these settings apply only to a command: weir agent -- COMMAND");
     const running = {
-      lines: agentLines(agent, config, hasCommand),
+      lines: agentLines(agent, config, isProxy),
       stop: () => agent.stop(),
       reload: async () => agent.reload(read()),
     };

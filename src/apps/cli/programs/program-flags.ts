@@ -3,7 +3,7 @@ import type { Command } from "commander";
 /** Adds the flags of `weir server`. */
 export function withServerFlags(command: Command): Command {
   return withSecurityFlags(
-    withNatsFlags(
+    withPeerFlags(
       command
         .option("--config <file>", "settings file (YAML)")
         .option("--listen <host:port>", "gRPC API (default 127.0.0.1:7400)")
@@ -35,6 +35,20 @@ export function withServerFlags(command: Command): Command {
         .option("--alarms <file>", "tell people of faults, as this file says (YAML)"),
     ),
   );
+}
+
+function withPeerFlags(command: Command): Command {
+  return withNatsFlags(command)
+    .option("--kubernetes-accounts", "let pods join by their service account")
+    .option("--kubeconfig <file>", "how to reach Kubernetes (default: as this pod)")
+    .option(
+      "--kubernetes-roles <rules>",
+      "accounts that are no services: NAMESPACE/ACCOUNT=ROLE,...",
+    )
+    .option("--kubernetes-pin-map <namespace/name>", "publish the CA's pin in this ConfigMap")
+    .option("--kubernetes-founder <id>", "the replica that makes the CA while that has no pin")
+    .option("--kubernetes-peers <host:port,...>", "where the other replicas get the CA")
+    .option("--join-token-file <file>", "the token of their service account, for that");
 }
 
 /** Adds the flags by which a replica reaches its peers. */
@@ -79,11 +93,14 @@ export function withAgentFlags(command: Command): Command {
   const withOwn = withSecurityFlags(
     command
       .option("--config <file>", "settings file (YAML)")
+      .option("--config-text <yaml>", "what that file would hold, for containers")
       .option("--control-plane <host:port,...>", "control planes, tried in turn")
       .option("--listen <host:port>", "port for requests of applications (default 127.0.0.1:15001)")
       .option("--admin <host:port>", "metrics and readiness (default 127.0.0.1:15000)")
       .option("--state-dir <folder>", "folder that keeps the last known endpoints")
       .option("--join <token>", "trade this token for the identity of a service (WEIR_JOIN)")
+      .option("--join-token-file <file>", "or join with the token of a Kubernetes service account")
+      .option("--join-pin <pin>", "the pin of the cluster's CA, for --join-token-file")
       .option("--identity <folder>", "where the identity is kept (default: in --state-dir)")
       .option(
         "--workload-dir <folder>",
@@ -139,6 +156,8 @@ export function withGatewayFlags(command: Command): Command {
     .option("--admin <host:port>", "metrics and readiness (default 127.0.0.1:15002)")
     .option("--state-dir <folder>", "folder that keeps the last known routes and endpoints")
     .option("--join <token>", "trade this token for the identity of a service (WEIR_JOIN)")
+    .option("--join-token-file <file>", "or join with the token of a Kubernetes service account")
+    .option("--join-pin <pin>", "the pin of the cluster's CA, for --join-token-file")
     .option("--identity <folder>", "where the identity is kept (default: in --state-dir)")
     .option("--insecure", "allow plaintext from other machines on --admin")
     .option(
@@ -161,6 +180,13 @@ export function withKubernetesFlags(command: Command): Command {
     .option("--admin <host:port>", "metrics and readiness (default 127.0.0.1:15003)")
     .option("--state-dir <folder>", "folder that keeps its identity")
     .option("--join <token>", "trade this token for an identity (WEIR_JOIN)")
+    .option("--join-token-file <file>", "or join with the token of a Kubernetes service account")
+    .option("--join-pin <pin>", "the pin of the cluster's CA, for --join-token-file")
+    .option("--image <name>", "Weir's image, for the pods that the controller makes or changes")
+    .option("--pod-control-plane <host:port,...>", "as those reach it (default: --control-plane)")
+    .option("--webhook <host:port>", "add the agent to new pods that the API server sends here")
+    .option("--webhook-cert <file>", "its certificate (PEM), for the DNS name of its Service")
+    .option("--webhook-key <file>", "private key of that certificate")
     .option("--identity <folder>", "where the identity is kept (default: in --state-dir)")
     .option("--insecure", "allow plaintext from other machines on --admin");
 }

@@ -1,0 +1,52 @@
+import type { Command } from "commander";
+import { pinField } from "../../../config/identity-fields.ts";
+import { parseServers } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { UsageError } from "../exit-code.ts";
+import { printable } from "../table.ts";
+import { injectManifests } from "./manifests.ts";
+
+const MAX_MANIFEST_MIB = 16;
+
+/** That of the chart, when release and namespace are named `weir`. */
+const CONTROL_PLANE = "weir.weir.svc:7400";
+
+interface InjectOptions {
+  readonly file?: readonly string[];
+  readonly image: string;
+  readonly pin: string;
+  readonly controlPlane?: readonly string[];
+}
+
+/** `weir inject`. It needs neither Kubernetes nor a control plane. */
+export function defineInject(command: Command, context: CliContext): void {
+  command
+    .option(
+      "-f, --file <path>",
+      "manifests, or a folder of them; repeatable (default: standard input)",
+      (path, former: readonly string[] = []) => [...former, path],
+    )
+    .requiredOption("--image <name>", "Weir's image")
+    .requiredOption("--pin <pin|none>", "of the cluster's CA; none for one without identities")
+    .option(
+      "--control-plane <host:port,...>",
+      `as pods reach it (default ${CONTROL_PLANE})`,
+      parseServers,
+    )
+    .action(async ({ file = ["-"], image, pin, controlPlane = [CONTROL_PLANE] }: InjectOptions) => {
+      if (pin !== "none" && !pinField.safeParse(pin).success)
+        throw new UsageError(
+          "--pin must be the 43 characters in the chart's ConfigMap weir-ca, or none",
+        );
+      if (!/^\S+$/.test(image)) throw new UsageError("--image must name an image");
+      const target = { image, controlPlane, pin: pin === "none" ? undefined : pin };
+      const read = await Promise.all(
+        file.map((one) => context.readDocuments(one, MAX_MANIFEST_MIB)),
+      );
+      const results = read.flat().map((source) => injectManifests(source, target));
+      const notes = results.flatMap((one) => one.notes);
+      for (const note of notes.length > 0 ? notes : ["these manifests hold no pod"])
+        context.terminal.say(printable(note));
+      context.terminal.out(results.flatMap(({ documents }) => documents).join("---\n"));
+    });
+}

@@ -1,0 +1,103 @@
+import { type Document, isCollection, isSeq, parse, parseAllDocuments } from "yaml";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { type Injection, inject } from "../../kubernetes/injection/core/inject.ts";
+import {
+  AGENT_LABEL,
+  annotationOf,
+  type Edit,
+  type Pod,
+} from "../../kubernetes/injection/core/pod.ts";
+
+type Path = Edit["path"];
+type Target = Omit<Injection, "readYaml">;
+
+interface Manifest {
+  readonly kind?: string;
+  readonly metadata?: Pod["metadata"] & { readonly name?: string; readonly generateName?: string };
+  readonly items?: unknown;
+}
+
+/** Where a workload has its pod. The shape decides, so that custom kinds such as Argo's Rollout count too. */
+const POD_PATHS: readonly Path[] = [
+  ["spec", "template"],
+  ["spec", "jobTemplate", "spec", "template"],
+  ["template"],
+];
+
+/**
+ * Kubernetes manifests with an agent in each pod. Comments and all other objects stay.
+ * @returns the documents, and lines for the user
+ * @throws MeshError INVALID_ARGUMENT that names the file and the object
+ */
+export function injectManifests(
+  { path, text }: { readonly path: string; readonly text: string },
+  target: Target,
+): { readonly documents: string[]; readonly notes: string[] } {
+  const notes: string[] = [];
+  // Kubernetes reads YAML 1.1, where `on` and `0644` mean something else; sources are written back as they were.
+  const documents = parseAllDocuments(text, { version: "1.1" }).map((document) => {
+    try {
+      const [error] = document.errors;
+      if (error !== undefined) throw new Error(error.message.split("\n")[0]);
+      notes.push(...injectObject(document, [], document.toJS(), target));
+      return document.toString({ lineWidth: 0, directives: false });
+    } catch (error) {
+      throw new MeshError("INVALID_ARGUMENT", `${path}: ${(error as Error).message}`);
+    }
+  });
+  return { documents, notes };
+}
+
+function injectObject(
+  document: Document,
+  at: Path,
+  object: Manifest | null,
+  target: Target,
+): string[] {
+  const { kind = "", metadata, items } = object ?? {};
+  if (Array.isArray(items))
+    return items.flatMap((item, i) => injectObject(document, [...at, "items", i], item, target));
+  const paths = kind === "Pod" ? [[]] : POD_PATHS;
+  const path = paths.find((one) => Array.isArray(valueAt(object, [...one, "spec", "containers"])));
+  if (path === undefined) return [];
+  const pod = valueAt(object, path) as Pod;
+  const name = `${kind} ${metadata?.name ?? metadata?.generateName ?? ""}`;
+  if (String(pod.metadata?.labels?.[AGENT_LABEL]) === "false")
+    return [`${name}: no agent, as its label ${AGENT_LABEL} says`];
+  try {
+    const { edits, warnings } = inject(pod, { ...target, readYaml: (yaml) => parse(yaml) });
+    for (const edit of edits) apply(document, { ...edit, path: [...at, ...path, ...edit.path] });
+    const service = annotationOf(pod, "service");
+    const role = service
+      ? `registers ${service}`
+      : "only calls others, since the pod has no annotation weir.mesh/service";
+    return [`its agent ${role}`, ...warnings].map((line) => `${name}: ${line}`);
+  } catch (error) {
+    throw new Error(`${name}: ${(error as Error).message}`);
+  }
+}
+
+function valueAt(root: unknown, path: Path): unknown {
+  return path.reduce((value, step) => (value as Record<string, unknown> | null)?.[step], root);
+}
+
+function apply(document: Document, { op, path, value }: Edit): void {
+  const key = path.at(-1);
+  const parent = ownCollection(document, path.slice(0, -1));
+  const node = document.createNode(value, { aliasDuplicateObjects: false });
+  if (op === "add" && isSeq(parent)) parent.items.splice(Number(key), 0, node);
+  else parent.set(key as never, node);
+}
+
+/** An edit of what an anchor shares would also change its other users, such as a selector, so those get copies first. */
+function ownCollection(document: Document, path: Path) {
+  const find = (length: number) => document.getIn(path.slice(0, length), true);
+  const isShared = Array.from({ length: path.length + 1 }, (_, length) => find(length)).some(
+    (node) => !isCollection(node) || node.anchor !== undefined,
+  );
+  if (isShared)
+    document.contents = document.createNode(document.toJS(), { aliasDuplicateObjects: false });
+  const found = find(path.length);
+  if (isCollection(found)) return found;
+  throw new Error(`${path.join(".")} must be a map or a list`);
+}

@@ -1,0 +1,31 @@
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { type Injection, inject } from "./inject.ts";
+import { AGENT_CONTAINER, AGENT_LABEL, type Pod } from "./pod.ts";
+
+/** The `response` of an AdmissionReview, with its patch not yet encoded. */
+export interface Admission {
+  readonly allowed: boolean;
+  readonly patch?: readonly { op: string; path: string; value: unknown }[];
+  readonly warnings?: readonly string[];
+  readonly status?: { readonly code: number; readonly message: string };
+}
+
+/** Gives an agent to a pod that asks for one and has none. It needs no name of the pod, which may not have one yet. */
+export function admit(pod: Pod, injection: Injection): Admission {
+  const hasAgent = pod.spec.initContainers?.some(({ name }) => name === AGENT_CONTAINER);
+  if (hasAgent || pod.metadata?.labels?.[AGENT_LABEL] !== "true") return { allowed: true };
+  try {
+    const { edits, warnings } = inject(pod, injection);
+    const patch = edits.map((edit) => ({ ...edit, path: edit.path.map(pointerStep).join("") }));
+    return { allowed: true, patch, warnings: warnings.map((text) => `weir: ${text}`) };
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error;
+    const message = `this pod cannot get an agent: ${error.message}`;
+    return { allowed: false, status: { code: 422, message } };
+  }
+}
+
+/** Source: RFC 6901, 3. */
+function pointerStep(step: string | number): string {
+  return `/${String(step).replaceAll("~", "~0").replaceAll("/", "~1")}`;
+}

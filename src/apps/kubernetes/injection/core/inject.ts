@@ -1,0 +1,222 @@
+import { proxyVariables } from "../../../../core/model/proxy-variables.ts";
+import {
+  AGENT_CONTAINER,
+  AGENT_LABEL,
+  annotationOf,
+  type Container,
+  type Edit,
+  type Pod,
+} from "./pod.ts";
+import { type ControlPlaneOfPods, podAccess, RESTRICTED } from "./pod-access.ts";
+import { podInstance, refusal } from "./pod-instance.ts";
+
+export interface Injection extends ControlPlaneOfPods {
+  readonly image: string;
+  /** @throws Error for a text that is no YAML */
+  readonly readYaml: (text: string) => unknown;
+}
+
+export interface Injected {
+  /** To be applied in this order. */
+  readonly edits: readonly Edit[];
+  readonly warnings: readonly string[];
+}
+
+const AGENT_URL = "http://127.0.0.1:15001";
+const PROBE_PORT = 15_003;
+const AGENT_PORTS = [15_000, 15_001, PROBE_PORT];
+const LEAVE_FILE = "/var/lib/weir/leave";
+
+/** Cluster DNS needs no agent. */
+const DIRECT = [".svc", ".cluster.local"];
+
+const ANNOTATIONS = ["service", "port", "protocol", "instance", "settings", "resources", "proxy"];
+const FOR_A_SERVICE = ["port", "protocol", "instance"];
+
+const FIELDS = {
+  POD_NAME: "metadata.name",
+  POD_IP: "status.podIP",
+  WEIR_NAMESPACE: "metadata.namespace",
+  WEIR_LOCALITY_ZONE: "metadata.labels['topology.kubernetes.io/zone']",
+};
+
+/** No limit of CPU, because throttling a proxy delays every request. */
+const RESOURCES = { requests: { cpu: "50m", memory: "96Mi" }, limits: { memory: "512Mi" } };
+
+/**
+ * Adds the agent to a pod as a native sidecar, or brings the one that it has up to date.
+ *
+ * Kubernetes signals a pod's programs first and its sidecars last. So the agent's preStop hook starts the drain, and
+ * each program's hook holds back its SIGTERM until the drain is over.
+ * @throws MeshError INVALID_ARGUMENT
+ */
+export function inject(pod: Pod, injection: Injection): Injected {
+  check(pod, injection);
+  const warnings: string[] = [];
+  const warn = (text: string): void => void warnings.push(text);
+  const { volumes, ...access } = podAccess(injection);
+  const agent = agentContainer(pod, injection, access, warn);
+  const { containers, initContainers } = pod.spec;
+  const isProxied = annotationOf(pod, "proxy") !== "false";
+  const forPrograms = (list: "containers" | "initContainers") =>
+    (pod.spec[list] ?? []).flatMap((one, i) =>
+      one.name === AGENT_CONTAINER ? [] : variableEdits(one, ["spec", list, i], isProxied),
+    );
+  const serves = annotationOf(pod, "service") !== undefined;
+  const edits = [
+    labelEdit(pod),
+    ...forPrograms("containers"),
+    ...forPrograms("initContainers"),
+    ...(serves ? containers.flatMap((one, i) => hookEdits(one, i, warn)) : []),
+    // First, so that other init containers can call services too.
+    ...namedEdits(["spec", "initContainers"], initContainers, [agent], 0),
+    ...namedEdits(["spec", "volumes"], pod.spec.volumes, volumes),
+  ];
+  return { edits, warnings };
+}
+
+function check(pod: Pod, { pin }: Injection): void {
+  const { hostNetwork, serviceAccountName: account = "default", containers } = pod.spec;
+  if (hostNetwork === true)
+    throw refusal("with hostNetwork, every program on the node could call through its agent");
+  const taken = containers
+    .flatMap(({ ports }) => ports ?? [])
+    .find(({ containerPort }) => AGENT_PORTS.includes(containerPort));
+  if (taken !== undefined) throw refusal(`the agent needs the port ${taken.containerPort}`);
+  const unknown = Object.keys(pod.metadata?.annotations ?? {}).find(
+    (key) => key.startsWith("weir.mesh/") && !ANNOTATIONS.includes(key.slice("weir.mesh/".length)),
+  );
+  if (unknown !== undefined)
+    throw refusal(`${unknown} is no annotation of pods; known: ${ANNOTATIONS.join(", ")}`);
+  if (!["true", "false"].includes(annotationOf(pod, "proxy") ?? "true"))
+    throw refusal('weir.mesh/proxy must be "true" or "false"');
+  const service = annotationOf(pod, "service");
+  const idle = FOR_A_SERVICE.find((name) => annotationOf(pod, name) !== undefined);
+  if (service === undefined && idle !== undefined)
+    throw refusal(`weir.mesh/${idle} has no effect without the annotation weir.mesh/service`);
+  if (pin !== undefined && service !== undefined && service !== account)
+    throw refusal(
+      `its identity is that of the service account ${account}, which may not register ${service}; set serviceAccountName: ${service}`,
+    );
+}
+
+function agentContainer(
+  pod: Pod,
+  injection: Injection,
+  { env, volumeMounts }: Omit<ReturnType<typeof podAccess>, "volumes">,
+  warn: (text: string) => void,
+) {
+  const mapOf = (name: string) => annotatedMap(pod, name, injection);
+  const service = annotationOf(pod, "service");
+  const instances =
+    service === undefined ? [] : [{ ...podInstance(pod, service, warn), ...mapOf("instance") }];
+  const graceSeconds = pod.spec.terminationGracePeriodSeconds ?? 30;
+  const settings = {
+    id: "$(POD_NAME).$(WEIR_NAMESPACE)",
+    // The other half is the program's.
+    drainDeadline: `${Math.min(20, graceSeconds / 2)}s`,
+    ...mapOf("settings"),
+    sidecar: { host: "$(POD_IP)", port: PROBE_PORT, leaveFile: LEAVE_FILE },
+    instances,
+  };
+  const fields = Object.entries(FIELDS).map(([name, fieldPath]) => ({
+    name,
+    valueFrom: { fieldRef: { fieldPath } },
+  }));
+  const probe = (path: string) => ({ httpGet: { path, port: PROBE_PORT }, timeoutSeconds: 3 });
+  const leave = ["node", "-e", "fs.writeFileSync(process.argv[1], '')", LEAVE_FILE];
+  return {
+    name: AGENT_CONTAINER,
+    image: injection.image,
+    restartPolicy: "Always",
+    args: ["agent", "--config-text", JSON.stringify(settings)],
+    env: [...fields, ...env],
+    startupProbe: { ...probe("/started"), periodSeconds: 1, failureThreshold: 300 },
+    ...(service !== undefined && {
+      readinessProbe: { ...probe("/serving"), periodSeconds: 2, failureThreshold: 5 },
+      lifecycle: { preStop: { exec: { command: leave } } },
+    }),
+    resources: mapOf("resources") ?? RESOURCES,
+    securityContext: RESTRICTED,
+    volumeMounts,
+  };
+}
+
+function annotatedMap(pod: Pod, name: string, { readYaml }: Injection): object | undefined {
+  const text = annotationOf(pod, name);
+  if (text === undefined) return undefined;
+  let value: unknown;
+  try {
+    value = readYaml(text);
+  } catch (error) {
+    throw refusal(`weir.mesh/${name} is no YAML: ${(error as Error).message.split("\n")[0]}`);
+  }
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw refusal(`weir.mesh/${name} must be a text that holds a map, like "{ key: value }"`);
+  const own = [
+    "instances",
+    "sidecar",
+    "listen",
+    "controlPlane",
+    "namespace",
+    "stateDir",
+    "service",
+  ];
+  const fixed = own.find((key) => key in value);
+  if (fixed !== undefined) throw refusal(`weir.mesh/${name} cannot set ${fixed} in a pod`);
+  return value;
+}
+
+function labelEdit({ metadata }: Pod): Edit {
+  const labels = { [AGENT_LABEL]: "true" };
+  if (!metadata) return { op: "add", path: ["metadata"], value: { labels } };
+  if (!metadata.labels) return { op: "add", path: ["metadata", "labels"], value: labels };
+  return { op: "add", path: ["metadata", "labels", AGENT_LABEL], value: "true" };
+}
+
+function variableEdits({ env }: Container, path: Edit["path"], isProxied: boolean): Edit[] {
+  const given = Object.fromEntries((env ?? []).map(({ name, value = "" }) => [name, value]));
+  const wanted = {
+    WEIR_AGENT: AGENT_URL,
+    ...(isProxied && proxyVariables(given, AGENT_URL, DIRECT)),
+  };
+  // One that comes from a ConfigMap or a Secret cannot be extended.
+  const isReference = (name: string) => env?.some((one) => one.name === name && "valueFrom" in one);
+  const entries = Object.entries(wanted).map(([name, value]) => ({ name, value }));
+  return namedEdits(
+    [...path, "env"],
+    env,
+    entries.filter(({ name }) => !isReference(name)),
+  );
+}
+
+function hookEdits(
+  { name, lifecycle }: Container,
+  i: number,
+  warn: (text: string) => void,
+): Edit[] {
+  const path = ["spec", "containers", i, "lifecycle"];
+  const preStop = { httpGet: { path: "/drained", port: PROBE_PORT } };
+  if (!lifecycle) return [{ op: "add", path, value: { preStop } }];
+  if (!lifecycle.preStop) return [{ op: "add", path: [...path, "preStop"], value: preStop }];
+  if (lifecycle.preStop.httpGet?.port !== PROBE_PORT)
+    warn(
+      `${name} keeps its own preStop hook, so its SIGTERM does not wait for the drain; let the hook get http://POD_IP:${PROBE_PORT}/drained, or sleep`,
+    );
+  return [];
+}
+
+/** Replaces the entries of the same name in a list, and adds the others. @param at where; default: at the end */
+function namedEdits(
+  path: Edit["path"],
+  list: readonly { readonly name: string }[] | null | undefined,
+  entries: readonly { readonly name: string }[],
+  at?: number,
+): Edit[] {
+  if (!list) return [{ op: "add", path, value: entries }];
+  let end = at ?? list.length;
+  return entries.map((value) => {
+    const i = list.findIndex(({ name }) => name === value.name);
+    return { op: i < 0 ? "add" : "replace", path: [...path, i < 0 ? end++ : i], value };
+  });
+}

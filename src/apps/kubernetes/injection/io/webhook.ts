@@ -1,0 +1,77 @@
+import type { IncomingMessage } from "node:http";
+import { z } from "zod";
+import { adminServer } from "../../../../io/http/admin-server.ts";
+import { type Listener, listen } from "../../../../io/listener/listen.ts";
+import type { ServerCertificates } from "../../../../ports/certificates.ts";
+import type { HttpAnswer } from "../../../../ports/http-answer.ts";
+import { admit } from "../core/admission.ts";
+import type { Injection } from "../core/inject.ts";
+import type { Pod } from "../core/pod.ts";
+
+/** The API server's own limit for a request. */
+const MAX_REVIEW_BYTES = 3 * 1024 * 1024;
+
+/** Each API server keeps a few connections open. */
+const PORT = {
+  name: "the webhook",
+  flag: "--webhook",
+  protocols: ["http/1.1"],
+  maxConnections: 256,
+};
+
+const reviewSchema = z.object({
+  request: z.object({
+    uid: z.string(),
+    object: z.looseObject({ spec: z.looseObject({ containers: z.array(z.looseObject({})) }) }),
+  }),
+});
+
+/**
+ * Serves the mutating webhook for pods. It needs no credentials of its callers, since its responses hold no secret.
+ * @throws MeshError LISTEN_FAILED
+ */
+export async function startWebhook(
+  address: string,
+  certificates: ServerCertificates,
+  injection: () => Injection,
+): Promise<Listener> {
+  const server = adminServer((request) => respond(request, injection));
+  const listener = await listen(address, { ...PORT, certificates }, server.accept).catch(
+    (error: unknown) => {
+      server.close();
+      throw error;
+    },
+  );
+  return { ...listener, stop: (graceMs) => listener.stop(graceMs).then(server.close) };
+}
+
+async function respond(request: IncomingMessage, injection: () => Injection): Promise<HttpAnswer> {
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  for await (const part of request as AsyncIterable<Buffer>) {
+    bytes += part.length;
+    if (bytes <= MAX_REVIEW_BYTES) parts.push(part);
+  }
+  if (bytes > MAX_REVIEW_BYTES) return { status: 413, body: "the review is larger than 3 MiB\n" };
+  const review = reviewSchema.safeParse(jsonOf(Buffer.concat(parts)));
+  if (!review.success) return { status: 400, body: "send an AdmissionReview of a pod\n" };
+  const { uid, object } = review.data.request;
+  const { patch, ...verdict } = admit(object as unknown as Pod, injection());
+  const encoded = patch && {
+    patchType: "JSONPatch",
+    patch: Buffer.from(JSON.stringify(patch)).toString("base64"),
+  };
+  const response = { uid, ...verdict, ...encoded };
+  return {
+    status: 200,
+    body: { apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", response },
+  };
+}
+
+function jsonOf(body: Buffer): unknown {
+  try {
+    return JSON.parse(body.toString());
+  } catch {
+    return undefined;
+  }
+}
