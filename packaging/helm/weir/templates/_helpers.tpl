@@ -1,0 +1,122 @@
+{{/* Short enough for the suffixes of pods and their labels. */}}
+{{- define "weir.name" -}}
+{{- ternary .Release.Name (printf "%s-weir" .Release.Name) (contains "weir" .Release.Name) | trunc 40 | trimSuffix "-" -}}
+{{- end -}}
+
+{{/* For objects of the whole cluster. */}}
+{{- define "weir.globalName" -}}
+{{ include "weir.name" . }}.{{ .Release.Namespace }}
+{{- end -}}
+
+{{- define "weir.image" -}}
+{{ required "set the image: --set image=REGISTRY/weir:TAG, built from the project's Dockerfile" .Values.image | quote }}
+{{- end -}}
+
+{{- define "weir.controlPlane" -}}
+{{ include "weir.name" . }}.{{ .Release.Namespace }}.svc:7400
+{{- end -}}
+
+{{- define "weir.anyHost" -}}
+{{ ternary "[::]" "0.0.0.0" .Values.ipv6 }}
+{{- end -}}
+
+{{/* The following take a list of the context and a component. */}}
+{{- define "weir.selector" -}}
+app.kubernetes.io/name: weir
+app.kubernetes.io/instance: {{ (first .).Release.Name }}
+app.kubernetes.io/component: {{ last . }}
+{{- end -}}
+
+{{- define "weir.metadata" -}}
+name: {{ include "weir.name" (first .) }}-{{ last . }}
+namespace: {{ (first .).Release.Namespace }}
+labels: {{- include "weir.selector" . | nindent 2 }}
+{{- end -}}
+
+{{- define "weir.podSettings" -}}
+{{- $values := (first .).Values -}}
+# A Service named weir would otherwise set variables that begin with WEIR_.
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+imagePullSecrets: {{ toJson $values.imagePullSecrets }}
+nodeSelector: {{ toJson $values.nodeSelector }}
+tolerations: {{ toJson $values.tolerations }}
+priorityClassName: {{ quote $values.priorityClassName }}
+affinity:
+  podAntiAffinity:
+    preferredDuringSchedulingIgnoredDuringExecution:
+      {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+      - weight: 100
+        podAffinityTerm:
+          topologyKey: {{ . }}
+          labelSelector:
+            matchLabels: {{- include "weir.selector" $ | nindent 14 }}
+      {{- end }}
+{{- end -}}
+
+{{- define "weir.disruptionBudget" -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {{- include "weir.metadata" . | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {{- include "weir.selector" . | nindent 6 }}
+{{- end -}}
+
+{{- define "weir.restricted" -}}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end -}}
+
+{{- define "weir.tokenVolume" -}}
+name: token
+projected:
+  sources:
+    - serviceAccountToken: { audience: weir, expirationSeconds: 3600, path: token }
+{{- end -}}
+
+{{/* Takes a `storage` of the values. */}}
+{{- define "weir.claim" -}}
+metadata: { name: state }
+spec:
+  accessModes: [ReadWriteOnce]
+  {{- with .className }}
+  storageClassName: {{ quote . }}
+  {{- end }}
+  resources: { requests: { storage: {{ .size }} } }
+{{- end -}}
+
+{{/* The addresses of a StatefulSet's pods, separated by commas. Takes context, component, count, and a format for the host. */}}
+{{- define "weir.members" -}}
+{{- $set := printf "%s-%s" (include "weir.name" (first .)) (index . 1) -}}
+{{- $all := list -}}
+{{- range until (int (index . 2)) -}}
+{{- $all = append $all (printf (last $) (printf "%s-%d.%s.%s.svc" $set . $set (first $).Release.Namespace)) -}}
+{{- end -}}
+{{ join "," $all }}
+{{- end -}}
+
+{{/* The data of a Secret with a certificate for ten years, from a CA whose key is discarded. An upgrade keeps it. Takes context, component and DNS name. */}}
+{{- define "weir.certificate" -}}
+{{- $name := printf "%s-%s" (include "weir.name" (first .)) (index . 1) -}}
+{{- $former := lookup "v1" "Secret" (first .).Release.Namespace $name -}}
+{{- if $former -}}
+{{ toYaml $former.data }}
+{{- else -}}
+{{- $ca := genCA (printf "%s CA" $name) 3650 -}}
+{{- $leaf := genSignedCert $name nil (list (last .)) 3650 $ca -}}
+ca.crt: {{ b64enc $ca.Cert }}
+tls.crt: {{ b64enc $leaf.Cert }}
+tls.key: {{ b64enc $leaf.Key }}
+{{- end -}}
+{{- end -}}

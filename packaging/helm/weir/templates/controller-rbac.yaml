@@ -1,0 +1,21 @@
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- include "weir.metadata" (list . "controller") | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "weir.globalName" . }}-controller
+rules:
+  # Services
+
+  # Gateway API
+
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ include "weir.globalName" . }}-controller
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "weir.globalName" . }}-controller }
+subjects:
+  - { kind: ServiceAccount, name: {{ include "weir.name" . }}-controller, namespace: {{ .Release.Namespace }} }

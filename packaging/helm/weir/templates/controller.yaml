@@ -1,0 +1,72 @@
+{{- $name := include "weir.name" . }}
+{{- $controller := list . "controller" }}
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{- include "weir.metadata" $controller | nindent 2 }}
+spec:
+  replicas: 1
+  selector:
+    matchLabels: {{- include "weir.selector" $controller | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "weir.selector" $controller | nindent 8 }}
+    spec:
+      serviceAccountName: {{ $name }}-controller
+      {{- include "weir.podSettings" $controller | nindent 6 }}
+      containers:
+        - name: controller
+          image: {{ include "weir.image" . }}
+          imagePullPolicy: {{ .Values.imagePullPolicy }}
+          args:
+            - kubernetes
+            - --control-plane={{ include "weir.controlPlane" . }}
+            - --state-dir=/var/lib/weir
+            - --join-token-file=/var/run/secrets/weir/token
+            - --image={{ .Values.image }}
+            # Probes and metrics, in plaintext.
+            - --admin={{ include "weir.anyHost" . }}:15003
+            - --insecure
+            {{- if .Values.webhook.enabled }}
+            - --webhook={{ include "weir.anyHost" . }}:9443
+            - --webhook-cert=/var/run/secrets/webhook/tls.crt
+            - --webhook-key=/var/run/secrets/webhook/tls.key
+            {{- end }}
+            {{- range .Values.controller.args }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            # The kubelet starts the container once the first replica has published it.
+            - { name: WEIR_JOIN_PIN, valueFrom: { configMapKeyRef: { name: {{ $name }}-ca, key: pin } } }
+          ports:
+            - { name: admin, containerPort: 15003 }
+          startupProbe:
+            httpGet: { path: /healthz, port: admin }
+            periodSeconds: 2
+            timeoutSeconds: 3
+            failureThreshold: 60
+          readinessProbe:
+            httpGet: { path: /readyz, port: admin }
+            periodSeconds: 2
+            timeoutSeconds: 3
+          livenessProbe:
+            httpGet: { path: /healthz, port: admin }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          {{- if .Values.webhook.enabled }}
+          # Until the API server has stopped sending reviews here.
+          lifecycle: { preStop: { sleep: { seconds: 3 } } }
+          {{- end }}
+          resources: {{ toJson .Values.controller.resources }}
+          {{- include "weir.restricted" . | nindent 10 }}
+          volumeMounts:
+            - { name: state, mountPath: /var/lib/weir }
+            - { name: token, mountPath: /var/run/secrets/weir, readOnly: true }
+            {{- if .Values.webhook.enabled }}
+            - { name: webhook, mountPath: /var/run/secrets/webhook, readOnly: true }
+            {{- end }}
+      volumes:
+        - { name: state, emptyDir: {} }
+        - {{- include "weir.tokenVolume" . | nindent 10 }}
+        {{- if .Values.webhook.enabled }}
+        - { name: webhook, secret: { secretName: {{ $name }}-webhook, defaultMode: 288 } }
+        {{- end }}

@@ -1,0 +1,51 @@
+# Required. Build it from the project's Dockerfile, and push it to a registry that the nodes can read.
+image: ""
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# For a cluster whose pods have IPv6 addresses first.
+ipv6: false
+
+# For all pods of the chart.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+
+server:
+  replicas: 3
+  # Each volume holds a replica's key and the CA. An empty class is the cluster's default.
+  storage: { size: 1Gi, className: "" }
+  resources:
+    requests: { cpu: 100m, memory: 192Mi }
+    limits: { memory: 1Gi }
+  # Service accounts that are no services, such as `ci/deployer: operator` or `monitoring/viewer: reader`.
+  roles: {}
+  # Further flags of `weir server`.
+  args: []
+  # LoadBalancer or NodePort gives machines outside the cluster a stable address.
+  service: { type: ClusterIP, annotations: {} }
+
+controller:
+  resources:
+    requests: { cpu: 50m, memory: 128Mi }
+    limits: { memory: 512Mi }
+  # Further flags of `weir kubernetes`.
+  args: []
+
+# Adds the agent to new pods with the label weir.mesh/agent: "true". Without it, use `weir inject`.
+webhook:
+  enabled: false
+
+nats:
+  # The URLs of your own NATS, with JetStream. With none, the chart runs its own servers.
+  urls: []
+  # For your own: a Secret, and the flags of `weir server` that get its keys as files, such as `nats-creds: user.creds`.
+  secret: ""
+  files: {}
+  # For the chart's own.
+  image: nats:2.10-alpine
+  replicas: 3
+  storage: { size: 1Gi, className: "" }
+  resources:
+    requests: { cpu: 50m, memory: 64Mi }
+    limits: { memory: 512Mi }
