@@ -274,6 +274,23 @@ test.each([
   expect(ask(rules, "/old/7?q", { host }).redirect).toEqual({ status: 302, location });
 });
 
+test("a backend with a status keeps its share, and takes none of an empty one", () => {
+  const rules = rulesOf({ rules: [{ backends: [{ status: 500 }, v("v1"), v("v4", 2)] }] });
+  expect(percents(rules)).toEqual({ "status 500": 25, "version=v1": 75 });
+});
+
+test("a backend's port holds through the rules of its service, until they name another", () => {
+  const edge = rulesOf(
+    { rules: [{ backends: [{ service: "orders", port: "admin" }] }] },
+    undefined,
+    "edge",
+  );
+  const portWith = (backend: object) =>
+    ask(edge, "/", { others: [rulesOf({ rules: [{ backends: [backend] }] })] }).port;
+  const backends = [v("v1"), { port: "web" }, { service: "carts" }];
+  expect(backends.map(portWith)).toEqual(["admin", "web", undefined]);
+});
+
 test("a delay that is longer than the attempt's time ends it as a timeout", () => {
   const fault = { delayMs: 50, delayShare: 1, abortStatus: 503, abortShare: 1 };
   expect(drawFault(fault, 100, random)).toEqual({ delayMs: 50, status: 503 });
@@ -293,6 +310,7 @@ test.each([
   [{ requestHeaders: { set: { a: "1\r\nb: 2" } } }, "printable ASCII"],
   [{ requestHeaders: { remove: ["Content-Length"] } }, "no rule may change"],
   [{ requestHeaders: { set: { "x-weir-caller": "a" } } }, "no rule may change"],
+  [{ backends: [{ status: 500, service: "a" }] }, "no service, subset or port"],
   [{ rewrite: { path: "/a b" } }, "no query, space"],
   [{ matches: [{ path: { exact: "/a" } }], rewrite: { prefix: "/" } }, "by prefix"],
   [{ redirect: { path: "/a" }, timeout: "1s" }, "has no effect"],

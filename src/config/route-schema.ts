@@ -76,7 +76,10 @@ const prefix = path.refine((one) => !one.endsWith("*"), {
 
 const NO_HOST = { error: "must be a host name without a port, like shop.example.com" };
 const host = text.max(253).regex(/^[a-z0-9_]([a-z0-9._-]*[a-z0-9])?$/i, NO_HOST);
-const hostPattern = text.max(253).regex(/^(\*\.)?[a-z0-9_]([a-z0-9._-]*[a-z0-9])?$/i, NO_HOST);
+/** A host name, or `*.example.com`. */
+export const hostPattern = text
+  .max(253)
+  .regex(/^(\*\.)?[a-z0-9_]([a-z0-9._-]*[a-z0-9])?$/i, NO_HOST);
 
 const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]{1,256}$/;
 
@@ -148,7 +151,18 @@ const ownBackend = z.strictObject({
   weight: wholeNumber(0, 1_000_000).optional(),
 });
 
-const backend = ownBackend.extend({ service: serviceField }).partial();
+const status = wholeNumber(400, 599);
+
+const label = text.regex(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/, {
+  error: "must be 1 to 63 of a-z, 0-9 and hyphens",
+});
+
+const backend = ownBackend
+  .extend({ service: serviceField, port: label, status })
+  .partial()
+  .refine((one) => one.status === undefined || !(one.service ?? one.subset ?? one.port), {
+    error: "responds with its status, so it can have no service, subset or port",
+  });
 
 function backends<Backend extends z.ZodType<{ weight?: number | undefined }>>(one: Backend) {
   return z
@@ -163,13 +177,9 @@ const whenEmpty = z.enum(["redistribute", "fail"]).meta({
   description: "What happens to the share of a backend without healthy instances.",
 });
 
-const status = wholeNumber(400, 599);
-
 const rule = z
   .strictObject({
-    name: text.regex(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/, {
-      error: "must be 1 to 63 of a-z, 0-9 and hyphens",
-    }),
+    name: label,
     matches: matchesField,
     backends: backends(backend),
     sticky: stickyField,
@@ -191,7 +201,12 @@ const rule = z
       })
       .partial(),
     mirror: z
-      .strictObject({ service: serviceField, subset: labelsField, percent: percentField })
+      .strictObject({
+        service: serviceField,
+        subset: labelsField,
+        port: label,
+        percent: percentField,
+      })
       .partial(),
     fault: z
       .strictObject({
@@ -247,6 +262,7 @@ export const routeSchema: z.ZodType<RouteSpec> = z
     sticky: stickyField,
     whenEmpty,
     rules: rulesField.meta({ description: "The most specific rule that matches counts." }),
+    managedBy: text.max(253).meta({ description: "The program that writes this document." }),
   })
   .partial();
 

@@ -112,12 +112,14 @@ export function gatewayConfigFrom(input: AgentConfigInput): AgentConfig {
     ...exposedToken(settings),
   ];
   if (violations.length > 0) throw settingsError(violations, placeOf);
+  const gateway = gatewaySettings(own);
+  const routes = new Set(gateway.ports.map(({ route }) => `${route.namespace}/${route.service}`));
   return {
     ...settings,
-    ...watchPlan({ ...settings, subscribe: [...settings.subscribe, own.route ?? ""] }),
+    ...watchPlan({ ...settings, subscribe: [...settings.subscribe, ...routes] }),
     ...{ tcp: [], instances: [], routes: [] },
     traces: spansTarget(settings.traces, env)?.url,
-    gateway: gatewaySettings(own),
+    gateway,
     isControlPlaneDefault: own.isControlPlaneDefault ?? false,
     sources,
   };

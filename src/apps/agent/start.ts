@@ -90,7 +90,7 @@ export function assembleAgent(
   const entrances = inbound.flatMap((ports) => ports.entrances);
   const pages = adminPages({
     ...figuresOf(plane, world),
-    whyNotReady: () => [...plane.whyNotReady(), ...whyNoRoute(plane, config.gateway?.route)],
+    whyNotReady: () => [...plane.whyNotReady(), ...whyNoRoute(plane, config.gateway)],
     agentId: () => agentId,
     config: () => config.sources,
     tap,
@@ -98,7 +98,7 @@ export function assembleAgent(
   });
   return {
     handler: plane.path,
-    edge: config.gateway && edgeOf(plane.path, config.gateway.route),
+    edge: config.gateway && edgeOf(plane.path),
     inbound: entrances,
     pages,
     tap,
@@ -147,13 +147,17 @@ function addInstances(
     plane.add(ports.registered(rest.splice(0, ports.entrances.length)), (at) => ports.located(at));
 }
 
-/** A gateway without its Route answers every request with 404. */
-function whyNoRoute({ table }: DataPlane, route: GatewaySettings["route"] | undefined): string[] {
-  if (route === undefined) return [];
-  const key = serviceKey(route.namespace, route.service);
-  const entry = table.entry(key);
-  if (entry?.origin === "waiting" || entry?.upstream.rules !== undefined) return [];
-  return [`there is no Route ${key}: check --route, or create it with \`weir apply\``];
+/** A gateway without any of its Routes answers every request with 404. One of several may go while the other ports serve. */
+function whyNoRoute({ table }: DataPlane, gateway: GatewaySettings | undefined): string[] {
+  const keys = new Set(
+    gateway?.ports.map(({ route }) => serviceKey(route.namespace, route.service)),
+  );
+  const entries = [...keys].map((key) => table.entry(key));
+  if (entries.some((one) => one?.origin === "waiting" || one?.upstream.rules !== undefined))
+    return [];
+  return [...keys].map(
+    (key) => `there is no Route ${key}: check --route, or create it with \`weir apply\``,
+  );
 }
 
 /** What the admin pages show of the data plane. */

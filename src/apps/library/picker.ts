@@ -76,7 +76,7 @@ export class Picker {
     if (loads.length > 0) service = routing?.again(service, loads, nowMs) ?? service;
     const choice = service.choiceOf(routing?.decision.backend.subset);
     const load = service.pick(nowMs, this.#random, affinity, loads, choice);
-    const target = load && service.targetOf(load.endpoint, "http");
+    const target = load && service.targetOf(load.endpoint, "http", routing?.decision.port);
     return target && new Pick(service, load, target, this.#clock, routing);
   }
 

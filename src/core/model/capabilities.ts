@@ -10,6 +10,7 @@ export const REPLICA_FEATURES = {
   resources: "every resource but a Policy with only `balancing`, and waiting for agents",
   routes: "routing by a Route or a Rollout",
   limits: "the limits of rate and concurrency",
+  "route-backends": "a Route with `managedBy`, or with a backend's `port` or `status`",
 } as const;
 
 export type ReplicaCapability = keyof typeof REPLICA_FEATURES;
@@ -21,12 +22,14 @@ export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly Re
  * `resources`: it reads the resources in a service's record.
  * `limits`: it applies the kind `Limits`.
  * `routes`: it applies the kinds `Route` and `Rollout`.
+ * `route-backends`: it reads `managedBy` in a `Route`, and a backend's `port` and `status`.
  */
 export const AGENT_CAPABILITIES: readonly string[] = [
   "format-guard",
   "resources",
   "routes",
   "limits",
+  "route-backends",
 ];
 
 /** Far more than any release has: a peer chooses the list, and it is kept. */

@@ -35,6 +35,8 @@ export interface Decision extends RoutedTarget {
   readonly rules: ServiceRules;
   readonly rule: Rule;
   readonly backend: Backend;
+  /** That of `backend`, or the one that `earlier` named for its service. */
+  readonly port: string | undefined;
   /** That of `rule`, completed by that of `earlier`. */
   readonly handling: Handling;
   /** `handling.changes`. */
@@ -95,7 +97,8 @@ function decideOne<Request extends RouteRequest>(
   const backend = backendOf(rules, rule, request, facts);
   const handling = earlier === undefined ? rule.handling : joined(earlier.handling, rule.handling);
   const { changes } = handling;
-  return { path, strippedPrefix, changes, rules, rule, backend, handling, redirect, earlier };
+  const port = backend.port ?? (backend.service === rules.service ? earlier?.port : undefined);
+  return { path, strippedPrefix, changes, rules, rule, backend, port, handling, redirect, earlier };
 }
 
 function backendOf<Request>(
@@ -109,7 +112,7 @@ function backendOf<Request>(
   const text = sticky === undefined ? "" : facts.stickyKey(request, sticky);
   const key = text === "" ? undefined : hash32(text);
   const first = chooseBackend(backends, key, random) ?? backends[0];
-  if (facts.canServe(first)) return first;
+  if (first.status !== undefined || facts.canServe(first)) return first;
   const isEligible = (one: Backend): boolean =>
     (!failsWhenEmpty || one.origin === first.origin) && facts.canServe(one);
   const other = chooseBackend(backends, key, random, isEligible);

@@ -159,6 +159,11 @@ export function coversHost(pattern: string, other: string): boolean {
   return pattern === other || (pattern.startsWith("*") && other.endsWith(pattern.slice(1)));
 }
 
+/** Sorts names before wildcards, and longer wildcards before shorter ones. */
+export function narrowestHostFirst(a: string, b: string): number {
+  return Number(a.startsWith("*")) - Number(b.startsWith("*")) || b.length - a.length;
+}
+
 /** Lower case, without port and trailing dot. */
 export function hostName(host: string): string {
   const colon = host.indexOf(":", host.lastIndexOf("]") + 1);

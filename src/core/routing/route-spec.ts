@@ -32,6 +32,10 @@ export interface BackendSpec {
   /** `orders` or `shop/orders`. Default: the service of the document. */
   readonly service?: string | undefined;
   readonly subset?: Labels | undefined;
+  /** The name of the instances' port. Default: as in the caller's settings. */
+  readonly port?: string | undefined;
+  /** In place of instances: its share gets a response with this status. */
+  readonly status?: number | undefined;
   /** Default: 1. */
   readonly weight?: number | undefined;
 }
@@ -75,7 +79,7 @@ export interface FaultSpec {
   readonly abort?: { readonly status: number; readonly percent?: number | undefined } | undefined;
 }
 
-export interface MirrorSpec extends Omit<BackendSpec, "weight"> {
+export interface MirrorSpec extends Omit<BackendSpec, "weight" | "status"> {
   readonly percent?: number | undefined;
 }
 
@@ -97,6 +101,8 @@ export interface RuleSpec extends SplitSpec {
 /** Its own `backends` are subsets of the service, and take every request for which no rule names others. */
 export interface RouteSpec extends SplitSpec {
   readonly rules?: readonly RuleSpec[] | undefined;
+  /** The program that writes the document, and replaces or deletes it. */
+  readonly managedBy?: string | undefined;
 }
 
 /** The part of a rollout that routes requests. */

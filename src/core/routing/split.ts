@@ -9,6 +9,10 @@ export interface Backend {
   readonly service: ServiceKey;
   /** `undefined` for all instances. */
   readonly subset: LabelSubset | undefined;
+  /** The name of the instances' port; `undefined` leaves it to the caller. */
+  readonly port?: string | undefined;
+  /** Its requests get this status from the caller. Its subset has no instance. */
+  readonly status?: number | undefined;
   /** For people and metrics: `version=v2`, `not version=v2`, `shop/carts`, `all`. */
   readonly name: string;
   /** Above 0. */
@@ -28,6 +32,8 @@ export interface Split {
   /** A backend without healthy instances fails its share. */
   readonly failsWhenEmpty: boolean;
 }
+
+const NO_INSTANCE: LabelSubset = { labels: {}, without: [{}] };
 
 /** `orders` or `shop/orders`, as a document of `own` means it. */
 export function serviceNamed(text: string | undefined, own: ServiceKey): ServiceKey {
@@ -49,21 +55,27 @@ export class BackendBuilder {
   /** @param whole what a backend stands for that is the service itself, without a subset */
   build(specs: readonly BackendSpec[], whole: readonly BackendSpec[] = [{}]): Backend[] {
     const wholeWeight = whole.reduce((sum, { weight = 1 }) => sum + weight, 0);
+    const partsOf = (spec: BackendSpec, origin: number): Backend[] => {
+      const { subset, status, weight = 1 } = spec;
+      const service = serviceNamed(spec.service, this.#own);
+      if (status !== undefined) {
+        const name = `status ${status}`;
+        return [{ service, subset: NO_INSTANCE, status, name, weight, origin, seed: hash32(name) }];
+      }
+      if (service !== this.#own) return [this.#backend(service, subset ?? {}, weight, origin)];
+      if (subset !== undefined) return this.#divided(subset, weight, origin);
+      return whole.flatMap((part) =>
+        this.#divided(part.subset ?? {}, (weight * (part.weight ?? 1)) / wholeWeight, origin),
+      );
+    };
     return specs
-      .flatMap(({ service: name, subset, weight = 1 }, origin) => {
-        const service = serviceNamed(name, this.#own);
-        if (service !== this.#own) return [this.#backend(service, subset ?? {}, weight, origin)];
-        if (subset !== undefined) return this.#divided(subset, weight, origin);
-        return whole.flatMap((part) =>
-          this.#divided(part.subset ?? {}, (weight * (part.weight ?? 1)) / wholeWeight, origin),
-        );
-      })
+      .flatMap((spec, origin) => partsOf(spec, origin).map((part) => atPort(part, spec.port)))
       .filter(({ weight }) => weight > 0);
   }
 
   /** A backend that no rollout divides. */
-  plain({ service, subset = {} }: BackendSpec): Backend {
-    return this.#backend(serviceNamed(service, this.#own), subset, 1, 0);
+  plain({ service, subset = {}, port }: BackendSpec): Backend {
+    return atPort(this.#backend(serviceNamed(service, this.#own), subset, 1, 0), port);
   }
 
   /** A subset that names the label of the rollout has chosen its version itself. */
@@ -95,6 +107,12 @@ export class BackendBuilder {
     const name = `${service === this.#own ? "" : service} ${text}`.trim() || "all";
     return { service, subset, name, weight, origin, seed: hash32(`${service} ${own}`) };
   }
+}
+
+function atPort(backend: Backend, port: string | undefined): Backend {
+  if (port === undefined) return backend;
+  const name = `${backend.name} port ${port}`;
+  return { ...backend, port, name, seed: mix32(backend.seed ^ hash32(port)) };
 }
 
 /**

@@ -3,7 +3,7 @@ import { withoutPort } from "../../core/model/host-port.ts";
 import { MESH_DOMAIN, type RouteMatch } from "../../core/routing/match.ts";
 import { withoutQuery } from "../../core/routing/request-target.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
-import type { Edge, GatewaySettings } from "../../ports/gateway.ts";
+import type { Edge, ExposedRoute } from "../../ports/gateway.ts";
 import type { RequestPath } from "./request-path.ts";
 
 /** Certificate authorities fetch these over HTTP, before there is a valid certificate. Source: RFC 8555, 8.3. */
@@ -11,11 +11,11 @@ const ACME_PREFIX = "/.well-known/acme-challenge/";
 
 const MESH_HOST = new RegExp(`\\.${MESH_DOMAIN}\\.?$`, "i");
 
-/** Sends the requests of public ports to the rules of one Route, and nowhere else. */
-export function edgeOf(path: RequestPath, route: GatewaySettings["route"]): Edge {
+/** Sends the requests of each public port to the rules of one Route, and nowhere else. */
+export function edgeOf(path: RequestPath): Edge {
   return {
     trusts: (address) => address !== "" && path.trustedProxies.trusts(address),
-    handler: (httpsPort) => ({
+    handler: (route, httpsPort) => ({
       handle: (exchange) => path.handleAtEdge(exchange, decideAtEdge(exchange, route, httpsPort)),
       protocolOf: () => Promise.resolve(undefined),
     }),
@@ -24,7 +24,7 @@ export function edgeOf(path: RequestPath, route: GatewaySettings["route"]): Edge
 
 function decideAtEdge(
   exchange: Exchange,
-  route: GatewaySettings["route"],
+  route: ExposedRoute,
   httpsPort: number | undefined,
 ): RouteMatch | OwnResponse {
   const { traffic, isForAnyHost, path: target } = exchange;

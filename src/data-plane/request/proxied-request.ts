@@ -247,7 +247,7 @@ export class ProxiedRequest implements AttemptListener {
     const decision = this.#routing?.decision;
     this.#choice = decision && service.choiceOf(decision.backend.subset);
     const load = this.#choose(service, nowMs);
-    const target = load && service.targetOf(load.endpoint, this.#exchange.traffic);
+    const target = load && service.targetOf(load.endpoint, this.#exchange.traffic, decision?.port);
     if (load === undefined || target === undefined) {
       service.stats.unavailable += 1;
       this.#attempts -= 1;
@@ -336,7 +336,8 @@ export class ProxiedRequest implements AttemptListener {
   #note(load: EndpointLoad, service: UpstreamService, detail: string): void {
     this.#tried ??= [];
     this.#tried.push(load);
-    const port = service.targetOf(load.endpoint, this.#exchange.traffic)?.port ?? 0;
+    const named = this.#routing?.decision.port;
+    const port = service.targetOf(load.endpoint, this.#exchange.traffic, named)?.port ?? 0;
     const where = `${load.endpoint.id} at ${formatAddress(load.endpoint.address, port)}`;
     this.#history += `${this.#history === "" ? "" : "; "}${where}: ${detail}`;
   }

@@ -3,6 +3,7 @@ import { withoutPort } from "../../core/model/host-port.ts";
 import type { Protocol } from "../../core/model/instance.ts";
 import { serviceKey, splitServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
+import { outcomeOfStatus } from "../../core/resilience/outcome.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import {
   isRefusedHost,
@@ -224,6 +225,10 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       ];
       routing.count("success", 0);
       request.respond({ status, reason: "RD", message: `Moved to ${location}`, headers });
+    } else if (decision.backend.status !== undefined) {
+      const { status } = decision.backend;
+      routing.count(outcomeOfStatus(status), 0);
+      request.fail(status, "NR", `${status}: the response of the rule ${decision.rule.name}.`);
     } else if (service === undefined) {
       // It may have rules of its own, so the decision is made again.
       this.#wait(request, splitServiceKey(decision.backend.service), () =>

@@ -56,7 +56,8 @@ export class RequestRouting<Request extends RouteRequest> {
     const other = this.#router.serviceOf(next.backend.service, called);
     // The whole service includes versions that should get nothing; they do not get a retry that the others can take.
     const isWorse = next.backend === next.rules.whole && this.#hasHealthy();
-    if (other === undefined || next.redirect !== undefined || isWorse) return service;
+    const isResponse = (next.redirect ?? next.backend.status) !== undefined;
+    if (other === undefined || isResponse || isWorse) return service;
     this.decision = next;
     return other;
   }

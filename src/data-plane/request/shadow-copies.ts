@@ -45,7 +45,7 @@ export class ShadowCopies {
     const { random } = this.#router;
     const startedAtMs = this.#clock.nowMs();
     const load = service.pick(startedAtMs, random, random() * 2 ** 32, NOTHING_TRIED, choice);
-    const target = load && service.targetOf(load.endpoint, traffic);
+    const target = load && service.targetOf(load.endpoint, traffic, backend.port);
     if (load === undefined || target === undefined) return;
     const { path, strippedPrefix, handling, rules, rule } = decision;
     const route = { path, strippedPrefix, changes: bothChanges(handling.changes, MARKED) };

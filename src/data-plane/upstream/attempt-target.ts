@@ -12,7 +12,10 @@ export function poolKey(service: ServiceKey, id: string, registrationId: string)
   return `${service}/${id}/${registrationId}`;
 }
 
-type CachedTarget = AttemptTarget & { readonly transportVersion: number };
+type CachedTarget = AttemptTarget & {
+  readonly transportVersion: number;
+  readonly portName: string | undefined;
+};
 
 /** Cache of targets. An endpoint that changes is a new object, so only the TLS of an entry can become stale. */
 const targets: Readonly<Record<Traffic, WeakMap<Endpoint, CachedTarget>>> = {
@@ -33,7 +36,7 @@ export function targetOf(
   transport: Transport,
 ): AttemptTarget | undefined {
   const known = targets[traffic].get(endpoint);
-  if (known?.transportVersion === transport.version) return known;
+  if (known?.transportVersion === transport.version && known.portName === portName) return known;
   const port = choosePort(endpoint.ports, traffic, portName);
   if (port === undefined) return undefined;
   const key = poolKey(service, endpoint.id, endpoint.registrationId);
@@ -47,6 +50,7 @@ export function targetOf(
     key,
     tls,
     transportVersion: transport.version,
+    portName,
   };
   targets[traffic].set(endpoint, target);
   return target;

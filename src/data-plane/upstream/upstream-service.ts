@@ -241,12 +241,16 @@ export class UpstreamService {
   }
 
   /**
-   * @returns where to send traffic of a kind; `undefined` when the endpoint lacks the port that the settings name, or is
-   *   at a unix socket that they do not allow.
+   * @returns where to send traffic of a kind; `undefined` when the endpoint lacks the port that a rule or the settings name,
+   *   or is at a unix socket that they do not allow.
    */
-  targetOf(endpoint: Endpoint, traffic: Traffic): AttemptTarget | undefined {
+  targetOf(
+    endpoint: Endpoint,
+    traffic: Traffic,
+    port = this.#settings.port,
+  ): AttemptTarget | undefined {
     if (!this.allows(endpoint)) return undefined;
-    return targetOf(this.key, endpoint, this.#settings.port, traffic, this.transport);
+    return targetOf(this.key, endpoint, port, traffic, this.transport);
   }
 
   /** Counts an attempt as in flight. Call it before connecting; exactly one `end` must follow. */

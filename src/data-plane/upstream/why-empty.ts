@@ -12,7 +12,7 @@ interface Service {
   readonly loads: Iterable<EndpointLoad>;
   readonly candidates: readonly EndpointLoad[];
   readonly forbidden: Endpoint | undefined;
-  targetOf(endpoint: Endpoint, traffic: "http"): AttemptTarget | undefined;
+  targetOf(endpoint: Endpoint, traffic: "http", port?: string): AttemptTarget | undefined;
 }
 
 /** Why a service has no endpoint for a request, and what to do. */
@@ -38,6 +38,11 @@ export function whyEmpty(service: Service): string {
 
 /** The same for a request that a rule may have sent to a subset. */
 export function whyNoEndpoint(service: Service, decision: Decision | undefined): string {
+  const port = decision?.port;
+  const lacks = ({ endpoint }: EndpointLoad) => !service.targetOf(endpoint, "http", port);
+  const portless = port === undefined ? undefined : service.candidates.find(lacks)?.endpoint;
+  if (portless !== undefined)
+    return `endpoint ${portless.id} of ${service.key} has no port "${port}", which a rule names; correct the route`;
   if (decision?.backend.subset === undefined || service.candidates.length === 0)
     return whyEmpty(service);
   const { backend, rule, rules } = decision;

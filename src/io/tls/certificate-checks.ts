@@ -16,10 +16,19 @@ export interface CheckedPair {
 
 /** @throws MeshError INVALID_ARGUMENT that names the file, the problem and the fix. */
 export function readPair(certPath: string, keyPath: string, wallMs: number): CheckedPair {
-  const cert = readSecretFile(certPath);
+  const pair = { cert: readSecretFile(certPath), key: readSecretFile(keyPath) };
+  return checkPair(pair, certPath, keyPath, wallMs);
+}
+
+/** The same for texts in PEM. The paths name them in errors. */
+export function checkPair(
+  { cert, key }: Pick<CheckedPair, "cert" | "key">,
+  certPath: string,
+  keyPath: string,
+  wallMs: number,
+): CheckedPair {
   const [leaf, ...chain] = certificatesIn(cert, certPath);
   if (leaf === undefined) throw fileUnusable(certPath, "it contains no certificate");
-  const key = readSecretFile(keyPath);
   if (!leaf.checkPrivateKey(privateKeyIn(key, keyPath))) {
     throw fileUnusable(
       keyPath,

@@ -98,6 +98,7 @@ test("gRPC calls follow subsets, other services, retries, timeouts and faults", 
         retries: { attempts: 4, on: [503] },
       }),
       asking("hang", { attemptTimeout: "1s" }),
+      asking("status", { backends: [{ status: 403 }] }),
     ],
   });
   const client = new EchoClient("weir:orders");
@@ -106,6 +107,7 @@ test("gRPC calls follow subsets, other services, retries, timeouts and faults", 
   expect(await tally(5, () => client.say("hello", beta))).toEqual({ v2: 5 });
   expect(await client.tally(5)).toEqual({ v1: 5 });
   expect([await say("carts"), servers[2].authority]).toEqual(["carts", "carts.example"]);
+  expect(await say("status")).toMatch(/^14: .* status 403/);
   expect(await say("abort")).toBe("5: the rule rule-4 injects this fault");
   expect(await say("late")).toMatch(/^4: Deadline exceeded/);
   expect(servers[0].callCount).toBe(5);

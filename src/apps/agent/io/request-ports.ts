@@ -22,5 +22,5 @@ export async function openRequestPorts(options: RequestPortsOptions) {
   const { openGatewayPorts } = await import("../../../io/gateway-ports.ts");
   const own = { ...gateway, maxConnections: Math.ceil(gateway.maxConnections / workers) };
   const bound = await openGatewayPorts(own, { pools, log, takeOver, edge, clock: systemClock });
-  return { ...bound, asBound: { gateway: { ...gateway, ...bound.addresses } } };
+  return { ...bound, asBound: { gateway: { ...gateway, ports: bound.ports } } };
 }

@@ -76,7 +76,8 @@ export class Delivery {
     const kind = this.#kindOf(key);
     // A policy also reaches agents of release 0.1, in the defaults and weights.
     const isNeeded = kind?.isForAgents === true && kind.name !== POLICY_KIND;
-    const capability = newest?.spec === undefined ? undefined : kind?.capability;
+    const spec = newest?.spec;
+    const capability = spec === undefined ? spec : (kind?.capabilityOf?.(spec) ?? kind?.capability);
     return pendingDelivery(agents, {
       record: Math.min(view.serviceVersion, version),
       endpoints: Math.min(view.version, version),

@@ -17,6 +17,8 @@ export interface ResourceKind<Spec = unknown> {
   readonly scope?: "service" | "mesh" | "internal";
   /** What every replica needs before one is stored, and an agent to apply it. Default: `resources`. */
   readonly capability?: ReplicaCapability;
+  /** In place of `capability`, for a spec with fields that a later release added. @param spec valid JSON of the kind */
+  capabilityOf?(spec: string): ReplicaCapability | undefined;
   /** Whether this spec answers requests by itself: its service then exists even if no instance registers. */
   needsNoInstances?(spec: Spec): boolean;
 }

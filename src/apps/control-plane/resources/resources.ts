@@ -196,7 +196,8 @@ export class Resources {
   /** A deletion needs none of its kind, so that it is possible during a downgrade. */
   #capabilityFor({ key, spec }: Change): ReplicaCapability | undefined {
     if (spec === undefined) return undefined;
-    return this.kinds.find(({ name }) => name === splitResourceKey(key).kind)?.capability;
+    const kind = this.kinds.find(({ name }) => name === splitResourceKey(key).kind);
+    return kind?.capabilityOf?.(spec) ?? kind?.capability;
   }
 
   async #store({ key, spec, etag }: Change, request: Request): Promise<Changed> {

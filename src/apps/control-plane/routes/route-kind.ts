@@ -8,6 +8,18 @@ export const ROUTE: ResourceKind<RouteSpec> = {
   schema: routeSchema,
   isForAgents: true,
   capability: "routes",
+  capabilityOf: (spec) => (hasLaterFields(JSON.parse(spec)) ? "route-backends" : undefined),
   needsNoInstances: ({ rules = [] }) =>
-    rules.some(({ redirect, backends }) => redirect ?? backends?.some(({ service }) => service)),
+    rules.some(
+      ({ redirect, backends }) => redirect ?? backends?.some((one) => one.service ?? one.status),
+    ),
 };
+
+function hasLaterFields({ managedBy, rules = [] }: RouteSpec): boolean {
+  return (
+    managedBy !== undefined ||
+    rules.some(
+      ({ backends, mirror }) => mirror?.port ?? backends?.some((one) => one.port ?? one.status),
+    )
+  );
+}

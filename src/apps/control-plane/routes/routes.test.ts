@@ -130,6 +130,24 @@ test("a Route is refused while a replica does not know the kind", async () => {
   await expect(apply(plane, {})).rejects.toThrow(/\(routes\) waits .*: old$/);
 });
 
+test("only a Route with later fields waits for a replica of release 0.2", async () => {
+  const pair = new ReplicaPair();
+  const plane = aControlPlane(pair.clock, {
+    cluster: pair.join("one"),
+    replicaId: "one",
+    settleAfterMs: 3_000,
+  });
+  otherRelease(pair, "old", {
+    capabilities: ["format-guard", "stray-guard", "resources", "routes"],
+  });
+  await pair.pass(5_000);
+  await expect(
+    apply(plane, { rules: [{ backends: [{ service: "carts" }] }] }),
+  ).resolves.toHaveLength(1);
+  for (const spec of [{ managedBy: "a" }, { rules: [{ backends: [{ port: "web" }] }] }])
+    await expect(apply(plane, spec)).rejects.toThrow(/\(route-backends\) waits .*: old$/);
+});
+
 test.each([...fencesIn("docs/routes.md", "route")])("the example %s is valid", async (_, text) => {
   await expect(apply(withOrders().plane, parse(text).spec)).resolves.toHaveLength(1);
 });

@@ -65,7 +65,7 @@ export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): st
       : "other instances take its share, if there are any";
     const mirrors = handling.mirror === undefined ? [] : [handling.mirror.backend];
     return [
-      ...backends.map((backend) => ({ rule, backend, effect })),
+      ...backends.flatMap((backend) => (backend.status ? [] : { rule, backend, effect })),
       ...mirrors.map((backend) => ({ rule, backend, effect: "it gets no copies" })),
     ];
   });

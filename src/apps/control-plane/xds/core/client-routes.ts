@@ -103,6 +103,8 @@ function ofSplit({ split }: Rule, { service: own }: ServiceRules): string[] {
     "whenEmpty: fail, while another backend has instances":
       failsWhenEmpty && isSplit && others.length === 0,
     "whenEmpty: redistribute, between services": !failsWhenEmpty && isSplit && others.length > 0,
+    "the port of a backend": backends.some(({ port }) => port),
+    "the status of a backend, which counts as empty": backends.some(({ status }) => status),
     "the subset of another service": others.some(({ subset }) => subset !== undefined),
     "the rules of another service, except its backends": others.some(({ subset }) => !subset),
   });

@@ -1,0 +1,86 @@
+import { once } from "node:events";
+import { connect } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import { gatewayConfigFrom } from "../../../src/apps/agent/config.ts";
+import { runAgent } from "../../../src/apps/agent/main.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { anInstance } from "../../support/builders.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { freePort } from "../../support/free-port.ts";
+import { ask } from "../../support/http-client.ts";
+import { aJoinedMesh, clientSocket, WITHIN_MS } from "../../support/joined-mesh.ts";
+import { aServer } from "../../support/mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+async function aGateway(controlPlane: string, settings: object) {
+  const own = { controlPlane: [controlPlane], admin: "127.0.0.1:0", stateDir: scratchFolder() };
+  const fileText = JSON.stringify({ ...own, ...settings });
+  const gateway = await runAgent(gatewayConfigFrom({ flags: {}, env: {}, fileText }), "test");
+  onTestFinished(() => gateway.stop());
+  return (gateway.publicUrls ?? []).map((url) => Number(new URL(url).port));
+}
+
+test("each port has its own Route, whose backends name ports and statuses", async () => {
+  const plane = await aJoinedMesh();
+  const api = connectApi(plane.address);
+  onTestFinished(() => api.close());
+  const ports = await Promise.all(
+    ["web", "admin"].map(async (name) => {
+      const { port } = await aServer((_, response) => void response.end(name));
+      return { name, port, protocol: "http1" as const };
+    }),
+  );
+  const instance = anInstance({ service: "orders", ports, leaseMs: 300_000 });
+  await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+  const at = (path: string, backend: object) => ({
+    matches: [{ path: { exact: path } }],
+    backends: [backend],
+  });
+  const rules = [
+    at("/", { service: "orders" }),
+    at("/closed", { status: 500 }),
+    at("/typo", { service: "orders", port: "wbe" }),
+  ];
+  await plane.apply("Route", { rules }, { name: "one" });
+  await plane.apply(
+    "Route",
+    { rules: [at("/", { service: "orders", port: "admin" })] },
+    { name: "two" },
+  );
+  const probes = `127.0.0.1:${await freePort()}`;
+  const listeners = ["one", "two", "absent"].map((route) => ({ listen: "127.0.0.1:0", route }));
+  const [one = 0, two = 0] = await aGateway(plane.address, { listeners, probes });
+  const probe = async (path: string) => (await fetch(`http://${probes}${path}`)).status;
+  await expect.poll(() => probe("/ready"), { timeout: WITHIN_MS }).toBe(200);
+  expect([await probe("/metrics"), await probe("/config")]).toEqual([200, 404]);
+
+  const get = (port: number, path = "/") => ask({ port }, { path, headers: { host: "shop" } });
+  for (let i = 0; i < 2; i++)
+    expect([(await get(one)).body, (await get(two)).body]).toEqual(["web", "admin"]);
+  expect(await get(one, "/closed")).toMatchObject({ status: 500, body: "Error 500 (NR).\n" });
+  expect([(await get(one, "/typo")).status, (await get(two, "/closed")).status]).toEqual([
+    503, 404,
+  ]);
+});
+
+test("a certificate with a host is shown for that host only, whatever its names", async () => {
+  const plane = await aJoinedMesh();
+  const ca = new TestCa(scratchFolder());
+  const certificates = [undefined, "*.example.com", "a.example.com"].map((host, i) => ({
+    ...ca.issue({ commonName: `${i}`, names: "DNS:*.example.com,DNS:a.example.com" }),
+    host,
+  }));
+  const listeners = [{ listen: "127.0.0.1:0", route: "edge", certificates }];
+  const [port = 0] = await aGateway(plane.address, { listeners });
+  const shownFor = async (servername: string) => {
+    const socket = clientSocket(
+      connect({ host: "127.0.0.1", port, servername, rejectUnauthorized: false }),
+    );
+    await once(socket, "secureConnect");
+    const { CN } = socket.getPeerCertificate().subject;
+    socket.destroy();
+    return CN;
+  };
+  const names = ["other.org", "x.y.example.com", "A.example.com"];
+  expect(await Promise.all(names.map(shownFor))).toEqual(["0", "1", "2"]);
+});
