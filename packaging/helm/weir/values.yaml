@@ -44,6 +44,8 @@ nats:
   files: {}
   # For the chart's own.
   image: nats:2.10-alpine
+  # Confirmed resources are on disk; by default, NATS flushes only every two minutes. Empty for a NATS before 2.10.
+  syncInterval: always
   replicas: 3
   storage: { size: 1Gi, className: "" }
   resources:

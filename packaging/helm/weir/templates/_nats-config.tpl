@@ -8,8 +8,9 @@ tls {
 }
 jetstream {
   store_dir: "/data"
-  # Confirmed resources are on disk; by default, NATS flushes only every two minutes.
-  sync_interval: "always"
+  {{- with .Values.nats.syncInterval }}
+  sync_interval: {{ quote . }}
+  {{- end }}
   max_memory_store: 16MB
   max_file_store: 256MB
 }
