@@ -35,6 +35,11 @@ export class EndpointCache implements WatchedServices {
     return this.#services.get(key);
   }
 
+  /** Makes the watch ask for a service by name, so that it also learns that the service does not exist. */
+  expect(key: ServiceKey): void {
+    if (!this.#services.has(key)) this.#add(key);
+  }
+
   apply(update: Update, epoch: number): ApplyResult | undefined {
     if (update.type !== "endpoints") return undefined;
     const key = serviceKey(update.namespace, update.service);

@@ -156,8 +156,12 @@ export class EndpointWatch {
 
   /** Watches one more service: now, or with the next connection. */
   subscribe(namespace: string, service: string): void {
-    if (!this.#loop.isConnected || this.#options.services.wantsAll) return;
-    this.#stream?.subscribe(false, [this.#subscription(serviceKey(namespace, service))]);
+    if (!this.#options.services.wantsAll) this.askFor(serviceKey(namespace, service));
+  }
+
+  /** Subscribes by name, also on a stream of all services, which does not mention those that do not exist. */
+  askFor(key: ServiceKey): void {
+    if (this.#loop.isConnected) this.#stream?.subscribe(false, [this.#subscription(key)]);
   }
 
   /** Stops watching a service. */

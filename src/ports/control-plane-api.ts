@@ -34,6 +34,8 @@ export interface ControlPlaneApi {
   /** The server derives an empty `registrationId` from the content, so that repeating the call changes nothing. */
   register(registration: Registration): Promise<LeaseGrant>;
   renew(lease: LeaseName): Promise<RenewOutcome>;
+  /** At most 1,000 leases. @returns their outcomes, in order. */
+  renewAll(leases: readonly LeaseName[]): Promise<RenewOutcome[]>;
   /** @returns the id of the removed registration. */
   deregister(lease: LeaseName): Promise<string>;
   /** Resolves shortly after `deadlineMs` at the latest. */

@@ -123,6 +123,9 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   async renew(lease: LeaseName): Promise<RenewOutcome> {
     return this.#answer(`renew ${lease.instanceId}`, this.renewal);
   }
+  renewAll(leases: readonly LeaseName[]): Promise<RenewOutcome[]> {
+    return Promise.all(leases.map((lease) => this.renew(lease)));
+  }
   async deregister(lease: LeaseName): Promise<string> {
     return this.#answer(`deregister ${lease.instanceId} ${lease.registrationId}`, "r1");
   }

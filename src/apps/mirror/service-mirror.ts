@@ -14,9 +14,9 @@ import {
   type MirroredService,
   type StoredEntries,
 } from "./core/mirrored-service.ts";
-import { OneWayMirror, type Wanted } from "./core/one-way.ts";
+import { OneWayMirror, type Wanted } from "../../core/mirroring/one-way.ts";
 import { moveOf, type ServiceMove } from "./core/service-move.ts";
-import { OneWayCopy } from "./one-way-copy.ts";
+import { OneWayCopy } from "../../client/one-way-copy.ts";
 import type { StoreSession } from "./ports/entry-store.ts";
 
 /** Renewals under way at once: thousands of leases take seconds, and the control plane has time for others. */

@@ -3,7 +3,7 @@ import { EndpointCache } from "../../client/endpoint-cache.ts";
 import type { EndpointWatch } from "../../client/endpoint-watch.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { ClientDependencies } from "../../ports/client-dependencies.ts";
-import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
+import { WatchedReplica } from "../../client/watched-replica.ts";
 import { pause } from "../../timing/pause.ts";
 import { repeat } from "../../timing/repeat.ts";
 import type { MirrorTask } from "./config.ts";
@@ -32,13 +32,13 @@ export class Mirror {
   readonly #services: readonly ServiceMirror[];
   readonly #watch: EndpointWatch;
   readonly #link: StoreLink;
-  #api: { readonly address: string; readonly api: ControlPlaneApi } | undefined;
+  readonly #replica: WatchedReplica;
   #cancels: readonly (() => void)[] = [];
 
   constructor(config: MirrorTask, world: MirrorWorld) {
     const { clock, random, log, store, newId } = world;
     this.#world = world;
-    const registries = { weir: () => this.#weir(), store: () => this.#link.session };
+    const registries = { weir: () => this.#replica.api, store: () => this.#link.session };
     const { direction, isRemoval } = config;
     this.#services = mirroredServices(config).map(
       (mirrored) => new ServiceMirror({ mirrored, direction, isRemoval, registries, clock, log }),
@@ -59,6 +59,7 @@ export class Mirror {
         },
       },
     );
+    this.#replica = new WatchedReplica(this.#watch, world.openApi);
     this.#link = new StoreLink({
       store,
       name: config.registry,
@@ -100,24 +101,13 @@ export class Mirror {
     for (const cancel of this.#cancels) cancel();
     this.#link.stop();
     await this.#watch.stop();
-    this.#api?.api.close();
+    this.#replica.close();
   }
 
   #every(periodMs: number, task: (service: ServiceMirror) => void): () => void {
     return repeat(this.#world.clock, periodMs, () => {
       for (const service of this.#services) task(service);
     });
-  }
-
-  /** The replica whose news this mirror hears; `undefined` without one. */
-  #weir(): ControlPlaneApi | undefined {
-    const { isConnected, address } = this.#watch.state;
-    if (!isConnected) return undefined;
-    if (this.#api?.address !== address) {
-      this.#api?.api.close();
-      this.#api = { address, api: this.#world.openApi(address) };
-    }
-    return this.#api.api;
   }
 }
 

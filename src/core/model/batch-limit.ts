@@ -1,7 +1,7 @@
 import { invalidArgument } from "./violations.ts";
 
 /** About 100 KiB: well below the largest message, and a few milliseconds of work. */
-const MAX_BATCH = 1_000;
+export const MAX_BATCH = 1_000;
 
 /**
  * Protocols call it before they read a batch: reading 400,000 leases of 3 MB would block for a tenth of a second.

@@ -1,4 +1,4 @@
-import { DRAINING, endpointClass } from "../../../core/balancing/endpoint-class.ts";
+import { serving } from "../../../core/mirroring/serving.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { hash64 } from "../../../core/model/hash.ts";
 import {
@@ -99,20 +99,6 @@ export function contentOf({
 }: Pick<Endpoint, "address" | "ports" | "metadata">): string {
   const place = formatAddress(address, ports[0]?.port ?? 0);
   return JSON.stringify([place, [...metadata].sort()]);
-}
-
-/** Other registries know neither health nor priorities: their readers get the masters, and backups only without these. */
-function serving(endpoints: readonly Endpoint[]): Endpoint[] {
-  const usable = endpoints.filter(
-    (endpoint) => endpointClass(endpoint) < DRAINING && endpoint.address.kind !== "unix",
-  );
-  const best = Math.min(...usable.map(rankOf));
-  return usable.filter((endpoint) => rankOf(endpoint) === best);
-}
-
-/** As for agents, an instance with weight 0 serves when no other one can. */
-function rankOf(endpoint: Endpoint): number {
-  return endpointClass(endpoint) * 1_000 + endpoint.priority;
 }
 
 function isMirrored(from: MirroredService, { metadata }: Pick<Endpoint, "metadata">): boolean {

@@ -60,6 +60,33 @@ test("a step that has no effect is repeated after 2 s, and the others follow wit
   expect(textOf(mirror.steps(listing("b=1"), 2_002, 2))).toBe("+a +c");
 });
 
+test("news of single entries are followed without a look at the others, writes first", () => {
+  const mirror = new OneWayMirror(0);
+  mirror.change("a", "1");
+  mirror.change("a", undefined);
+  mirror.change("b", "1");
+  expect(textOf(mirror.steps(listing("a=1 x=1"), 0, 1, "known"))).toBe("+b");
+  mirror.change("b", "1");
+  expect(textOf(mirror.steps(listing("a=1 x=1"), 0, LIMIT, "known"))).toBe("-a");
+});
+
+test("a write that news have overtaken is taken back as soon as the target shows it", () => {
+  const mirror = new OneWayMirror();
+  mirror.change("a", "2");
+  expect(textOf(mirror.steps(listing("a=1"), 0, LIMIT))).toBe("+a");
+  mirror.change("a", "1");
+  expect(textOf(mirror.steps(listing("a=1"), 1, LIMIT))).toBe("");
+  expect(textOf(mirror.steps(listing("a=2"), 2, LIMIT))).toBe("+a");
+});
+
+test("leftovers go after 2 s while the source's list is fresh", () => {
+  const mirror = new OneWayMirror(undefined, 5_000);
+  expect(textOf(mirror.steps(listing("x=1"), 0, LIMIT))).toBe("");
+  expect(textOf(mirror.steps(listing("x=1"), 2_000, LIMIT))).toBe("-x");
+  expect(textOf(mirror.steps(listing("y=1"), 5_000, LIMIT))).toBe("");
+  expect(textOf(mirror.steps(listing("y=1"), 34_000, LIMIT))).toBe("");
+});
+
 function textOf({ writes, removals }: ReturnType<OneWayMirror["steps"]>): string {
   return [...writes.map((name) => `+${name}`), ...removals.map((name) => `-${name}`)].join(" ");
 }
