@@ -5,6 +5,8 @@ export interface ObjectFilter {
   readonly namespace?: string | undefined;
   readonly labelSelector?: string | undefined;
   readonly fieldSelector?: string | undefined;
+  /** Asks the server to send only `metadata`, which is a fraction of a pod. */
+  readonly isMetadataOnly?: boolean;
 }
 
 export interface FollowOptions<Given, Kept> extends ObjectFilter {

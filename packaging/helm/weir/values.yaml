@@ -29,6 +29,8 @@ controller:
   resources:
     requests: { cpu: 50m, memory: 128Mi }
     limits: { memory: 512Mi }
+  # Weir services that get a Service, as NAMESPACE/SERVICE or NAMESPACE/*.
+  exportServices: []
   # Further flags of `weir kubernetes`.
   args: []
 

@@ -15,6 +15,7 @@ import {
 } from "../../config/parse-settings.ts";
 import { filePath, securityShape, securityViolations } from "../../config/security-fields.ts";
 import { injectionShape, injectionViolations } from "./injection/settings.ts";
+import { servicesShape } from "./services/settings.ts";
 
 const controllerSchema = z.strictObject({
   controlPlane: addresses.default(["127.0.0.1:7400"]),
@@ -24,6 +25,7 @@ const controllerSchema = z.strictObject({
   admin: address.default("127.0.0.1:15003"),
   // Holds only the identity.
   stateDir: z.string().min(1).default(".weir/kubernetes"),
+  ...servicesShape,
   ...injectionShape,
   ...logShape,
   ...securityShape,

@@ -2,6 +2,7 @@ import { METRICS_CONTENT_TYPE, MetricsText } from "../../core/model/metrics-text
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { ControllerConfig } from "./config.ts";
 import type { ControllerPart, ControllerWorld } from "./controller-part.ts";
+import { startServices } from "./services/start.ts";
 
 export interface Controller {
   /** Of its admin port. */
@@ -10,9 +11,10 @@ export interface Controller {
 }
 
 /** Starts the parts that the settings ask for. They connect by themselves, again and again. */
-export function startController(_config: ControllerConfig, _world: ControllerWorld): Controller {
+export function startController(config: ControllerConfig, world: ControllerWorld): Controller {
+  const services = startServices(config, world);
   const parts: ControllerPart[] = [
-    // services
+    services,
     // gateways
   ];
   const ready = () => {

@@ -31,6 +31,8 @@ export interface ApiRequest {
   readonly path: string;
   readonly body?: object;
   readonly contentType?: string;
+  /** The kind of meta.k8s.io that the server should convert its response to. */
+  readonly as?: string | undefined;
   /** How long the server may send nothing. */
   readonly silenceMs?: number;
   readonly signal?: AbortSignal | undefined;
@@ -109,10 +111,11 @@ export class ApiConnection {
 
   /** The pages of one consistent list. @throws MeshError, with the status 410 if that list has expired */
   async *pages<T>(kind: KubernetesKind, filter: ObjectFilter, signal?: AbortSignal) {
+    const as = filter.isMetadataOnly ? "PartialObjectMetadataList" : undefined;
     let next: string | undefined;
     do {
       const path = queryOf(kind, filter, { limit: String(PAGE_OBJECTS), continue: next });
-      const page: Page<T> = await this.call({ path, signal });
+      const page: Page<T> = await this.call({ path, signal, as });
       // Some other server's 200 must not pass for an empty list.
       if (!page?.metadata?.resourceVersion) throw this.failure("its response is no list");
       yield page;
@@ -157,7 +160,7 @@ export class ApiConnection {
     const { method = "GET", path, body, contentType = "application/json", signal } = of;
     const { server, ca, serverName: servername, isUnverified } = this.#access;
     const headers = {
-      accept: "application/json",
+      accept: `application/json${of.as ? `;as=${of.as};g=meta.k8s.io;v=v1` : ""}`,
       "user-agent": "weir",
       ...(body && { "content-type": contentType }),
       ...(token && { authorization: `Bearer ${token}` }),

@@ -115,7 +115,8 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
       timeoutSeconds: String(WATCH_S),
     });
     const { signal } = this.#stopped;
-    const response = await connection.open({ path, signal, silenceMs: WATCH_SILENCE_MS });
+    const as = this.#options.isMetadataOnly ? "PartialObjectMetadata" : undefined;
+    const response = await connection.open({ path, signal, as, silenceMs: WATCH_SILENCE_MS });
     if (this.#reported !== undefined)
       log.info({ kind: this.#kind.plural }, "watching Kubernetes again");
     this.problem = undefined;

@@ -8,6 +8,11 @@ metadata:
   name: {{ include "weir.globalName" . }}-controller
 rules:
   # Services
+  - { apiGroups: [""], resources: [services, pods], verbs: [list, watch] }
+  - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch, create, patch, delete] }
+  {{- if .Values.controller.exportServices }}
+  - { apiGroups: [""], resources: [services], verbs: [create, patch, delete] }
+  {{- end }}
 
   # Gateway API
 

@@ -23,6 +23,9 @@ spec:
             - --state-dir=/var/lib/weir
             - --join-token-file=/var/run/secrets/weir/token
             - --image={{ .Values.image }}
+            {{- with .Values.controller.exportServices }}
+            - {{ printf "--export-services=%s" (join "," .) | quote }}
+            {{- end }}
             # Probes and metrics, in plaintext.
             - --admin={{ include "weir.anyHost" . }}:15003
             - --insecure

@@ -176,6 +176,11 @@ export function withKubernetesFlags(command: Command): Command {
       "the cluster (default: KUBECONFIG, this pod's, or ~/.kube/config)",
     )
     .option("--context <name>", "context of that file (default: its current one)")
+    .option(
+      "--export-services <namespace/service,...>",
+      "create Services for these; NAMESPACE/* for all",
+    )
+    .option("--cluster-name <name>", "marks the instances of this cluster (default: from a uid)")
     .option("--control-plane <host:port,...>", "control planes, tried in turn")
     .option("--admin <host:port>", "metrics and readiness (default 127.0.0.1:15003)")
     .option("--state-dir <folder>", "folder that keeps its identity")

@@ -1,0 +1,45 @@
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import type { Protocol } from "../../../../core/model/instance.ts";
+import { type ServiceKey, splitServiceKey } from "../../../../core/model/names.ts";
+import { CREATED_LABEL, EXPORT_LABEL, type KubernetesPort, type ServiceObject } from "./objects.ts";
+
+const HTTP_PORT = 80;
+
+const APP_PROTOCOLS: Readonly<Record<Protocol, string>> = {
+  http1: "http",
+  http2: "kubernetes.io/h2c",
+  grpc: "grpc",
+  tcp: "tcp",
+};
+
+/** @param patterns `NAMESPACE/SERVICE` or `NAMESPACE/*` */
+export function isSelected(patterns: readonly string[], key: ServiceKey): boolean {
+  return patterns.includes(key) || patterns.includes(`${splitServiceKey(key).namespace}/*`);
+}
+
+/**
+ * The ports of a created Service: those it has, which clients rely on, and one for each new name among the instances.
+ * The first is 80 unless it carries TCP, because the instances' own numbers may differ and change.
+ */
+export function createdPorts(
+  present: readonly KubernetesPort[],
+  endpoints: readonly Endpoint[],
+): KubernetesPort[] {
+  const ports = [...present];
+  for (const { name, port: own, protocol } of endpoints.flatMap((one) => one.ports)) {
+    const port = ports.length === 0 && protocol !== "tcp" ? HTTP_PORT : own;
+    if (own === 0 || ports.some((one) => one.name === name || one.port === port)) continue;
+    ports.push({ name, port, protocol: "TCP", appProtocol: APP_PROTOCOLS[protocol] });
+  }
+  return ports;
+}
+
+/** A Service without a selector, whose endpoints the controller writes. */
+export function createdService(key: ServiceKey, ports: readonly KubernetesPort[]): ServiceObject {
+  const { namespace, service: name } = splitServiceKey(key);
+  const labels = { [EXPORT_LABEL]: "true", [CREATED_LABEL]: "true" };
+  return {
+    metadata: { namespace, name, labels },
+    spec: { ports, ipFamilyPolicy: "PreferDualStack" },
+  };
+}

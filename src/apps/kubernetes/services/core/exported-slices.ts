@@ -1,0 +1,160 @@
+import { serving } from "../../../../core/mirroring/serving.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import { hash32, hash64 } from "../../../../core/model/hash.ts";
+import type { Port } from "../../../../core/model/instance.ts";
+import { type ServiceKey, splitServiceKey } from "../../../../core/model/names.ts";
+import {
+  CLUSTER_KEY,
+  isTcp,
+  type KnownService,
+  type KubernetesPort,
+  MANAGED_BY,
+  POD_KEY,
+  SERVICE_NAME_LABEL,
+  type SliceEndpoint,
+  type SliceObject,
+} from "./objects.ts";
+
+/** As Kubernetes' own slices: each change sends a whole slice to every node. */
+export const MAX_SLICE_ENDPOINTS = 100;
+
+/** Loopback, link-local and IPv4 inside IPv6. For one of these the API server refuses the whole slice. */
+const REFUSED = /^(127\.|169\.254\.|224\.0\.0\.|0\.0\.0\.0$|[0:]*:0*1?$|fe[89ab].:|ff.2:|::ffff:)/i;
+
+const HASH_BITS = 32;
+
+const CONDITIONS = {
+  ready: { ready: true, serving: true, terminating: false },
+  draining: { ready: false, serving: true, terminating: true },
+  idle: { ready: false, serving: false, terminating: false },
+};
+
+/** The addresses of a host name; `undefined` while none is known. */
+export type AddressesOf = (host: string) => readonly string[] | undefined;
+
+export interface ExportedSlices {
+  /** By name. */
+  readonly slices: ReadonlyMap<string, SliceObject>;
+  /** Why instances are missing from them; each reason once. */
+  readonly problems: readonly string[];
+}
+
+interface Group {
+  readonly addressType: string;
+  readonly ports: readonly KubernetesPort[];
+  readonly endpoints: Map<string, SliceEndpoint>;
+}
+
+/** The instances that did not come from Kubernetes. */
+export function outsideEndpoints(endpoints: readonly Endpoint[], cluster: string): Endpoint[] {
+  return endpoints.filter(
+    ({ metadata }) => !metadata.has(POD_KEY) && metadata.get(CLUSTER_KEY) !== cluster,
+  );
+}
+
+/** The slices of a Service. They depend on nothing but the arguments, so two controllers write the same ones. */
+export function exportedSlices(
+  key: ServiceKey,
+  service: KnownService,
+  endpoints: readonly Endpoint[],
+  addressesOf: AddressesOf,
+): ExportedSlices {
+  const problems = new Set<string>();
+  const usable = endpoints.filter((endpoint) => {
+    const problem = whyNotExported(endpoint, service, addressesOf);
+    if (problem !== undefined) problems.add(problem);
+    return problem === undefined;
+  });
+  const { namespace, service: name } = splitServiceKey(key);
+  const labels = { [SERVICE_NAME_LABEL]: name, [MANAGED_BY.key]: MANAGED_BY.value };
+  const ownerReferences = [{ apiVersion: "v1", kind: "Service", name, uid: service.uid }];
+  const slices = new Map<string, SliceObject>();
+  for (const [id, group] of groupsOf(usable, service, addressesOf)) {
+    const sorted = [...group.endpoints].sort(([a], [b]) => (a < b ? -1 : 1));
+    for (const [path, some] of split(sorted, "")) {
+      const sliceName = `${name}-weir-${hash64(`${id} ${path}`).toString(36)}`;
+      const metadata = { namespace, name: sliceName, labels, ownerReferences };
+      slices.set(sliceName, { ...group, metadata, endpoints: some.map(([, one]) => one) });
+    }
+  }
+  return { slices, problems: [...problems] };
+}
+
+/** Equal for a slice as it is written and as the API server returns it. */
+export function sliceContent({ metadata, ports, endpoints }: SliceObject): string {
+  return JSON.stringify([
+    metadata.ownerReferences?.[0]?.uid,
+    (ports ?? []).map(({ name, port, appProtocol }) => [name ?? "", port, appProtocol]),
+    (endpoints ?? []).map(({ addresses, zone, conditions: is }) => [
+      ...[addresses, zone],
+      ...[is?.ready, is?.serving, is?.terminating],
+    ]),
+  ]);
+}
+
+function whyNotExported(
+  endpoint: Endpoint,
+  service: KnownService,
+  addressesOf: AddressesOf,
+): string | undefined {
+  const { kind, value } = endpoint.address;
+  if (kind === "unix") return "instances at a unix socket are not exported";
+  if (kind === "hostname" && addressesOf(value) === undefined)
+    return `the controller cannot resolve ${value}`;
+  if (ipsOf(endpoint, addressesOf).length === 0)
+    return "Kubernetes takes no loopback or link-local address as an endpoint";
+  if (portsOf(endpoint.ports, service).length > 0) return undefined;
+  const names = endpoint.ports.map(({ name }) => name).join(", ");
+  return `the Service has no TCP port named as one of an instance: ${names}`;
+}
+
+function ipsOf({ address }: Endpoint, addressesOf: AddressesOf): string[] {
+  const all = address.kind === "ip" ? [address.value] : (addressesOf(address.value) ?? []);
+  return all.filter((ip) => !REFUSED.test(ip));
+}
+
+/** Ports match by name. A Service's only port needs no match if it has no name, or if the instance has only one too. */
+function portsOf(ports: readonly Port[], service: KnownService): KubernetesPort[] {
+  const wanted = service.ports.filter(isTcp);
+  return wanted.flatMap(({ name = "", appProtocol }) => {
+    const isOnly = wanted.length === 1 && (name === "" || ports.length === 1);
+    const port = (isOnly ? ports[0] : ports.find((one) => one.name === name))?.port;
+    if (port === undefined) return [];
+    return [{ name, port, protocol: "TCP", ...(appProtocol && { appProtocol }) }];
+  });
+}
+
+/** A slice has one address type and one set of port numbers. */
+function groupsOf(endpoints: readonly Endpoint[], service: KnownService, addressesOf: AddressesOf) {
+  const groups = new Map<string, Group>();
+  const ready = new Set(serving(endpoints));
+  // Ready ones last, so that of two instances at one address and port a ready one counts.
+  for (const endpoint of [...endpoints.filter((one) => !ready.has(one)), ...ready]) {
+    const ports = portsOf(endpoint.ports, service);
+    const otherwise = endpoint.state === "draining" ? "draining" : "idle";
+    const conditions = CONDITIONS[ready.has(endpoint) ? "ready" : otherwise];
+    const { zone } = endpoint.locality;
+    for (const ip of ipsOf(endpoint, addressesOf)) {
+      const addressType = ip.includes(":") ? "IPv6" : "IPv4";
+      const id = `${addressType} ${ports.map(({ name, port }) => `${name}:${port}`)}`;
+      const group = groups.get(id) ?? { addressType, ports, endpoints: new Map() };
+      group.endpoints.set(ip, { addresses: [ip], conditions, ...(zone && { zone }) });
+      groups.set(id, group);
+    }
+  }
+  return groups;
+}
+
+type Entries = readonly (readonly [ip: string, endpoint: SliceEndpoint])[];
+
+/** Halves by the bits of a hash until each part fits, so an endpoint that comes or goes moves no other one to a slice that exists. */
+function split(entries: Entries, path: string): [path: string, entries: Entries][] {
+  if (entries.length === 0) return [];
+  if (entries.length <= MAX_SLICE_ENDPOINTS || path.length === HASH_BITS) return [[path, entries]];
+  return [0, 1].flatMap((bit) =>
+    split(
+      entries.filter(([ip]) => ((hash32(ip) >>> path.length) & 1) === bit),
+      `${path}${bit}`,
+    ),
+  );
+}

@@ -1,0 +1,195 @@
+import { isIP } from "node:net";
+import { expect, test } from "vitest";
+import { endpoint } from "../../../../../test/support/endpoint-updates.ts";
+import { aPod, aService, aSlice } from "../../../../../test/support/kubernetes/service-objects.ts";
+import type { KubernetesObject } from "../../../../core/kubernetes/object.ts";
+import type { Instance } from "../../../../core/model/instance.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import { instanceViolations } from "../../../../core/model/validate-instance.ts";
+import { ImportPlan } from "./import-plan.ts";
+import { contentOf, importedPorts } from "./imported-instance.ts";
+import * as objects from "./objects.ts";
+
+const SHOP = "default/shop" as ServiceKey;
+
+/** A cluster with the Service `shop` and the pods p1 and p2. */
+class Cluster {
+  readonly instances = new Map<string, Instance>();
+  readonly required = new Set<string>();
+  changeCount = 0;
+  readonly #services = new Map<string, objects.KnownService>();
+  readonly #pods = new Map<string, objects.KnownPod>();
+  readonly #slices = new Map<string, objects.KnownSlice>();
+  readonly plan = new ImportPlan({
+    ...{ cluster: "east", services: this.#services, pods: this.#pods },
+    isRequired: (service) => this.required.has(service),
+    onChange: (entry, instance) => {
+      this.changeCount++;
+      if (instance === undefined) this.instances.delete(entry);
+      else this.instances.set(entry, instance);
+    },
+  });
+
+  constructor() {
+    this.service(aService("shop")).pod("p1", aPod("p1")).pod("p2", aPod("p2"));
+  }
+
+  service(object: objects.ServiceObject): this {
+    this.#services.set(SHOP, objects.knownService(object));
+    this.plan.serviceChanged(SHOP, 0);
+    return this;
+  }
+
+  pod(name: string, object: KubernetesObject | undefined): this {
+    if (object === undefined) this.#pods.delete(`default/${name}`);
+    else this.#pods.set(`default/${name}`, objects.knownPod(object));
+    this.plan.podChanged(`default/${name}`, 0);
+    return this;
+  }
+
+  slice(object: objects.SliceObject, isDeleted = false): this {
+    const [{ name }, slice] = [object.metadata, objects.knownSlice(object)];
+    this.plan.sliceChanged(name, isDeleted ? undefined : slice, this.#slices.get(name), 0);
+    this.#slices.set(name, slice);
+    return this;
+  }
+
+  get list(): string[] {
+    return [...this.instances.values()].map(
+      ({ id, address, ports, metadata }) =>
+        `${id} ${address.value}:${ports.map(({ port }) => port)} ${metadata.get(objects.CONDITION_KEY)}`,
+    );
+  }
+
+  get problems(): string[] {
+    return [...this.plan.problems()].map(([, problem]) => problem);
+  }
+}
+
+test("a pod becomes an instance with its zone and labels, but without labels that Weir gives a meaning", () => {
+  const labels = { version: "v2", "weir-tls": "mesh", "kubernetes.cluster": "west" };
+  const { instances } = new Cluster().pod("p1", aPod("p1", labels)).slice(aSlice("shop-a", "p1?"));
+  const instance = instances.get("default/shop/p1@east");
+  expect(instance).toMatchObject({ service: "shop", health: "unhealthy", leaseMs: 300_000 });
+  expect(instance?.locality.zone).toBe("zone-a");
+  expect(Object.fromEntries(instance?.metadata ?? [])).toEqual({
+    "kubernetes.cluster": "east",
+    "kubernetes.condition": "not-ready",
+    "kubernetes.pod": "p1",
+    version: "v2",
+  });
+});
+
+test("a pod with a long name and too many labels is still a valid instance", () => {
+  const name = "p".repeat(253);
+  const labels = Object.fromEntries(Array.from({ length: 50 }, (_, i) => [`label-${i}`, "x"]));
+  const endpoints = [{ addresses: ["192.0.2.1"], targetRef: { kind: "Pod", name } }];
+  const cluster = new Cluster().pod(name, aPod(name, labels));
+  const all = [...cluster.slice({ ...aSlice("shop-a", ""), endpoints }).instances.values()];
+  expect(all.map((one) => instanceViolations(one, "", (ip) => isIP(ip) > 0) ?? [])).toEqual([[]]);
+});
+
+test.each([
+  [{ name: "web" }, "web http1"],
+  [{}, "http http1"],
+  [{ appProtocol: "kubernetes.io/h2c" }, "http http2"],
+  [{ name: "api", appProtocol: "GRPC" }, "api grpc"],
+  [{ name: "grpc-api" }, "grpc-api grpc"],
+  [{ name: "grpc", appProtocol: "kubernetes.io/ws" }, "grpc http1"],
+  [{ appProtocol: "postgresql" }, "tcp tcp"],
+  [{ name: "dns", protocol: "UDP" }, ""],
+])("the port %j becomes %j", (port, expected) => {
+  const ports = importedPorts([port], [{ ...port, port: 1 }]);
+  expect(ports.map(({ name, protocol }) => `${name} ${protocol}`).join()).toBe(expected);
+});
+
+test("ports are in the order of the Service, and come from all slices that list an address", () => {
+  const cluster = new Cluster()
+    .service(aService("shop", undefined, { ports: [{ name: "b" }, { name: "a" }] }))
+    .slice(aSlice("shop-a", "p1", [{ name: "a", port: 1 }]))
+    .slice(aSlice("shop-b", "p1", [{ name: "b", port: 2 }]));
+  expect(cluster.list).toEqual(["p1@east 192.0.2.1:2,1 ready"]);
+  expect(cluster.slice(aSlice("shop-b", "p1", [{ name: "b", port: 3 }])).list).toEqual([
+    "p1@east 192.0.2.1:3,1 ready",
+  ]);
+});
+
+test("a change concerns only its endpoint, and a pod that moves to another slice stays", () => {
+  const cluster = new Cluster().slice(aSlice("shop-a", "p1 p2"));
+  cluster.changeCount = 0;
+  cluster.slice(aSlice("shop-a", "p1 p2!"));
+  expect(cluster.changeCount).toBeLessThanOrEqual(2);
+  expect(cluster.list[1]).toBe("p2@east 192.0.2.2:8080 terminating");
+  cluster.slice(aSlice("shop-b", "p1")).slice(aSlice("shop-a", ""), true);
+  expect(cluster.list).toEqual(["p1@east 192.0.2.1:8080 ready"]);
+  expect([cluster.plan.serviceCount, cluster.plan.instanceCount]).toEqual([1, 1]);
+});
+
+test("a pod with two addresses is one instance, at the address of the Service's first family", () => {
+  const endpoints = [{ addresses: ["2001:db8::1"], targetRef: { kind: "Pod", name: "p1" } }];
+  const cluster = new Cluster()
+    .slice({ ...aSlice("shop-6", ""), addressType: "IPv6", endpoints })
+    .slice(aSlice("shop-4", "p1"));
+  expect(cluster.list).toEqual(["p1@east 192.0.2.1:8080 ready"]);
+  cluster.service(aService("shop", undefined, { ipFamilies: ["IPv6", "IPv4"] }));
+  expect(cluster.list).toEqual(["p1@east 2001:db8::1:8080 ready"]);
+});
+
+test("a Service is imported while it has the label, or is required", () => {
+  const endpoints = [{ addresses: ["192.0.2.9"] }];
+  const cluster = new Cluster().slice({ ...aSlice("shop-a", ""), endpoints });
+  expect(cluster.service(aService("shop", {})).list).toEqual([]);
+  cluster.required.add(SHOP);
+  expect(cluster.service(aService("shop", {})).list).toEqual([
+    "192.0.2.9@east 192.0.2.9:8080 ready",
+  ]);
+});
+
+test("a pod that its agent registers is not imported, whichever watch is faster", () => {
+  const pod = aPod("p3", { "weir.mesh/agent": "true" }, { "weir.mesh/service": "shop" });
+  const cluster = new Cluster().slice(aSlice("shop-a", "p3"));
+  cluster.plan.endWaits(1_999);
+  expect(cluster.list).toEqual([]);
+  cluster.pod("p3", pod).pod("p3", undefined).plan.endWaits(60_000);
+  expect([cluster.list, cluster.problems]).toEqual([[], []]);
+});
+
+test("an endpoint whose pod does not appear is imported after 2 s, and gets its labels later", () => {
+  const cluster = new Cluster().slice(aSlice("shop-a", "p3"));
+  cluster.plan.endWaits(2_000);
+  expect(cluster.list).toEqual(["p3@east 192.0.2.3:8080 ready"]);
+  cluster.pod("p3", aPod("p3", { version: "v2" }));
+  expect(cluster.instances.get("default/shop/p3@east")?.metadata.get("version")).toBe("v2");
+});
+
+test("what is not imported has a reason", () => {
+  const cluster = new Cluster()
+    .service(aService("shop", undefined, { type: "ExternalName" }))
+    .pod("p1", aPod("p1", { "weir.mesh/agent": "true" }, { "weir.mesh/service": "cart" }))
+    .slice(aSlice("shop-a", "p1"))
+    .slice(aSlice("shop-b", "p2", [{ port: 53, protocol: "UDP" }]))
+    .slice({
+      ...aSlice("shop-c", ""),
+      addressType: "FQDN",
+      endpoints: [{ addresses: ["a.test"] }],
+    });
+  expect(cluster.list).toEqual([]);
+  expect(cluster.problems.join()).toMatch(/ExternalName.*FQDN.*TCP port.*as cart/);
+  expect(objects.knownService(aService("shop", { "weir.mesh/import": "yes" })).badLabel).toBe(
+    "weir.mesh/import",
+  );
+});
+
+test("an operator's drain or weight is no difference, but a missing drain of a terminating pod is", () => {
+  const { instances } = new Cluster().slice(aSlice("shop-a", "p1 p2!"));
+  const alike = [...instances.values()].map((instance) =>
+    (["healthy", "draining"] as const).map(
+      (state) =>
+        contentOf({ ...endpoint("a"), ...instance, weight: 1, state }) === contentOf(instance),
+    ),
+  );
+  expect(alike).toEqual([
+    [true, true],
+    [false, true],
+  ]);
+});

@@ -1,0 +1,202 @@
+import type { Instance } from "../../../../core/model/instance.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import {
+  type ImportedEndpoint,
+  importedId,
+  importedInstance,
+  importedPorts,
+} from "./imported-instance.ts";
+import type { KnownEndpoint, KnownPod, KnownService, KnownSlice } from "./objects.ts";
+
+/** Pods and slices come by separate watches. For this long an endpoint waits for its pod, which may have an agent. */
+const POD_WAIT_MS = 2_000;
+
+/** Of two slices that list one pod, as while a pod is replaced under its name, the better one counts. */
+const RANKS = { ready: 0, "not-ready": 1, terminating: 2 };
+
+/** The controller's copy of the cluster. */
+export interface ImportSource {
+  readonly cluster: string;
+  readonly services: ReadonlyMap<string, KnownService>;
+  readonly pods: ReadonlyMap<string, KnownPod>;
+  /** Whether a Service is imported although it lacks the label. */
+  isRequired(service: ServiceKey): boolean;
+  /** Called for each instance that may have changed, by its `entryName`. `undefined`: there should be none. */
+  onChange(entry: string, instance: Instance | undefined): void;
+}
+
+/** Names an instance among those of all services. */
+export function entryName(service: string, id: string): string {
+  return `${service}/${id}`;
+}
+
+/** The instances that Weir should have for a cluster. A change costs what its slice holds, however large the Service is. */
+export class ImportPlan {
+  readonly #source: ImportSource;
+  /** By Service, then by their own key. */
+  readonly #slices = new Map<string, Map<string, KnownSlice>>();
+  /** The endpoints of imported Services, by name; also those that get no instance. */
+  readonly #imported = new Map<ServiceKey, Map<string, ImportedEndpoint>>();
+  readonly #wanted = new Map<string, ImportedEndpoint>();
+  readonly #waiting = new Map<string, { service: ServiceKey; name: string; untilMs: number }>();
+
+  constructor(source: ImportSource) {
+    this.#source = source;
+  }
+
+  get serviceCount(): number {
+    return this.#imported.size;
+  }
+
+  get instanceCount(): number {
+    return this.#wanted.size;
+  }
+
+  /** `undefined` when there should be none. */
+  instance(entry: string): Instance | undefined {
+    const wanted = this.#wanted.get(entry);
+    return wanted && importedInstance(wanted);
+  }
+
+  /** After a change of the Service, or of whether it is required. */
+  serviceChanged(service: ServiceKey, nowMs: number): void {
+    const known = this.#source.services.get(service);
+    const isImported =
+      known !== undefined && (known.isImported || this.#source.isRequired(service));
+    const former = this.#imported.get(service);
+    if (!isImported) {
+      for (const name of former?.keys() ?? []) this.#set(service, name, undefined);
+      this.#imported.delete(service);
+      return;
+    }
+    this.#imported.set(service, former ?? new Map());
+    const listed = this.#slicesOf(service).flatMap(({ endpoints }) => [...endpoints.keys()]);
+    for (const name of new Set([...listed, ...(former?.keys() ?? [])]))
+      this.#update(service, name, nowMs);
+  }
+
+  sliceChanged(
+    key: string,
+    slice: KnownSlice | undefined,
+    former: KnownSlice | undefined,
+    nowMs: number,
+  ): void {
+    if (former !== undefined) {
+      const siblings = this.#slices.get(former.service);
+      if (siblings?.delete(key) && siblings.size === 0) this.#slices.delete(former.service);
+    }
+    if (slice !== undefined) {
+      const siblings = this.#slices.get(slice.service) ?? new Map<string, KnownSlice>();
+      this.#slices.set(slice.service, siblings.set(key, slice));
+    }
+    const isAlike =
+      slice?.service === former?.service &&
+      JSON.stringify(slice?.ports) === JSON.stringify(former?.ports);
+    this.#updateChanged(slice, isAlike ? former : undefined, nowMs);
+    this.#updateChanged(former, isAlike ? slice : undefined, nowMs);
+  }
+
+  /** @param key `NAMESPACE/NAME` */
+  podChanged(key: string, nowMs: number): void {
+    const name = key.slice(key.indexOf("/") + 1);
+    const prefix = key.slice(0, -name.length);
+    for (const [service, endpoints] of this.#imported) {
+      const isKnown = endpoints.has(name) || this.#waiting.has(entryName(service, name));
+      if (isKnown && service.startsWith(prefix)) this.#update(service, name, nowMs);
+    }
+  }
+
+  /** Imports the endpoints whose pods have not appeared in time, without labels. */
+  endWaits(nowMs: number): void {
+    for (const [key, { service, name, untilMs }] of this.#waiting) {
+      if (untilMs > nowMs) continue;
+      this.#update(service, name, nowMs);
+      this.#waiting.delete(key);
+    }
+  }
+
+  /** What keeps selected Services, or some of their endpoints, out of Weir. */
+  *problems(): Generator<[service: string, problem: string]> {
+    for (const [service, endpoints] of this.#imported) {
+      if (this.#source.services.get(service)?.isExternalName)
+        yield [service, "a Service of the type ExternalName has no endpoints to import"];
+      if ([...(this.#slices.get(service)?.values() ?? [])].some(isOfHostNames))
+        yield [service, "endpoints of the address type FQDN are not imported"];
+      const all = [...endpoints.values()];
+      if (all.some(({ ports }) => ports.length === 0))
+        yield [service, "endpoints without a TCP port are not imported"];
+      const other = all.find(
+        ({ pod }) => pod?.agentService !== undefined && !service.endsWith(`/${pod.agentService}`),
+      )?.pod?.agentService;
+      if (other !== undefined)
+        yield [service, `pods whose agents register them as ${other} are not imported`];
+    }
+  }
+
+  #updateChanged(slice: KnownSlice | undefined, other: KnownSlice | undefined, nowMs: number) {
+    const service = slice?.service as ServiceKey;
+    if (slice === undefined || !this.#imported.has(service)) return;
+    for (const [name, endpoint] of slice.endpoints)
+      if (!isSame(endpoint, other?.endpoints.get(name))) this.#update(service, name, nowMs);
+  }
+
+  #slicesOf(service: string): KnownSlice[] {
+    return [...(this.#slices.get(service)?.values() ?? [])].filter((one) => !isOfHostNames(one));
+  }
+
+  #update(service: ServiceKey, name: string, nowMs: number): void {
+    const { cluster, services, pods } = this.#source;
+    const known = services.get(service);
+    const listings = this.#slicesOf(service).flatMap(({ endpoints, addressType, ports }) => {
+      const endpoint = endpoints.get(name);
+      if (endpoint === undefined) return [];
+      const rank = RANKS[endpoint.condition] * 2 + Number(addressType !== known?.family);
+      return [{ endpoint, ports, rank }];
+    });
+    const endpoint = listings.sort((a, b) => a.rank - b.rank)[0]?.endpoint;
+    if (endpoint === undefined || known === undefined) {
+      this.#set(service, name, undefined);
+      return;
+    }
+    const former = this.#imported.get(service)?.get(name);
+    // A deleted pod may leave its slice a moment later.
+    const pod = pods.get(`${service.slice(0, service.indexOf("/"))}/${name}`) ?? former?.pod;
+    const isMissing = endpoint.isPod && pod === undefined && former === undefined;
+    if (isMissing && this.#waits(service, name, nowMs)) return;
+    const atAddress = listings.filter((one) => one.endpoint.address === endpoint.address);
+    const ports = importedPorts(
+      known.ports,
+      atAddress.flatMap((one) => one.ports),
+    );
+    this.#set(service, name, { cluster, service, name, endpoint, ports, pod });
+  }
+
+  #waits(service: ServiceKey, name: string, nowMs: number): boolean {
+    const key = entryName(service, name);
+    const wait = this.#waiting.get(key) ?? { service, name, untilMs: nowMs + POD_WAIT_MS };
+    this.#waiting.set(key, wait);
+    return nowMs < wait.untilMs;
+  }
+
+  #set(service: ServiceKey, name: string, imported: ImportedEndpoint | undefined): void {
+    const endpoints = this.#imported.get(service);
+    if (imported === undefined) endpoints?.delete(name);
+    else endpoints?.set(name, imported);
+    const entry = entryName(service, importedId(this.#source.cluster, name));
+    const isWanted = endpoints && imported?.ports.length && !imported.pod?.agentService;
+    if (isWanted) this.#wanted.set(entry, imported);
+    else this.#wanted.delete(entry);
+    this.#source.onChange(entry, this.instance(entry));
+  }
+}
+
+/** kube-proxy ignores them, and the API server does not check where their names lead. */
+function isOfHostNames({ addressType }: KnownSlice): boolean {
+  return addressType === "FQDN";
+}
+
+function isSame(one: KnownEndpoint, other: KnownEndpoint | undefined): boolean {
+  return (
+    one.address === other?.address && one.condition === other.condition && one.zone === other.zone
+  );
+}

@@ -1,0 +1,118 @@
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import { withFitting } from "../../../../core/model/fitting-metadata.ts";
+import { hash64 } from "../../../../core/model/hash.ts";
+import {
+  DEFAULT_WEIGHT,
+  type Instance,
+  type Port,
+  type Protocol,
+} from "../../../../core/model/instance.ts";
+import {
+  type InstanceId,
+  isInstanceId,
+  type RegistrationId,
+  type ServiceKey,
+  splitServiceKey,
+} from "../../../../core/model/names.ts";
+import { MAX_LEASE_MS, MAX_PORTS } from "../../../../core/model/validate-instance.ts";
+import {
+  CLUSTER_KEY,
+  CONDITION_KEY,
+  isTcp,
+  type KnownEndpoint,
+  type KnownPod,
+  type KubernetesPort,
+  POD_KEY,
+} from "./objects.ts";
+
+const PROTOCOLS = new Map<string, Protocol>([
+  ["http", "http1"],
+  ["http1", "http1"],
+  ["kubernetes.io/ws", "http1"],
+  ["http2", "http2"],
+  ["h2c", "http2"],
+  ["kubernetes.io/h2c", "http2"],
+  ["grpc", "grpc"],
+  ["tcp", "tcp"],
+]);
+
+/** Weir gives such keys a meaning, as it does `weir-tls`, so a pod's labels must not set them. */
+const RESERVED_LABEL = /^(weir[.-]|mirrored-from$|kubernetes\.(pod|cluster|condition)$)/;
+
+/** One endpoint of a Service, with all that decides its instance. */
+export interface ImportedEndpoint {
+  readonly cluster: string;
+  readonly service: ServiceKey;
+  /** Of the pod, or else the address. */
+  readonly name: string;
+  readonly endpoint: KnownEndpoint;
+  readonly ports: readonly Port[];
+  readonly pod: KnownPod | undefined;
+}
+
+/** The TCP ports of slices as Weir's, in the order of the Service, since the first is the default. */
+export function importedPorts(
+  ofService: readonly KubernetesPort[],
+  ofSlices: readonly KubernetesPort[],
+): Port[] {
+  const ports = new Map<string, Port>();
+  for (const { name = "", appProtocol } of [...ofService, ...ofSlices]) {
+    const found = ofSlices.find((one) => isTcp(one) && (one.name ?? "") === name);
+    if (found?.port === undefined || ports.has(name)) continue;
+    const protocol = protocolOf(appProtocol ?? found.appProtocol, name);
+    ports.set(name, { name: name || protocol.replace(/\d$/, ""), port: found.port, protocol });
+  }
+  return [...ports.values()].slice(0, MAX_PORTS);
+}
+
+/** Two clusters may have pods of one name. */
+export function importedId(cluster: string, name: string): InstanceId {
+  const id = `${name}@${cluster}`;
+  return (isInstanceId(id) ? id : `${hash64(name).toString(16)}@${cluster}`) as InstanceId;
+}
+
+/** What is registered for an endpoint. */
+export function importedInstance(of: ImportedEndpoint): Instance {
+  const { cluster, name, ports, pod } = of;
+  const { address, condition, zone, isPod } = of.endpoint;
+  const own = new Map([[CLUSTER_KEY, cluster]]).set(CONDITION_KEY, condition);
+  if (isPod) own.set(POD_KEY, name);
+  const labels = Object.entries<string>(JSON.parse(pod?.labels ?? "{}"));
+  return {
+    ...splitServiceKey(of.service),
+    id: importedId(cluster, name),
+    address: { kind: "ip", value: address },
+    ports,
+    weight: DEFAULT_WEIGHT,
+    priority: 0,
+    locality: { region: "", zone, subZone: "" },
+    metadata: withFitting(
+      own,
+      labels.filter(([key]) => !RESERVED_LABEL.test(key)),
+    ),
+    health: condition === "not-ready" ? "unhealthy" : "healthy",
+    // The control plane derives it from the rest, so all controllers register one process.
+    registrationId: "" as RegistrationId,
+    generation: 0,
+    leaseMs: MAX_LEASE_MS,
+  };
+}
+
+/** Whether its pod is ending. */
+export function isTerminating({ metadata }: Pick<Endpoint, "metadata">): boolean {
+  return metadata.get(CONDITION_KEY) === "terminating";
+}
+
+/** Equal for an instance and for the endpoint that it became; a terminating one must also drain by then. */
+export function contentOf(one: Instance | Endpoint): string {
+  const lacksDrain = "state" in one && one.state !== "draining" && isTerminating(one);
+  const ports = one.ports.map(({ name, port, protocol }) => [name, port, protocol]);
+  const parts = [one.address.value, one.locality.zone, lacksDrain, ports, [...one.metadata].sort()];
+  return hash64(JSON.stringify(parts)).toString(36);
+}
+
+/** What an unknown `appProtocol` speaks is passed on as bytes. Without one, a name such as `grpc` or `tcp-db` tells. */
+function protocolOf(appProtocol: string | undefined, name: string): Protocol {
+  if (appProtocol !== undefined) return PROTOCOLS.get(appProtocol.toLowerCase()) ?? "tcp";
+  return PROTOCOLS.get(name.split("-")[0] ?? "") ?? "http1";
+}

@@ -1,0 +1,155 @@
+import type { CachedService } from "../../../client/endpoint-cache.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { repeat } from "../../../timing/repeat.ts";
+import { exportedSlices, outsideEndpoints } from "./core/exported-slices.ts";
+import { HostAddresses } from "./host-addresses.ts";
+import { ServiceWriter } from "./service-writer.ts";
+import type { OwnSlice, Sides } from "./sides.ts";
+import { SliceWriter } from "./slice-writer.ts";
+
+/** How often host names are resolved again. */
+const RESOLVE_MS = 30_000;
+
+/** Gives selected Services the instances that run outside Kubernetes. */
+export class Exporter {
+  readonly #sides: Sides;
+  readonly #services: ServiceWriter;
+  readonly #slices = new Map<ServiceKey, SliceWriter>();
+  /** Of selected services that a settled control plane has listed. */
+  readonly #endpoints = new Map<ServiceKey, readonly Endpoint[]>();
+  readonly #unresolved = new Map<ServiceKey, readonly string[]>();
+  readonly #hosts: HostAddresses;
+  readonly #cancel: () => void;
+  #isStopped = false;
+
+  /** @param patterns the setting `exportServices` */
+  constructor(sides: Sides, patterns: readonly string[]) {
+    const { cluster, mesh, world } = sides;
+    this.#sides = sides;
+    this.#services = new ServiceWriter(sides, patterns, () => this.#mayWrite());
+    this.#hosts = new HostAddresses(world.nameResolver, () => {
+      for (const [key, endpoints] of this.#endpoints)
+        if (hostsOf(endpoints).length > 0) this.serviceChanged(key);
+    });
+    this.#cancel = repeat(world.clock, RESOLVE_MS, () =>
+      this.#hosts.refresh(new Set([...this.#endpoints.values()].flatMap(hostsOf))),
+    );
+    for (const slice of cluster.ownSlices.objects.values()) this.sliceChanged(slice, undefined);
+    for (const key of cluster.services.objects.keys()) this.serviceChanged(key as ServiceKey);
+    for (const service of mesh.services.entries()) this.weirChanged(service);
+  }
+
+  get serviceCount(): number {
+    return [...this.#slices.keys()].filter((key) => this.#exported(key)).length;
+  }
+
+  get endpointCount(): number {
+    const slices = [...this.#slices.values()].flatMap((one) => [
+      ...(one.wanted?.slices.values() ?? []),
+    ]);
+    return slices.reduce((sum, { endpoints }) => sum + (endpoints?.length ?? 0), 0);
+  }
+
+  /** Services and slices that could not be written, with the reason. */
+  get failures(): ReadonlyMap<string, string> {
+    const writers = [this.#services, ...this.#slices.values()];
+    return new Map(writers.flatMap(({ copy }) => [...copy.problems]));
+  }
+
+  /** What keeps instances of selected services out of Kubernetes. */
+  *problems(): Generator<[service: string, problem: string]> {
+    yield* this.#services.problems();
+    for (const [key, { wanted }] of this.#slices)
+      for (const problem of this.#unresolved.get(key) ?? wanted?.problems ?? []) yield [key, problem];
+  }
+
+  serviceChanged(key: ServiceKey): void {
+    const { mesh } = this.#sides;
+    const cached = mesh.services.entry(key);
+    if (!this.#isWatched(key)) this.#endpoints.delete(key);
+    else if (cached?.isComplete) this.#note(cached);
+    else if (this.#exported(key) && !this.#endpoints.has(key)) mesh.expect(key);
+    this.#update(key);
+  }
+
+  weirChanged(service: CachedService): void {
+    if (service.isComplete && this.#isWatched(service.key) && this.#note(service))
+      this.#update(service.key);
+  }
+
+  sliceChanged(slice: OwnSlice | undefined, former: OwnSlice | undefined): void {
+    if (former !== undefined) this.#slices.get(former.service)?.present.delete(former.name);
+    if (slice !== undefined) {
+      const isNew = !this.#slices.has(slice.service);
+      this.#writerOf(slice.service).present.set(slice.name, slice.content);
+      if (isNew) this.serviceChanged(slice.service);
+    }
+    void this.#slices.get((slice ?? former)?.service as ServiceKey)?.copy.work();
+  }
+
+  /** Compares everything, and does what is due. */
+  work(): void {
+    void this.#services.copy.work();
+    for (const [key, { copy, present }] of this.#slices) {
+      if (present.size === 0 && !this.#exported(key)) this.#slices.delete(key);
+      else void copy.work();
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancel();
+  }
+
+  #exported(key: ServiceKey) {
+    const service = this.#sides.cluster.services.objects.get(key);
+    return service?.isExported ? service : undefined;
+  }
+
+  #isWatched(key: ServiceKey): boolean {
+    return this.#exported(key) !== undefined || this.#services.selects(key);
+  }
+
+  /** An old copy of either side is no reason to undo the work of another controller. */
+  #mayWrite(): boolean {
+    const { cluster, mesh } = this.#sides;
+    const isCurrent = !cluster.services.problem && !cluster.ownSlices.problem;
+    return !this.#isStopped && mesh.isConnected && isCurrent;
+  }
+
+  /** @returns whether the instances outside Kubernetes have changed. */
+  #note({ key, set }: CachedService): boolean {
+    const former = this.#endpoints.get(key);
+    const outside = outsideEndpoints(set.endpoints(), this.#sides.clusterName);
+    this.#endpoints.set(key, outside);
+    return former?.length !== outside.length || outside.some((one, i) => one !== former[i]);
+  }
+
+  #update(key: ServiceKey): void {
+    const [service, endpoints] = [this.#exported(key), this.#endpoints.get(key)];
+    this.#services.update(key, endpoints ?? []);
+    this.#unresolved.delete(key);
+    if (service === undefined) {
+      this.#slices.get(key)?.want({ slices: new Map(), problems: [] });
+      return;
+    }
+    const writer = this.#writerOf(key);
+    if (endpoints === undefined) return;
+    const wanted = exportedSlices(key, service, endpoints, (host) => this.#hosts.of(host));
+    // DNS that is away must not empty a list either.
+    const isBlind = hostsOf(endpoints).some((host) => this.#hosts.of(host) === undefined);
+    if (isBlind && wanted.slices.size === 0) this.#unresolved.set(key, wanted.problems);
+    else writer.want(wanted);
+  }
+
+  #writerOf(key: ServiceKey): SliceWriter {
+    const writer = this.#slices.get(key) ?? new SliceWriter(key, this.#sides, () => this.#mayWrite());
+    this.#slices.set(key, writer);
+    return writer;
+  }
+}
+
+function hostsOf(endpoints: readonly Endpoint[]): string[] {
+  return endpoints.flatMap(({ address }) => (address.kind === "hostname" ? [address.value] : []));
+}

@@ -1,0 +1,172 @@
+import type { CachedService } from "../../../client/endpoint-cache.ts";
+import { OneWayCopy } from "../../../client/one-way-copy.ts";
+import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import type { LeaseName } from "../../../ports/attach-source.ts";
+import { entryName, ImportPlan } from "./core/import-plan.ts";
+import { contentOf, isTerminating } from "./core/imported-instance.ts";
+import { CLUSTER_KEY, type KnownPod, type KnownSlice } from "./core/objects.ts";
+import { FRESH_MS, type Sides } from "./sides.ts";
+
+/** Registers the endpoints of selected Services in Weir, and removes what controllers of this cluster registered for no reason. */
+export class Importer {
+  readonly plan: ImportPlan;
+  readonly #sides: Sides;
+  readonly #copy: OneWayCopy;
+  /** What controllers of this cluster have registered: by service and id, and as contents by entry name. */
+  readonly #registered = new Map<ServiceKey, Map<string, Endpoint>>();
+  readonly #contents = new Map<string, string>();
+  #required: ReadonlySet<string> | undefined;
+  #isStopped = false;
+
+  /** @param required see `require`; until it is known, what is imported stays so */
+  constructor(sides: Sides, required: ReadonlySet<string> | undefined) {
+    const { cluster, mesh, world } = sides;
+    this.#sides = sides;
+    this.#required = required;
+    const target = {
+      name: "Weir",
+      present: () => (this.#mayWrite() ? this.#contents : undefined),
+      write: (entry: string) => this.#register(entry),
+      remove: (entry: string) => this.#deregister(entry),
+    };
+    const mirror = new OneWayMirror(undefined, this.#nowMs + FRESH_MS);
+    this.#copy = new OneWayCopy(target, mirror, world.clock, world.log);
+    this.plan = new ImportPlan({
+      cluster: sides.clusterName,
+      services: cluster.services.objects,
+      pods: cluster.pods.objects,
+      isRequired: (service) => (this.#required ?? this.#registered).has(service),
+      onChange: (entry, instance) => this.#copy.change(entry, instance && contentOf(instance)),
+    });
+    for (const service of mesh.services.entries()) this.#note(service);
+    for (const [key, slice] of cluster.slices.objects)
+      this.plan.sliceChanged(key, slice, undefined, this.#nowMs);
+    for (const key of cluster.services.objects.keys())
+      this.plan.serviceChanged(key as ServiceKey, this.#nowMs);
+  }
+
+  /** Instances that could not be written, with the reason. */
+  get failures(): ReadonlyMap<string, string> {
+    return this.#copy.problems;
+  }
+
+  /** Imports these Services although they lack the label. */
+  require(services: ReadonlySet<string>): void {
+    const former = new Set((this.#required ?? this.#registered).keys());
+    this.#required = services;
+    for (const key of new Set([...former, ...services]))
+      if (former.has(key) !== services.has(key)) this.serviceChanged(key);
+  }
+
+  serviceChanged(key: string): void {
+    this.plan.serviceChanged(key as ServiceKey, this.#nowMs);
+    void this.#copy.work("known");
+  }
+
+  sliceChanged(key: string, slice: KnownSlice | undefined, former: KnownSlice | undefined): void {
+    this.plan.sliceChanged(key, slice, former, this.#nowMs);
+    void this.#copy.work("known");
+  }
+
+  podChanged(key: string, pod: KnownPod | undefined, former: KnownPod | undefined): void {
+    if (pod?.labels === former?.labels && pod?.agentService === former?.agentService) return;
+    this.plan.podChanged(key, this.#nowMs);
+    void this.#copy.work("known");
+  }
+
+  weirChanged(service: CachedService): void {
+    const isNew = !this.#registered.has(service.key);
+    this.#note(service);
+    if (isNew && this.#required === undefined && this.#registered.has(service.key))
+      this.plan.serviceChanged(service.key, this.#nowMs);
+    void this.#copy.work("known");
+  }
+
+  /** Registers again what the control plane has forgotten, even while Kubernetes is out of reach. */
+  restore({ namespace, service, instanceId }: LeaseName): Promise<void> {
+    return this.#register(entryName(`${namespace}/${service}`, instanceId));
+  }
+
+  /** Repeats at once what failed. */
+  retry(): void {
+    this.#copy.retry();
+  }
+
+  /** Compares everything, and does what is due. */
+  work(): void {
+    this.plan.endWaits(this.#nowMs);
+    void this.#copy.work();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  get #nowMs(): number {
+    return this.#sides.world.clock.nowMs();
+  }
+
+  /** An old copy of Kubernetes is no reason to undo the work of another controller. */
+  #mayWrite(): boolean {
+    const { cluster, mesh } = this.#sides;
+    const isCurrent = !cluster.services.problem && !cluster.slices.problem;
+    return !this.#isStopped && mesh.isConnected && isCurrent;
+  }
+
+  #note({ key, set }: CachedService): void {
+    const former = this.#registered.get(key);
+    const present = new Map<string, Endpoint>();
+    for (const endpoint of set.endpoints()) {
+      if (endpoint.metadata.get(CLUSTER_KEY) !== this.#sides.clusterName) continue;
+      present.set(endpoint.id, endpoint);
+      if (former?.get(endpoint.id) !== endpoint)
+        this.#contents.set(entryName(key, endpoint.id), contentOf(endpoint));
+    }
+    for (const id of former?.keys() ?? [])
+      if (!present.has(id)) this.#contents.delete(entryName(key, id));
+    if (present.size === 0) this.#registered.delete(key);
+    else this.#registered.set(key, present);
+  }
+
+  #find(entry: string): { endpoint: Endpoint; lease: LeaseName } | undefined {
+    const slash = entry.lastIndexOf("/");
+    const key = entry.slice(0, slash) as ServiceKey;
+    const endpoint = this.#registered.get(key)?.get(entry.slice(slash + 1));
+    return endpoint && { endpoint, lease: leaseOf(key, endpoint) };
+  }
+
+  async #register(entry: string): Promise<void> {
+    const instance = this.plan.instance(entry);
+    if (instance === undefined) return;
+    const { api } = this.#sides.mesh;
+    const former = this.#find(entry);
+    const isSamePlace = former?.endpoint.address.value === instance.address.value;
+    // A pod with the name and address of one that ended inherits its registration, and must not inherit its drain.
+    if (isSamePlace && isTerminating(former.endpoint) && !isTerminating(instance))
+      await api.undrain(former.lease).catch(unlessGone);
+    const registration = { instance, defaults: undefined, leaseToken: new Uint8Array() };
+    const { registrationId } = await api.register(registration);
+    if (!isTerminating(instance)) return;
+    const { namespace, service, id: instanceId } = instance;
+    await api.drain({ namespace, service, instanceId, registrationId }, 0).catch(unlessGone);
+  }
+
+  async #deregister(entry: string): Promise<void> {
+    const lease = this.#find(entry)?.lease;
+    if (lease === undefined || this.plan.instance(entry) !== undefined) return;
+    await this.#sides.mesh.api.deregister(lease).catch(unlessGone);
+  }
+}
+
+/** Names the registration behind an endpoint. */
+export function leaseOf(key: ServiceKey, { id, registrationId }: Endpoint): LeaseName {
+  return { ...splitServiceKey(key), instanceId: id, registrationId };
+}
+
+/** Another controller was faster. */
+function unlessGone(error: unknown): void {
+  if (!(error instanceof MeshError) || !error.code.endsWith("_NOT_FOUND")) throw error;
+}

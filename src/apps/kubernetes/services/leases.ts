@@ -1,0 +1,82 @@
+import { MAX_BATCH } from "../../../core/model/batch-limit.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import type { LeaseName } from "../../../ports/attach-source.ts";
+import type { Log } from "../../../ports/log.ts";
+import { repeat } from "../../../timing/repeat.ts";
+import type { ControllerWorld } from "../controller-part.ts";
+import { CLUSTER_KEY } from "./core/objects.ts";
+import { leaseOf } from "./importer.ts";
+import type { MeshSide } from "./sides.ts";
+
+/** A fifth of the lease. */
+const RENEW_MS = 60_000;
+
+/** Registrations under way at once, when a control plane has forgotten all. */
+const MAX_RESTORED = 64;
+
+export interface LeaseOptions {
+  readonly mesh: MeshSide;
+  /** `undefined` until Kubernetes has been listed. */
+  clusterName(): string | undefined;
+  /** Registers again an instance that the control plane does not know. */
+  restore(lease: LeaseName): Promise<void> | undefined;
+}
+
+/** Renews the leases of imported instances, whichever controller registered them, and whether or not Kubernetes can be reached. */
+export class Leases {
+  readonly #options: LeaseOptions;
+  readonly #log: Log;
+  readonly #cancel: () => void;
+  readonly #renewed = new Set<ServiceKey>();
+  #isAtWork = false;
+
+  constructor(options: LeaseOptions, { clock, log }: ControllerWorld) {
+    this.#options = options;
+    this.#log = log;
+    this.#cancel = repeat(clock, RENEW_MS, () => this.expire());
+  }
+
+  /** Makes every lease due: after a connection, the replica may have forgotten them. */
+  expire(): void {
+    this.#renewed.clear();
+  }
+
+  /** Renews the services that are due. One that fails stays due. */
+  async work(): Promise<void> {
+    const { mesh } = this.#options;
+    if (this.#isAtWork) return;
+    this.#isAtWork = true;
+    for (const { key, set, isComplete } of mesh.services.entries()) {
+      if (this.#renewed.has(key) || !mesh.isConnected) continue;
+      // A controller that starts while the API server is away does not know its cluster yet, and keeps those of all.
+      const name = this.#options.clusterName();
+      const own = set.endpoints().filter(({ metadata }) => {
+        const cluster = metadata.get(CLUSTER_KEY);
+        return cluster !== undefined && cluster === (name ?? cluster);
+      });
+      if (isComplete || own.length > 0) this.#renewed.add(key);
+      await this.#renew(own.map((endpoint) => leaseOf(key, endpoint))).catch((error: Error) => {
+        this.#renewed.delete(key);
+        this.#log.debug({ service: key, problem: error.message }, "could not renew leases");
+      });
+    }
+    this.#isAtWork = false;
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+
+  async #renew(leases: readonly LeaseName[]): Promise<void> {
+    const { mesh, restore } = this.#options;
+    for (const batch of batches(leases, MAX_BATCH)) {
+      const outcomes = await mesh.api.renewAll(batch);
+      const lost = batch.filter((_, i) => outcomes[i] === "not-found");
+      for (const some of batches(lost, MAX_RESTORED)) await Promise.all(some.map(restore));
+    }
+  }
+}
+
+function* batches<T>(all: readonly T[], size: number): Generator<T[]> {
+  for (let i = 0; i < all.length; i += size) yield all.slice(i, i + size);
+}

@@ -1,0 +1,87 @@
+import { OneWayCopy } from "../../../client/one-way-copy.ts";
+import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import { createdPorts, createdService, isSelected } from "./core/created-service.ts";
+import { EXPORT_LABEL, type KnownService, type KubernetesPort, SERVICE } from "./core/objects.ts";
+import type { Sides } from "./sides.ts";
+
+/** Creates the Services that the setting `exportServices` asks for, and deletes created ones that it no longer names. */
+export class ServiceWriter {
+  readonly copy: OneWayCopy;
+  readonly #sides: Sides;
+  readonly #patterns: readonly string[];
+  readonly #present = new Map<string, string>();
+  readonly #wanted = new Map<string, readonly KubernetesPort[]>();
+  readonly #taken = new Set<string>();
+
+  /** @param mayWrite whether both copies are current */
+  constructor(sides: Sides, patterns: readonly string[], mayWrite: () => boolean) {
+    const { clock, log } = sides.world;
+    this.#sides = sides;
+    this.#patterns = patterns;
+    const target = {
+      name: "Kubernetes",
+      noun: "a Service",
+      present: () => (mayWrite() ? this.#present : undefined),
+      write: (key: string) => this.#write(key as ServiceKey),
+      remove: (key: string) => this.#remove(key as ServiceKey),
+    };
+    // Always patient: a deletion loses the cluster IP, and a controller with the former settings may still run.
+    this.copy = new OneWayCopy(target, new OneWayMirror(), clock, log);
+  }
+
+  selects(key: ServiceKey): boolean {
+    return isSelected(this.#patterns, key);
+  }
+
+  /** After a change of the Service, or of the instances outside Kubernetes. */
+  update(key: ServiceKey, endpoints: readonly Endpoint[]): void {
+    const service = this.#service(key);
+    if (service?.isCreated) this.#present.set(key, namesOf(service.ports));
+    else this.#present.delete(key);
+    if (!this.selects(key)) return;
+    const isForeign = service?.isCreated === false;
+    if (isForeign && !service.isExported && endpoints.length > 0) this.#taken.add(key);
+    else this.#taken.delete(key);
+    const ports = isForeign ? [] : createdPorts(service?.ports ?? [], endpoints);
+    if (ports.length === 0) this.#wanted.delete(key);
+    else this.#wanted.set(key, ports);
+    this.copy.change(key, ports.length === 0 ? undefined : namesOf(ports));
+    void this.copy.work("known");
+  }
+
+  *problems(): Generator<[service: string, problem: string]> {
+    const problem = `a Service of this name exists, and is left alone; label it ${EXPORT_LABEL}=true to add the instances to it`;
+    for (const key of this.#taken) yield [key, problem];
+  }
+
+  #service(key: ServiceKey): KnownService | undefined {
+    return this.#sides.cluster.services.objects.get(key);
+  }
+
+  /** Neither call can overwrite what this controller has not seen. */
+  async #write(key: ServiceKey): Promise<void> {
+    const { kubernetes } = this.#sides.world;
+    const [service, ports] = [this.#service(key), this.#wanted.get(key)];
+    if (ports === undefined) return;
+    const created = createdService(key, ports);
+    if (service === undefined) {
+      await kubernetes.create(SERVICE, created, created.metadata.namespace);
+      return;
+    }
+    const patch = { metadata: { resourceVersion: service.resourceVersion }, spec: { ports } };
+    await kubernetes.patch(SERVICE, created.metadata, patch);
+  }
+
+  async #remove(key: ServiceKey): Promise<void> {
+    const service = this.#service(key);
+    if (service?.isCreated !== true || this.selects(key)) return;
+    const { namespace, service: name } = splitServiceKey(key);
+    await this.#sides.world.kubernetes.remove(SERVICE, { namespace, name, uid: service.uid });
+  }
+}
+
+function namesOf(ports: readonly KubernetesPort[]): string {
+  return ports.map(({ name }) => name).join();
+}

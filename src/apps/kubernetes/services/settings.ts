@@ -1,0 +1,24 @@
+import { z } from "zod";
+import { words } from "../../../config/fields.ts";
+import { isName } from "../../../core/model/names.ts";
+
+function isPattern(text: string): boolean {
+  const [namespace = "", service = "", ...more] = text.split("/");
+  return isName(namespace) && (service === "*" || isName(service)) && more.length === 0;
+}
+
+const pattern = z.string().refine(isPattern, {
+  error: ({ input }) => `${input} names no services; write NAMESPACE/SERVICE or NAMESPACE/*`,
+});
+
+/** The settings of `weir kubernetes` that concern services. */
+export const servicesShape = {
+  exportServices: words.pipe(z.array(pattern)).default([]),
+  // Default: the start of the uid of the Service `kubernetes`.
+  clusterName: z
+    .string()
+    .refine(isName, {
+      error: ({ input }) => `${input} is no name; use at most 63 of a-z, 0-9 and -`,
+    })
+    .optional(),
+};

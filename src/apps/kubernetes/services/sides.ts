@@ -1,0 +1,147 @@
+import { ControlPlaneClient } from "../../../client/control-plane-client.ts";
+import { type CachedService, EndpointCache } from "../../../client/endpoint-cache.ts";
+import type { EndpointWatch } from "../../../client/endpoint-watch.ts";
+import { WatchedReplica } from "../../../client/watched-replica.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { FollowedObjects } from "../../../ports/kubernetes-api.ts";
+import type { ControllerWorld } from "../controller-part.ts";
+import { sliceContent } from "./core/exported-slices.ts";
+import {
+  type KnownPod,
+  type KnownService,
+  type KnownSlice,
+  knownPod,
+  knownService,
+  knownSlice,
+  MANAGED_BY,
+  POD,
+  SERVICE,
+  SERVICE_NAME_LABEL,
+  SLICE,
+  type SliceObject,
+} from "./core/objects.ts";
+
+/** What the controller keeps of a slice that a controller wrote. */
+export interface OwnSlice {
+  readonly service: ServiceKey;
+  readonly name: string;
+  readonly content: string;
+}
+
+type Change<Kept> = (key: string, kept: Kept | undefined, former: Kept | undefined) => void;
+
+/** Changes in Kubernetes. */
+export interface ClusterListener {
+  readonly service: Change<KnownService>;
+  readonly pod: Change<KnownPod>;
+  readonly slice: Change<KnownSlice>;
+  readonly ownSlice: Change<OwnSlice>;
+  /** One kind has been listed: at the start, or after a gap. */
+  listed(): void;
+}
+
+/** The controller's copy of Kubernetes. */
+export class ClusterSide {
+  readonly services: FollowedObjects<KnownService>;
+  readonly pods: FollowedObjects<KnownPod>;
+  readonly slices: FollowedObjects<KnownSlice>;
+  readonly ownSlices: FollowedObjects<OwnSlice>;
+
+  constructor({ kubernetes }: ControllerWorld, on: ClusterListener) {
+    const onListed = on.listed;
+    this.services = kubernetes.follow(SERVICE, {
+      ...{ keep: knownService, onChange: on.service, onListed },
+    });
+    this.pods = kubernetes.follow(POD, {
+      ...{ keep: knownPod, onChange: on.pod, onListed, isMetadataOnly: true },
+    });
+    this.slices = kubernetes.follow(SLICE, {
+      ...{ keep: knownSlice, onChange: on.slice, onListed },
+      labelSelector: `${MANAGED_BY.key}!=${MANAGED_BY.value}`,
+    });
+    this.ownSlices = kubernetes.follow(SLICE, {
+      ...{ keep: ownSlice, onChange: on.ownSlice, onListed },
+      labelSelector: `${MANAGED_BY.key}=${MANAGED_BY.value}`,
+    });
+  }
+
+  /** Each watch, with the kind that it follows. */
+  get watches(): readonly (readonly [plural: string, FollowedObjects<unknown>])[] {
+    const { services, pods, slices, ownSlices } = this;
+    const ofSlices = [slices, ownSlices].map((one) => [SLICE.plural, one] as const);
+    return [[SERVICE.plural, services], [POD.plural, pods], ...ofSlices];
+  }
+
+  /** Whether every kind has been listed once. */
+  get isListed(): boolean {
+    return this.watches.every(([, { isListed }]) => isListed);
+  }
+
+  stop(): void {
+    for (const [, watch] of this.watches) watch.stop();
+  }
+}
+
+/** Changes in Weir. */
+export interface MeshListener {
+  service(service: CachedService): void;
+  connected(): void;
+}
+
+/** The controller's copy of all Weir services, and its way to change them. */
+export class MeshSide {
+  readonly services: EndpointCache;
+  readonly watch: EndpointWatch;
+  readonly #replica: WatchedReplica;
+
+  constructor(servers: readonly string[], world: ControllerWorld, on: MeshListener) {
+    this.services = new EndpointCache("all", (service) => void on.service(service));
+    this.watch = new ControlPlaneClient(servers, world).watch(
+      { agentId: `kubernetes-${world.newId()}` },
+      { services: this.services, onConnection: (news) => news.isConnected && on.connected() },
+    );
+    this.#replica = new WatchedReplica(this.watch, world.openApi);
+  }
+
+  get isConnected(): boolean {
+    return this.watch.state.isConnected;
+  }
+
+  /** @throws MeshError while no replica is connected */
+  get api(): ControlPlaneApi {
+    const { api } = this.#replica;
+    if (api === undefined) throw new MeshError("UNREACHABLE", "the control plane is out of reach");
+    return api;
+  }
+
+  /** Makes sure that an update for this service comes, even if it does not exist. */
+  expect(key: ServiceKey): void {
+    if (this.services.entry(key) !== undefined) return;
+    this.services.expect(key);
+    this.watch.askFor(key);
+  }
+
+  async stop(): Promise<void> {
+    await this.watch.stop();
+    this.#replica.close();
+  }
+}
+
+/** What both directions work with, once Kubernetes has been listed. */
+export interface Sides {
+  readonly clusterName: string;
+  readonly cluster: ClusterSide;
+  readonly mesh: MeshSide;
+  readonly world: ControllerWorld;
+}
+
+/** A watch is known to be dead after 25 s. For less than that after its start, a controller trusts its lists over leftovers. */
+export const FRESH_MS = 10_000;
+
+function ownSlice(slice: SliceObject): OwnSlice {
+  const { namespace, name, labels } = slice.metadata;
+  const service = `${namespace}/${labels?.[SERVICE_NAME_LABEL]}` as ServiceKey;
+  return { service, name, content: sliceContent(slice) };
+}

@@ -1,0 +1,49 @@
+import { OneWayCopy } from "../../../client/one-way-copy.ts";
+import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
+import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import { type ExportedSlices, sliceContent } from "./core/exported-slices.ts";
+import { SLICE } from "./core/objects.ts";
+import { FRESH_MS, type Sides } from "./sides.ts";
+
+/** Keeps the controller's slices of one Service as they should be. */
+export class SliceWriter {
+  /** The contents of the slices that exist, by name. */
+  readonly present = new Map<string, string>();
+  readonly copy: OneWayCopy;
+  #wanted: ExportedSlices | undefined;
+
+  /** @param mayWrite whether both copies are current */
+  constructor(key: ServiceKey, { world }: Sides, mayWrite: () => boolean) {
+    const { kubernetes, clock, log } = world;
+    const { namespace } = splitServiceKey(key);
+    const write = async (name: string): Promise<void> => {
+      const slice = this.#wanted?.slices.get(name);
+      if (slice !== undefined) await kubernetes.apply(SLICE, slice);
+    };
+    const remove = async (name: string): Promise<void> => {
+      const wanted = [...(this.#wanted?.slices.keys() ?? [])];
+      if (wanted.includes(name)) return;
+      // Its endpoints may be moving to the slice that failed.
+      if (wanted.some((one) => this.copy.problems.has(one)))
+        throw new Error("it stays until the other slices are written");
+      await kubernetes.remove(SLICE, { namespace, name });
+    };
+    const present = () => (this.#wanted !== undefined && mayWrite() ? this.present : undefined);
+    const target = { name: `Service ${key}`, noun: "an EndpointSlice", present, write, remove };
+    const mirror = new OneWayMirror(undefined, clock.nowMs() + FRESH_MS);
+    this.copy = new OneWayCopy(target, mirror, clock, log);
+  }
+
+  /** `undefined` until it is known; nothing is written or removed before. */
+  get wanted(): ExportedSlices | undefined {
+    return this.#wanted;
+  }
+
+  want(wanted: ExportedSlices): void {
+    for (const name of this.#wanted?.slices.keys() ?? [])
+      if (!wanted.slices.has(name)) this.copy.change(name, undefined);
+    for (const [name, slice] of wanted.slices) this.copy.change(name, sliceContent(slice));
+    this.#wanted = wanted;
+    void this.copy.work();
+  }
+}

@@ -1,0 +1,159 @@
+import type { MetricsText } from "../../../core/model/metrics-text.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { repeat } from "../../../timing/repeat.ts";
+import type { ControllerPart, ControllerWorld } from "../controller-part.ts";
+import { Exporter } from "./exporter.ts";
+import { Importer } from "./importer.ts";
+import { Leases } from "./leases.ts";
+import { ClusterSide, MeshSide } from "./sides.ts";
+
+/** How often differences are looked for that no news explain, and failed writes are repeated. */
+const CHECK_MS = 1_000;
+
+/** As long as a short commit id. */
+const UID_CHARACTERS = 8;
+
+/** The settings of `weir kubernetes` that concern services. */
+export interface ServicesSettings {
+  readonly controlPlane: readonly string[];
+  readonly clusterName?: string | undefined;
+  readonly exportServices: readonly string[];
+}
+
+/** The job of copying services in both directions. */
+export interface ServicesPart extends ControllerPart {
+  /** Imports these Services (`NAMESPACE/NAME`) although they lack the label. Each call replaces the former. */
+  require(services: ReadonlySet<string>): void;
+}
+
+/** @param awaitsRequired until the first call of `require`, a Service that is imported stays so */
+export function startServices(
+  settings: ServicesSettings,
+  world: ControllerWorld,
+  { awaitsRequired = false } = {},
+): ServicesPart {
+  return new Services(settings, world, awaitsRequired ? undefined : new Set());
+}
+
+class Services implements ServicesPart {
+  readonly #settings: ServicesSettings;
+  readonly #world: ControllerWorld;
+  readonly #cluster: ClusterSide;
+  readonly #mesh: MeshSide;
+  readonly #leases: Leases;
+  readonly #cancel: () => void;
+  #required: ReadonlySet<string> | undefined;
+  #clusterName: string | undefined;
+  #importer: Importer | undefined;
+  #exporter: Exporter | undefined;
+  #problems: ReadonlySet<string> = new Set();
+
+  constructor(settings: ServicesSettings, world: ControllerWorld, required?: ReadonlySet<string>) {
+    this.#settings = settings;
+    this.#world = world;
+    this.#required = required;
+    this.#clusterName = settings.clusterName;
+    this.#cluster = new ClusterSide(world, {
+      service: (key) => {
+        this.#importer?.serviceChanged(key);
+        this.#exporter?.serviceChanged(key as ServiceKey);
+      },
+      pod: (...change) => this.#importer?.podChanged(...change),
+      slice: (...change) => this.#importer?.sliceChanged(...change),
+      ownSlice: (_, ...change) => this.#exporter?.sliceChanged(...change),
+      listed: () => this.#work(),
+    });
+    this.#mesh = new MeshSide(settings.controlPlane, world, {
+      service: (service) => {
+        this.#importer?.weirChanged(service);
+        this.#exporter?.weirChanged(service);
+      },
+      connected: () => {
+        this.#leases.expire();
+        this.#importer?.retry();
+        this.#work();
+      },
+    });
+    const clusterName = () => this.#clusterName;
+    this.#leases = new Leases(
+      { mesh: this.#mesh, clusterName, restore: (lease) => this.#importer?.restore(lease) },
+      world,
+    );
+    this.#mesh.watch.start();
+    this.#cancel = repeat(world.clock, CHECK_MS, () => this.#work());
+  }
+
+  require(services: ReadonlySet<string>): void {
+    this.#required = new Set(services);
+    this.#importer?.require(this.#required);
+  }
+
+  /** Only the start counts: a controller that left its Service during an outage would take the webhook with it. */
+  whyNotReady(): readonly string[] {
+    if (this.#importer !== undefined) return [];
+    const unlisted = this.#cluster.watches.filter(([, { isListed }]) => !isListed);
+    const missing = new Set(unlisted.map(([plural, { problem }]) => `${plural}: ${problem}`));
+    const { isConnected, problem } = this.#mesh.watch.state;
+    if (!isConnected) missing.add(`control plane: ${problem || "not connected yet"}`);
+    return [...missing];
+  }
+
+  writeMetrics(text: MetricsText): void {
+    const [importer, exporter] = [this.#importer, this.#exporter];
+    const both = (imported = 0, exported = 0) => [
+      { labels: { direction: "import" }, value: imported },
+      { labels: { direction: "export" }, value: exported },
+    ];
+    const isWatching = this.#cluster.watches.every(([, { problem }]) => problem === undefined);
+    text.gauge("weir_kubernetes_connected", "1 while the controller watches that side.", [
+      { labels: { side: "kubernetes" }, value: Number(isWatching) },
+      { labels: { side: "weir" }, value: Number(this.#mesh.isConnected) },
+    ]);
+    const services = both(importer?.plan.serviceCount, exporter?.serviceCount);
+    text.gauge("weir_kubernetes_services", "Selected Services.", services);
+    const endpoints = both(importer?.plan.instanceCount, exporter?.endpointCount);
+    text.gauge("weir_kubernetes_endpoints", "Endpoints that are copied.", endpoints);
+    const failures = both(importer?.failures.size, exporter?.failures.size);
+    text.gauge("weir_kubernetes_failing_writes", "Objects whose last write failed.", failures);
+    text.gauge("weir_kubernetes_service_problems", "Reasons why endpoints are not copied.", [
+      { value: this.#problems.size },
+    ]);
+  }
+
+  async stop(): Promise<void> {
+    this.#cancel();
+    for (const part of [this.#leases, this.#cluster, this.#importer, this.#exporter]) part?.stop();
+    await this.#mesh.stop();
+  }
+
+  #work(): void {
+    if (this.#importer === undefined && this.#cluster.isListed && this.#mesh.isConnected)
+      this.#begin();
+    this.#importer?.work();
+    this.#exporter?.work();
+    void this.#leases.work();
+    this.#reportProblems();
+  }
+
+  #begin(): void {
+    // Every cluster has this Service, so two clusters of one mesh do not take each other's instances for leftovers.
+    const uid = this.#cluster.services.objects.get("default/kubernetes")?.uid;
+    const clusterName = this.#clusterName ?? uid?.slice(0, UID_CHARACTERS) ?? "kubernetes";
+    const sides = { clusterName, cluster: this.#cluster, mesh: this.#mesh, world: this.#world };
+    this.#clusterName = clusterName;
+    this.#importer = new Importer(sides, this.#required);
+    this.#exporter = new Exporter(sides, this.#settings.exportServices);
+    this.#world.log.info({ cluster: clusterName }, "copying services");
+  }
+
+  /** Logs each problem when it begins. */
+  #reportProblems(): void {
+    const found = [...(this.#importer?.plan.problems() ?? []), ...(this.#exporter?.problems() ?? [])];
+    for (const [service, { badLabel }] of this.#cluster.services.objects)
+      if (badLabel) found.push([service, `the label ${badLabel} must be "true" or "false"`]);
+    for (const [service, problem] of found)
+      if (!this.#problems.has(`${service} ${problem}`))
+        this.#world.log.warn({ service, problem }, "a service is not copied completely");
+    this.#problems = new Set(found.map((pair) => pair.join(" ")));
+  }
+}

@@ -1,0 +1,279 @@
+import { expect, onTestFinished, test } from "vitest";
+import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
+import {
+  POD,
+  SERVICE,
+  type ServiceObject,
+  SLICE,
+  type SliceObject,
+} from "../../../src/apps/kubernetes/services/core/objects.ts";
+import { startServices } from "../../../src/apps/kubernetes/services/start.ts";
+import type { Instance } from "../../../src/core/model/instance.ts";
+import { MetricsText } from "../../../src/core/model/metrics-text.ts";
+import { clientDependencies } from "../../../src/io/client-dependencies.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import type { Clock } from "../../../src/ports/clock.ts";
+import { anInstance } from "../../support/builders.ts";
+import { quietLog } from "../../support/control-plane.ts";
+import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
+import { aPod, aService, aSlice } from "../../support/kubernetes/service-objects.ts";
+import { aControlPlaneServer } from "../../support/mesh.ts";
+
+/** The controller between a real control plane and a fake API server. `test:conformance -- kubernetes-services` has a real one. */
+
+const PATIENT = { timeout: 20_000, interval: 10 };
+const EXPORTED = { "weir.mesh/export": "true" };
+
+/** Short waits are twenty times shorter, and the time can jump. */
+class HastyClock implements Clock {
+  #skippedMs = 0;
+  #tickCount = 0;
+  readonly nowMs = () => systemClock.nowMs() + this.#skippedMs;
+  readonly wallMs = () => systemClock.wallMs() + this.#skippedMs;
+
+  after(delayMs: number, task: () => void): () => void {
+    return systemClock.after(delayMs > 2_000 ? delayMs : delayMs / 20, () => {
+      if (delayMs === 1_000) this.#tickCount++;
+      task();
+    });
+  }
+
+  /** Lets controllers look, skips their patience, and lets them look again. */
+  async outlastPatience(): Promise<void> {
+    for (const ms of [0, 31_000]) {
+      this.#skippedMs += ms;
+      const enough = this.#tickCount + 3;
+      await expect.poll(() => this.#tickCount, PATIENT).toBeGreaterThanOrEqual(enough);
+    }
+  }
+}
+
+async function aWorld() {
+  const [kubernetes, plane] = await Promise.all([aFakeApiServer(), aControlPlaneServer()]);
+  const api = connectApi(plane.address);
+  onTestFinished(() => api.close());
+  const clock = new HastyClock();
+  const warnings: string[] = [];
+  const log = { ...quietLog, warn: (fields: object) => void warnings.push(JSON.stringify(fields)) };
+  const hosts = new Map<string, string[]>();
+  for (const name of ["p1", "p2", "p3"]) kubernetes.put(POD, aPod(name));
+
+  function aController(flags: Record<string, string> = {}, awaitsRequired = false) {
+    const config = controllerConfigFrom({
+      flags: { controlPlane: plane.address, ...flags },
+      env: {},
+    });
+    const addresses = async (host: string) => hosts.get(host) ?? Promise.reject(new Error("no"));
+    const world = {
+      ...clientDependencies({}, "test", log),
+      ...{ clock, kubernetes: kubernetes.client(clock), nameResolver: { addresses } },
+      ofPods: () => ({ controlPlane: [], pin: undefined }),
+    };
+    const controller = startServices(config, world, { awaitsRequired });
+    onTestFinished(() => controller.stop());
+    return controller;
+  }
+
+  async function inWeir(expected: string, service = "shop"): Promise<void> {
+    const list = async () => {
+      const all = await api.listInstances("default", service, new Map()).catch(() => []);
+      return all.map(({ instance, state }) => `${instance.id.split("@")[0]}:${state}`).join(" ");
+    };
+    await expect.poll(list, PATIENT).toBe(expected);
+  }
+
+  async function inKubernetes(expected: string): Promise<void> {
+    const list = () =>
+      kubernetes
+        .all<SliceObject>(SLICE)
+        .filter(({ metadata }) => metadata.name.includes("-weir-"))
+        .flatMap(({ endpoints }) => endpoints ?? [])
+        .map(({ addresses, conditions }) => `${addresses}${conditions?.ready ? "" : "!"}`)
+        .sort()
+        .join(" ");
+    await expect.poll(list, PATIENT).toBe(expected);
+  }
+
+  async function register(id: string, value: string, more: Partial<Instance> = {}) {
+    const address = { kind: value.endsWith(".test") ? "hostname" : "ip", value } as const;
+    const instance = anInstance({ service: "shop", address, leaseMs: 300_000, ...more, id });
+    await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+  }
+
+  const lease = (instanceId: string) => ({
+    ...{ namespace: "default", service: "shop" },
+    ...{ instanceId, registrationId: "" },
+  });
+  const parts = { kubernetes, plane, api, clock, warnings, hosts };
+  return { ...parts, aController, inWeir, inKubernetes, register, lease };
+}
+
+test("pods and machines of one service reach both lists, with two controllers at work, and nothing is copied back", async () => {
+  const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
+    await aWorld();
+  kubernetes.put(SERVICE, aService("shop", { "weir.mesh/import": "true", ...EXPORTED }));
+  kubernetes.put(SLICE, aSlice("shop-a", "p1 p2?"));
+  const [controller] = [aController(), aController()];
+  await register("vm", "192.0.2.50");
+  await inWeir("p1:healthy p2:unhealthy vm:healthy");
+  await inKubernetes("192.0.2.50");
+  const text = new MetricsText();
+  await expect.poll(() => controller?.whyNotReady(), PATIENT).toEqual([]);
+  controller?.writeMetrics(text);
+  expect(text.toString()).toContain('weir_kubernetes_endpoints{direction="import"} 2');
+
+  kubernetes.put(SLICE, aSlice("shop-a", "p1! p2 p3"));
+  await api.drain(lease("vm"), 0);
+  await inWeir("p1:draining p2:healthy p3:healthy vm:draining");
+  await inKubernetes("192.0.2.50!");
+
+  // A new pod with the name and address of the one that ended; an operator's drain stays.
+  await api.drain(lease("p3@kubernetes"), 0);
+  kubernetes.put(SLICE, aSlice("shop-a", "p1 p3"));
+  await api.deregister(lease("vm"));
+  await inWeir("p1:healthy p3:draining");
+  await clock.outlastPatience();
+  await inWeir("p1:healthy p3:draining");
+  await inKubernetes("");
+  kubernetes.delete(SERVICE, "default/shop");
+  await inWeir("");
+});
+
+test("a controller removes what ended while none ran, and leaves another cluster's instances alone", async () => {
+  const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
+    await aWorld();
+  for (const name of ["shop", "cart"]) {
+    kubernetes.put(SERVICE, aService(name, { "weir.mesh/import": "true", ...EXPORTED }));
+    kubernetes.put(SLICE, aSlice(`${name}-a`, "p1 p2"));
+  }
+  await register("vm", "192.0.2.50");
+  await register("w1", "192.0.2.60", {
+    metadata: new Map([["kubernetes.cluster", "west"]]).set("kubernetes.pod", "w1"),
+  });
+  const first = aController();
+  await inWeir("p1:healthy p2:healthy", "cart");
+  await inKubernetes("192.0.2.50");
+  await first.stop();
+  await inWeir("p1:healthy p2:healthy vm:healthy w1:healthy");
+
+  kubernetes.put(SLICE, aSlice("shop-a", "p2 p3"));
+  kubernetes.delete(SERVICE, "default/cart");
+  await api.deregister(lease("vm"));
+  // Of a service that Weir has never heard of.
+  const [slice] = kubernetes.all<SliceObject>(SLICE).filter((one) => one.metadata.ownerReferences);
+  const labels = { ...slice?.metadata.labels, "kubernetes.io/service-name": "old" };
+  kubernetes.put(SERVICE, aService("old", EXPORTED));
+  kubernetes.put(SLICE, {
+    ...slice,
+    metadata: { namespace: "default", name: "old-weir-1", labels },
+  });
+  aController();
+  await inWeir("p1:healthy p2:healthy p3:healthy w1:healthy");
+  await clock.outlastPatience();
+  await clock.outlastPatience();
+  await inWeir("p2:healthy p3:healthy w1:healthy");
+  await inWeir("", "cart");
+  await inKubernetes("");
+});
+
+test("without the API server nothing is removed, and a control plane that lost its state gets the pods back", async () => {
+  const { kubernetes, plane, clock, aController, inWeir } = await aWorld();
+  kubernetes.put(SERVICE, aService("shop"));
+  kubernetes.put(SLICE, aSlice("shop-a", "p1 p2"));
+  aController();
+  await inWeir("p1:healthy p2:healthy");
+  kubernetes.stop();
+  const late = aController();
+  await clock.outlastPatience();
+  await inWeir("p1:healthy p2:healthy");
+  expect(late.whyNotReady().join()).toContain("services: cannot use the Kubernetes API");
+
+  await plane.stop();
+  await aControlPlaneServer({ listen: plane.address, settleAfter: "5m" });
+  await inWeir("p1:healthy p2:healthy");
+  kubernetes.put(SLICE, aSlice("shop-a", "p2 p3"));
+  kubernetes.compact();
+  await kubernetes.start();
+  await inWeir("p2:healthy p3:healthy");
+});
+
+test("slices stay while the control plane is away or has not settled, and while a name does not resolve", async () => {
+  const { kubernetes, plane, clock, hosts, warnings, aController, inKubernetes, register } =
+    await aWorld();
+  kubernetes.put(SERVICE, aService("shop", EXPORTED));
+  hosts.set("vm.test", ["192.0.2.50"]);
+  await register("vm", "vm.test");
+  const first = aController();
+  await inKubernetes("192.0.2.50");
+  await first.stop();
+  hosts.clear();
+  aController();
+  await expect.poll(() => warnings.join(), PATIENT).toContain("cannot resolve vm.test");
+  await clock.outlastPatience();
+  await plane.stop();
+  await aControlPlaneServer({ listen: plane.address, settleAfter: "5m" });
+  const late = aController();
+  await expect.poll(() => late.whyNotReady(), PATIENT).toEqual([]);
+  await clock.outlastPatience();
+  await inKubernetes("192.0.2.50");
+});
+
+test("the setting creates Services and later deletes them, but never touches one that others made", async () => {
+  const { kubernetes, clock, warnings, aController, inKubernetes, register } = await aWorld();
+  const theirs = kubernetes.put(SERVICE, aService("cart", {}));
+  await register("vm", "192.0.2.50");
+  await register("vm", "192.0.2.51", { service: "cart" });
+  const first = aController({ exportServices: "default/*" });
+  await inKubernetes("192.0.2.50");
+  await expect.poll(() => warnings.join(), PATIENT).toMatch(/default\/cart.*is left alone/);
+  await register("vm2", "192.0.2.52", { ports: [{ name: "db", port: 5432, protocol: "tcp" }] });
+  const ports = () =>
+    kubernetes.all<ServiceObject>(SERVICE)[1]?.spec?.ports?.map(({ port }) => port);
+  await expect.poll(ports, PATIENT).toEqual([80, 5432]);
+  await first.stop();
+
+  const next = aController();
+  await expect.poll(() => next.whyNotReady(), PATIENT).toEqual([]);
+  await clock.outlastPatience();
+  await expect.poll(() => kubernetes.all(SERVICE), PATIENT).toEqual([theirs]);
+  await inKubernetes("");
+});
+
+test("a slice stays until the one that replaces it could be written", async () => {
+  const { kubernetes, warnings, aController, inKubernetes, register, clock } = await aWorld();
+  kubernetes.put(SERVICE, aService("shop", EXPORTED));
+  await register("vm", "192.0.2.50");
+  aController();
+  await inKubernetes("192.0.2.50");
+  kubernetes.intercept = ({ method }) =>
+    method === "PATCH" ? failure(403, "no quota") : undefined;
+  await register("vm", "2001:db8::50", { registrationId: "next" as Instance["registrationId"] });
+  await expect.poll(() => warnings.join(), PATIENT).toMatch(/no quota.*it stays/);
+  await inKubernetes("192.0.2.50");
+  kubernetes.intercept = () => undefined;
+  await clock.outlastPatience();
+  await inKubernetes("2001:db8::50");
+});
+
+test("a required Service stays imported until the next controller knows what is required", async () => {
+  const { kubernetes, clock, aController, inWeir } = await aWorld();
+  kubernetes.put(SERVICE, aService("shop", {}));
+  kubernetes.put(SLICE, aSlice("shop-a", "p1"));
+  const first = aController({}, true);
+  first.require(new Set(["default/shop"]));
+  await inWeir("p1:healthy");
+  await first.stop();
+  const next = aController({}, true);
+  kubernetes.put(SLICE, aSlice("shop-a", "p1 p2"));
+  await inWeir("p1:healthy p2:healthy");
+  await clock.outlastPatience();
+  await inWeir("p1:healthy p2:healthy");
+  next.require(new Set());
+  await inWeir("");
+});
+
+test("a pattern without a namespace is refused with the right form", () => {
+  const flags = { exportServices: "billing" };
+  expect(() => controllerConfigFrom({ flags, env: {} })).toThrow("write NAMESPACE/SERVICE");
+});

@@ -1,0 +1,51 @@
+import {
+  IMPORT_LABEL,
+  type KubernetesPort,
+  SERVICE_NAME_LABEL,
+  type ServiceObject,
+  type SliceEndpoint,
+  type SliceObject,
+} from "../../../src/apps/kubernetes/services/core/objects.ts";
+import type { KubernetesObject } from "../../../src/core/kubernetes/object.ts";
+
+type Texts = Readonly<Record<string, string>>;
+
+/** In the namespace `default`, as all objects here. */
+export function aService(
+  name: string,
+  labels: Texts = { [IMPORT_LABEL]: "true" },
+  spec: ServiceObject["spec"] = { ports: [{ name: "http", port: 80 }] },
+): ServiceObject {
+  return { metadata: { namespace: "default", name, labels }, spec };
+}
+
+export function aPod(name: string, labels: Texts = {}, annotations: Texts = {}): KubernetesObject {
+  return { metadata: { namespace: "default", name, labels, annotations } };
+}
+
+/** The pod `pN` has the address 192.0.2.N. A final `?` makes it not ready, and a `!` terminating. */
+export function aSliceEndpoint(text: string): SliceEndpoint {
+  const name = text.replace(/[?!]$/, "");
+  return {
+    addresses: [`192.0.2.${name.slice(1)}`],
+    conditions: { ready: name === text, terminating: text.endsWith("!") },
+    zone: "zone-a",
+    targetRef: { kind: "Pod", name },
+  };
+}
+
+/** @param name `SERVICE-SUFFIX` @param pods as `p1 p2?`; see `aSliceEndpoint` */
+export function aSlice(
+  name: string,
+  pods: string,
+  ports: readonly KubernetesPort[] = [{ name: "http", port: 8080 }],
+): SliceObject {
+  const labels = { [SERVICE_NAME_LABEL]: name.slice(0, name.lastIndexOf("-")) };
+  const endpoints = pods === "" ? null : pods.split(" ").map(aSliceEndpoint);
+  return {
+    metadata: { namespace: "default", name, labels },
+    addressType: "IPv4",
+    ports,
+    endpoints,
+  };
+}
