@@ -1,5 +1,8 @@
 import type { ProbeResult } from "../ports/prober.ts";
 
+/** A pause of this process, however long, uses up one part of the timeout, so it does not fail a healthy instance. */
+const TIMEOUT_PARTS = 4;
+
 /** Callbacks that end a running probe. */
 export interface OpenProbe {
   /** Ends the probe; later calls change nothing. */
@@ -24,7 +27,7 @@ export function settleProbe(
     const settle: OpenProbe["settle"] = (ok, detail, more) => {
       if (isSettled) return;
       isSettled = true;
-      clearTimeout(timer);
+      clearInterval(timer);
       signal.removeEventListener("abort", onAbort);
       close?.();
       resolve({ ok, detail, ...more });
@@ -32,7 +35,13 @@ export function settleProbe(
     const fail = (error: unknown) =>
       settle(false, describeFailure(error), wasRefused(error) ? { isRefused: true } : {});
     const onAbort = (): void => settle(false, "the probe was cancelled");
-    const timer = setTimeout(() => settle(false, `no answer within ${timeoutMs} ms`), timeoutMs);
+    let partsLeft = TIMEOUT_PARTS;
+    const timer = setInterval(
+      () => {
+        if (--partsLeft === 0) settle(false, `no answer within ${timeoutMs} ms`);
+      },
+      Math.ceil(timeoutMs / TIMEOUT_PARTS),
+    );
     signal.addEventListener("abort", onAbort);
     if (signal.aborted) {
       onAbort();

@@ -1,7 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
+import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "./mesh.ts";
 import { RunningProcess } from "./running-process.ts";
 import { scratchFolder } from "./scratch-folder.ts";
@@ -43,18 +44,21 @@ export async function underLoad(flags: readonly string[], program: readonly stri
   );
   onTestFinished(() => void agent.end("SIGKILL"));
   await agent.line(/^up$/m);
-  await agent.line(/registered the instance/);
-  const mesh = await aMesh(address, { subscribe: ["orders"] });
-  const answered = mesh
-    .fetch("http://orders.weir/", { method: "POST" })
-    .then(({ status }) => status, String);
-  const [, response] = await once(server, "request");
-  // The drain of a service's last instance waits for nothing.
-  const api = await registered(address, "other", port);
+  const api = connectApi(address);
+  onTestFinished(() => api.close());
   const states = async () =>
     (await api.listInstances("default", "orders", new Map()))
       .filter(({ instance }) => instance.id !== "other")
       .map(({ state }) => state);
+  await expect.poll(states).toEqual(["healthy"]);
+  const mesh = await aMesh(address, { subscribe: ["orders"] });
+  const answered = mesh
+    .fetch("http://orders.weir/", { method: "POST" })
+    .then(({ status }) => status, String);
+  const lost = answered.then((end) => Promise.reject(new Error(`${end}\n${agent.stderr}`)));
+  const [, response] = await Promise.race([once(server, "request"), lost]);
+  // The drain of a service's last instance waits for nothing.
+  await registered(address, "other", port);
   const answer = () => {
     response.end();
     return answered;

@@ -1,0 +1,20 @@
+import { expect, test } from "vitest";
+import { httpProber } from "../../../src/io/probe/http-prober.ts";
+import { tcpProber } from "../../../src/io/probe/tcp-prober.ts";
+import { aServer } from "../../support/mesh.ts";
+
+const TIMEOUT_MS = 1_000;
+
+test("a pause of the probing process, longer than the timeout, fails no healthy instance", async () => {
+  const { port } = await aServer((_, response) => response.end());
+  const { signal } = new AbortController();
+  const at = { host: "127.0.0.1", port };
+  // Behind the loop's poll for I/O, so that the timers come next.
+  await new Promise(setImmediate);
+  const results = Promise.all([
+    tcpProber.probe({ ...at, kind: "tcp" }, TIMEOUT_MS, signal),
+    httpProber.probe({ ...at, kind: "http", path: "/" }, TIMEOUT_MS, signal),
+  ]);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, TIMEOUT_MS + 10);
+  expect(await results).toMatchObject([{ ok: true }, { ok: true }]);
+});
