@@ -85,6 +85,8 @@ test("a record that was deleted before the replica started ends with its settled
   table.apply(snapshot([A]), EPOCH);
   table.apply({ ...snapshot([A]), settled: false }, EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults, resources });
+  table.apply({ ...BASE, kind: "absent", exists: false }, EPOCH + 1);
+  expect(table.entry(KEY)).toMatchObject({ defaults, resources });
   table.apply(snapshot([A]), EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults: undefined, resources: undefined });
 });
