@@ -3,6 +3,7 @@ import { homedir } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { parse } from "yaml";
 import { z } from "zod";
+import { joinHostPort } from "../../core/model/host-port.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import {
   type ClusterAccess,
@@ -55,7 +56,7 @@ export function clusterAccess({ kubeconfig, context, env }: ClusterChoice): Clus
   const { KUBECONFIG: list = "", KUBERNETES_SERVICE_HOST: host = "" } = env;
   if (list === "" && context === undefined && host !== "") {
     return {
-      server: `https://${host.includes(":") ? `[${host}]` : host}:${env["KUBERNETES_SERVICE_PORT"] ?? 443}`,
+      server: `https://${joinHostPort(host, Number(env["KUBERNETES_SERVICE_PORT"] ?? 443))}`,
       ca: credentialFile(join(ACCOUNT_FOLDER, "ca.crt")),
       // The kubelet replaces the token every hour.
       credential: () => ({ token: credentialFile(join(ACCOUNT_FOLDER, "token")).trim() }),
