@@ -10,12 +10,3 @@ export function releaseStartMemory(): void {
   const collect: (options: object) => void = runInNewContext("gc");
   collect({ type: "major", execution: "sync", flavor: "last-resort" });
 }
-
-/**
- * For a process that relays: its few hot paths end in the optimising compiler anyway, and the two tiers before
- * it would keep 10 MB. Call it before the program's code is loaded.
- */
-export function skipMiddleCompilers(): void {
-  setFlagsFromString("--no-sparkplug");
-  setFlagsFromString("--no-maglev");
-}

@@ -203,8 +203,6 @@ process.on("uncaughtException", (error) => {
 });
 
 keepNextTickFast();
-if (process.argv[2] === "agent" || process.argv[2] === "gateway")
-  (await import("../../io/release-memory.ts")).skipMiddleCompilers();
 
 const programs = loadablePrograms({
   context,

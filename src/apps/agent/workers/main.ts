@@ -6,7 +6,7 @@ import { STOP_SIGNALS } from "../../../core/model/signals.ts";
 import { keepNextTickFast } from "../../../io/fast-next-tick.ts";
 import { openListenerSecurity } from "../../../io/listener-security.ts";
 import { programLog } from "../../../io/program-log.ts";
-import { releaseStartMemory, skipMiddleCompilers } from "../../../io/release-memory.ts";
+import { releaseStartMemory } from "../../../io/release-memory.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
 import { openRequestPorts } from "../io/request-ports.ts";
 import { IDLE_GRACE_MS, PROBERS, requestWorld, STOP_GRACE_MS } from "../io/request-world.ts";
@@ -94,7 +94,6 @@ async function start({ settings, credentials }: Extract<Message, { type: "start"
 }
 
 keepNextTickFast();
-skipMiddleCompilers();
 // A supervisor may signal all processes; the primary drains before it stops its workers.
 for (const signal of [...STOP_SIGNALS, "SIGHUP", "SIGUSR2"]) process.on(signal, () => undefined);
 process.on("disconnect", () => process.exit(1));
