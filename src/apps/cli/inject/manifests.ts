@@ -1,5 +1,7 @@
 import { type Document, isCollection, isSeq, parse, parseAllDocuments } from "yaml";
+import { z } from "zod";
 import { MeshError } from "../../../core/model/mesh-error.ts";
+import { agentConfigFrom } from "../../agent/config.ts";
 import { type Injection, inject } from "../../kubernetes/injection/core/inject.ts";
 import {
   AGENT_LABEL,
@@ -16,6 +18,13 @@ interface Manifest {
   readonly metadata?: Pod["metadata"] & { readonly name?: string; readonly generateName?: string };
   readonly items?: unknown;
 }
+
+const named = z.array(z.object({ name: z.string() })).nullish();
+const ports = z.array(z.object({ containerPort: z.number() })).nullish();
+const containers = z.array(z.object({ name: z.string(), env: named, ports })).nullish();
+const podSchema = z.object({
+  spec: z.object({ containers, initContainers: containers, volumes: named }),
+});
 
 /** Where a workload has its pod. The shape decides, so that custom kinds such as Argo's Rollout count too. */
 const POD_PATHS: readonly Path[] = [
@@ -65,7 +74,12 @@ function injectObject(
   if (String(pod.metadata?.labels?.[AGENT_LABEL]) === "false")
     return [`${name}: no agent, as its label ${AGENT_LABEL} says`];
   try {
-    const { edits, warnings } = inject(pod, { ...target, readYaml: (yaml) => parse(yaml) });
+    checkShape(pod);
+    const { edits, warnings, settings } = inject(pod, {
+      ...target,
+      readYaml: (yaml) => parse(yaml),
+    });
+    checkSettings(settings);
     for (const edit of edits) apply(document, { ...edit, path: [...at, ...path, ...edit.path] });
     const service = annotationOf(pod, "service");
     const role = service
@@ -74,6 +88,24 @@ function injectObject(
     return [`its agent ${role}`, ...warnings].map((line) => `${name}: ${line}`);
   } catch (error) {
     throw new Error(`${name}: ${(error as Error).message}`);
+  }
+}
+
+/** The API server has not seen these pods yet. */
+function checkShape(pod: unknown): void {
+  const [issue] = podSchema.safeParse(pod).error?.issues ?? [];
+  if (issue !== undefined) throw new Error(`${issue.path.join(".")}: ${issue.message}`);
+}
+
+/** Finds now what would keep the agent from starting. */
+function checkSettings(settings: string): void {
+  const fileText = settings.replaceAll("$(POD_IP)", "192.0.2.1").replaceAll(/\$\(\w+\)/g, "pod");
+  try {
+    agentConfigFrom({ flags: {}, env: {}, fileText });
+  } catch (error) {
+    const problems = (error as MeshError).detail.violations ?? [];
+    const why = problems.map(({ field, description }) => `${field}: ${description}`).join("; ");
+    throw new Error(`its agent's settings cannot be used: ${why || (error as Error).message}`);
   }
 }
 

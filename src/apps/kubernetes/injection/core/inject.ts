@@ -20,6 +20,8 @@ export interface Injected {
   /** To be applied in this order. */
   readonly edits: readonly Edit[];
   readonly warnings: readonly string[];
+  /** Of the agent, as JSON. */
+  readonly settings: string;
 }
 
 const AGENT_URL = "http://127.0.0.1:15001";
@@ -72,7 +74,7 @@ export function inject(pod: Pod, injection: Injection): Injected {
     ...namedEdits(["spec", "initContainers"], initContainers, [agent], 0),
     ...namedEdits(["spec", "volumes"], pod.spec.volumes, volumes),
   ];
-  return { edits, warnings };
+  return { edits, warnings, settings: agent.args.at(-1) ?? "" };
 }
 
 function check(pod: Pod, { pin }: Injection): void {

@@ -1,0 +1,52 @@
+import { setImmediate as settled } from "node:timers/promises";
+import { expect, it } from "vitest";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import type { AdminRequest } from "../../../ports/admin-http.ts";
+import { startSidecar } from "./sidecar.ts";
+
+function aSidecar() {
+  const clock = new FakeClock();
+  const state = { isReady: false, isServing: false, isAsked: false, leaves: 0 };
+  const drain = Promise.withResolvers<void>();
+  const { pages } = startSidecar({
+    clock,
+    isReady: () => state.isReady,
+    isServing: () => state.isServing,
+    isAskedToLeave: () => state.isAsked,
+    leave() {
+      state.leaves++;
+      return drain.promise;
+    },
+  });
+  const status = async (path: string) => (await pages[path]?.({} as AdminRequest))?.status;
+  return { clock, state, drain, status };
+}
+
+it("lets the program start when the agent is ready, and the pod count once it has served", async () => {
+  const { state, status } = aSidecar();
+  const both = async () => [await status("/started"), await status("/serving")];
+  expect(await both()).toEqual([503, 503]);
+  state.isReady = true;
+  expect(await both()).toEqual([200, 503]);
+  state.isServing = true;
+  expect(await both()).toEqual([200, 200]);
+  state.isServing = false;
+  expect(await both()).toEqual([200, 200]);
+});
+
+it("holds the program's hook until the drain is over, also when that hook comes first", async () => {
+  const { clock, state, drain, status } = aSidecar();
+  const hook = status("/drained");
+  state.isAsked = true;
+  clock.advance(60_000);
+  expect(await Promise.race([hook, settled("waiting")])).toBe("waiting");
+  drain.resolve();
+  expect([await hook, state.leaves]).toEqual([200, 1]);
+});
+
+it("stays in the mesh when only the program's hook runs, as before a restart of its container", async () => {
+  const { clock, state, status } = aSidecar();
+  const hook = status("/drained");
+  clock.advance(5_000);
+  expect([await hook, state.leaves]).toEqual([200, 0]);
+});

@@ -1,0 +1,90 @@
+import { expect, it } from "vitest";
+import { parse } from "yaml";
+import { agentConfigFrom } from "../../agent/config.ts";
+import { injectManifests } from "./manifests.ts";
+
+const TARGET = { image: "weir:1", controlPlane: ["cp:7400"], pin: "p".repeat(43) };
+
+const run = (text: string) => injectManifests({ path: "app.yaml", text }, TARGET);
+const written = (text: string) => run(text).documents.join("---\n");
+
+const DEPLOYMENT = `# The shop's orders.
+kind: Deployment
+metadata: { name: orders }
+spec:
+  template:
+    metadata:
+      annotations:
+        weir.mesh/service: orders # and its account
+        weir.mesh/settings: "subscribe: [stock]"
+    spec:
+      serviceAccountName: orders
+      containers:
+        - name: app
+          ports: [{ containerPort: 8080 }]
+          readinessProbe: { httpGet: { path: /ready, port: 8081 } }
+      volumes:
+        - { name: key, secret: { defaultMode: 0400, optional: yes } }
+`;
+
+const SERVICE = "kind: Service # stays\nmetadata: { name: orders }\n";
+
+const POD = "{ spec: { containers: [{ name: app }] } }";
+
+it("keeps comments, spellings and other objects, and changes nothing a second time", () => {
+  const once = written(`---\n${DEPLOYMENT}---\n${SERVICE}---\n`);
+  for (const kept of [
+    "# The shop's orders.",
+    "# and its account",
+    "0400",
+    "yes",
+    `---\n${SERVICE}`,
+  ])
+    expect(once).toContain(kept);
+  expect(once).not.toMatch(/---\n---/);
+  expect(written(once)).toBe(once);
+});
+
+it("writes settings that the agent takes", () => {
+  const [{ args }] = parse(written(DEPLOYMENT)).spec.template.spec.initContainers;
+  const fileText = args[2].replaceAll("$(POD_IP)", "10.0.0.7").replaceAll(/\$\(\w+\)/g, "a");
+  expect(agentConfigFrom({ flags: {}, env: {}, fileText })).toMatchObject({
+    subscribe: [{ service: "stock" }],
+    instances: [
+      { inbound: "auto", probe: { target: { host: "127.0.0.1", port: 8081, path: "/ready" } } },
+    ],
+  });
+});
+
+it.each([
+  "{ kind: Pod, spec: { containers: [{ name: app }] } }",
+  `{ kind: StatefulSet, spec: { template: ${POD} } }`,
+  `{ kind: CronJob, spec: { jobTemplate: { spec: { template: ${POD} } } } }`,
+  `{ kind: PodTemplate, template: ${POD} }`,
+  `{ kind: List, items: [{ kind: Job, spec: { template: ${POD} } }] }`,
+])("finds the pod of %s", (text) => {
+  expect(written(text)).toContain("name: weir-agent");
+  expect(run(text).notes).toEqual([expect.stringContaining("only calls others")]);
+});
+
+it("leaves a selector alone that shares its labels with the pod", () => {
+  const template = "{ metadata: { labels: *labels }, spec: { containers: [{ name: app }] } }";
+  const { spec } = parse(written(`spec: { selector: &labels { app: a }, template: ${template} }`));
+  expect(spec.selector).toEqual({ app: "a" });
+  expect(spec.template.metadata.labels).toEqual({ app: "a", "weir.mesh/agent": "true" });
+});
+
+it("skips a pod that says so", () => {
+  const text =
+    'kind: Pod\nmetadata: { labels: { weir.mesh/agent: "false" } }\nspec: { containers: [] }\n';
+  expect(written(text)).toBe(text);
+});
+
+it.each([
+  ["a: [", "app.yaml: Flow sequence"],
+  [DEPLOYMENT.replace("Name: orders", "Name: web"), "app.yaml: Deployment orders: its identity is"],
+  [DEPLOYMENT.replace("subscribe:", "subscribes:"), "did you mean subscribe?"],
+  ["{ kind: Pod, spec: { containers: [null] } }", "spec.containers.0: Invalid input"],
+])("names the file and the cause of a refusal", (text, message) => {
+  expect(() => run(text)).toThrow(message);
+});

@@ -1,0 +1,182 @@
+import { describe, expect, it } from "vitest";
+import { admit } from "./admission.ts";
+import { inject } from "./inject.ts";
+import type { Container, Pod } from "./pod.ts";
+
+const TARGET = { image: "weir:1", controlPlane: ["cp:7400"], pin: "PIN", readYaml: JSON.parse };
+
+type Given = { annotations?: Record<string, string>; app?: Partial<Container>; spec?: object };
+
+function aPod({ annotations = {}, app, spec }: Given = {}): Pod {
+  const named = Object.entries({ service: "orders", ...annotations });
+  return {
+    metadata: {
+      labels: { version: "v1", "weir.mesh/agent": "true" },
+      annotations: Object.fromEntries(named.map(([key, value]) => [`weir.mesh/${key}`, value])),
+    },
+    spec: {
+      serviceAccountName: "orders",
+      containers: [{ name: "app", ports: [{ name: "web", containerPort: 8080 }], ...app }],
+      ...spec,
+    },
+  };
+}
+
+function injected(pod: Pod, target: Parameters<typeof inject>[1] = TARGET) {
+  const result = JSON.parse(JSON.stringify(pod));
+  const { edits, warnings } = inject(pod, target);
+  for (const { op, path, value } of edits) {
+    const parent = path.slice(0, -1).reduce((node, step) => node[step], result);
+    if (op === "add" && Array.isArray(parent)) parent.splice(Number(path.at(-1)), 0, value);
+    else parent[path.at(-1) ?? ""] = value;
+  }
+  const [agent] = result.spec.initContainers;
+  const settings = JSON.parse(agent.args[2]);
+  return { pod: result, agent, settings, app: result.spec.containers[0], warnings };
+}
+
+const CALLER = { spec: { containers: [{ name: "app" }] } };
+
+describe("an injected pod", () => {
+  it("starts its other containers, init containers too, only when the agent is ready", () => {
+    const { pod, agent } = injected(aPod({ spec: { initContainers: [{ name: "migrate" }] } }));
+    expect(agent).toMatchObject({
+      name: "weir-agent",
+      startupProbe: { httpGet: { path: "/started" } },
+    });
+    expect(pod.spec.initContainers[1].env).toContainEqual({
+      name: "http_proxy",
+      value: "http://127.0.0.1:15001",
+    });
+  });
+
+  it("holds back the program's SIGTERM for a drain of at most half its grace period", () => {
+    const { agent, app, settings } = injected(aPod({ app: { lifecycle: {} } }));
+    expect(agent.lifecycle.preStop.exec.command).toContain(settings.sidecar.leaveFile);
+    expect(app.lifecycle.preStop.httpGet).toEqual({
+      path: "/drained",
+      port: settings.sidecar.port,
+    });
+    expect(settings.drainDeadline).toBe("15s");
+  });
+
+  it("completes as a job, since the agent is a native sidecar and delays nothing", () => {
+    const { pod, agent, app, settings } = injected(CALLER);
+    expect([agent.restartPolicy, pod.spec.containers.length]).toEqual(["Always", 1]);
+    expect([app.lifecycle, agent.lifecycle, settings.instances]).toEqual([
+      undefined,
+      undefined,
+      [],
+    ]);
+  });
+
+  it("registers its port with its labels, and joins by a token for Weir alone", () => {
+    const { pod, agent, settings } = injected(aPod());
+    expect(settings.instances[0].ports).toEqual([{ name: "web", port: 8080, protocol: "http1" }]);
+    expect(settings.instances[0].metadata).toEqual({
+      version: "v1",
+      "kubernetes.pod": "$(POD_NAME)",
+    });
+    expect(agent.env).toContainEqual({ name: "WEIR_JOIN_PIN", value: "PIN" });
+    expect(pod.spec.volumes[1].projected.sources).toMatchObject([
+      { serviceAccountToken: { audience: "weir" } },
+    ]);
+  });
+
+  it("needs neither a token nor a matching account in a mesh without identities", () => {
+    const { pod } = injected(aPod({ annotations: { service: "cart" } }), {
+      ...TARGET,
+      pin: undefined,
+    });
+    expect(pod.spec.volumes).toEqual([{ name: "weir-state", emptyDir: {} }]);
+  });
+
+  it.each([aPod(), CALLER, { ...CALLER, metadata: {} }])(
+    "stays the same when it is injected again",
+    (pod) => {
+      const once = injected(pod).pod;
+      expect(injected(once)).toMatchObject({ warnings: [] });
+      expect(injected(once).pod).toEqual(once);
+      expect(injected(once, { ...TARGET, image: "weir:2" }).agent.image).toBe("weir:2");
+    },
+  );
+
+  it("keeps the program's own proxy, exceptions and hook", () => {
+    const names = ({ app }: { app: Container }) => app.env?.map(({ name }) => name);
+    const own = injected(
+      aPod({ app: { env: [{ name: "HTTP_PROXY" }], lifecycle: { preStop: {} } } }),
+    );
+    expect(names(own)).toEqual(["HTTP_PROXY", "WEIR_AGENT"]);
+    expect(own.warnings).toEqual([expect.stringContaining("keeps its own preStop hook")]);
+    expect(names(injected(aPod({ annotations: { proxy: "false" } })))).toEqual(["WEIR_AGENT"]);
+    const { app } = injected(aPod({ app: { env: [{ name: "no_proxy", value: "db" }] } }));
+    expect(app.env[0].value).toMatch(/^db,localhost,.*\.svc,/);
+  });
+
+  it("takes further ports and settings from annotations", () => {
+    const ports = [
+      { name: "grpc-api", containerPort: 9090 },
+      { containerPort: 53, protocol: "UDP" },
+    ];
+    const maps = { instance: '{"weight":5}', settings: '{"workers":2}', resources: "{}" };
+    const { agent, settings } = injected(
+      aPod({ app: { ports }, annotations: { port: "grpc-api, 81", ...maps } }),
+    );
+    expect(settings).toMatchObject({ workers: 2, instances: [{ weight: 5 }] });
+    expect(settings.instances[0].ports).toEqual([
+      { name: "grpc-api", port: 9090, protocol: "grpc" },
+      { name: "port-81", port: 81, protocol: "http1" },
+    ]);
+    expect(agent.resources).toEqual({});
+  });
+
+  it.each([
+    [{ httpGet: { path: "ready", port: "web" } }, { http: "/ready", port: 8080 }, 0],
+    [
+      { httpGet: { port: 81, httpHeaders: [{ name: "Host", value: "a" }] } },
+      { http: "/", port: 81, host: "a" },
+      0,
+    ],
+    [{ grpc: { port: 82 } }, { grpc: "", port: 82 }, 0],
+    [{ tcpSocket: { port: 83 } }, { port: 83 }, 0],
+    [{ httpGet: { port: 443, scheme: "HTTPS" } }, {}, 1],
+    [{}, {}, 1],
+  ])("repeats the readiness probe %j, or warns", (readinessProbe, probe, warningCount) => {
+    const { settings, warnings } = injected(aPod({ app: { readinessProbe } }));
+    expect(settings.instances[0].probe).toEqual({ ...probe, interval: "1s", rise: 1 });
+    expect(warnings).toHaveLength(warningCount);
+  });
+});
+
+it.each<[Given, string]>([
+  [{ spec: { hostNetwork: true } }, "with hostNetwork"],
+  [{ app: { ports: [{ containerPort: 15_001 }] } }, "the agent needs the port 15001"],
+  [{ app: { ports: null } }, "declare 0 TCP ports"],
+  [{ annotations: { service: "cart" } }, "set serviceAccountName: cart"],
+  [{ annotations: { service: "a.b" }, spec: { serviceAccountName: "a.b" } }, "is no name"],
+  [{ annotations: { prot: "80" } }, "weir.mesh/prot is no annotation of pods"],
+  [{ annotations: { port: "70000" } }, "neither a number nor a container's port"],
+  [{ annotations: { protocol: "udp" } }, "is none of http1"],
+  [{ annotations: { proxy: "no" } }, 'must be "true" or "false"'],
+  [{ annotations: { settings: "{" } }, "weir.mesh/settings is no YAML"],
+  [{ annotations: { settings: "[]" } }, "holds a map"],
+  [{ annotations: { settings: '{"listen":"a:1"}' } }, "cannot set listen"],
+])("refuses %j", (given, message) => {
+  expect(() => inject(aPod(given), TARGET)).toThrow(message);
+});
+
+describe("the webhook", () => {
+  it("patches a pod that asks for an agent, and leaves all others alone", () => {
+    expect(admit(aPod(), TARGET).patch?.[0]?.path).toBe("/metadata/labels/weir.mesh~1agent");
+    expect(admit(CALLER, TARGET)).toEqual({ allowed: true });
+    expect(admit(injected(aPod()).pod, TARGET)).toEqual({ allowed: true });
+  });
+
+  it("refuses a pod that cannot get one, rather than let it start without", () => {
+    const metadata = { ...aPod().metadata, annotations: { "weir.mesh/port": "80" } };
+    expect(admit({ ...CALLER, metadata }, TARGET)).toMatchObject({
+      allowed: false,
+      status: { message: expect.stringContaining("has no effect without") },
+    });
+  });
+});
