@@ -2,6 +2,7 @@
 import { parseArgs } from "node:util";
 import type { Run } from "../e2e/harness/scale.ts";
 import { differential } from "./differential/differential.ts";
+import { kubernetesMesh } from "./kubernetes/mesh/mesh.ts";
 import { RELAY_SUITES, relayConformance } from "./relay.ts";
 
 interface ConformanceRun {
@@ -14,6 +15,7 @@ const RUNS: readonly ConformanceRun[] = [
     name,
     run: (say: (line: string) => void) => relayConformance(name, say),
   })),
+  { name: "kubernetes", run: kubernetesMesh },
   { name: "differential", run: (say) => differential(undefined, say) },
 ];
 

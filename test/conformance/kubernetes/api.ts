@@ -80,9 +80,12 @@ export class Api {
       }
     };
     void (async () => {
+      let said = "";
       while (signal?.aborted !== true) {
         await once().catch((error: unknown) => {
-          if (signal?.aborted !== true) process.stderr.write(`${path}: ${String(error)}\n`);
+          const line = `${path}: ${String(error)}\n`;
+          if (signal?.aborted !== true && line !== said) process.stderr.write(line);
+          said = line;
         });
         await delay(RETRY_MS);
       }

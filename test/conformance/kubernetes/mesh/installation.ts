@@ -1,0 +1,150 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Stage } from "../../../e2e/harness/stage.ts";
+import { waitUntil } from "../../../support/wait-until.ts";
+import type { Cluster, ContainerName } from "../cluster.ts";
+import { restrictedNamespace } from "./workloads.ts";
+
+const CHART = fileURLToPath(new URL("../../../../packaging/helm/weir", import.meta.url));
+
+/** Only ends a hang. */
+export const STEP_MS = 240_000;
+
+const IMAGE = "weir:test";
+
+/** Debian's NATS is older than `sync_interval`. */
+const VALUES = `--set=image=${IMAGE},webhook.enabled=true,server.service.type=LoadBalancer,nats.syncInterval=`;
+
+const FIRST_REPLICA = { namespace: "weir", pod: "weir-server-0", container: "server" };
+
+/** The chart in a cluster, handled as its NOTES.txt says. */
+export class Installation {
+  /** The control plane, for machines outside. */
+  address = "";
+  readonly #stage: Stage;
+  readonly #cluster: Cluster;
+
+  constructor(stage: Stage, cluster: Cluster) {
+    this.#stage = stage;
+    this.#cluster = cluster;
+  }
+
+  async install(): Promise<void> {
+    await this.#cluster.helm(["lint", "--strict", CHART, VALUES]);
+    await this.#cluster.apply([restrictedNamespace("weir")]);
+    await this.#helm("install", CHART, VALUES);
+    this.address = `${await this.#get("service/weir", ".status.loadBalancer.ingress[0].ip")}:7400`;
+    const exec = (line: string) =>
+      this.#cluster.exec(FIRST_REPLICA, `weir ${line} --identity /var/run/weir`.split(" "));
+    await exec("init --state-dir /var/lib/weir --replace");
+    const token = await exec("token create --role operator --name test");
+    await this.weir("join", token.trim());
+    this.#stage.note("the chart is installed");
+  }
+
+  /** Replaces every pod of the chart. */
+  async upgrade(): Promise<void> {
+    const requests = ["server", "nats", "controller"].map(
+      (one) => `${one}.resources.requests.cpu=60m`,
+    );
+    await this.#helm("upgrade", CHART, `${VALUES},${requests}`);
+    this.#stage.note("the chart is upgraded");
+  }
+
+  /** @returns what is left of it, apart from volumes */
+  async uninstall(): Promise<string[]> {
+    await this.#helm("uninstall");
+    const kinds =
+      "deployments,statefulsets,services,secrets,roles,clusterroles,clusterrolebindings";
+    const list = ["get", `${kinds},mutatingwebhookconfigurations`, "-n", "weir", "-o", "name"];
+    return (await this.#cluster.kubectl(list)).split("\n").filter((name) => name.includes("/weir"));
+  }
+
+  /** What an upgrade must keep. */
+  async credentials(): Promise<string> {
+    const kept = ["configmap/weir-ca", "secret/weir-nats", "secret/weir-webhook"];
+    return (await Promise.all(kept.map((one) => this.#get(one, ".data")))).join("\n");
+  }
+
+  /** A command of the operator. @returns stdout */
+  async weir(...args: string[]): Promise<string> {
+    return this.#command([...args, "--server", this.address]);
+  }
+
+  /** `weir inject | kubectl apply`. */
+  async applyInjected(manifest: object): Promise<void> {
+    const file = join(this.#stage.directory, "manifest.json");
+    writeFileSync(file, JSON.stringify(manifest));
+    const pin = await this.#get("configmap/weir-ca", ".data.pin");
+    await this.#cluster.apply(
+      await this.#command(["inject", "-f", file, "--image", IMAGE, "--pin", pin]),
+    );
+  }
+
+  async killController(): Promise<void> {
+    const selector = "--selector=app.kubernetes.io/component=controller";
+    const pod = await this.#get("pods", ".items[0].metadata.name", selector);
+    await this.#kill({ namespace: "weir", pod, container: "controller" });
+    this.#stage.note("the controller was killed, and is back");
+  }
+
+  /** @returns when its pods are gone, or ready */
+  async scaleController(replicas: number): Promise<void> {
+    const kubectl = (...args: string[]) => this.#cluster.kubectl(["-n", "weir", ...args]);
+    await kubectl("scale", "deployment/weir-controller", `--replicas=${replicas}`);
+    await waitUntil(`${replicas} controllers`, STEP_MS, async () => {
+      const selector = "--selector=app.kubernetes.io/component=controller";
+      const states = await this.#get(
+        "pods",
+        ".items[*].status.containerStatuses[0].ready",
+        selector,
+      );
+      return states === Array(replicas).fill("true").join(" ");
+    });
+  }
+
+  /** The replica that made the CA crashes, and comes back with an empty volume. */
+  async loseVolume(): Promise<void> {
+    process.kill(this.#cluster.pid(FIRST_REPLICA), "SIGSTOP");
+    await this.#cluster.exec(FIRST_REPLICA, ["find", "/var/lib/weir", "-mindepth", "1", "-delete"]);
+    await this.#kill(FIRST_REPLICA);
+    this.#stage.note("the first replica lost its volume, and is back");
+  }
+
+  async #kill(name: ContainerName): Promise<void> {
+    const status = async () =>
+      JSON.parse(await this.#get(`pod/${name.pod}`, ".status.containerStatuses[0]")) as {
+        ready: boolean;
+        restartCount: number;
+      };
+    const before = await status();
+    process.kill(this.#cluster.pid(name), "SIGKILL");
+    await waitUntil(`${name.pod} is back`, STEP_MS, async () => {
+      const { ready, restartCount } = await status();
+      return ready && restartCount > before.restartCount;
+    });
+  }
+
+  async #command(args: readonly string[]): Promise<string> {
+    const { exit, stdout, stderr } = await this.#stage.command(args);
+    if (exit !== 0) throw new Error(`weir ${args[0]}: ${stderr}`);
+    return stdout.trim();
+  }
+
+  #helm(verb: string, ...args: string[]): Promise<string> {
+    return this.#cluster.helm([
+      verb,
+      "weir",
+      ...args,
+      "-n",
+      "weir",
+      "--wait",
+      `--timeout=${STEP_MS}ms`,
+    ]);
+  }
+
+  #get(what: string, path: string, ...flags: string[]): Promise<string> {
+    return this.#cluster.kubectl(["get", what, "-n", "weir", `-o=jsonpath={${path}}`, ...flags]);
+  }
+}

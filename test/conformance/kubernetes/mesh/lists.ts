@@ -1,0 +1,80 @@
+import { setTimeout as delay } from "node:timers/promises";
+import type { ApiObject } from "../api.ts";
+import type { Cluster } from "../cluster.ts";
+import { NODE_IP } from "../network.ts";
+import { NAMESPACE, ORDERS_PODS } from "./workloads.ts";
+
+const SAMPLE_MS = 50;
+
+interface Endpoint {
+  readonly state: string;
+  readonly isPicked: boolean;
+  readonly metadata: Readonly<Record<string, string>>;
+}
+
+interface Slice extends ApiObject {
+  readonly endpoints?: readonly { addresses: string[]; targetRef?: object }[] | null;
+}
+
+/** Judges the lists of both sides: those of an agent outside the cluster, and the EndpointSlices of Kubernetes. */
+export class Lists {
+  /** The fewest and the most pods that `legacy` may list. */
+  legacy: readonly [number, number] = [2, 2];
+  readonly wrong: string[] = [];
+  samples = 0;
+  readonly #agentAdmin: string;
+  readonly #slices: ReadonlyMap<string, Slice>;
+  readonly #stopped = new AbortController();
+
+  constructor(cluster: Cluster, agentAdmin: string) {
+    this.#agentAdmin = agentAdmin;
+    const path = `/apis/discovery.k8s.io/v1/namespaces/${NAMESPACE}/endpointslices`;
+    this.#slices = cluster.api.follow<Slice>(path, () => undefined, this.#stopped.signal);
+  }
+
+  /** @returns what is wrong now */
+  async problems(): Promise<string[]> {
+    const orders = (await this.#endpoints("orders")).map(({ isPicked, metadata }) => ({
+      isPicked,
+      pod: metadata["kubernetes.pod"],
+    }));
+    const picked = orders.filter(({ isPicked }) => isPicked);
+    const legacy = await this.legacyPods();
+    const exported = [...this.#slices.values()]
+      .flatMap(({ endpoints }) => endpoints ?? [])
+      .flatMap(({ targetRef, addresses }) => (targetRef === undefined ? addresses : []));
+    const rules = {
+      "orders lacks the machine": picked.some(({ pod }) => pod === undefined),
+      "orders lacks a pod": picked.filter(({ pod }) => pod !== undefined).length >= ORDERS_PODS,
+      "orders has an instance twice": new Set(orders.map(({ pod }) => pod)).size === orders.length,
+      [`legacy has ${legacy} pods`]: legacy >= this.legacy[0] && legacy <= this.legacy[1],
+      [`Kubernetes lists [${exported}] outside`]: exported.join() === NODE_IP,
+    };
+    return Object.entries(rules).flatMap(([problem, isRight]) => (isRight ? [] : [problem]));
+  }
+
+  async legacyPods(): Promise<number> {
+    return (await this.#endpoints("legacy")).filter(({ state }) => state === "healthy").length;
+  }
+
+  /** Samples until `stop`. */
+  async watch(): Promise<void> {
+    while (!this.#stopped.signal.aborted) {
+      const problems = await this.problems().catch((error: unknown) => [String(error)]);
+      if (problems.length > 0)
+        this.wrong.push(`${new Date().toISOString()} ${problems.join("; ")}`);
+      this.samples++;
+      await delay(SAMPLE_MS);
+    }
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  async #endpoints(name: string): Promise<Endpoint[]> {
+    const page = await fetch(`http://${this.#agentAdmin}/endpoints?service=${NAMESPACE}/${name}`);
+    const { services } = (await page.json()) as { services: { endpoints: Endpoint[] }[] };
+    return services[0]?.endpoints ?? [];
+  }
+}

@@ -1,0 +1,204 @@
+/** `npm run e2e -- kubernetes`: one service of pods and a plain machine, called from both sides while the cluster changes and fails. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { type Run, runOf } from "../../../e2e/harness/scale.ts";
+import { Stage } from "../../../e2e/harness/stage.ts";
+import { waitUntil } from "../../../support/wait-until.ts";
+import { Cluster } from "../cluster.ts";
+import { scriptImage } from "../images.ts";
+import { runInside } from "../inside.ts";
+import { NODE_IP } from "../network.ts";
+import { Installation, STEP_MS } from "./installation.ts";
+import { Lists } from "./lists.ts";
+import type { CallReport } from "./shop.ts";
+import * as shop from "./workloads.ts";
+
+const SHOP = new URL("shop.ts", import.meta.url);
+
+const OUTSIDE = { orders: 18_080, web: 18_081, admin: "127.0.0.1:16000" };
+
+/** Longer than a lease, so that what is not renewed would expire. */
+const OUTAGE_MS = 20_000;
+
+/** A first and a last call of each pod of the first version, a first one of each of the second, and two jobs. */
+const EDGE_CALLS = 3 * shop.ORDERS_PODS + 2;
+
+interface World {
+  readonly stage: Stage;
+  readonly cluster: Cluster;
+  readonly weir: Installation;
+  readonly lists: Lists;
+}
+
+export function kubernetesMesh(say: (line: string) => void): Promise<Run> {
+  return runInside<Run>(import.meta.url, "scenario", {}, say);
+}
+
+/** For `runInside`. @public */
+export function scenario(_options: unknown, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const cluster = await Cluster.start(stage, { images: { shop: scriptImage(SHOP) } });
+    const weir = new Installation(stage, cluster);
+    await weir.install();
+    const credentials = await weir.credentials();
+    const lists = new Lists(cluster, OUTSIDE.admin);
+    stage.onClose(() => void lists.stop());
+    const world = { stage, cluster, weir, lists };
+    await deploy(world);
+    const watched = lists.watch();
+
+    await rollOut(world, "v2");
+    await cluster.stopApiServer();
+    await delay(OUTAGE_MS);
+    await cluster.startApiServer();
+    stage.note("the API server was away, and is back");
+    await weir.killController();
+    const shortfalls = await withoutController(world);
+    await weir.loseVolume();
+    await weir.upgrade();
+    if ((await weir.credentials()) !== credentials) shortfalls.push("the CA or a secret changed");
+    await runJob(world, "after-upgrade");
+
+    lists.stop();
+    await watched;
+    const reports = await callReports(cluster);
+    const edges = edgeCalls(stage);
+    const left = await weir.uninstall();
+    return verdict(reports, edges, lists, [...shortfalls, ...left.map((one) => `${one} is left`)]);
+  });
+}
+
+async function deploy(world: World): Promise<void> {
+  const { stage, cluster, weir, lists } = world;
+  const agent = async (name: "orders" | "web", flags: string) => {
+    const token = await weir.weir("token", "create", "--service", `${shop.NAMESPACE}/${name}`);
+    const common = `--control-plane ${weir.address} --state-dir ${name} --id machine-${name}`;
+    const program = [process.execPath, fileURLToPath(SHOP), name, String(OUTSIDE[name])];
+    stage.weir(name, ["agent", "--join", token, ...`${common} ${flags} --`.split(" "), ...program]);
+  };
+  await agent(
+    "orders",
+    `--service shop/orders --port ${OUTSIDE.orders} --health /healthz --address ${NODE_IP}`,
+  );
+  await waitUntil("the machine serves", STEP_MS, async () =>
+    /\bhealthy\b/.test(await weir.weir("endpoints", "shop/orders")),
+  );
+  await cluster.apply([
+    shop.restrictedNamespace(shop.NAMESPACE),
+    ...shop.ACCOUNTS,
+    ...shop.legacy(2),
+  ]);
+  await rollOut(world, "v1");
+  await weir.applyInjected(shop.WEB);
+  await agent(
+    "web",
+    `--admin ${OUTSIDE.admin} --config-text {"subscribe":["shop/orders","shop/legacy"]}`,
+  );
+  await kubectl(cluster, "wait", "--for=condition=Ready", "pod/web");
+  await untilRight(lists);
+}
+
+async function rollOut({ stage, cluster }: World, version: string): Promise<void> {
+  await cluster.apply(shop.orders(version));
+  await kubectl(cluster, "rollout", "status", "deployment/orders");
+  await kubectl(
+    cluster,
+    "wait",
+    "--for=delete",
+    "pods",
+    `--selector=app=orders,version!=${version}`,
+  );
+  stage.note(`orders runs ${version}`);
+}
+
+/** Only pods that need the webhook are refused, and what changes meanwhile is caught up. */
+async function withoutController(world: World): Promise<string[]> {
+  const { stage, cluster, weir, lists } = world;
+  await weir.scaleController(0);
+  const stayedAway = delay(OUTAGE_MS);
+  const asks = shop.idlePod("asks", { "weir.mesh/agent": "true" });
+  const outcome = await cluster.apply([asks]).then(() => "it was made", String);
+  await cluster.apply([shop.idlePod("plain", {})]);
+  await runJob(world, "without-controller");
+  await cluster.apply(shop.legacy(3));
+  await stayedAway;
+  lists.legacy = [2, 3];
+  await weir.scaleController(1);
+  await waitUntil(
+    "legacy has its third pod",
+    STEP_MS,
+    async () => (await lists.legacyPods()) === 3,
+  );
+  lists.legacy = [3, 3];
+  stage.note("the controller was away, and has caught up");
+  return outcome.includes("agent.weir.mesh") ? [] : [`a pod that lacks its agent: ${outcome}`];
+}
+
+async function runJob({ stage, cluster, weir }: World, name: string): Promise<void> {
+  await weir.applyInjected(shop.job(name));
+  await kubectl(cluster, "wait", "--for=condition=Complete", `job/${name}`);
+  stage.note(`the job ${name} is complete`);
+}
+
+function untilRight(lists: Lists): Promise<boolean> {
+  return waitUntil("the lists are right", STEP_MS, async () => {
+    const problems = await lists.problems();
+    if (problems.length > 0) throw new Error(problems.join("; "));
+    return true;
+  });
+}
+
+function kubectl(cluster: Cluster, ...args: string[]): Promise<string> {
+  return cluster.kubectl([...args, "-n", shop.NAMESPACE, `--timeout=${STEP_MS}ms`]);
+}
+
+/** Ends the calls of both sides. */
+async function callReports(cluster: Cluster): Promise<Record<string, CallReport>> {
+  const path = `/api/v1/namespaces/${shop.NAMESPACE}/pods/web`;
+  const { status } = await cluster.api.call<{ status: { podIP: string } }>("GET", path);
+  const of = async (address: string) =>
+    (await (await fetch(`http://${address}/`)).json()) as CallReport;
+  return {
+    pod: await of(`${status.podIP}:${shop.PORT}`),
+    machine: await of(`127.0.0.1:${OUTSIDE.web}`),
+  };
+}
+
+function edgeCalls({ directory }: Stage): string[] {
+  const folder = join(directory, "pods");
+  return readdirSync(folder)
+    .filter((name) => name.endsWith(".app.log"))
+    .flatMap((name) => readFileSync(join(folder, name), "utf8").match(/^edge .*/gm) ?? []);
+}
+
+function verdict(
+  reports: Record<string, CallReport>,
+  edges: readonly string[],
+  lists: Lists,
+  shortfalls: readonly string[],
+): Run {
+  const sides = Object.entries(reports);
+  const failures = [
+    ...sides.flatMap(([side, { failures }]) => failures.map((one) => `from the ${side}: ${one}`)),
+    ...edges.filter((line) => !line.endsWith(" ok")),
+  ];
+  const figures = {
+    requests: sides.reduce((sum, [, { requests }]) => sum + requests, edges.length),
+    failed: failures.length,
+    wrong_lists: lists.wrong.length,
+    lists: lists.samples,
+  };
+  const instances = 2 * shop.ORDERS_PODS + 1;
+  const partial = sides.filter(([, report]) => Object.keys(report.instances).length < instances);
+  return runOf("kubernetes", figures, [
+    ...failures.slice(0, 10),
+    ...lists.wrong.slice(0, 10),
+    ...shortfalls,
+    ...partial.map(([side]) => `the ${side} did not reach all ${instances} instances`),
+    ...(edges.length === EDGE_CALLS
+      ? []
+      : [`${edges.length} first and last calls of ${EDGE_CALLS}`]),
+  ]);
+}

@@ -1,0 +1,87 @@
+/** The team's manifests in `npm run e2e -- kubernetes`. */
+
+export const NAMESPACE = "shop";
+export const PORT = 8080;
+export const ORDERS_PODS = 2;
+
+const RESTRICTED = {
+  allowPrivilegeEscalation: false,
+  capabilities: { drop: ["ALL"] },
+  runAsNonRoot: true,
+  runAsUser: 1000,
+  seccompProfile: { type: "RuntimeDefault" },
+};
+
+function object(apiVersion: string, kind: string, name: string, rest = {}, labels = {}) {
+  return { apiVersion, kind, metadata: { name, namespace: NAMESPACE, labels }, ...rest };
+}
+
+function template(
+  app: string,
+  container: object,
+  metadata: { labels?: object; annotations?: object } = {},
+) {
+  return {
+    metadata: { ...metadata, labels: { app, ...metadata.labels } },
+    spec: {
+      serviceAccountName: app,
+      containers: [{ name: "app", image: "shop", securityContext: RESTRICTED, ...container }],
+    },
+  };
+}
+
+function deployment(app: string, replicas: number, pod: object) {
+  const spec = { replicas, selector: { matchLabels: { app } }, template: pod };
+  return object("apps/v1", "Deployment", app, { spec });
+}
+
+function service(app: string, label: string) {
+  const spec = { selector: { app }, ports: [{ name: "http", port: 80, targetPort: PORT }] };
+  return object("v1", "Service", app, { spec }, { [label]: "true" });
+}
+
+export function restrictedNamespace(name: string): object {
+  const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
+  return { apiVersion: "v1", kind: "Namespace", metadata: { name, labels } };
+}
+
+export const ACCOUNTS = ["orders", "web", "legacy", "report"].map((name) =>
+  object("v1", "ServiceAccount", name),
+);
+
+/** Gets its agent from the webhook. Its Service also lists the instance outside. */
+export function orders(version: string): object[] {
+  const container = {
+    args: ["orders", String(PORT)],
+    ports: [{ name: "http", containerPort: PORT }],
+    readinessProbe: { httpGet: { path: "/healthz", port: "http" }, periodSeconds: 1 },
+  };
+  const labels = { version, "weir.mesh/agent": "true" };
+  const pod = template("orders", container, {
+    labels,
+    annotations: { "weir.mesh/service": "orders" },
+  });
+  return [deployment("orders", ORDERS_PODS, pod), service("orders", "weir.mesh/export")];
+}
+
+/** Pods without an agent, which the controller registers. */
+export function legacy(replicas: number): object[] {
+  const pod = template("legacy", { image: "idle" });
+  return [deployment("legacy", replicas, pod), service("legacy", "weir.mesh/import")];
+}
+
+/** For `weir inject`. */
+export const WEB = object("v1", "Pod", "web", {
+  spec: template("web", { args: ["web", String(PORT)] }).spec,
+});
+
+/** For `weir inject`. */
+export function job(name: string): object {
+  const { metadata, spec } = template("report", { args: ["job"] });
+  const pod = { metadata, spec: { ...spec, restartPolicy: "Never" } };
+  return object("batch/v1", "Job", name, { spec: { backoffLimit: 0, template: pod } });
+}
+
+export function idlePod(name: string, labels: object): object {
+  return object("v1", "Pod", name, { spec: template("legacy", { image: "idle" }).spec }, labels);
+}
