@@ -2,6 +2,8 @@
 import { parseArgs } from "node:util";
 import type { Run } from "../e2e/harness/scale.ts";
 import { differential } from "./differential/differential.ts";
+import { gatewayConformance } from "./kubernetes/gateway-api/conformance.ts";
+import { gatewayOperation } from "./kubernetes/gateway-api/operation.ts";
 import { kubernetesMesh } from "./kubernetes/mesh/mesh.ts";
 import { RELAY_SUITES, relayConformance } from "./relay.ts";
 
@@ -17,6 +19,8 @@ const RUNS: readonly ConformanceRun[] = [
   })),
   { name: "kubernetes", run: kubernetesMesh },
   { name: "differential", run: (say) => differential(undefined, say) },
+  { name: "gateway-conformance", run: (say) => gatewayConformance(undefined, say) },
+  { name: "gateway-api", run: gatewayOperation },
 ];
 
 function say(line: string): void {

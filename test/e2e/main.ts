@@ -1,7 +1,9 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|kubernetes|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 
 import { differential } from "../conformance/differential/differential.ts";
+import { gatewayConformance } from "../conformance/kubernetes/gateway-api/conformance.ts";
+import { gatewayOperation } from "../conformance/kubernetes/gateway-api/operation.ts";
 import { kubernetesMesh } from "../conformance/kubernetes/mesh/mesh.ts";
 import { relayConformance } from "../conformance/relay.ts";
 import { alarms } from "./alarms/alarms.ts";
@@ -69,10 +71,12 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     kubernetes: (_, say) => kubernetesMesh(say),
     differential: ({ only }, say) => differential(only, say),
     conformance: ({ only }, say) => relayConformance(only, say),
+    "gateway-conformance": ({ only }, say) => gatewayConformance(only, say),
+    "gateway-api": (_, say) => gatewayOperation(say),
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|kubernetes|differential|registry-failover|conformance [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

@@ -38,6 +38,15 @@ controller:
 webhook:
   enabled: false
 
+# Serves the Gateway API. The controller may then read every Secret, and make Deployments in every namespace.
+gatewayApi:
+  enabled: false
+  # The GatewayClass to make, if the cluster has the CRDs. Empty: you make one.
+  className: weir
+  controllerName: weir.mesh/gateway
+  # The pods of a new Gateway.
+  replicas: 2
+
 nats:
   # The URLs of your own NATS, with JetStream. With none, the chart runs its own servers.
   urls: []

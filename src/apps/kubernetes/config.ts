@@ -14,6 +14,7 @@ import {
   settingsError,
 } from "../../config/parse-settings.ts";
 import { filePath, securityShape, securityViolations } from "../../config/security-fields.ts";
+import { gatewayApiShape, gatewayApiViolations } from "./gateways/settings.ts";
 import { injectionShape, injectionViolations } from "./injection/settings.ts";
 import { servicesShape } from "./services/settings.ts";
 
@@ -27,6 +28,7 @@ const controllerSchema = z.strictObject({
   stateDir: z.string().min(1).default(".weir/kubernetes"),
   ...servicesShape,
   ...injectionShape,
+  ...gatewayApiShape,
   ...logShape,
   ...securityShape,
   ...identityShape,
@@ -45,6 +47,7 @@ export function controllerConfigFrom(input: RawSettings): ControllerConfig {
   const violations = [
     ...securityViolations(settings, { admin: settings.admin }),
     ...injectionViolations(settings),
+    ...gatewayApiViolations(settings, placeOf),
   ];
   if (violations.length > 0) throw settingsError(violations, placeOf);
   return { ...withTokenAddresses(settings, placeOf(["controlPlane"]) === "default"), sources };

@@ -1,6 +1,7 @@
 import type { MetricsText } from "../../core/model/metrics-text.ts";
 import type { ClientDependencies } from "../../ports/client-dependencies.ts";
 import type { KubernetesApi } from "../../ports/kubernetes-api.ts";
+import type { CertificateCheck } from "./gateways/core/listeners.ts";
 import type { ControlPlaneOfPods } from "./injection/core/pod-access.ts";
 
 /** What the controller needs from outside. */
@@ -8,6 +9,7 @@ export interface ControllerWorld extends ClientDependencies {
   readonly kubernetes: KubernetesApi;
   /** The pin changes with each rotation of the root; former ones stay usable. */
   readonly ofPods: () => ControlPlaneOfPods;
+  readonly checkCertificate: CertificateCheck;
 }
 
 /** One running job of the controller. */

@@ -6,6 +6,7 @@ import { openListenerSecurity } from "../../io/listener-security.ts";
 import { programLog } from "../../io/program-log.ts";
 import { systemClock as clock } from "../../io/system-clock.ts";
 import type { ControllerConfig } from "./config.ts";
+import { certificateCheck } from "./gateways/main.ts";
 import { openWebhook } from "./injection/main.ts";
 import { startController } from "./start.ts";
 
@@ -50,9 +51,10 @@ export async function runController(
       pin: joined?.identity.trust().pin,
     });
     stops.push(await openWebhook(config, ofPods, log));
+    const checkCertificate = certificateCheck(clock);
     const controller = startController(
       { ...config, controlPlane },
-      { ...clientDependencies(access, softwareVersion, log), kubernetes, ofPods },
+      { ...clientDependencies(access, softwareVersion, log), kubernetes, ofPods, checkCertificate },
     );
     stops.push(() => controller.stop());
     const admin = await startAdmin(config.admin, controller.pages, { security });

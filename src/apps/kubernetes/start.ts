@@ -2,6 +2,7 @@ import { METRICS_CONTENT_TYPE, MetricsText } from "../../core/model/metrics-text
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { ControllerConfig } from "./config.ts";
 import type { ControllerPart, ControllerWorld } from "./controller-part.ts";
+import { startGateways } from "./gateways/start.ts";
 import { startServices } from "./services/start.ts";
 
 export interface Controller {
@@ -12,10 +13,10 @@ export interface Controller {
 
 /** Starts the parts that the settings ask for. They connect by themselves, again and again. */
 export function startController(config: ControllerConfig, world: ControllerWorld): Controller {
-  const services = startServices(config, world);
+  const services = startServices(config, world, { awaitsRequired: config.gatewayApi });
   const parts: ControllerPart[] = [
     services,
-    // gateways
+    ...(config.gatewayApi ? [startGateways(config, world, (keys) => services.require(keys))] : []),
   ];
   const ready = () => {
     const missing = parts.flatMap((part) => part.whyNotReady());

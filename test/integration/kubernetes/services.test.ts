@@ -69,6 +69,7 @@ async function aWorld() {
       ...clientDependencies({}, "test", log),
       ...{ clock, kubernetes: kubernetes.client(clock), nameResolver: { addresses } },
       ofPods: () => ({ controlPlane: [], pin: undefined }),
+      checkCertificate: () => undefined,
     };
     const controller = startServices(config, world, { awaitsRequired });
     onTestFinished(() => controller.stop());

@@ -14,7 +14,18 @@ rules:
   - { apiGroups: [""], resources: [services], verbs: [create, patch, delete] }
   {{- end }}
 
+  {{- if .Values.gatewayApi.enabled }}
   # Gateway API
+  - apiGroups: [gateway.networking.k8s.io]
+    resources: [gatewayclasses, gateways, httproutes, grpcroutes, referencegrants]
+    verbs: [list, watch]
+  - apiGroups: [gateway.networking.k8s.io]
+    resources: [gatewayclasses/status, gateways/status, httproutes/status, grpcroutes/status]
+    verbs: [patch]
+  - { apiGroups: [""], resources: [namespaces], verbs: [list, watch] }
+  - { apiGroups: [""], resources: [services, serviceaccounts, secrets], verbs: [get, list, watch, create, patch, delete] }
+  - { apiGroups: [apps], resources: [deployments], verbs: [get, list, watch, create, patch, delete] }
+  {{- end }}
 
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -34,6 +34,11 @@ spec:
             - --webhook-cert=/var/run/secrets/webhook/tls.crt
             - --webhook-key=/var/run/secrets/webhook/tls.key
             {{- end }}
+            {{- if .Values.gatewayApi.enabled }}
+            - --gateway-api
+            - --gateway-controller={{ .Values.gatewayApi.controllerName }}
+            - --gateway-replicas={{ .Values.gatewayApi.replicas }}
+            {{- end }}
             {{- range .Values.controller.args }}
             - {{ quote . }}
             {{- end }}

@@ -146,6 +146,7 @@ export function withAgentFlags(command: Command): Command {
 export function withGatewayFlags(command: Command): Command {
   return withLogFlags(command)
     .option("--config <file>", "settings file (YAML)")
+    .option("--config-text <yaml>", "what that file would hold, for containers")
     .option("--route <name>", "expose the rules of this Route")
     .option("--https <host:port>", "public port for HTTPS, for example 0.0.0.0:443")
     .option("--https-cert <file>", "its certificate (PEM); the settings file can list more")
@@ -189,6 +190,12 @@ export function withKubernetesFlags(command: Command): Command {
     .option("--join-pin <pin>", "the pin of the cluster's CA, for --join-token-file")
     .option("--image <name>", "Weir's image, for the pods that the controller makes or changes")
     .option("--pod-control-plane <host:port,...>", "as those reach it (default: --control-plane)")
+    .option("--gateway-api", "serve Gateways, HTTPRoutes and GRPCRoutes")
+    .option(
+      "--gateway-controller <name>",
+      "controllerName of its classes (default weir.mesh/gateway)",
+    )
+    .option("--gateway-replicas <n>", "pods of a new Gateway (default 2)")
     .option("--webhook <host:port>", "add the agent to new pods that the API server sends here")
     .option("--webhook-cert <file>", "its certificate (PEM), for the DNS name of its Service")
     .option("--webhook-key <file>", "private key of that certificate")

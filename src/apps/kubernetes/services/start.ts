@@ -2,6 +2,7 @@ import type { MetricsText } from "../../../core/model/metrics-text.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import type { ControllerPart, ControllerWorld } from "../controller-part.ts";
+import { API_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
 import { Exporter } from "./exporter.ts";
 import { Importer } from "./importer.ts";
 import { Leases } from "./leases.ts";
@@ -9,9 +10,6 @@ import { ClusterSide, MeshSide } from "./sides.ts";
 
 /** How often differences are looked for that no news explain, and failed writes are repeated. */
 const CHECK_MS = 1_000;
-
-/** As long as a short commit id. */
-const UID_CHARACTERS = 8;
 
 /** The settings of `weir kubernetes` that concern services. */
 export interface ServicesSettings {
@@ -136,9 +134,8 @@ class Services implements ServicesPart {
   }
 
   #begin(): void {
-    // Every cluster has this Service, so two clusters of one mesh do not take each other's instances for leftovers.
-    const uid = this.#cluster.services.objects.get("default/kubernetes")?.uid;
-    const clusterName = this.#clusterName ?? uid?.slice(0, UID_CHARACTERS) ?? "kubernetes";
+    const uid = this.#cluster.services.objects.get(API_SERVICE)?.uid;
+    const clusterName = clusterNameOf(this.#clusterName, uid);
     const sides = { clusterName, cluster: this.#cluster, mesh: this.#mesh, world: this.#world };
     this.#clusterName = clusterName;
     this.#importer = new Importer(sides, this.#required);
@@ -148,7 +145,10 @@ class Services implements ServicesPart {
 
   /** Logs each problem when it begins. */
   #reportProblems(): void {
-    const found = [...(this.#importer?.plan.problems() ?? []), ...(this.#exporter?.problems() ?? [])];
+    const found = [
+      ...(this.#importer?.plan.problems() ?? []),
+      ...(this.#exporter?.problems() ?? []),
+    ];
     for (const [service, { badLabel }] of this.#cluster.services.objects)
       if (badLabel) found.push([service, `the label ${badLabel} must be "true" or "false"`]);
     for (const [service, problem] of found)

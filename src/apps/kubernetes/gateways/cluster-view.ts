@@ -1,0 +1,122 @@
+import { isDeepStrictEqual } from "node:util";
+import type { KubernetesKind, KubernetesObject } from "../../../core/kubernetes/object.ts";
+import type {
+  FollowedObjects,
+  KubernetesApi,
+  ObjectFilter,
+} from "../../../ports/kubernetes-api.ts";
+import { KINDS } from "./core/kinds.ts";
+import {
+  type Cluster,
+  type Gateway,
+  type GatewayClass,
+  type ReferenceGrant,
+  ROUTE_KINDS,
+  type Route,
+  type Secret,
+  type Service,
+} from "./core/objects.ts";
+import { WORKLOAD_LABEL, type WorkloadKind } from "./core/workload.ts";
+
+/** The objects of one moment. */
+export interface Snapshot extends Cluster {
+  /** Has those that were made for Gateways, by `NAMESPACE/NAME`. */
+  readonly workloads: Readonly<Record<WorkloadKind, ReadonlyMap<string, KubernetesObject>>>;
+}
+
+/** Follows what the translation reads. Without the Gateway API's CRDs it only asks for GatewayClasses, again and again. */
+export class ClusterView {
+  readonly #api: KubernetesApi;
+  readonly #changed: () => void;
+  readonly #all = new Map<FollowedObjects<unknown>, KubernetesKind>();
+  readonly #classes: FollowedObjects<GatewayClass>;
+  #read: (() => Snapshot) | undefined;
+
+  constructor(api: KubernetesApi, changed: () => void) {
+    this.#api = api;
+    this.#changed = () => {
+      if (this.#classes.isListed) this.#read ??= this.#followRest();
+      changed();
+    };
+    this.#classes = this.#follow<GatewayClass>(KINDS.GatewayClass);
+  }
+
+  get hasNoCrds(): boolean {
+    return this.#classes.isUnknownKind && !this.#classes.isListed;
+  }
+
+  /** The kinds that have never been listed, with the reason. */
+  whyIncomplete(): string[] {
+    return [...this.#all].flatMap(([one, { plural }]) =>
+      one.isListed || one.isUnknownKind ? [] : `${plural}: ${one.problem}`,
+    );
+  }
+
+  /** @returns `undefined` while any kind may be out of date: a controller that is cut off must not undo the work of another */
+  snapshot(): Snapshot | undefined {
+    const isCurrent = (one: FollowedObjects<unknown>) =>
+      one.problem === undefined || (one.isUnknownKind && one.objects.size === 0);
+    return [...this.#all.keys()].every(isCurrent) ? this.#read?.() : undefined;
+  }
+
+  stop(): void {
+    for (const one of this.#all.keys()) one.stop();
+  }
+
+  #followRest(): () => Snapshot {
+    const gateways = this.#follow<Gateway>(KINDS.Gateway);
+    const routes = ROUTE_KINDS.map((kind) =>
+      this.#follow<Route>(KINDS[kind], {}, (route) => ({ ...whole(route), kind })),
+    );
+    const grants = this.#follow<ReferenceGrant>(KINDS.ReferenceGrant);
+    const services = this.#follow<Service>(KINDS.Service, {}, keptService).objects;
+    const namespaces = this.#follow(KINDS.Namespace, {}, ({ metadata: { name, labels = {} } }) => ({
+      metadata: { name, labels },
+    })).objects;
+    const secrets = this.#follow<Secret>(
+      KINDS.Secret,
+      { fieldSelector: "type=kubernetes.io/tls" },
+      ({ metadata: { name, namespace }, data = {} }) => ({ metadata: { name, namespace }, data }),
+    ).objects;
+    const made = (kind: WorkloadKind) =>
+      this.#follow(KINDS[kind], { labelSelector: WORKLOAD_LABEL }).objects;
+    const workloads = {
+      Service: services,
+      ServiceAccount: made("ServiceAccount"),
+      Secret: made("Secret"),
+      Deployment: made("Deployment"),
+    };
+    return () => ({
+      ...{ services, namespaces, secrets, workloads },
+      classes: [...this.#classes.objects.values()],
+      gateways: [...gateways.objects.values()],
+      routes: routes.flatMap(({ objects }) => [...objects.values()]),
+      grants: [...grants.objects.values()],
+    });
+  }
+
+  #follow<T extends KubernetesObject>(
+    kind: KubernetesKind,
+    filter: ObjectFilter = {},
+    keep: (object: T) => T = whole,
+  ): FollowedObjects<T> {
+    const followed = this.#api.follow<T, T>(kind, {
+      ...{ ...filter, keep, onListed: this.#changed },
+      onChange: (_, kept, former) => isDeepStrictEqual(kept, former) || this.#changed(),
+    });
+    this.#all.set(followed, kind);
+    return followed;
+  }
+}
+
+/** The record of which client set which field is often larger than the object. */
+function whole<T extends KubernetesObject>(object: T): T {
+  return { ...object, metadata: { ...object.metadata, managedFields: undefined } };
+}
+
+function keptService(service: Service): Service {
+  const { name, namespace, labels, uid = "" } = service.metadata;
+  if (labels?.[WORKLOAD_LABEL] !== undefined) return whole(service);
+  const { type = "ClusterIP", ports = [] } = service.spec;
+  return { metadata: { name, namespace, uid }, spec: { type, ports } };
+}

@@ -1,0 +1,146 @@
+import { coversHost } from "../../../../core/routing/request-match.ts";
+import { allows, type Listener } from "./listeners.ts";
+import {
+  type Cluster,
+  type Gateway,
+  keyOf,
+  type Problem,
+  type Reference,
+  type Route,
+  type Service,
+  unsupported,
+} from "./objects.ts";
+import { tcpPorts } from "./references.ts";
+import type { RouteDocument } from "./route-document.ts";
+import type { TranslatedRoute } from "./rules.ts";
+
+/** A Gateway of one of this controller's classes. */
+export interface GatewayPlan {
+  readonly gateway: Gateway;
+  /** Why it is not accepted, whatever its listeners are. */
+  readonly refusal: Problem | undefined;
+  readonly listeners: readonly Listener[];
+  /** For each port with a listener that is served. */
+  readonly documents: ReadonlyMap<number, RouteDocument>;
+}
+
+/** The problem of a route that does not fit into a Weir Route. */
+export const TOO_LARGE = unsupported(
+  "its rules, once for each hostname, exceed what older routes left of the 256 KiB of a Weir Route",
+);
+
+/** Adds a route to the listeners that a parent reference selects. @returns why none takes it, if so */
+export function attachToGateway(
+  cluster: Cluster,
+  plan: GatewayPlan,
+  translated: TranslatedRoute,
+  reference: Reference,
+): Problem | undefined {
+  const takers = takersOf(cluster, plan, translated.route, reference);
+  if ("reason" in takers) return takers;
+  if (translated.refusal !== undefined) return translated.refusal;
+  const steps = [...plan.documents].map(([port, document]) => {
+    const served = takers.filter(({ spec, isServed }) => isServed && spec.port === port);
+    const hosts = served.flatMap((listener) => ownHosts(plan, listener, translated.route));
+    return hosts.length === 0 ? () => undefined : document.prepare(translated, hosts);
+  });
+  if (steps.includes(undefined)) return TOO_LARGE;
+  for (const step of steps) step?.();
+  for (const listener of takers) listener.routes.add(translated.route);
+  return undefined;
+}
+
+function takersOf(
+  cluster: Cluster,
+  { gateway, listeners, refusal }: GatewayPlan,
+  route: Route,
+  { sectionName, port }: Reference,
+): Listener[] | Problem {
+  if (refusal !== undefined)
+    return {
+      reason: "NoMatchingParent",
+      message: `the Gateway is not accepted: ${refusal.message}`,
+    };
+  const named = listeners.filter(
+    ({ spec }) => (sectionName ?? spec.name) === spec.name && (port ?? spec.port) === spec.port,
+  );
+  if (named.length === 0)
+    return { reason: "NoMatchingParent", message: "no listener has this sectionName and port" };
+  const allowing = named.filter((listener) => allows(cluster, gateway, listener, route));
+  if (allowing.length === 0) {
+    const message = `no listener allows a ${route.kind} of the namespace ${route.metadata.namespace}`;
+    return { reason: "NotAllowedByListeners", message };
+  }
+  const matching = allowing.filter(({ host }) => sharedHosts(host, hostsOf(route)).length > 0);
+  if (matching.length === 0)
+    return {
+      reason: "NoMatchingListenerHostname",
+      message: "no listener has one of its hostnames",
+    };
+  const rivals = matching.map((listener) => rivalOf(listener, route));
+  const free = matching.filter((_, i) => rivals[i] === undefined);
+  const [rival] = rivals;
+  if (free.length > 0 || rival === undefined) return free;
+  const message = `the older ${rival.kind} ${keyOf(rival)} has one of its hostnames`;
+  return { reason: "HostnameConflict", message };
+}
+
+/** The specification lets an HTTPRoute and a GRPCRoute of one listener name no hostname in common. */
+function rivalOf(
+  { routes }: Listener,
+  { kind, spec: { hostnames = [] } }: Route,
+): Route | undefined {
+  for (const other of routes) {
+    const theirs = other.kind === kind ? [] : (other.spec.hostnames ?? []);
+    if (theirs.some((host) => sharedHosts(host, hostnames).length > 0)) return other;
+  }
+  return undefined;
+}
+
+function hostsOf({ spec }: Route): readonly string[] {
+  return spec.hostnames?.length ? spec.hostnames : ["*"];
+}
+
+/** The narrower of each pair that overlaps. */
+function sharedHosts(own: string, hosts: readonly string[]): string[] {
+  return hosts.flatMap((host) => {
+    if (coversHost(own, host)) return host;
+    return coversHost(host, own) ? own : [];
+  });
+}
+
+/** A request belongs to the narrowest listener of its port, so a wider one cannot route it. */
+function ownHosts({ listeners }: GatewayPlan, listener: Listener, route: Route): string[] {
+  const narrower = listeners.filter(
+    ({ spec, host }) =>
+      spec.port === listener.spec.port && host !== listener.host && coversHost(listener.host, host),
+  );
+  return sharedHosts(listener.host, hostsOf(route)).filter(
+    (host) => !narrower.some((other) => coversHost(other.host, host)),
+  );
+}
+
+/** Why a route cannot have a Service as its parent, if so. Weir's rules hold for all callers and ports of a service. */
+export function meshRefusal(
+  route: Route,
+  service: Service | undefined,
+  { port, sectionName, name }: Reference,
+): Problem | undefined {
+  if (service === undefined)
+    return { reason: "NoMatchingParent", message: `there is no Service ${name}` };
+  if (service.metadata.namespace !== route.metadata.namespace)
+    return unsupported("a route must be in the namespace of the Service that is its parent");
+  if (service.spec.type === "ExternalName")
+    return unsupported("a Service of the type ExternalName cannot be a parent");
+  if (route.spec.hostnames?.length)
+    return unsupported("a route of a Service applies whatever the host is; leave hostnames out");
+  const ports = tcpPorts(service);
+  const named = ports.filter(
+    (one) => (port ?? one.port) === one.port && (sectionName ?? one.name) === one.name,
+  );
+  if (named.length === 0)
+    return { reason: "NoMatchingParent", message: "the Service has no such TCP port" };
+  if (named.length < ports.length)
+    return unsupported("a route applies to all ports of a Service; leave port and sectionName out");
+  return undefined;
+}

@@ -1,0 +1,186 @@
+import type { Labels } from "../../../../core/routing/route-spec.ts";
+import {
+  type Cluster,
+  type Gateway,
+  type GatewayClass,
+  GROUP,
+  type ListenerSpec,
+  type Problem,
+  type Reference,
+  ROUTE_KINDS,
+  type Route,
+  type Secret,
+  type Selector,
+  unknownFields,
+  unsupported,
+} from "./objects.ts";
+import { isCoreKind, whyNotGranted } from "./references.ts";
+
+/** Of a gateway's pods, for probes and metrics. */
+export const PROBE_PORT = 15_003;
+
+const ADMIN_PORT = 15_002;
+
+/** On a Gateway: the type of its Service. */
+export const SERVICE_TYPE = "weir.mesh/service-type";
+
+/** A listener of a Gateway, judged. */
+export interface Listener {
+  readonly spec: ListenerSpec;
+  /** A name, `*.example.com` or `*`. */
+  readonly host: string;
+  /** The kinds of routes that it takes. */
+  readonly kinds: readonly string[];
+  /** Why it is not accepted. */
+  readonly refusal: Problem | undefined;
+  readonly unresolved: Problem | undefined;
+  /** The usable ones. */
+  readonly certificates: readonly Secret[];
+  readonly isServed: boolean;
+  /** Filled as routes attach. */
+  readonly routes: Set<Route>;
+}
+
+/** @returns why a Secret's certificate and key cannot be used, if so */
+export type CertificateCheck = (secret: Secret) => string | undefined;
+
+/** Why a class of this controller is not accepted, if so. */
+export function classRefusal({ spec, metadata }: GatewayClass): Problem | undefined {
+  const message = `the GatewayClass ${metadata.name} has a parametersRef, which Weir does not take`;
+  return spec.parametersRef && { reason: "InvalidParameters", message };
+}
+
+const GATEWAY_FIELDS = [
+  "gatewayClassName",
+  "listeners",
+  "addresses",
+  "allowedListeners",
+  "infrastructure",
+];
+
+/** Why a Gateway is not accepted whatever its listeners are, if so. */
+export function gatewayRefusal({ spec, metadata }: Gateway): Problem | undefined {
+  if (spec.addresses?.length)
+    return { reason: "UnsupportedAddress", message: "spec.addresses is not supported" };
+  if (spec.infrastructure?.parametersRef !== undefined)
+    return { reason: "InvalidParameters", message: "Weir takes no parametersRef" };
+  const type = metadata.annotations?.[SERVICE_TYPE] ?? "LoadBalancer";
+  if (!["LoadBalancer", "NodePort", "ClusterIP"].includes(type)) {
+    const message = `the annotation ${SERVICE_TYPE} must be LoadBalancer, NodePort or ClusterIP`;
+    return { reason: "InvalidParameters", message };
+  }
+  const takesSets = (spec.allowedListeners?.namespaces?.from ?? "None") !== "None";
+  const [field] = takesSets ? ["allowedListeners"] : unknownFields(spec, GATEWAY_FIELDS);
+  return field === undefined
+    ? field
+    : { reason: "Invalid", message: `spec.${field} is not supported` };
+}
+
+/** @param refusal of the whole Gateway */
+export function listenersOf(
+  cluster: Cluster,
+  gateway: Gateway,
+  refusal: Problem | undefined,
+  check: CertificateCheck,
+): Listener[] {
+  return gateway.spec.listeners.map((spec) => {
+    const { kinds, problem } = kindsOf(spec);
+    const references = spec.protocol === "HTTPS" ? (spec.tls?.certificateRefs ?? []) : [];
+    const found = references.map((reference) => resolveSecret(cluster, gateway, reference, check));
+    const certificates = found.filter((one) => "metadata" in one);
+    const own = listenerRefusal(spec, gateway.spec.listeners);
+    const hasCertificate = spec.protocol === "HTTP" || certificates.length > 0;
+    return {
+      ...{ spec, kinds, certificates, host: spec.hostname ?? "*", routes: new Set() },
+      refusal: own,
+      unresolved: found.find((one) => "reason" in one) ?? problem,
+      isServed: (refusal ?? own) === undefined && hasCertificate && kinds.length > 0,
+    };
+  });
+}
+
+function isSupported({ protocol }: ListenerSpec): boolean {
+  return protocol === "HTTP" || protocol === "HTTPS";
+}
+
+function listenerRefusal(spec: ListenerSpec, all: readonly ListenerSpec[]): Problem | undefined {
+  const { protocol, port, tls } = spec;
+  if (!isSupported(spec)) {
+    const message = `the protocol ${protocol} is not supported; use HTTP or HTTPS`;
+    return { reason: "UnsupportedProtocol", message };
+  }
+  if (port === ADMIN_PORT || port === PROBE_PORT)
+    return { reason: "PortUnavailable", message: `the gateway needs the port ${port} itself` };
+  if (all.some((other) => other.port === port && other.protocol !== protocol && isSupported(other)))
+    return { reason: "ProtocolConflict", message: `the port ${port} has both HTTP and HTTPS` };
+  if (protocol === "HTTP") return undefined;
+  if (Object.keys(tls?.options ?? {}).length > 0)
+    return unsupported("tls.options is not supported");
+  if (tls?.mode === "Passthrough" || !tls?.certificateRefs?.length)
+    return unsupported("HTTPS needs tls.certificateRefs, and the mode Terminate");
+  return undefined;
+}
+
+function kindsOf(spec: ListenerSpec): { kinds: string[]; problem?: Problem } {
+  const possible: string[] = isSupported(spec) ? [...ROUTE_KINDS] : [];
+  const named = (spec.allowedRoutes?.kinds ?? []).map(({ group = GROUP, kind }) =>
+    group === GROUP ? kind : `${kind}.${group}`,
+  );
+  if (named.length === 0) return { kinds: possible };
+  const kinds = possible.filter((kind) => named.includes(kind));
+  const others = named.filter((kind) => !possible.includes(kind));
+  if (others.length === 0) return { kinds };
+  const message = `it cannot take routes of the kind ${others.join(", ")}`;
+  return { kinds, problem: { reason: "InvalidRouteKinds", message } };
+}
+
+function resolveSecret(
+  cluster: Cluster,
+  { metadata }: Gateway,
+  reference: Reference,
+  check: CertificateCheck,
+): Secret | Problem {
+  const { name, namespace = metadata.namespace } = reference;
+  const invalid = (message: string): Problem => ({ reason: "InvalidCertificateRef", message });
+  if (!isCoreKind(reference, "Secret")) return invalid(`the certificate ${name} is not a Secret`);
+  const from = { kind: "Gateway", namespace: metadata.namespace };
+  const refusal = whyNotGranted(cluster, from, { kind: "Secret", namespace, name });
+  if (refusal !== undefined) return refusal;
+  const secret = cluster.secrets.get(`${namespace}/${name}`);
+  if (secret === undefined)
+    return invalid(`there is no Secret ${namespace}/${name} of the type kubernetes.io/tls`);
+  const fault = check(secret);
+  return fault === undefined ? secret : invalid(fault);
+}
+
+/** Whether a listener takes a route, by its kind and namespace. */
+export function allows(
+  cluster: Cluster,
+  gateway: Gateway,
+  listener: Listener,
+  route: Route,
+): boolean {
+  if (listener.refusal !== undefined || !listener.kinds.includes(route.kind)) return false;
+  const { from = "Same", selector } = listener.spec.allowedRoutes?.namespaces ?? {};
+  const { namespace = "" } = route.metadata;
+  if (from !== "Selector") return from === "All" || namespace === gateway.metadata.namespace;
+  const found = cluster.namespaces.get(namespace);
+  return found !== undefined && selector !== undefined && selects(selector, found.metadata.labels);
+}
+
+function selects({ matchLabels = {}, matchExpressions = [] }: Selector, labels: Labels = {}) {
+  const given = new Map(Object.entries(labels));
+  return (
+    Object.entries(matchLabels).every(([key, value]) => given.get(key) === value) &&
+    matchExpressions.every(({ key, operator, values = [] }) => {
+      const isIn = values.some((value) => given.get(key) === value);
+      const results = {
+        In: isIn,
+        NotIn: !isIn,
+        Exists: given.has(key),
+        DoesNotExist: !given.has(key),
+      };
+      return (results as Record<string, unknown>)[operator] === true;
+    })
+  );
+}

@@ -1,0 +1,223 @@
+/** The fields of Kubernetes objects that the translation reads. Source: Gateway API 1.6, standard channel. */
+import { type KubernetesObject, objectKey } from "../../../../core/kubernetes/object.ts";
+import type { Labels } from "../../../../core/routing/route-spec.ts";
+
+export const GROUP = "gateway.networking.k8s.io";
+
+/** `NAMESPACE/NAME`. */
+export function keyOf({ metadata }: KubernetesObject): string {
+  return objectKey(metadata);
+}
+
+export interface Condition {
+  readonly type: string;
+  readonly status: string;
+  readonly reason: string;
+  readonly message: string;
+  readonly observedGeneration?: number | undefined;
+  readonly lastTransitionTime?: string;
+}
+
+/** Why a condition is not as it should be. */
+export type Problem = Pick<Condition, "reason" | "message">;
+
+export interface Reference {
+  readonly group?: string;
+  readonly kind?: string;
+  readonly namespace?: string;
+  readonly name: string;
+  readonly port?: number;
+  readonly sectionName?: string;
+}
+
+export interface GatewayClass extends KubernetesObject {
+  readonly spec: { readonly controllerName: string; readonly parametersRef?: Reference };
+  readonly status?: { readonly conditions?: readonly Condition[] };
+}
+
+export interface Selector {
+  readonly matchLabels?: Labels;
+  readonly matchExpressions?: readonly {
+    readonly key: string;
+    readonly operator: string;
+    readonly values?: readonly string[];
+  }[];
+}
+
+export interface ListenerSpec {
+  readonly name: string;
+  readonly port: number;
+  readonly protocol: string;
+  readonly hostname?: string;
+  readonly tls?: {
+    readonly mode?: string;
+    readonly certificateRefs?: readonly Reference[];
+    readonly options?: Labels;
+  };
+  readonly allowedRoutes?: {
+    readonly kinds?: readonly { readonly group?: string; readonly kind: string }[];
+    readonly namespaces?: { readonly from?: string; readonly selector?: Selector };
+  };
+}
+
+export interface Gateway extends KubernetesObject {
+  readonly spec: {
+    readonly gatewayClassName: string;
+    readonly listeners: readonly ListenerSpec[];
+    readonly addresses?: readonly unknown[];
+    readonly allowedListeners?: { readonly namespaces?: { readonly from?: string } };
+    readonly infrastructure?: {
+      readonly labels?: Labels;
+      readonly annotations?: Labels;
+      readonly parametersRef?: Reference;
+    };
+  };
+  readonly status?: {
+    readonly conditions?: readonly Condition[];
+    readonly listeners?: readonly {
+      readonly name: string;
+      readonly conditions: readonly Condition[];
+    }[];
+  };
+}
+
+export interface NamedValue {
+  readonly type?: string;
+  readonly name: string;
+  readonly value: string;
+}
+
+export interface HeaderFilter {
+  readonly set?: readonly NamedValue[];
+  readonly add?: readonly NamedValue[];
+  readonly remove?: readonly string[];
+}
+
+export interface UrlFilter {
+  readonly hostname?: string;
+  readonly path?: { readonly replaceFullPath?: string; readonly replacePrefixMatch?: string };
+  readonly scheme?: string;
+  readonly port?: number;
+  readonly statusCode?: number;
+}
+
+export interface MirrorFilter {
+  readonly backendRef: Reference;
+  readonly percent?: number;
+  readonly fraction?: { readonly numerator: number; readonly denominator?: number };
+}
+
+export interface Filter {
+  readonly type: string;
+  readonly requestHeaderModifier?: HeaderFilter;
+  readonly responseHeaderModifier?: HeaderFilter;
+  readonly requestRedirect?: UrlFilter;
+  readonly urlRewrite?: UrlFilter;
+  readonly requestMirror?: MirrorFilter;
+  readonly extensionRef?: Reference;
+}
+
+export interface RouteMatch {
+  readonly path?: { readonly type?: string; readonly value?: string };
+  readonly headers?: readonly NamedValue[];
+  readonly queryParams?: readonly NamedValue[];
+  /** Text in an HTTPRoute. */
+  readonly method?:
+    | string
+    | { readonly type?: string; readonly service?: string; readonly method?: string };
+}
+
+export interface BackendReference extends Reference {
+  readonly weight?: number;
+  readonly filters?: readonly Filter[];
+}
+
+export interface RouteRule {
+  readonly name?: string;
+  readonly matches?: readonly RouteMatch[];
+  readonly filters?: readonly Filter[];
+  readonly backendRefs?: readonly BackendReference[];
+  readonly timeouts?: { readonly request?: string; readonly backendRequest?: string };
+}
+
+export const ROUTE_KINDS = ["HTTPRoute", "GRPCRoute"] as const;
+
+export interface ParentStatus {
+  readonly parentRef: Reference;
+  readonly controllerName: string;
+  readonly conditions: readonly Condition[];
+}
+
+export interface Route extends KubernetesObject {
+  readonly kind: (typeof ROUTE_KINDS)[number];
+  readonly spec: {
+    readonly parentRefs?: readonly Reference[];
+    readonly hostnames?: readonly string[];
+    readonly rules?: readonly RouteRule[];
+  };
+  readonly status?: { readonly parents?: readonly ParentStatus[] };
+}
+
+export interface ReferenceGrant extends KubernetesObject {
+  readonly spec: {
+    readonly from: readonly Omit<Reference, "name">[];
+    readonly to: readonly Partial<Reference>[];
+  };
+}
+
+export interface ServicePort {
+  readonly name?: string;
+  readonly port: number;
+  readonly protocol?: string;
+  readonly appProtocol?: string;
+}
+
+export interface Service extends KubernetesObject {
+  readonly spec: {
+    readonly type?: string;
+    readonly clusterIP?: string;
+    readonly ports?: readonly ServicePort[];
+  };
+  readonly status?: {
+    readonly loadBalancer?: {
+      readonly ingress?: readonly { readonly ip?: string; readonly hostname?: string }[];
+    };
+  };
+}
+
+export interface Secret extends KubernetesObject {
+  /** In base64. */
+  readonly data?: Labels;
+}
+
+export interface Deployment extends KubernetesObject {
+  readonly spec?: { readonly replicas?: number };
+  readonly status?: {
+    readonly observedGeneration?: number;
+    readonly replicas?: number;
+    readonly updatedReplicas?: number;
+    readonly availableReplicas?: number;
+  };
+}
+
+/** All that is translated. The maps are by `keyOf`, and that of namespaces by name. */
+export interface Cluster {
+  readonly classes: readonly GatewayClass[];
+  readonly gateways: readonly Gateway[];
+  readonly routes: readonly Route[];
+  readonly grants: readonly ReferenceGrant[];
+  readonly services: ReadonlyMap<string, Service>;
+  /** Of the type `kubernetes.io/tls`. */
+  readonly secrets: ReadonlyMap<string, Secret>;
+  readonly namespaces: ReadonlyMap<string, KubernetesObject>;
+}
+
+/** The fields of an object that are not among `known`: those of the experimental channel, or of a later release. */
+export function unknownFields(object: object, known: readonly string[]): string[] {
+  return Object.keys(object).filter((field) => !known.includes(field));
+}
+
+/** The problem of a value that Weir cannot serve. */
+export function unsupported(message: string): Problem {
+  return { reason: "UnsupportedValue", message };
+}

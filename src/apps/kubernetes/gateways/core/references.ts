@@ -1,0 +1,88 @@
+import {
+  type Cluster,
+  GROUP,
+  type Problem,
+  type Reference,
+  type Route,
+  type Service,
+  type ServicePort,
+} from "./objects.ts";
+
+/** The kind and namespace of an object that refers to another. */
+interface Referrer {
+  readonly kind: string;
+  readonly namespace: string | undefined;
+}
+
+/** Whether a reference is to this kind of Kubernetes' core group. Without a kind, it is. */
+export function isCoreKind({ group = "", kind: given }: Reference, kind: string): boolean {
+  return group === "" && (given ?? kind) === kind;
+}
+
+/** A reference into another namespace needs a ReferenceGrant there. @param to with its namespace, of the core group */
+export function whyNotGranted(
+  { grants }: Pick<Cluster, "grants">,
+  from: Referrer,
+  to: Referrer & { readonly name: string },
+): Problem | undefined {
+  const isGranted =
+    from.namespace === to.namespace ||
+    grants.some(
+      ({ metadata, spec }) =>
+        metadata.namespace === to.namespace &&
+        spec.from.some(
+          (one) =>
+            one.group === GROUP && one.kind === from.kind && one.namespace === from.namespace,
+        ) &&
+        spec.to.some(
+          (one) => !one.group && one.kind === to.kind && (one.name ?? to.name) === to.name,
+        ),
+    );
+  if (isGranted) return undefined;
+  const message = `no ReferenceGrant in ${to.namespace} lets a ${from.kind} of ${from.namespace} refer to the ${to.kind} ${to.name}`;
+  return { reason: "RefNotPermitted", message };
+}
+
+/** Weir imports no others. */
+export function tcpPorts({ spec }: Service): ServicePort[] {
+  return (spec.ports ?? []).filter(({ protocol = "TCP" }) => protocol === "TCP");
+}
+
+/** A Weir service, and its port if it has several. */
+export interface ResolvedBackend {
+  readonly service: string;
+  readonly port?: string;
+}
+
+/** These would get plaintext. */
+const TLS_PROTOCOLS = ["https", "tls", "kubernetes.io/wss"];
+
+/** Finds the Service that a route names as a backend or mirror. */
+export function resolveBackend(
+  cluster: Cluster,
+  route: Route,
+  reference: Reference,
+): ResolvedBackend | Problem {
+  const { name, namespace = route.metadata.namespace, port: number } = reference;
+  if (!isCoreKind(reference, "Service"))
+    return { reason: "InvalidKind", message: `the backend ${name} is not a Service` };
+  const from = { kind: route.kind, namespace: route.metadata.namespace };
+  const refusal = whyNotGranted(cluster, from, { kind: "Service", namespace, name });
+  if (refusal !== undefined) return refusal;
+  const key = `${namespace}/${name}`;
+  const service = cluster.services.get(key);
+  if (service === undefined)
+    return { reason: "BackendNotFound", message: `there is no Service ${key}` };
+  if (service.spec.type === "ExternalName")
+    return { reason: "InvalidKind", message: `the Service ${key} has the type ExternalName` };
+  const ports = tcpPorts(service);
+  const port = ports.find((one) => one.port === number);
+  if (port === undefined)
+    return { reason: "BackendNotFound", message: `the Service ${key} has no TCP port ${number}` };
+  if (TLS_PROTOCOLS.includes(port.appProtocol ?? "")) {
+    const message = `the appProtocol ${port.appProtocol} of the Service ${key} is not supported`;
+    return { reason: "UnsupportedProtocol", message };
+  }
+  // Instances that register themselves may call their only port by another name.
+  return ports.length > 1 && port.name ? { service: key, port: port.name } : { service: key };
+}

@@ -1,0 +1,70 @@
+import type { RouteSpec, RuleSpec } from "../../../../core/routing/route-spec.ts";
+import type { TranslatedRoute } from "./rules.ts";
+
+/** A resource holds 256 KiB. The rest is for the last rule, which has the hosts of up to 64 listeners. */
+const MAX_BYTES = 236 * 1_024;
+
+/** For a comma, and a number that makes a name unique. */
+const SPARE_BYTES = 8;
+
+interface Part {
+  readonly hosts: readonly string[];
+  readonly rules: readonly RuleSpec[];
+  readonly bytes: number;
+}
+
+/** Collects the rules of one Weir Route. Routes that are added earlier win ties. */
+export class RouteDocument {
+  readonly #parts = new Map<TranslatedRoute, Part>();
+  readonly #closedHosts: readonly string[];
+  #bytes = 0;
+
+  /** @param closedHosts requests for these that no rule of theirs takes get 404, rather than the rules of a wider host */
+  constructor(closedHosts: readonly string[] = []) {
+    this.#closedHosts = [...new Set([...closedHosts, "*"])];
+  }
+
+  get routes(): Iterable<TranslatedRoute> {
+    return this.#parts.keys();
+  }
+
+  /** @returns the step that adds a route for these hosts; `undefined` if there is no room */
+  prepare(route: TranslatedRoute, added: readonly string[]): (() => void) | undefined {
+    const former = this.#parts.get(route);
+    const hosts = [...new Set([...(former?.hosts ?? []), ...added])];
+    const rules = hosts.length === 0 ? [] : route.rules.map((rule) => forHosts(rule, hosts));
+    const bytes = byteCount(JSON.stringify(rules)) + SPARE_BYTES * rules.length;
+    const total = this.#bytes - (former?.bytes ?? 0) + bytes;
+    if (total > MAX_BYTES) return undefined;
+    return () => {
+      this.#parts.set(route, { hosts, rules, bytes });
+      this.#bytes = total;
+    };
+  }
+
+  spec(managedBy: string): RouteSpec {
+    const last = forHosts({ name: "no-route", backends: [{ status: 404 }] }, this.#closedHosts);
+    const taken = new Set<string>();
+    const rules = [...[...this.#parts.values()].flatMap((part) => part.rules), last].map((rule) => {
+      let name = rule.name ?? "";
+      for (let n = 2; taken.has(name); n++) name = `${rule.name}-${n}`;
+      taken.add(name);
+      return { ...rule, name };
+    });
+    // The specification gives the share of a backend without endpoints to no other.
+    return { managedBy, whenEmpty: "fail", rules };
+  }
+}
+
+function forHosts(rule: RuleSpec, hosts: readonly string[]): RuleSpec {
+  const { matches = [{}] } = rule;
+  const each = hosts.flatMap((host) =>
+    matches.map((one) => (host === "*" ? one : { host, ...one })),
+  );
+  return { ...rule, matches: each };
+}
+
+/** At least that in UTF-8. */
+function byteCount(text: string): number {
+  return text.length + 2 * text.replace(/[ -~]/g, "").length;
+}

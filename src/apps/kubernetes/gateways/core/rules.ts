@@ -1,0 +1,177 @@
+import type {
+  BackendSpec,
+  HeaderSpec,
+  RedirectSpec,
+  RuleSpec,
+} from "../../../../core/routing/route-spec.ts";
+import { byName, defined, matchOf } from "./matches.ts";
+import { labelFor } from "./names.ts";
+import {
+  type Cluster,
+  type Filter,
+  type HeaderFilter,
+  type MirrorFilter,
+  type Problem,
+  type Reference,
+  type Route,
+  type RouteRule,
+  type UrlFilter,
+  unknownFields,
+  unsupported,
+} from "./objects.ts";
+import { type ResolvedBackend, resolveBackend } from "./references.ts";
+
+/** @returns why Weir would refuse the rule, if so */
+export type RuleCheck = (rule: RuleSpec) => string | undefined;
+
+/** A route's rules as Weir's, for any parent. */
+export interface TranslatedRoute {
+  readonly route: Route;
+  /** Their matches have no host yet. */
+  readonly rules: readonly RuleSpec[];
+  /** The Services that they name. */
+  readonly services: ReadonlySet<string>;
+  readonly unresolved: Problem | undefined;
+  /** Set if no rule is valid. */
+  readonly refusal: Problem | undefined;
+  /** Set if some are not. */
+  readonly dropped: Problem | undefined;
+}
+
+const RULE_FIELDS = ["name", "matches", "filters", "backendRefs", "timeouts"];
+
+/** A rule that cannot be served keeps its requests and fails them: a wider rule must not get them without its filters. */
+export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck): TranslatedRoute {
+  const references = new References(cluster, route);
+  const given = route.spec.rules ?? [];
+  const faults: string[] = [];
+  const rules = given.flatMap((rule, i) => {
+    const name = `${labelFor(route.metadata.name, 36)}-${rule.name ? labelFor(rule.name, 20) : i + 1}`;
+    const matches = rule.matches?.length ? rule.matches.map(matchOf) : [{}];
+    const spec = { name, matches, ...handlingOf(rule, references) };
+    const fault = whyUnsupported(rule) ?? check(spec);
+    if (fault === undefined) return spec;
+    faults.push(`${i + 1}: ${fault}`);
+    const valid = matches.filter((match) => check({ matches: [match] }) === undefined);
+    return valid.length === 0 ? [] : { name, matches: valid, backends: [references.failing] };
+  });
+  const isWhole = faults.length === given.length;
+  // The specification prescribes how the second message begins.
+  const text = faults.map((fault) => `${isWhole ? "rule" : "Dropped Rule"} ${fault}`).join("; ");
+  const problem = text === "" ? undefined : unsupported(text);
+  return {
+    ...{ route, rules, services: references.services, unresolved: references.unresolved },
+    refusal: isWhole ? problem : undefined,
+    dropped: isWhole ? undefined : problem,
+  };
+}
+
+/** Resolves the references of one route, and notes what they name. */
+class References {
+  readonly services = new Set<string>();
+  /** The first. */
+  unresolved: Problem | undefined;
+  /** Stands for an invalid backend. To gRPC, 503 is UNAVAILABLE. */
+  readonly failing: BackendSpec;
+  /** Stands for no backend. To gRPC, 404 is UNIMPLEMENTED. */
+  readonly missing: BackendSpec;
+  readonly #resolve: (reference: Reference) => ResolvedBackend | Problem;
+
+  constructor(cluster: Cluster, route: Route) {
+    const isGrpc = route.kind === "GRPCRoute";
+    this.failing = { status: isGrpc ? 503 : 500 };
+    this.missing = { status: isGrpc ? 404 : 500 };
+    this.#resolve = (reference) => resolveBackend(cluster, route, reference);
+  }
+
+  backend(reference: Reference): ResolvedBackend | undefined {
+    const found = this.#resolve(reference);
+    if ("reason" in found) this.unresolved ??= found;
+    else this.services.add(found.service);
+    return "reason" in found ? undefined : found;
+  }
+}
+
+const FILTERS = [
+  ...["RequestHeaderModifier", "ResponseHeaderModifier", "RequestMirror"],
+  ...["RequestRedirect", "URLRewrite", "ExtensionRef"],
+];
+
+function whyUnsupported(rule: RouteRule): string | undefined {
+  const { filters = [], backendRefs = [] } = rule;
+  const [field] = unknownFields(rule, RULE_FIELDS);
+  if (field !== undefined) return `${field} is not supported`;
+  const other = filters.find(({ type }) => !FILTERS.includes(type));
+  if (other !== undefined) return `the filter ${other.type} is not supported`;
+  if (filters.filter((one) => one.requestMirror).length > 1) return "only one mirror is supported";
+  if (backendRefs.some((one) => one.filters?.length))
+    return "filters of a backend are not supported";
+  return undefined;
+}
+
+function handlingOf(rule: RouteRule, references: References): RuleSpec {
+  const filters: Omit<Filter, "type"> = Object.assign({}, ...(rule.filters ?? []));
+  const { requestRedirect, urlRewrite, requestMirror, extensionRef } = filters;
+  const backends = (rule.backendRefs ?? [])
+    .map((one) => ({ ...(references.backend(one) ?? references.failing), weight: one.weight ?? 1 }))
+    .filter(({ weight }) => weight > 0);
+  if (extensionRef !== undefined) {
+    const message = `the filter ${extensionRef.kind} ${extensionRef.name} is unknown: Weir has no extensions`;
+    references.unresolved ??= { reason: "InvalidKind", message };
+    return { backends: [references.failing] };
+  }
+  const responseHeaders = headersOf(filters.responseHeaderModifier);
+  const mirror = requestMirror && mirrorOf(requestMirror, references);
+  if (requestRedirect !== undefined)
+    return defined({ redirect: urlOf(requestRedirect), responseHeaders, mirror });
+  return defined({
+    backends: backends.length > 0 ? backends : [references.missing],
+    requestHeaders: headersOf(filters.requestHeaderModifier),
+    rewrite: urlRewrite && urlOf(urlRewrite),
+    timeout: durationOf(rule.timeouts?.request),
+    attemptTimeout: durationOf(rule.timeouts?.backendRequest),
+    ...{ responseHeaders, mirror },
+  });
+}
+
+function headersOf(filter: HeaderFilter | undefined): HeaderSpec | undefined {
+  if (filter === undefined) return undefined;
+  const [set, add] = [filter.set, filter.add].map((entries) =>
+    byName(
+      entries,
+      (name) => name.toLowerCase(),
+      ({ value }) => value,
+    ),
+  );
+  return defined({ set, add, remove: filter.remove });
+}
+
+function urlOf({
+  hostname: host,
+  path,
+  scheme,
+  port,
+  statusCode: status,
+}: UrlFilter): RedirectSpec {
+  const prefix = path?.replacePrefixMatch === "" ? "/" : path?.replacePrefixMatch;
+  return defined({ scheme, host, port, path: path?.replaceFullPath, prefix, status });
+}
+
+function mirrorOf({ backendRef, percent, fraction }: MirrorFilter, references: References) {
+  const backend = references.backend(backendRef);
+  const share = fraction && (100 * fraction.numerator) / (fraction.denominator ?? 100);
+  return backend && defined({ ...backend, percent: percent ?? share });
+}
+
+const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+
+/** Weir's longest timeout stands for zero, which means none. Source of the format: GEP-2257. */
+function durationOf(text: string | undefined): string | undefined {
+  if (text === undefined) return undefined;
+  const parts = [...text.matchAll(/(\d+)(ms|s|m|h)/g)];
+  const ms = parts.reduce(
+    (sum, [, count, unit = ""]) => sum + Number(count) * (UNITS_MS[unit] ?? 0),
+    0,
+  );
+  return ms === 0 ? "24h" : `${ms}ms`;
+}

@@ -1,0 +1,168 @@
+import { expect, test } from "vitest";
+import {
+  aGateway,
+  aGrant,
+  aRoute,
+  aService,
+  CLASS,
+  CONTROLLER,
+  HTTP,
+  https,
+  type Objects,
+  to,
+  translated,
+} from "../../../../../test/support/kubernetes/gateway-api.ts";
+import type { GatewayPlan } from "./attachment.ts";
+import type { Condition, Deployment, Gateway, Route } from "./objects.ts";
+import { classStatus, gatewayStatus, type Provisioned, routeStatus } from "./status.ts";
+
+const aDeployment = (status: Deployment["status"] & object): Deployment => ({
+  metadata: { name: "edge-weir", generation: 2 },
+  status: {
+    observedGeneration: 2,
+    replicas: 2,
+    updatedReplicas: 2,
+    availableReplicas: 2,
+    ...status,
+  },
+});
+
+const balanced = (...ingress: object[]) => ({
+  ...aService("edge-weir", { type: "LoadBalancer" }),
+  status: { loadBalancer: { ingress } },
+});
+
+function statusOf(gateway: Gateway, provisioned: Partial<Provisioned> = {}, objects: Objects = {}) {
+  const [plan] = translated({ gateways: [gateway], ...objects }).gateways as [GatewayPlan];
+  const running = {
+    deployment: aDeployment({}),
+    service: balanced({ ip: "192.0.2.1" }),
+    problem: undefined,
+  };
+  return gatewayStatus(plan, { ...running, ...provisioned }, "now");
+}
+
+/** Those that are not as they should be. */
+function faults(conditions: readonly Condition[] = []): string {
+  const odd = conditions.filter(({ type, reason }) => reason !== type && reason !== "NoConflicts");
+  return odd.map(({ type, status, reason }) => `${type}=${status}/${reason}`).join(" ");
+}
+
+const OFF = "Programmed=False/Invalid";
+
+test.each([
+  [https("good"), ""],
+  [https("other/good"), ""],
+  [https("other/more"), `ResolvedRefs=False/RefNotPermitted ${OFF}`],
+  [https("bad"), `ResolvedRefs=False/InvalidCertificateRef ${OFF}`],
+  [https("none"), `ResolvedRefs=False/InvalidCertificateRef ${OFF}`],
+  [
+    https("", { tls: { certificateRefs: [{ name: "good", kind: "Vault" }, { name: "good" }] } }),
+    "ResolvedRefs=False/InvalidCertificateRef",
+  ],
+  [https("", { tls: { options: { a: "b" } } }), `Accepted=False/UnsupportedValue ${OFF}`],
+  [https("", { tls: {} }), `Accepted=False/UnsupportedValue ${OFF}`],
+  [
+    https("good", { port: 80 }),
+    `Accepted=False/ProtocolConflict ${OFF} Conflicted=True/ProtocolConflict`,
+  ],
+  [https("good", { port: 15_003 }), `Accepted=False/PortUnavailable ${OFF}`],
+  [https("good", { protocol: "TLS" }), `Accepted=False/UnsupportedProtocol ${OFF}`],
+  [https("good", { allowedRoutes: { kinds: [{ kind: "GRPCRoute" }] } }), ""],
+  [
+    https("good", { allowedRoutes: { kinds: [{ group: "x", kind: "HTTPRoute" }] } }),
+    `ResolvedRefs=False/InvalidRouteKinds ${OFF}`,
+  ],
+])("the listener %j has %j", (listener, wanted) => {
+  const grants = [aGrant("Gateway", "Secret", "good")];
+  expect(
+    faults(statusOf(aGateway([listener, HTTP]), {}, { grants }).listeners[0]?.conditions),
+  ).toBe(wanted);
+});
+
+const annotated = {
+  ...aGateway(),
+  metadata: { name: "edge", annotations: { "weir.mesh/service-type": "Public" } },
+};
+
+test.each([
+  [aGateway(), {}, ""],
+  [aGateway([HTTP, https("bad")]), {}, "Accepted=True/ListenersNotValid"],
+  [aGateway([{ ...HTTP, protocol: "UDP" }]), {}, `Accepted=False/ListenersNotValid ${OFF}`],
+  [aGateway([HTTP], { addresses: [{}] }), {}, `Accepted=False/UnsupportedAddress ${OFF}`],
+  [aGateway([HTTP], { tls: { frontend: {} } }), {}, `Accepted=False/Invalid ${OFF}`],
+  [
+    aGateway([HTTP], { allowedListeners: { namespaces: { from: "All" } } }),
+    {},
+    `Accepted=False/Invalid ${OFF}`,
+  ],
+  [
+    aGateway([HTTP], { infrastructure: { parametersRef: {} } }),
+    {},
+    `Accepted=False/InvalidParameters ${OFF}`,
+  ],
+  [annotated, {}, `Accepted=False/InvalidParameters ${OFF}`],
+  [aGateway(), { deployment: undefined }, "Programmed=False/Pending"],
+  [aGateway(), { deployment: aDeployment({ replicas: 3 }) }, "Programmed=False/Pending"],
+  [aGateway(), { service: balanced({}) }, "Programmed=False/AddressNotAssigned"],
+  [
+    aGateway(),
+    { problem: { reason: "NoResources", message: "quota" } },
+    "Programmed=False/NoResources",
+  ],
+])("the Gateway %j with %j has %j", (gateway, provisioned, wanted) => {
+  expect(faults(statusOf(gateway, provisioned).conditions)).toBe(wanted);
+});
+
+test("a Gateway stays programmed through a rollout that it did not cause", () => {
+  const gateway = { ...aGateway(), status: statusOf(aGateway()) };
+  expect(statusOf(gateway, { deployment: aDeployment({ replicas: 3 }) })).toEqual(gateway.status);
+});
+
+test("a Gateway has the addresses of its Service, and counts each route once", () => {
+  const routes = [
+    aRoute("web", [to("a")], { parentRefs: [{ name: "edge" }, { name: "edge", port: 80 }] }),
+  ];
+  expect(
+    statusOf(aGateway(), { service: balanced({ hostname: "lb.example" }) }, { routes }),
+  ).toMatchObject({
+    addresses: [{ type: "Hostname", value: "lb.example" }],
+    listeners: [
+      { attachedRoutes: 1, supportedKinds: [{ kind: "HTTPRoute" }, { kind: "GRPCRoute" }] },
+    ],
+  });
+  const service = aService("edge-weir", { clusterIP: "10.96.0.9" });
+  expect(statusOf(aGateway(), { service }).addresses).toEqual([
+    { type: "IPAddress", value: "10.96.0.9" },
+  ]);
+});
+
+test("a class with parameters is refused, and so are its Gateways", () => {
+  const own = { ...CLASS, spec: { ...CLASS.spec, parametersRef: { name: "a" } } };
+  expect(faults(classStatus(own, "now").conditions)).toBe("Accepted=False/InvalidParameters");
+  expect(faults(statusOf(aGateway(), {}, { classes: [own] }).conditions)).toContain(
+    "InvalidParameters",
+  );
+});
+
+test("a route keeps the entries of others in their place, and the times of conditions that stay", () => {
+  const statusAt = (route: Route, now: string) =>
+    routeStatus(route, translated({ routes: [route] }).verdicts.get(route) ?? [], CONTROLLER, now);
+  const theirs = {
+    parentRef: { name: "theirs" },
+    controllerName: "example.com/other",
+    conditions: [],
+  };
+  const first = statusAt(aRoute("web", [to("a"), { filters: [{ type: "CORS" }] }]), "first");
+  expect(faults(first.parents[0]?.conditions)).toBe("PartiallyInvalid=True/UnsupportedValue");
+  const status = { parents: [...first.parents, theirs] };
+  const [own, other] = statusAt({ ...aRoute("web", [to("none")]), status }, "second").parents;
+  expect(own?.conditions.map((one) => `${one.type} ${one.lastTransitionTime}`)).toEqual([
+    "Accepted first",
+    "ResolvedRefs second",
+  ]);
+  expect(other).toBe(theirs);
+  expect(statusAt({ ...aRoute("web", [], { parentRefs: [] }), status }, "third").parents).toEqual([
+    theirs,
+  ]);
+});

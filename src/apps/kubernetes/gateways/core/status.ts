@@ -1,0 +1,198 @@
+import type { KubernetesObject } from "../../../../core/kubernetes/object.ts";
+import type { GatewayPlan } from "./attachment.ts";
+import { classRefusal, type Listener } from "./listeners.ts";
+import {
+  type Condition,
+  type Deployment,
+  type GatewayClass,
+  GROUP,
+  type ParentStatus,
+  type Problem,
+  type Reference,
+  type Route,
+  type Service,
+} from "./objects.ts";
+import type { ParentVerdict } from "./translate.ts";
+
+/** Each function returns the fields of a status that this controller sets. Lists keep the entries of others. */
+
+const OWN_TYPES = ["Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid"];
+
+/** The API server refuses a status with a message above 32,768 characters. */
+const MAX_MESSAGE = 4_096;
+
+function condition(type: string, problem: Problem | undefined): Condition {
+  if (problem === undefined) return { type, status: "True", reason: type, message: "" };
+  return { type, status: "False", ...problem };
+}
+
+/** @param now in RFC 3339; the time of those whose status changes */
+function stamped(
+  { metadata }: KubernetesObject,
+  former: readonly Condition[] | undefined,
+  wanted: readonly Condition[],
+  now: string,
+): Condition[] {
+  const own = wanted.map((one) => {
+    const same = former?.find(({ type, status }) => type === one.type && status === one.status);
+    const lastTransitionTime = same?.lastTransitionTime ?? now;
+    const message = one.message.slice(0, MAX_MESSAGE);
+    return { ...one, message, observedGeneration: metadata.generation, lastTransitionTime };
+  });
+  const isOwn = ({ type }: Condition) => OWN_TYPES.includes(type);
+  return inPlace(former ?? [], own, isOwn, (a, b) => a.type === b.type);
+}
+
+/** Replaces this controller's entries where they are, so that two controllers do not reorder a list in turn. */
+function inPlace<Entry>(
+  former: readonly Entry[],
+  own: readonly Entry[],
+  isOwn: (entry: Entry) => boolean,
+  isSame: (a: Entry, b: Entry) => boolean,
+): Entry[] {
+  const kept = former.flatMap((entry) =>
+    isOwn(entry) ? own.filter((one) => isSame(one, entry)) : [entry],
+  );
+  return [...new Set([...kept, ...own])];
+}
+
+/** The names of the conformance suite, in the order that the specification asks for. */
+const FEATURES = ["GRPCRoute", "Gateway", "HTTPRoute", "ReferenceGrant"];
+
+export function classStatus(own: GatewayClass, now: string) {
+  const accepted = condition("Accepted", classRefusal(own));
+  return {
+    conditions: stamped(own, own.status?.conditions, [accepted], now),
+    supportedFeatures: FEATURES.map((name) => ({ name })),
+  };
+}
+
+export function routeStatus(
+  route: Route,
+  verdicts: readonly ParentVerdict[],
+  controllerName: string,
+  now: string,
+): { parents: ParentStatus[] } {
+  const former = route.status?.parents ?? [];
+  const isOwn = (entry: ParentStatus) => entry.controllerName === controllerName;
+  const own = verdicts.map(({ parentRef, refusal, unresolved, dropped }) => {
+    const wanted = [condition("Accepted", refusal), condition("ResolvedRefs", unresolved)];
+    if (dropped !== undefined)
+      wanted.push({ type: "PartiallyInvalid", status: "True", ...dropped });
+    const before = former.find((one) => isOwn(one) && isSameParent(one.parentRef, parentRef));
+    return {
+      parentRef,
+      controllerName,
+      conditions: stamped(route, before?.conditions, wanted, now),
+    };
+  });
+  return { parents: inPlace(former, own, isOwn, (a, b) => isSameParent(a.parentRef, b.parentRef)) };
+}
+
+function isSameParent(a: Reference, b: Reference): boolean {
+  const fields = ["group", "kind", "namespace", "name", "port", "sectionName"] as const;
+  return fields.every((field) => a[field] === b[field]);
+}
+
+/** What runs for a Gateway. */
+export interface Provisioned {
+  readonly deployment: Deployment | undefined;
+  readonly service: Service | undefined;
+  /** Why its objects or its Routes could not be written, if so. */
+  readonly problem: Problem | undefined;
+}
+
+export function gatewayStatus(plan: GatewayPlan, provisioned: Provisioned, now: string) {
+  const { gateway, listeners } = plan;
+  const accepted = acceptance(plan);
+  const pending = whyPending(plan, provisioned);
+  const addresses = addressesOf(provisioned.service);
+  const message = "its Service has no address yet; it needs a load balancer, or another type";
+  const unassigned = addresses.length > 0 ? undefined : { reason: "AddressNotAssigned", message };
+  const invalid =
+    plan.documents.size > 0 ? undefined : { reason: "Invalid", message: accepted.message };
+  const wanted = [accepted, condition("Programmed", invalid ?? pending ?? unassigned)];
+  return {
+    addresses,
+    conditions: stamped(gateway, gateway.status?.conditions, wanted, now),
+    listeners: listeners.map((listener) => {
+      const { name } = listener.spec;
+      const former = gateway.status?.listeners?.find((one) => one.name === name)?.conditions;
+      return {
+        name,
+        supportedKinds: listener.kinds.map((kind) => ({ group: GROUP, kind })),
+        attachedRoutes: listener.routes.size,
+        conditions: stamped(gateway, former, listenerConditions(plan, listener, pending), now),
+      };
+    }),
+  };
+}
+
+function acceptance({ refusal, listeners }: GatewayPlan): Condition {
+  const invalid = listeners.filter(({ isServed }) => !isServed).map(({ spec }) => spec.name);
+  if (refusal !== undefined || invalid.length === 0) return condition("Accepted", refusal);
+  return {
+    type: "Accepted",
+    status: listeners.some((one) => one.refusal === undefined) ? "True" : "False",
+    reason: "ListenersNotValid",
+    message: `these listeners are not valid: ${invalid.join(", ")}`,
+  };
+}
+
+function listenerConditions(
+  plan: GatewayPlan,
+  { refusal, unresolved, isServed }: Listener,
+  pending: Problem | undefined,
+): Condition[] {
+  const invalid = {
+    reason: "Invalid",
+    message: (plan.refusal ?? refusal ?? unresolved)?.message ?? "",
+  };
+  const conflict =
+    refusal?.reason === "ProtocolConflict"
+      ? { status: "True", ...refusal }
+      : { status: "False", reason: "NoConflicts", message: "" };
+  return [
+    condition("Accepted", refusal),
+    condition("ResolvedRefs", unresolved),
+    condition("Programmed", isServed ? pending : invalid),
+    { type: "Conflicted", ...conflict },
+  ];
+}
+
+/** A change of the Gateway is programmed when all pods have it. A rollout for another reason, such as a new image, changes nothing. */
+function whyPending(
+  { gateway }: GatewayPlan,
+  { deployment, problem }: Provisioned,
+): Problem | undefined {
+  if (problem !== undefined) return problem;
+  const { observedGeneration, replicas, updatedReplicas, availableReplicas } =
+    deployment?.status ?? {};
+  if (!availableReplicas)
+    return { reason: "Pending", message: "no pod of its Deployment is ready" };
+  const isRolledOut =
+    observedGeneration === deployment?.metadata.generation && replicas === updatedReplicas;
+  const wasProgrammed = gateway.status?.conditions?.some(
+    (one) =>
+      one.type === "Programmed" &&
+      one.status === "True" &&
+      one.observedGeneration === gateway.metadata.generation,
+  );
+  if (isRolledOut || wasProgrammed) return undefined;
+  return { reason: "Pending", message: "its pods are being replaced" };
+}
+
+/** A status holds no more. */
+const MAX_ADDRESSES = 16;
+
+function addressesOf(service: Service | undefined): { type: string; value: string }[] {
+  const { type, clusterIP: ip } = service?.spec ?? {};
+  const places: readonly { ip?: string | undefined; hostname?: string }[] =
+    type === "LoadBalancer" ? (service?.status?.loadBalancer?.ingress ?? []) : [{ ip }];
+  return places
+    .flatMap(({ ip, hostname }) => {
+      if (ip) return { type: "IPAddress", value: ip };
+      return hostname ? { type: "Hostname", value: hostname } : [];
+    })
+    .slice(0, MAX_ADDRESSES);
+}

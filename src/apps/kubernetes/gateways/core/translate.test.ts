@@ -1,0 +1,313 @@
+import { describe, expect, test } from "vitest";
+import {
+  aGateway,
+  aGrant,
+  aRoute,
+  aService,
+  CLASS,
+  HTTP,
+  type Objects,
+  to,
+  translated,
+} from "../../../../../test/support/kubernetes/gateway-api.ts";
+import { readRules } from "../../../../config/route-documents.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { Route, RouteRule } from "./objects.ts";
+
+const EDGE = "shop/edge-weir-80";
+const OF_A = { parentRefs: [{ group: "", kind: "Service", name: "a" }] };
+
+/** The backends that an agent finds for a URL. */
+function backendsAt(objects: Objects, url: string, key = EDGE): string {
+  const spec = JSON.stringify(translated(objects).documents.get(key));
+  const rules = readRules(key as ServiceKey, [{ kind: "Route", spec }]);
+  if (typeof rules !== "object") throw new Error(rules);
+  const { host, pathname } = new URL(`http://${url}`);
+  const match = rules.index.find({ method: "GET", host, header: () => "" }, pathname, () => "");
+  return match?.target.split.backends.map(({ name }) => name).join(", ") ?? "no rule";
+}
+
+function verdictOf(route: Route, objects: Objects = {}) {
+  return translated({ ...objects, routes: [route, ...(objects.routes ?? [])] }).verdicts.get(
+    route,
+  )?.[0];
+}
+
+function ruleOf(rule: RouteRule, kind: Route["kind"] = "HTTPRoute") {
+  const routes = [{ ...aRoute("web", [rule]), kind }];
+  return translated({ routes }).documents.get(EDGE)?.rules?.[0];
+}
+
+const at = (value: string, rule: object): RouteRule => ({
+  matches: [{ path: { value } }],
+  ...rule,
+});
+const since = (year: number, route: Route): Route => ({
+  ...route,
+  metadata: { ...route.metadata, creationTimestamp: `${year}-01-01T00:00:00Z` },
+});
+
+describe("a request belongs to the narrowest listener of its port", () => {
+  const hosts = { exact: "a.example.com", wild: "*.example.com" };
+  const listeners = Object.entries(hosts).map(([name, hostname]) => ({ ...HTTP, name, hostname }));
+  const on = (sectionName: string) => ({ parentRefs: [{ name: "edge", sectionName }] });
+  const objects = {
+    gateways: [aGateway([HTTP, ...listeners])],
+    routes: [
+      aRoute("exact", [at("/only", to("a"))], on("exact")),
+      aRoute("wild", [to("b")], { ...on("wild"), hostnames: ["*.com"] }),
+      aRoute("any", [to("a", "b")], { ...on("http"), hostnames: ["a.example.com", "example.com"] }),
+    ],
+  };
+  test.each([
+    ["a.example.com:8080/only/1", "shop/a"],
+    ["a.example.com/", "status 404"],
+    ["x.y.example.com/", "shop/b"],
+    ["example.com/", "shop/a, shop/b"],
+    ["other.com/", "status 404"],
+  ])("%s goes to %s", (url, backends) => expect(backendsAt(objects, url)).toBe(backends));
+});
+
+test("of equal matches the older route's counts, then the first by name, in any order of the lists", () => {
+  const routes = [
+    since(2021, aRoute("a", [to("a")])),
+    since(2020, aRoute("c", [to("a")])),
+    since(2020, aRoute("b", [to("b")])),
+  ];
+  expect(backendsAt({ routes }, "x/")).toBe("shop/b");
+  expect(translated({ routes: routes.toReversed() }).documents).toEqual(
+    translated({ routes }).documents,
+  );
+});
+
+test("matches, filters and timeouts become Weir's", () => {
+  const twice = [
+    { name: "X-A", value: "1" },
+    { name: "x-a", value: "2" },
+  ];
+  const queryParams = [{ type: "RegularExpression", name: "q", value: "a+" }];
+  const rule = {
+    name: "main",
+    matches: [{ path: { value: "/a" }, method: "PUT", headers: twice, queryParams }],
+    filters: [
+      { type: "RequestHeaderModifier", requestHeaderModifier: { set: twice, remove: ["x-b"] } },
+      { type: "URLRewrite", urlRewrite: { hostname: "inner", path: { replacePrefixMatch: "" } } },
+      {
+        type: "RequestMirror",
+        requestMirror: {
+          backendRef: { name: "b", port: 80 },
+          fraction: { numerator: 1, denominator: 8 },
+        },
+      },
+    ],
+    backendRefs: [
+      { name: "a", port: 80, weight: 3 },
+      { name: "b", port: 80, weight: 0 },
+    ],
+    timeouts: { request: "0s", backendRequest: "1m30s5ms" },
+  };
+  expect(ruleOf(rule)).toEqual({
+    name: "web-main",
+    matches: [
+      {
+        path: { prefix: "/a" },
+        method: "PUT",
+        headers: { "x-a": "1" },
+        query: { q: { regex: "a+" } },
+      },
+    ],
+    requestHeaders: { set: { "x-a": "1" }, remove: ["x-b"] },
+    rewrite: { host: "inner", prefix: "/" },
+    mirror: { service: "shop/b", percent: 12.5 },
+    backends: [{ service: "shop/a", weight: 3 }],
+    ...{ timeout: "24h", attemptTimeout: "90005ms" },
+  });
+  const requestRedirect = { scheme: "https", statusCode: 301 };
+  const redirecting = {
+    matches: [{ path: { type: "Exact", value: "/" } }],
+    filters: [{ type: "RequestRedirect", requestRedirect }],
+  };
+  expect(ruleOf(redirecting)).toMatchObject({ redirect: { scheme: "https", status: 301 } });
+});
+
+test.each([
+  [{ service: "shop.Orders", method: "Get" }, { grpc: { service: "shop.Orders", method: "Get" } }],
+  [{ method: "Get" }, { path: { regex: "/(?:[^/]+)/(?:Get)" } }],
+  [{ type: "RegularExpression", service: "^a|b$" }, { path: { regex: "/(?:a|b)/(?:[^/]+)" } }],
+])("the gRPC match %o is %o, and an invalid backend is unavailable", (method, match) => {
+  const rule = ruleOf({ matches: [{ method }], ...to("none") }, "GRPCRoute");
+  expect(rule).toMatchObject({ matches: [match], backends: [{ status: 503 }] });
+});
+
+describe("a backend", () => {
+  const ports = [
+    { name: "web", port: 80 },
+    { name: "tls", port: 443, appProtocol: "https" },
+    { name: "dns", port: 53, protocol: "UDP" },
+  ];
+  const services = [aService("many", { ports }), aService("alias", { type: "ExternalName" })];
+  test.each([
+    [{ name: "many" }, [], "shop/many port web", undefined],
+    [{ name: "many", port: 53 }, [], "status 500", "BackendNotFound"],
+    [{ name: "many", port: 443 }, [], "status 500", "UnsupportedProtocol"],
+    [{ name: "alias" }, [], "status 500", "InvalidKind"],
+    [{ name: "a", kind: "Bucket" }, [], "status 500", "InvalidKind"],
+    [{ name: "none" }, [], "status 500", "BackendNotFound"],
+    [
+      { name: "a", namespace: "other" },
+      [aGrant("GRPCRoute", "Service"), aGrant("HTTPRoute", "Service", "b")],
+      "status 500",
+      "RefNotPermitted",
+    ],
+    [{ name: "a", namespace: "other" }, [aGrant("HTTPRoute", "Service")], "other/a", undefined],
+  ])("%o with the grants %j is %s", (reference, grants, backend, reason) => {
+    const route = aRoute("web", [
+      {
+        backendRefs: [
+          { port: 80, ...reference },
+          { name: "b", port: 80 },
+        ],
+      },
+    ]);
+    const objects = { routes: [route], services, grants };
+    expect(backendsAt(objects, "x/")).toBe(`${backend}, shop/b`);
+    expect(translated(objects).verdicts.get(route)?.[0]?.unresolved?.reason).toBe(reason);
+    expect(translated(objects).services.size).toBe(reason === undefined ? 2 : 1);
+  });
+});
+
+describe("a rule that Weir cannot serve is named, and fails its requests", () => {
+  const mirror = { type: "RequestMirror", requestMirror: { backendRef: { name: "b", port: 80 } } };
+  const framing = {
+    type: "RequestHeaderModifier",
+    requestHeaderModifier: { remove: ["content-length"] },
+  };
+  test.each([
+    [{ filters: [{ type: "CORS" }] }, "the filter CORS is not supported"],
+    [{ filters: [mirror, mirror] }, "only one mirror"],
+    [{ filters: [framing] }, "no rule may change"],
+    [{ sessionPersistence: {} }, "sessionPersistence is not supported"],
+    [{ backendRefs: [{ name: "a", port: 80, filters: [mirror] }] }, "filters of a backend"],
+    [
+      {
+        matches: [
+          { path: { value: "/x" } },
+          { path: { type: "RegularExpression", value: "(a)\\1" } },
+        ],
+      },
+      "linear time",
+    ],
+  ])("%j", (fields, text) => {
+    const rule = at("/x", { ...to("a"), ...fields });
+    const route = aRoute("web", [to("b"), rule]);
+    expect(backendsAt({ routes: [route] }, "x/x")).toBe("status 500");
+    expect(verdictOf(route)?.dropped?.message).toMatch(new RegExp(`^Dropped Rule 2: .*${text}`));
+    expect(verdictOf(aRoute("web", [rule]))?.refusal?.reason).toBe("UnsupportedValue");
+  });
+
+  test("an extension, or no backend", () => {
+    const filters = [{ type: "ExtensionRef", extensionRef: { kind: "Auth", name: "login" } }];
+    for (const rule of [{ ...to("a"), filters }, {}])
+      expect(backendsAt({ routes: [aRoute("web", [rule])] }, "x/")).toBe("status 500");
+    expect(verdictOf(aRoute("web", [{ filters }]))?.unresolved?.message).toContain("Auth login");
+  });
+});
+
+test.each([
+  [{ from: "Same" }, false],
+  [{ from: "All" }, true],
+  [{ from: "Selector" }, false],
+  [{ from: "Selector", selector: { matchLabels: { team: "red" } } }, false],
+  [
+    {
+      from: "Selector",
+      selector: { matchExpressions: [{ key: "team", operator: "In", values: ["blue"] }] },
+    },
+    true,
+  ],
+  [
+    {
+      from: "Selector",
+      selector: { matchExpressions: [{ key: "team", operator: "DoesNotExist" }] },
+    },
+    false,
+  ],
+])("a listener for %j takes a route of another namespace: %s", (namespaces, isTaken) => {
+  const gateways = [aGateway([{ ...HTTP, allowedRoutes: { namespaces } }])];
+  const { refusal } = verdictOf(aRoute("other/web", [to("other/a")]), { gateways }) ?? {};
+  expect(refusal?.reason).toBe(isTaken ? undefined : "NotAllowedByListeners");
+});
+
+test("a parent that takes no route says why, and those of other controllers get no verdict", () => {
+  const reasonOf = (spec: Partial<Route["spec"]>, objects: Objects = {}) =>
+    verdictOf(aRoute("web", [to("a")], spec), objects)?.refusal?.reason;
+  const hostnames = ["a.example.com"];
+  expect(reasonOf({ parentRefs: [{ name: "edge", port: 81 }] })).toBe("NoMatchingParent");
+  expect(reasonOf({}, { gateways: [aGateway([HTTP], { addresses: [{}] })] })).toBe(
+    "NoMatchingParent",
+  );
+  expect(
+    reasonOf({ hostnames }, { gateways: [aGateway([{ ...HTTP, hostname: "example.com" }])] }),
+  ).toBe("NoMatchingListenerHostname");
+  const older = { ...aRoute("calls", [to("b")], { hostnames }), kind: "GRPCRoute" as const };
+  expect(reasonOf({ hostnames }, { routes: [older] })).toBe("HostnameConflict");
+  expect(reasonOf({}, { routes: [older] })).toBeUndefined();
+  const classes = [{ ...CLASS, spec: { controllerName: "example.com/other" } }];
+  expect(verdictOf(aRoute("web", [to("a")]), { classes })).toBeUndefined();
+  expect(translated({ classes }).documents.size).toBe(0);
+});
+
+test("routes beyond the size of a Weir Route are refused, the newest first", () => {
+  const hostnames = Array.from({ length: 16 }, (_, i) => `${i}.example.com`);
+  const rules = hostnames.map((_, i) => at(`/${"x".repeat(300)}${i}`, to("a")));
+  const routes = [2020, 2021, 2022].map((year) =>
+    since(year, aRoute(`${year}.web`, rules, { hostnames })),
+  );
+  const { verdicts, documents } = translated({ routes });
+  expect(routes.map((one) => verdicts.get(one)?.[0]?.refusal?.reason)).toEqual([
+    undefined,
+    undefined,
+    "UnsupportedValue",
+  ]);
+  expect(JSON.stringify(documents.get(EDGE)).length).toBeLessThan(256 * 1_024);
+});
+
+test("routes of one name get different names for their rules", () => {
+  const routes = [
+    aRoute("web", [to("a")]),
+    { ...aRoute("web", [to("b")]), kind: "GRPCRoute" as const },
+  ];
+  const names = translated({ routes })
+    .documents.get(EDGE)
+    ?.rules?.map(({ name }) => name);
+  expect(names).toEqual(["web-1", "web-1-2", "no-route"]);
+});
+
+describe("a route whose parent is a Service", () => {
+  test("becomes that service's Route", () => {
+    const objects = { routes: [aRoute("web", [at("/new", to("b")), at("/old", to("a"))], OF_A)] };
+    const found = ["a/new", "a/old", "a/"].map((url) => backendsAt(objects, url, "shop/a"));
+    expect(found).toEqual(["shop/b", "all", "status 404"]);
+    expect([...translated(objects).services].sort()).toEqual(["shop/a", "shop/b"]);
+  });
+
+  const parent = { group: "", kind: "Service", name: "a" };
+  const services = [
+    aService("many", { ports: [{ port: 80 }, { port: 81 }] }),
+    aService("alias", { type: "ExternalName" }),
+  ];
+  test.each([
+    [{ parentRefs: [{ ...parent, name: "none" }] }, [], "there is no Service"],
+    [{ parentRefs: [{ ...parent, name: "alias" }] }, [], "ExternalName"],
+    [{ parentRefs: [{ ...parent, namespace: "other" }] }, [], "in the namespace of the Service"],
+    [{ parentRefs: [{ ...parent, port: 81 }] }, [], "no such TCP port"],
+    [{ parentRefs: [{ ...parent, name: "many", port: 81 }] }, [], "all ports"],
+    [{ ...OF_A, hostnames: ["a"] }, [], "leave hostnames out"],
+    [OF_A, ["shop/a"], "another author"],
+  ])("is refused with %j and the Routes %j of others", (spec, foreign, text) => {
+    const route = aRoute("web", [to("b")], spec);
+    const { verdicts, documents } = translated({ routes: [route], services, foreign });
+    expect(verdicts.get(route)?.[0]?.refusal?.message).toContain(text);
+    expect([...documents.keys()]).toEqual([EDGE]);
+  });
+});

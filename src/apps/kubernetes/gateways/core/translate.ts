@@ -1,0 +1,147 @@
+import type { RouteSpec } from "../../../../core/routing/route-spec.ts";
+import { attachToGateway, type GatewayPlan, meshRefusal, TOO_LARGE } from "./attachment.ts";
+import { type CertificateCheck, classRefusal, gatewayRefusal, listenersOf } from "./listeners.ts";
+import { portRoute } from "./names.ts";
+import {
+  type Cluster,
+  type Gateway,
+  type GatewayClass,
+  GROUP,
+  keyOf,
+  type Problem,
+  type Reference,
+  type Route,
+} from "./objects.ts";
+import { RouteDocument } from "./route-document.ts";
+import { type RuleCheck, type TranslatedRoute, translateRoute } from "./rules.ts";
+
+/** What a translation needs to know beyond the cluster's objects. */
+export interface Context {
+  /** As in the classes that it serves. */
+  readonly controllerName: string;
+  /** Marks its Weir Routes. */
+  readonly managedBy: string;
+  /** The Weir Routes that others wrote, as `NAMESPACE/NAME`. */
+  readonly foreign: ReadonlySet<string>;
+  readonly checkRule: RuleCheck;
+  readonly checkCertificate: CertificateCheck;
+}
+
+/** What became of a route at one of its parents. */
+export interface ParentVerdict extends Pick<TranslatedRoute, "refusal" | "unresolved" | "dropped"> {
+  readonly parentRef: Reference;
+}
+
+export interface Translation {
+  /** Those of this controller. */
+  readonly classes: readonly GatewayClass[];
+  readonly gateways: readonly GatewayPlan[];
+  /** For every route; none for the parents of other controllers. */
+  readonly verdicts: ReadonlyMap<Route, readonly ParentVerdict[]>;
+  /** The Weir Routes that should exist, by `NAMESPACE/NAME`. None is among `foreign`. */
+  readonly documents: ReadonlyMap<string, RouteSpec>;
+  /** The Services that Weir must know, as `NAMESPACE/NAME`. */
+  readonly services: ReadonlySet<string>;
+}
+
+/** Turns the Gateway API's objects into Weir's Routes. The order of the objects does not matter. */
+export function translate(cluster: Cluster, context: Context): Translation {
+  const classes = cluster.classes.filter(
+    (one) => one.spec.controllerName === context.controllerName,
+  );
+  const gateways = cluster.gateways.flatMap((gateway) => {
+    const own = classes.find(({ metadata }) => metadata.name === gateway.spec.gatewayClassName);
+    if (own === undefined || gateway.metadata.deletionTimestamp !== undefined) return [];
+    return planOf(cluster, gateway, classRefusal(own) ?? gatewayRefusal(gateway), context);
+  });
+  const parents = new Parents(cluster, gateways, context);
+  const routes = cluster.routes.toSorted(oldestFirst);
+  const verdicts = new Map(routes.map((route) => [route, parents.attach(route)]));
+  const documents = [...parents.ofPorts, ...parents.ofServices].filter(
+    ([key]) => !context.foreign.has(key),
+  );
+  const backends = documents.flatMap(([, one]) =>
+    [...one.routes].flatMap(({ services }) => [...services]),
+  );
+  return {
+    ...{ classes, gateways, verdicts },
+    documents: new Map(documents.map(([key, one]) => [key, one.spec(context.managedBy)])),
+    services: new Set([...backends, ...parents.ofServices.keys()]),
+  };
+}
+
+function planOf(
+  cluster: Cluster,
+  gateway: Gateway,
+  refusal: Problem | undefined,
+  { checkCertificate }: Context,
+): GatewayPlan {
+  const listeners = listenersOf(cluster, gateway, refusal, checkCertificate);
+  const ports = [...Map.groupBy(listeners, ({ spec }) => spec.port)]
+    .filter(([, those]) => those.some(({ isServed }) => isServed))
+    .sort(([a], [b]) => a - b);
+  const documents = new Map(
+    ports.map(([port, those]) => [port, new RouteDocument(those.map(({ host }) => host))]),
+  );
+  return { gateway, refusal, listeners, documents };
+}
+
+/** The specification's order for ties. */
+function oldestFirst(a: Route, b: Route): number {
+  const rank = (one: Route) => `${one.metadata.creationTimestamp} ${keyOf(one)} ${one.kind}`;
+  return rank(a) < rank(b) ? -1 : 1;
+}
+
+/** The Gateways and Services that routes attach to. */
+class Parents {
+  readonly ofPorts = new Map<string, RouteDocument>();
+  readonly ofServices = new Map<string, RouteDocument>();
+  readonly #gateways: ReadonlyMap<string, GatewayPlan>;
+  readonly #cluster: Cluster;
+  readonly #context: Context;
+
+  constructor(cluster: Cluster, plans: readonly GatewayPlan[], context: Context) {
+    this.#cluster = cluster;
+    this.#context = context;
+    this.#gateways = new Map(plans.map((plan) => [keyOf(plan.gateway), plan]));
+    for (const { gateway, documents } of plans)
+      for (const [port, document] of documents)
+        this.ofPorts.set(portRoute(gateway, port), document);
+  }
+
+  attach(route: Route): ParentVerdict[] {
+    let translated: TranslatedRoute | undefined;
+    return (route.spec.parentRefs ?? []).flatMap((parentRef) => {
+      const { group = GROUP, kind = "Gateway", namespace = route.metadata.namespace } = parentRef;
+      const key = `${namespace}/${parentRef.name}`;
+      const plan = group === GROUP && kind === "Gateway" ? this.#gateways.get(key) : undefined;
+      if (plan === undefined && !(group === "" && kind === "Service")) return [];
+      translated ??= translateRoute(this.#cluster, route, this.#context.checkRule);
+      const refusal =
+        plan === undefined
+          ? this.#attachToService(key, translated, parentRef)
+          : attachToGateway(this.#cluster, plan, translated, parentRef);
+      const { unresolved, dropped } = translated;
+      return { parentRef, refusal, unresolved, dropped: refusal ? undefined : dropped };
+    });
+  }
+
+  #attachToService(key: string, translated: TranslatedRoute, reference: Reference) {
+    const service = this.#cluster.services.get(key);
+    const refusal = meshRefusal(translated.route, service, reference) ?? translated.refusal;
+    if (refusal !== undefined) return refusal;
+    if (this.#context.foreign.has(key) || this.ofPorts.has(key)) return foreignRoute(key);
+    const document = this.ofServices.get(key) ?? new RouteDocument();
+    const step = document.prepare(translated, ["*"]);
+    if (step === undefined) return TOO_LARGE;
+    step();
+    this.ofServices.set(key, document);
+    return undefined;
+  }
+}
+
+/** The problem of an object whose Weir Route is taken. */
+export function foreignRoute(key: string): Problem {
+  const message = `the Weir Route ${key} has another author, and stays as it is; delete it to apply these rules`;
+  return { reason: "Conflicted", message };
+}

@@ -1,0 +1,84 @@
+import { expect, test } from "vitest";
+import {
+  aGateway,
+  aGrant,
+  CONTROLLER,
+  HTTP,
+  https,
+  translated,
+} from "../../../../../test/support/kubernetes/gateway-api.ts";
+import { isName } from "../../../../core/model/names.ts";
+import { gatewayConfigFrom } from "../../../agent/config.ts";
+import type { GatewayPlan } from "./attachment.ts";
+import { portRoute, workloadName } from "./names.ts";
+import type { Gateway } from "./objects.ts";
+import { contains, ownerOf, workloadOf } from "./workload.ts";
+
+function workloadFor(gateway: Gateway) {
+  const [plan] = translated({ gateways: [gateway], grants: [aGrant("Gateway", "Secret")] })
+    .gateways as [GatewayPlan];
+  return workloadOf(plan, {
+    image: "weir",
+    controlPlane: ["weir:7400"],
+    pin: undefined,
+    controllerName: CONTROLLER,
+  });
+}
+
+test("the pods get settings that `weir gateway` takes, and the certificates of valid listeners", () => {
+  const listeners = [
+    https("other/good", { hostname: "a.example.com" }),
+    https("good"),
+    https("bad", { port: 8443 }),
+    HTTP,
+  ];
+  const { Deployment, Secret, Service } = workloadFor(aGateway(listeners));
+  const fileText = JSON.parse(
+    /"--config-text",(".*?}")]/.exec(JSON.stringify(Deployment))?.[1] ?? "",
+  );
+  const { gateway } = gatewayConfigFrom({ flags: { id: "pod" }, env: {}, fileText });
+  expect(gateway?.ports).toMatchObject([
+    {
+      listen: "0.0.0.0:80",
+      route: { namespace: "shop", service: "edge-weir-80" },
+      certificates: [],
+    },
+    {
+      listen: "0.0.0.0:443",
+      certificates: [{ cert: "/etc/weir/certificates/shop_good.crt" }, { host: "a.example.com" }],
+    },
+  ]);
+  expect(Secret).toMatchObject({
+    data: { "shop_good.crt": btoa("cert"), "other_good.key": btoa("key") },
+  });
+  expect(Service?.spec).toMatchObject({
+    type: "LoadBalancer",
+    ports: [{ port: 80 }, { port: 443 }],
+  });
+  expect(workloadFor(aGateway([https("bad")]))).toEqual({});
+});
+
+test("an object is current with defaults added, and not after a field was removed", () => {
+  const [plain, labelled] = [{}, { labels: { team: "blue" } }].map(
+    (infrastructure) => workloadFor(aGateway([HTTP], { infrastructure })).Service,
+  );
+  const defaulted = { ...plain, spec: { ...plain?.spec, clusterIP: "10.96.0.9" } };
+  expect([defaulted, labelled, { ...plain, spec: {} }].map((one) => contains(one, plain))).toEqual([
+    true,
+    false,
+    false,
+  ]);
+  const metadata = plain?.metadata ?? { name: "" };
+  expect([CONTROLLER, "example.com/other"].map((name) => ownerOf(metadata, name))).toEqual([
+    "edge",
+    undefined,
+  ]);
+});
+
+test("Gateways whose names are no labels get different names that are", () => {
+  const names = ["a.b", "a-b", "1st", "x".repeat(253), "x".repeat(252)];
+  const gateways = names.map((name) => ({ ...aGateway(), metadata: { name, namespace: "shop" } }));
+  expect(new Set(gateways.map(workloadName)).size).toBe(names.length);
+  for (const gateway of gateways)
+    expect(isName(portRoute(gateway, 65_535).slice("shop/".length))).toBe(true);
+});

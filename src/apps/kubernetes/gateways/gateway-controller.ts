@@ -1,0 +1,131 @@
+import type { MetricsText } from "../../../core/model/metrics-text.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ControllerPart, ControllerWorld } from "../controller-part.ts";
+import { ClusterView, type Snapshot } from "./cluster-view.ts";
+import { Reconciler, type ReconcilerSettings } from "./reconciler.ts";
+
+/** Objects that are applied together are translated together. */
+const GATHER_MS = 50;
+const RETRY_MS = 1_000;
+/** Finds what no watch reports: changes of Routes in Weir, and certificates that expire. */
+const RESYNC_MS = 10_000;
+/** A Service that no route names any more stays imported so long, while callers still have the former rules. */
+const LINGER_MS = 10_000;
+
+export interface GatewayControllerSettings extends Omit<ReconcilerSettings, "need"> {
+  readonly controlPlane: readonly string[];
+  /** Gets all Services that routes need in Weir, as `NAMESPACE/NAME`; the first time only when all routes are known. */
+  readonly require: (services: ReadonlySet<string>) => void;
+}
+
+/** Serves the Gateway API: one reconciliation at a time, after each change and now and then. */
+export class GatewayController implements ControllerPart {
+  readonly #settings: GatewayControllerSettings;
+  readonly #world: ControllerWorld;
+  readonly #view: ClusterView;
+  readonly #reconciler: Reconciler;
+  /** When each Service was last named. */
+  readonly #needed = new Map<string, number>();
+  #named: ReadonlySet<string> | undefined;
+  #weir: ControlPlaneApi | undefined;
+  #replica = 0;
+  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
+  #turn = Promise.resolve();
+  #isQueued = false;
+  #isStopped = false;
+  #logged = new Set<string>();
+  #failedTurns = 0;
+  readonly #counts = { gateways: 0, routes: 0, failures: 0 };
+
+  constructor(settings: GatewayControllerSettings, world: ControllerWorld) {
+    this.#settings = settings;
+    this.#world = world;
+    const need = (services: ReadonlySet<string>) => this.#need(services);
+    this.#reconciler = new Reconciler({ ...settings, need }, world);
+    this.#view = new ClusterView(world.kubernetes, () => this.#within(GATHER_MS));
+    this.#within(GATHER_MS);
+  }
+
+  whyNotReady(): string[] {
+    return this.#view.whyIncomplete();
+  }
+
+  writeMetrics(text: MetricsText): void {
+    const { gateways, routes, failures } = this.#counts;
+    text.gauge("weir_kubernetes_gateways", "Gateways of this controller's classes.", [
+      { value: gateways },
+    ]);
+    text.gauge("weir_kubernetes_gateway_routes", "HTTPRoutes and GRPCRoutes that it applies.", [
+      { value: routes },
+    ]);
+    const help = "Writes for the Gateway API that failed, and are tried again.";
+    text.counter("weir_kubernetes_gateway_failures_total", help, [{ value: failures }]);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#view.stop();
+    this.#weir?.close();
+    await this.#turn;
+  }
+
+  /** Makes sure that a turn begins within this time, or right after the one that runs then. */
+  #within(delayMs: number): void {
+    const { clock } = this.#world;
+    const atMs = clock.nowMs() + delayMs;
+    if (this.#isStopped || this.#isQueued || (this.#timer && this.#timer.atMs <= atMs)) return;
+    this.#timer?.cancel();
+    const cancel = clock.after(delayMs, () => {
+      this.#timer = undefined;
+      this.#isQueued = true;
+      this.#turn = this.#turn.then(() => this.#run());
+    });
+    this.#timer = { atMs, cancel };
+  }
+
+  async #run(): Promise<void> {
+    this.#isQueued = false;
+    if (this.#isStopped) return;
+    if (this.#view.hasNoCrds && this.#named === undefined) this.#need(new Set());
+    const snapshot = this.#view.snapshot();
+    if (snapshot === undefined) return this.#within(RETRY_MS);
+    const failures = await this.#reconcile(snapshot);
+    if (this.#isStopped) return;
+    const problems = new Set(
+      failures.map((one) => (one instanceof Error ? one.message : String(one))),
+    );
+    for (const problem of [...problems].filter((one) => !this.#logged.has(one)))
+      this.#world.log.warn({ problem }, "cannot apply the Gateway API's objects; trying again");
+    this.#logged = problems;
+    this.#counts.failures += failures.length;
+    this.#failedTurns = failures.length === 0 ? 0 : this.#failedTurns + 1;
+    this.#within(Math.min(RESYNC_MS, RETRY_MS * this.#failedTurns || RESYNC_MS));
+  }
+
+  async #reconcile(snapshot: Snapshot): Promise<unknown[]> {
+    const { controlPlane } = this.#settings;
+    try {
+      this.#weir ??= this.#world.openApi(controlPlane[this.#replica % controlPlane.length] ?? "");
+      const { translation, failures } = await this.#reconciler.reconcile(snapshot, this.#weir);
+      const routes = [...translation.verdicts.values()].filter((all) =>
+        all.some((one) => !one.refusal),
+      );
+      Object.assign(this.#counts, { gateways: translation.gateways.length, routes: routes.length });
+      return failures;
+    } catch (error) {
+      this.#weir?.close();
+      this.#weir = undefined;
+      this.#replica += 1;
+      return [error];
+    }
+  }
+
+  #need(services: ReadonlySet<string>): void {
+    const nowMs = this.#world.clock.nowMs();
+    for (const key of [...(this.#named ?? []), ...services]) this.#needed.set(key, nowMs);
+    for (const [key, atMs] of this.#needed) if (nowMs - atMs >= LINGER_MS) this.#needed.delete(key);
+    this.#named = services;
+    this.#settings.require(new Set(this.#needed.keys()));
+  }
+}

@@ -1,0 +1,27 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { checkPair } from "../../../io/tls/certificate-checks.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { CertificateCheck } from "./core/listeners.ts";
+import { keyOf, type Secret } from "./core/objects.ts";
+
+/** The check with which a gateway starts, so that no Secret can keep one from starting. A good Secret is parsed once. */
+export function certificateCheck(clock: Clock): CertificateCheck {
+  const goodUntilMs = new WeakMap<Secret, number>();
+  return (secret) => {
+    const wallMs = clock.wallMs();
+    if (wallMs < (goodUntilMs.get(secret) ?? 0)) return undefined;
+    const text = (name: string) => Buffer.from(secret.data?.[name] ?? "", "base64").toString();
+    const pair = { cert: text("tls.crt"), key: text("tls.key") };
+    const of = `of the Secret ${keyOf(secret)}`;
+    try {
+      goodUntilMs.set(
+        secret,
+        checkPair(pair, `tls.crt ${of}`, `tls.key ${of}`, wallMs).expiresAtMs,
+      );
+      return undefined;
+    } catch (error) {
+      if (error instanceof MeshError) return error.message;
+      throw error;
+    }
+  };
+}

@@ -1,0 +1,109 @@
+import { type KubernetesObject, objectKey } from "../../../core/kubernetes/object.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ControllerWorld } from "../controller-part.ts";
+import type { Snapshot } from "./cluster-view.ts";
+import type { GatewayPlan } from "./core/attachment.ts";
+import { KINDS } from "./core/kinds.ts";
+import { workloadName } from "./core/names.ts";
+import { type Deployment, keyOf, type Service } from "./core/objects.ts";
+import type { Provisioned } from "./core/status.ts";
+import {
+  contains,
+  ownerOf,
+  WORKLOAD_KINDS,
+  type WorkloadKind,
+  type WorkloadObject,
+  type WorkloadSettings,
+  workloadOf,
+} from "./core/workload.ts";
+
+/** The same object is not written again sooner: two controllers of different releases must not replace pods in turn without pause. */
+const REWRITE_AFTER_MS = 10_000;
+
+export interface ProvisionerSettings {
+  readonly controllerName: string;
+  /** Of a new Deployment. Later, the number is the user's or an autoscaler's. */
+  readonly replicas: number;
+  /** @returns `undefined` when no image is set */
+  readonly pods: () => Omit<WorkloadSettings, "controllerName"> | undefined;
+}
+
+/** Writes the objects that run Gateways. Kubernetes deletes them with their Gateway. */
+export class Provisioner {
+  readonly #settings: ProvisionerSettings;
+  readonly #world: ControllerWorld;
+  /** The last write of each object, by its uid. The metadata has a digest of the rest. */
+  readonly #written = new Map<string, { content: string; atMs: number }>();
+
+  constructor(settings: ProvisionerSettings, world: ControllerWorld) {
+    this.#settings = settings;
+    this.#world = world;
+  }
+
+  /** A Gateway that has become invalid keeps its Service, and so its address. @throws MeshError */
+  async provision(plan: GatewayPlan, { workloads }: Snapshot): Promise<Provisioned> {
+    const { controllerName, pods } = this.#settings;
+    const settings = pods();
+    if (settings === undefined)
+      throw new MeshError(
+        "INVALID_ARGUMENT",
+        "the controller has no image for gateways; give it --image",
+      );
+    const wanted = workloadOf(plan, { ...settings, controllerName });
+    const key = objectKey({ ...plan.gateway.metadata, name: workloadName(plan.gateway) });
+    const actual: Partial<Record<WorkloadKind, KubernetesObject | undefined>> = {};
+    for (const kind of WORKLOAD_KINDS) {
+      const found = workloads[kind].get(key);
+      const known = found && ownerOf(found.metadata, controllerName) ? found : undefined;
+      const object = wanted[kind];
+      actual[kind] = object === undefined ? known : await this.#ensure(kind, object, known);
+      if (kind === "Secret" && object === undefined && known !== undefined)
+        await this.#world.kubernetes.remove(KINDS.Secret, known.metadata);
+    }
+    const service = actual.Service as Service | undefined;
+    return { deployment: actual.Deployment as Deployment | undefined, service, problem: undefined };
+  }
+
+  /** Deletes the objects of Gateways that have moved to the class of another controller. */
+  async removeAbandoned({ workloads, gateways, classes }: Snapshot): Promise<void> {
+    const { controllerName } = this.#settings;
+    const others = classes.filter(({ spec }) => spec.controllerName !== controllerName).map(keyOf);
+    for (const gateway of gateways.filter(({ spec }) => others.includes(spec.gatewayClassName))) {
+      const key = objectKey({ ...gateway.metadata, name: workloadName(gateway) });
+      for (const kind of WORKLOAD_KINDS) {
+        const { metadata } = workloads[kind].get(key) ?? {};
+        if (metadata && ownerOf(metadata, controllerName) && !metadata.deletionTimestamp)
+          await this.#world.kubernetes.remove(KINDS[kind], metadata);
+      }
+    }
+  }
+
+  async #ensure(kind: WorkloadKind, wanted: WorkloadObject, known: KubernetesObject | undefined) {
+    if (contains(known, wanted)) return known;
+    const { kubernetes, log } = this.#world;
+    const live = await kubernetes.get<Deployment>(KINDS[kind], wanted.metadata);
+    if (live !== undefined && ownerOf(live.metadata, this.#settings.controllerName) === undefined) {
+      const message = `the ${kind} ${keyOf(wanted)} was not made for a Gateway; delete it, or rename the Gateway`;
+      throw new MeshError("INVALID_ARGUMENT", message);
+    }
+    const content = `${kind} ${JSON.stringify(wanted.metadata)}`;
+    if (live !== undefined && (contains(live, wanted) || this.#wasWritten(live, content)))
+      return live;
+    const { resourceVersion } = live?.metadata ?? {};
+    const replicas = live?.spec?.replicas ?? this.#settings.replicas;
+    const written = await kubernetes.apply<KubernetesObject>(KINDS[kind], {
+      ...wanted,
+      ...(kind === "Deployment" && { spec: { ...wanted.spec, replicas } }),
+      metadata: { ...wanted.metadata, ...(resourceVersion && { resourceVersion }) },
+    });
+    this.#written.set(written.metadata.uid ?? "", { content, atMs: this.#world.clock.nowMs() });
+    log.info({ kind, name: keyOf(wanted) }, "wrote an object of a Gateway");
+    return written;
+  }
+
+  #wasWritten({ metadata }: KubernetesObject, content: string): boolean {
+    const oldestMs = this.#world.clock.nowMs() - REWRITE_AFTER_MS;
+    for (const [uid, { atMs }] of this.#written) if (atMs < oldestMs) this.#written.delete(uid);
+    return this.#written.get(metadata.uid ?? "")?.content === content;
+  }
+}

@@ -1,0 +1,133 @@
+import { isDeepStrictEqual } from "node:util";
+import type { KubernetesKind, KubernetesObject } from "../../../core/kubernetes/object.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { ControllerWorld } from "../controller-part.ts";
+import { API_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
+import type { Snapshot } from "./cluster-view.ts";
+import type { GatewayPlan } from "./core/attachment.ts";
+import { KINDS } from "./core/kinds.ts";
+import { portRoute, workloadName } from "./core/names.ts";
+import { keyOf, type Problem } from "./core/objects.ts";
+import { classStatus, gatewayStatus, routeStatus } from "./core/status.ts";
+import { foreignRoute, type Translation, translate } from "./core/translate.ts";
+import { Provisioner, type ProvisionerSettings } from "./provisioner.ts";
+import { checkRule, readRoutes, writeRoutes } from "./weir-routes.ts";
+
+/** Calls to the API server at a time. */
+const PARALLEL_WRITES = 8;
+
+export interface ReconcilerSettings extends ProvisionerSettings {
+  readonly clusterName: string | undefined;
+  /** Gets the Services that Routes name, before those are written. */
+  readonly need: (services: ReadonlySet<string>) => void;
+}
+
+/** Brings Weir's Routes, the Gateways' objects and every status in line with one snapshot. It writes only what differs. */
+export class Reconciler {
+  readonly #settings: ReconcilerSettings;
+  readonly #world: ControllerWorld;
+  readonly #provisioner: Provisioner;
+
+  constructor(settings: ReconcilerSettings, world: ControllerWorld) {
+    this.#settings = settings;
+    this.#world = world;
+    this.#provisioner = new Provisioner(settings, world);
+  }
+
+  /** @returns the translation, and the failures that left the rest undisturbed. @throws MeshError when Weir cannot be used */
+  async reconcile(
+    snapshot: Snapshot,
+    weir: ControlPlaneApi,
+  ): Promise<{ translation: Translation; failures: unknown[] }> {
+    const { controllerName, clusterName, need } = this.#settings;
+    const { checkCertificate } = this.#world;
+    const uid = snapshot.services.get(API_SERVICE)?.metadata.uid;
+    const managedBy = `${controllerName} in ${clusterNameOf(clusterName, uid)}`;
+    const stored = await readRoutes(weir, managedBy);
+    const translation = translate(snapshot, {
+      ...{ controllerName, managedBy, checkCertificate },
+      foreign: stored.foreign,
+      checkRule,
+    });
+    need(translation.services);
+    const refused = await writeRoutes(weir, stored, translation.documents, this.#world.log);
+    const problemOf = (key: string): Problem | undefined => {
+      const message = refused.get(key);
+      if (message !== undefined) return { reason: "Pending", message };
+      return stored.foreign.has(key) ? foreignRoute(key) : undefined;
+    };
+    const now = new Date(this.#world.clock.wallMs()).toISOString().replace(/\.\d+/, "");
+    const failures: unknown[] = [...refused.values()];
+    const tasks = [
+      ...translation.classes.map(
+        (one) => () => this.#report(KINDS.GatewayClass, one, classStatus(one, now)),
+      ),
+      ...translation.gateways.map((plan) => () => this.#serve(plan, snapshot, problemOf, now)),
+      ...[...translation.verdicts].map(([route, verdicts]) => () => {
+        const told = verdicts.map((one) => {
+          const key = `${route.metadata.namespace}/${one.parentRef.name}`;
+          return one.parentRef.kind === "Service"
+            ? { ...one, refusal: one.refusal ?? problemOf(key) }
+            : one;
+        });
+        const status = routeStatus(route, told, controllerName, now);
+        return this.#report(KINDS[route.kind], route, status);
+      }),
+      () => this.#provisioner.removeAbandoned(snapshot),
+    ].values();
+    const work = async () => {
+      for (const task of tasks) await task().catch((error: unknown) => failures.push(error));
+    };
+    await Promise.all(Array.from({ length: PARALLEL_WRITES }, work));
+    return { translation, failures };
+  }
+
+  async #serve(
+    plan: GatewayPlan,
+    snapshot: Snapshot,
+    problemOf: (route: string) => Problem | undefined,
+    now: string,
+  ): Promise<void> {
+    const { gateway, documents } = plan;
+    const failure = await this.#provisioner.provision(plan, snapshot).catch((error: unknown) => {
+      // Another writer was quicker; that is no news for the Gateway's owner.
+      if (!(error instanceof MeshError) || error.code === "ETAG_MISMATCH") throw error;
+      return error;
+    });
+    const key = `${gateway.metadata.namespace}/${workloadName(gateway)}`;
+    const routes = [...documents.keys()].map((port) => problemOf(portRoute(gateway, port)));
+    const provisioned =
+      failure instanceof MeshError
+        ? {
+            ...{ deployment: undefined, service: snapshot.services.get(key) },
+            problem: { reason: "NoResources", message: failure.message },
+          }
+        : { ...failure, problem: routes.find((one) => one !== undefined) };
+    await this.#report(KINDS.Gateway, gateway, gatewayStatus(plan, provisioned, now));
+    if (failure instanceof MeshError)
+      throw new Error(`Gateway ${keyOf(gateway)}: ${failure.message}`);
+  }
+
+  /** A compare-and-set, so that it loses nothing that another controller wrote. */
+  async #report(
+    kind: KubernetesKind,
+    { metadata, status: former = {} }: KubernetesObject & { readonly status?: object },
+    status: object,
+  ): Promise<void> {
+    const stored = new Map(Object.entries(former));
+    if (
+      Object.entries(status).every(([name, list]) =>
+        isDeepStrictEqual(stored.get(name) ?? [], list),
+      )
+    )
+      return;
+    const body = { metadata: { resourceVersion: metadata.resourceVersion }, status };
+    await this.#world.kubernetes.patch(kind, metadata, body, "status").catch((error: unknown) => {
+      // The object has changed, and its watch is about to say so.
+      const isOutdated =
+        error instanceof MeshError && ["ETAG_MISMATCH", "RESOURCE_NOT_FOUND"].includes(error.code);
+      if (!isOutdated) throw error;
+    });
+  }
+}

@@ -1,0 +1,28 @@
+import { z } from "zod";
+import { flag } from "../../../config/fields.ts";
+import type { SettingViolation } from "../../../config/parse-settings.ts";
+import { wholeNumber } from "../../../config/word-fields.ts";
+
+/** The controller's settings for the Gateway API. */
+export const gatewayApiShape = {
+  // Off, because it needs far more rights than the rest.
+  gatewayApi: flag.default(false),
+  // It serves the GatewayClasses that have this controllerName.
+  gatewayController: z
+    .string()
+    .max(128)
+    .regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?\/[\w./-]+$/, { error: "must be DOMAIN/PATH" })
+    .default("weir.mesh/gateway"),
+  // Of a new Gateway.
+  gatewayReplicas: wholeNumber(1, 100).default(2),
+};
+
+/** Finds settings that would have no effect. */
+export function gatewayApiViolations(
+  { gatewayApi }: { readonly gatewayApi: boolean },
+  placeOf: (path: readonly string[]) => string,
+): SettingViolation[] {
+  return ["gatewayController", "gatewayReplicas"]
+    .filter((name) => !gatewayApi && placeOf([name]) !== "default")
+    .map((name) => ({ path: [name], description: "has no effect without --gateway-api" }));
+}

@@ -1,0 +1,89 @@
+import { isDeepStrictEqual } from "node:util";
+import { routeSchema } from "../../../config/route-schema.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import { ROUTE_KIND, type RouteSpec, type RuleSpec } from "../../../core/routing/route-spec.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { Log } from "../../../ports/log.ts";
+
+/** The Routes that Weir holds, by `NAMESPACE/NAME`. */
+export interface StoredRoutes {
+  readonly own: ReadonlyMap<string, { readonly spec: RouteSpec; readonly etag: string }>;
+  readonly foreign: ReadonlySet<string>;
+}
+
+/** Errors that concern one Route, and that a retry does not end. */
+const REFUSALS = ["INVALID_ARGUMENT", "PERMISSION_DENIED", "LIMIT_REACHED"];
+
+/** Why Weir would refuse a rule, if so. */
+export function checkRule(rule: RuleSpec): string | undefined {
+  const [issue] = routeSchema.safeParse({ rules: [rule] }).error?.issues ?? [];
+  return issue && `${issue.path.slice(2).join(".")} ${issue.message}`;
+}
+
+/** Reads all Routes. @param managedBy marks those of this controller */
+export async function readRoutes(
+  { resources }: ControlPlaneApi,
+  managedBy: string,
+): Promise<StoredRoutes> {
+  const own = new Map<string, { spec: RouteSpec; etag: string }>();
+  const foreign = new Set<string>();
+  let pageToken = "";
+  do {
+    const page = await resources.listResources({
+      kind: ROUTE_KIND,
+      namespace: "",
+      pageSize: 1_000,
+      pageToken,
+    });
+    for (const { name, spec: json, etag } of page.resources) {
+      const key = `${name?.namespace}/${name?.name}`;
+      const spec: RouteSpec = JSON.parse(json);
+      if (spec.managedBy === managedBy) own.set(key, { spec, etag });
+      else foreign.add(key);
+    }
+    pageToken = page.nextPageToken;
+  } while (pageToken !== "");
+  return { own, foreign };
+}
+
+/**
+ * Makes this controller's Routes the wanted ones. Each write is a compare-and-set, so it replaces nothing that was not read.
+ * @returns why Weir refused a Route, by its key. @throws MeshError when it is worth reading and trying again
+ */
+export async function writeRoutes(
+  { resources }: ControlPlaneApi,
+  { own }: StoredRoutes,
+  wanted: ReadonlyMap<string, RouteSpec>,
+  log: Log,
+): Promise<Map<string, string>> {
+  const refused = new Map<string, string>();
+  for (const key of new Set([...wanted.keys(), ...own.keys()])) {
+    const { namespace, service } = splitServiceKey(key as ServiceKey);
+    const name = { kind: ROUTE_KIND, namespace, name: service };
+    const { spec: stored, etag = "none" } = own.get(key) ?? {};
+    const spec = wanted.get(key);
+    if (spec !== undefined && isDeepStrictEqual(stored, routeSchema.safeParse(spec).data ?? spec))
+      continue;
+    const change = { validateOnly: false, requestId: "" };
+    try {
+      if (spec === undefined) await resources.deleteResource({ ...change, name, etag });
+      else {
+        const resource = {
+          name,
+          etag,
+          spec: JSON.stringify(spec),
+          revision: 0n,
+          changedBy: "",
+          changedAt: undefined,
+        };
+        await resources.applyResources({ ...change, resources: [resource], sources: [] });
+      }
+      log.info({ route: key }, spec === undefined ? "deleted a Route" : "wrote a Route");
+    } catch (error) {
+      if (!(error instanceof MeshError && REFUSALS.includes(error.code))) throw error;
+      refused.set(key, `Weir refuses the change of its Route ${key}: ${error.message}`);
+    }
+  }
+  return refused;
+}

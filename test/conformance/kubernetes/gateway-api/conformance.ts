@@ -1,0 +1,76 @@
+/** `npm run e2e -- gateway-conformance`: the Gateway API's own suite, against the chart in the test cluster. */
+import { dirname, join } from "node:path";
+import { type Run, runOf } from "../../../e2e/harness/scale.ts";
+import { Stage } from "../../../e2e/harness/stage.ts";
+import { runToEnd } from "../../suite.ts";
+import { runInside } from "../inside.ts";
+import {
+  asOperator,
+  type GatewayApiFiles,
+  gatewayApiFiles,
+  go,
+  installCrds,
+  installWeir,
+  startCluster,
+} from "./installation.ts";
+
+const CORE_FEATURES = "Gateway,HTTPRoute,GRPCRoute,ReferenceGrant";
+
+/** That these features select in release 1.6.3. Fewer results mean that the suite ended early. */
+const CORE_TESTS = 40;
+
+/** A test that fails waits for up to five minutes. */
+const SUITE_TIMEOUT_MS = 30 * 60_000;
+
+interface Options extends GatewayApiFiles {
+  readonly suite: string;
+  readonly only: string | undefined;
+}
+
+/** @param only the name of one test, or further features after a `+`: `+HTTPRouteMethodMatching,GatewayPort8080` */
+export async function gatewayConformance(
+  only: string | undefined,
+  say: (line: string) => void,
+): Promise<Run> {
+  say("building the suite; the first time takes some minutes");
+  const files = await gatewayApiFiles();
+  const suite = join(dirname(files.echo), "gateway-conformance");
+  await go("test", "-c", "-o", suite, ".");
+  return runInside<Run>(import.meta.url, "scenario", { ...files, suite, only }, say);
+}
+
+/** Runs inside the cluster's namespaces. */
+export function scenario(options: Options, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const cluster = await startCluster(stage, options);
+    await installCrds(cluster, options);
+    // The suite makes some twenty Gateways.
+    await installWeir(cluster, "gatewayApi.replicas=1");
+    // Its backends have no agents.
+    await (await asOperator(cluster))("security", "permissive");
+    stage.note(`Weir is installed; the suite writes ${join(stage.directory, "suite.log")}`);
+    const { only = "" } = options;
+    const isOne = only !== "" && !only.startsWith("+");
+    const command = [
+      ...[
+        "env",
+        `KUBECONFIG=${cluster.kubeconfig}`,
+        options.suite,
+        "-test.v",
+        "--gateway-class=weir",
+      ],
+      `--supported-features=${CORE_FEATURES}${isOne ? "" : only.replace("+", ",")}`,
+      "--cleanup-base-resources=false",
+      ...(isOne ? [`--run-test=${only}`] : []),
+    ];
+    const { exit, output } = await runToEnd(stage, "suite", command, SUITE_TIMEOUT_MS);
+    const results = [...output.matchAll(/^ +--- (PASS|FAIL): TestConformance\/(\w+) /gm)];
+    const failures = results.filter(([, result]) => result === "FAIL");
+    const shortfalls = failures.map(([, , name]) => `${name} failed`);
+    if (results.length < (isOne ? 1 : CORE_TESTS))
+      shortfalls.push(`only ${results.length} tests ran`);
+    if (exit !== 0) shortfalls.push(`the suite ended with ${exit}`);
+    const figures = { passed: results.length - failures.length, failed: failures.length };
+    return runOf("gateway-conformance", figures, shortfalls);
+  });
+}

@@ -1,0 +1,83 @@
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { buildGo } from "../../../e2e/harness/grpc-programs.ts";
+import type { Stage } from "../../../e2e/harness/stage.ts";
+import { Cluster } from "../cluster.ts";
+import { programImage } from "../images.ts";
+
+/** Its go.mod and go.sum pin the suite, its backend and the CRDs. */
+const MODULE = fileURLToPath(new URL(".", import.meta.url));
+
+const CHART = fileURLToPath(new URL("../../../../packaging/helm/weir", import.meta.url));
+
+const SERVER = { namespace: "weir", pod: "weir-server-0", container: "server" };
+
+/** Paths of what the Gateway API's Go modules provide. */
+export interface GatewayApiFiles {
+  readonly crds: string;
+  readonly echo: string;
+}
+
+/** Runs Go in the module of the suite. @returns stdout */
+export async function go(...args: string[]): Promise<string> {
+  try {
+    return (await promisify(execFile)("go", args, { cwd: MODULE })).stdout.trim();
+  } catch (cause) {
+    const need = "the Gateway API's suite needs Go 1.26 or newer, and access to Go's module proxy";
+    throw new Error(`${need}\n${cause}`, { cause });
+  }
+}
+
+/** Call it outside the cluster, where the module proxy can be reached. */
+export async function gatewayApiFiles(): Promise<GatewayApiFiles> {
+  const { Dir } = JSON.parse(await go("mod", "download", "-json", "sigs.k8s.io/gateway-api"));
+  const echo = await buildGo(
+    MODULE,
+    "echo-basic",
+    "sigs.k8s.io/gateway-api/conformance/echo-basic",
+  );
+  return { crds: join(Dir, "config/crd/standard"), echo };
+}
+
+/** A cluster in which the image `echo-basic` runs. */
+export function startCluster(stage: Stage, { echo }: GatewayApiFiles): Promise<Cluster> {
+  return Cluster.start(stage, { images: { "echo-basic": programImage(echo) } });
+}
+
+export async function installCrds(cluster: Cluster, { crds }: GatewayApiFiles): Promise<void> {
+  await cluster.kubectl(["apply", "--server-side", "--filename", crds]);
+  await cluster.kubectl(["wait", "--for=condition=Established", "--timeout=2m", "crd", "--all"]);
+}
+
+/** Installs or upgrades the chart with the Gateway API. @param values further ones, as `NAME=VALUE` */
+export async function installWeir(cluster: Cluster, ...values: string[]): Promise<void> {
+  const all = [
+    "image=weir",
+    "gatewayApi.enabled=true",
+    "server.replicas=1",
+    "nats.replicas=1",
+    "nats.syncInterval=",
+    ...values,
+  ];
+  const release = ["weir", CHART, "--namespace=weir", "--create-namespace"];
+  await cluster.helm([
+    "upgrade",
+    "--install",
+    ...release,
+    `--set=${all.join(",")}`,
+    "--wait",
+    "--timeout=5m",
+  ]);
+}
+
+/** @returns a function that runs `weir ARGS` as an operator, and resolves with its stdout */
+export async function asOperator(
+  cluster: Cluster,
+): Promise<(...args: string[]) => Promise<string>> {
+  const weir = (...args: string[]) =>
+    cluster.exec(SERVER, ["weir", ...args, "--identity", "/var/run/weir"]);
+  await weir("init", "--state-dir", "/var/lib/weir", "--replace");
+  return weir;
+}

@@ -1,0 +1,71 @@
+/** Objects for the namespace `shop`, all valid under Pod Security `restricted`. */
+import { readFileSync } from "node:fs";
+import { RESTRICTED } from "../../../../src/apps/kubernetes/injection/core/pod-access.ts";
+import type { PairFiles } from "../../../support/certificates.ts";
+
+const API = "gateway.networking.k8s.io/v1";
+
+export const HOST = "shop.example.com";
+
+function object(apiVersion: string, kind: string, name: string, fields: object) {
+  return { apiVersion, kind, metadata: { name, namespace: "shop" }, ...fields };
+}
+
+export const NAMESPACE = {
+  apiVersion: "v1",
+  kind: "Namespace",
+  metadata: { name: "shop", labels: { "pod-security.kubernetes.io/enforce": "restricted" } },
+};
+
+/** A Service with one pod, which responds with its name. @param hasAgent the pod joins the mesh, by the webhook */
+export function backend(name: string, hasAgent: boolean): object[] {
+  const container = {
+    ...{ name: "echo", image: "echo-basic", securityContext: RESTRICTED },
+    env: [{ name: "POD_NAME", value: name }],
+    readinessProbe: { httpGet: { path: "/health", port: 3_000 }, periodSeconds: 1 },
+  };
+  const metadata = {
+    labels: { app: name, ...(hasAgent && { "weir.mesh/agent": "true" }) },
+    annotations: hasAgent ? { "weir.mesh/service": name, "weir.mesh/port": "3000" } : {},
+  };
+  const template = { metadata, spec: { serviceAccountName: name, containers: [container] } };
+  return [
+    object("v1", "ServiceAccount", name, {}),
+    object("v1", "Service", name, {
+      spec: { selector: { app: name }, ports: [{ port: 80, targetPort: 3_000 }] },
+    }),
+    object("apps/v1", "Deployment", name, {
+      spec: { selector: { matchLabels: { app: name } }, template },
+    }),
+  ];
+}
+
+/** The Secret of `gateway`'s listener for HTTPS. */
+export function certificate({ cert, key }: PairFiles): object {
+  const data = { "tls.crt": readFileSync(cert, "base64"), "tls.key": readFileSync(key, "base64") };
+  return object("v1", "Secret", "certificate", { type: "kubernetes.io/tls", data });
+}
+
+/** The Gateway `edge`, with HTTP on port 80. @param hasHttps also HTTPS on 443 */
+export function gateway(hasHttps: boolean): object {
+  const tls = { certificateRefs: [{ name: "certificate" }] };
+  const listeners = [
+    { name: "http", port: 80, protocol: "HTTP" },
+    ...(hasHttps ? [{ name: "https", port: 443, protocol: "HTTPS", hostname: HOST, tls }] : []),
+  ];
+  return object(API, "Gateway", "edge", { spec: { gatewayClassName: "weir", listeners } });
+}
+
+/** An HTTPRoute of that parent's name. @param backends the Service for each path prefix */
+export function route(
+  kind: "Gateway" | "Service",
+  name: string,
+  backends: Record<string, string>,
+): object {
+  const rules = Object.entries(backends).map(([value, service]) => ({
+    matches: [{ path: { value } }],
+    backendRefs: [{ name: service, port: 80 }],
+  }));
+  const parent = { kind, name, ...(kind === "Service" && { group: "" }) };
+  return object(API, "HTTPRoute", name, { spec: { parentRefs: [parent], rules } });
+}

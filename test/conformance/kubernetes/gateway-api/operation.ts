@@ -1,0 +1,223 @@
+/** `npm run e2e -- gateway-api`: a Gateway under load through changes and faults, and a route inside the mesh. */
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "node:tls";
+import { type Run, runOf } from "../../../e2e/harness/scale.ts";
+import { Stage } from "../../../e2e/harness/stage.ts";
+import { TestCa } from "../../../support/certificates.ts";
+import { waitUntil } from "../../../support/wait-until.ts";
+import type { Cluster } from "../cluster.ts";
+import { runInside } from "../inside.ts";
+import {
+  asOperator,
+  type GatewayApiFiles,
+  gatewayApiFiles,
+  installCrds,
+  installWeir,
+  startCluster,
+} from "./installation.ts";
+import { backend, certificate, gateway, HOST, NAMESPACE, route } from "./manifests.ts";
+
+const WITHIN_MS = 180_000;
+const VALUES = "webhook.enabled=true";
+
+/** Longer than the time after which a controller looks at everything again. */
+const QUIET_MS = 12_000;
+
+/** Each sends some 50 requests a second. */
+const CLIENTS = 4;
+
+export async function gatewayOperation(say: (line: string) => void): Promise<Run> {
+  return runInside<Run>(import.meta.url, "scenario", await gatewayApiFiles(), say);
+}
+
+/** Runs inside the cluster's namespaces. */
+export function scenario(files: GatewayApiFiles, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const cluster = await startCluster(stage, files);
+    await installWeir(cluster, VALUES);
+    const weir = await asOperator(cluster);
+    stage.note("Weir is ready without the CRDs; installing them, and the chart's class");
+    await installCrds(cluster, files);
+    await installWeir(cluster, VALUES);
+    await cluster.apply([
+      NAMESPACE,
+      ...backend("orders", true),
+      ...backend("canary", true),
+      ...backend("plain", false),
+    ]);
+    await cluster.apply([gateway(false), route("Gateway", "edge", { "/": "orders" })]);
+    const shop = new Shop(cluster);
+    await shop.programmed();
+    await shop.leadsTo("orders");
+    stage.note("the Gateway reaches a pod by strict mutual TLS");
+    const stopLoad = startLoad(`http://${shop.address}/`);
+    await changeListeners(stage, shop);
+    await routeInMesh(stage, shop);
+    await weir("security", "permissive");
+    await cluster.apply([route("Gateway", "edge", { "/": "plain" })]);
+    await shop.leadsTo("plain");
+    stage.note("the route has moved to a Service that was not imported");
+    const idleWrites = await disturb(stage, shop);
+    const { requests, failures } = await stopLoad();
+    await shop.kubectl("delete", "gateway/edge", "httproute/orders");
+    await waitUntil("the removal", WITHIN_MS, async () => {
+      const left = [
+        await shop.kubectl("get", "all,serviceaccounts,secrets"),
+        await weir("get", "route", "-n", "shop"),
+      ];
+      return !/edge-weir/.test(left.join()) && !/orders/.test(left[1] ?? "");
+    });
+    const shortfalls = [
+      ...failures.slice(0, 10),
+      ...(idleWrites > 0 ? ["objects were written without a change"] : []),
+    ];
+    return runOf(
+      "gateway-api",
+      { requests, failed: failures.length, idle_writes: idleWrites },
+      shortfalls,
+    );
+  });
+}
+
+/** The namespace of the Gateway. */
+class Shop {
+  readonly cluster: Cluster;
+  address = "";
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+  }
+
+  kubectl(...args: string[]): Promise<string> {
+    return this.cluster.kubectl(["--namespace=shop", ...args]);
+  }
+
+  /** `kubectl wait` takes only a condition of the current generation. */
+  async programmed(): Promise<void> {
+    await this.kubectl("wait", "--for=condition=Programmed", "--timeout=3m", "gateway/edge");
+    this.address = await this.kubectl(
+      "get",
+      "gateway/edge",
+      "-o=jsonpath={.status.addresses[0].value}",
+    );
+  }
+
+  async leadsTo(pod: string): Promise<void> {
+    const body = async () => (await fetch(`http://${this.address}/`)).text();
+    await waitUntil(pod, WITHIN_MS, async () => (await body()).includes(`"pod": "${pod}"`));
+  }
+
+  pods(selector: string): Promise<string> {
+    return this.kubectl(
+      "get",
+      "pods",
+      `--selector=${selector}`,
+      "-o=jsonpath={.items[*].metadata.name}",
+    );
+  }
+}
+
+async function changeListeners(stage: Stage, shop: Shop): Promise<void> {
+  const ca = new TestCa(stage.directory);
+  const issued = (commonName: string) =>
+    certificate(ca.issue({ commonName, names: `DNS:${HOST}` }));
+  const shows = (name: string) =>
+    waitUntil(`the ${name} certificate`, WITHIN_MS, async () => {
+      const socket = connect({ host: shop.address, port: 443, servername: HOST, ca: ca.pem });
+      await once(socket, "secureConnect");
+      const { CN } = socket.getPeerCertificate().subject;
+      socket.destroy();
+      return CN === name;
+    });
+  const pods = async () => (await shop.pods("weir.mesh/gateway")).split(" ");
+  const replaced = async (hasHttps: boolean) => {
+    const former = await pods();
+    await shop.cluster.apply([gateway(hasHttps)]);
+    await shop.programmed();
+    await waitUntil(
+      "new pods",
+      WITHIN_MS,
+      async () => !(await pods()).some((one) => former.includes(one)),
+    );
+  };
+  await shop.cluster.apply([issued("first")]);
+  await replaced(true);
+  await shows("first");
+  await shop.cluster.apply([issued("second")]);
+  await shows("second");
+  stage.note("a listener was added, and its certificate renewed");
+  await replaced(false);
+  stage.note("the listener was removed");
+}
+
+async function routeInMesh(stage: Stage, shop: Shop): Promise<void> {
+  await shop.cluster.apply([route("Service", "orders", { "/new": "canary", "/": "orders" })]);
+  const caller = { namespace: "shop", pod: await shop.pods("app=canary"), container: "echo" };
+  for (const [path, pod] of [
+    ["/new", "canary"],
+    ["/old", "orders"],
+  ]) {
+    const curl = ["curl", "--silent", "--proxy", "127.0.0.1:15001", `http://orders.weir${path}`];
+    await waitUntil(`${path} at ${pod}`, WITHIN_MS, async () =>
+      (await shop.cluster.exec(caller, curl)).includes(`"pod": "${pod}"`),
+    );
+  }
+  stage.note("a pod's agent follows the route of a Service");
+}
+
+/** A second controller, a restart of the API server, and a change. @returns the objects that two idle controllers write */
+async function disturb(stage: Stage, shop: Shop): Promise<number> {
+  const { cluster } = shop;
+  const controller = ["--namespace=weir", "deployment/weir-controller"];
+  await cluster.kubectl(["scale", "--replicas=2", ...controller]);
+  await cluster.kubectl(["rollout", "status", ...controller]);
+  await cluster.stopApiServer();
+  await sleep(QUIET_MS);
+  await cluster.startApiServer();
+  await cluster.apply([route("Gateway", "edge", { "/": "canary" })]);
+  await shop.kubectl("scale", "--replicas=1", "deployment/edge-weir");
+  await shop.leadsTo("canary");
+  await waitUntil(
+    "one pod",
+    WITHIN_MS,
+    async () => !(await shop.pods("weir.mesh/gateway")).includes(" "),
+  );
+  stage.note(
+    "two controllers went through a restart of the API server, and kept the user's replicas",
+  );
+  const kinds = "gatewayclasses,gateways,httproutes,deployments,services,serviceaccounts";
+  const versions = async () =>
+    (await shop.kubectl("get", kinds, "-o=jsonpath={..resourceVersion}")).split(" ");
+  const before = await versions();
+  await sleep(QUIET_MS);
+  return (await versions()).filter((one) => !before.includes(one)).length;
+}
+
+/** POSTs on connections that are kept, which no client repeats. @returns stops them */
+function startLoad(url: string): () => Promise<{ requests: number; failures: string[] }> {
+  const result = { requests: 0, failures: [] as string[] };
+  let isRunning = true;
+  const send = async () => {
+    const response = await fetch(url, {
+      method: "POST",
+      body: "order",
+      signal: AbortSignal.timeout(30_000),
+    });
+    const body = await response.text();
+    if (!response.ok) throw new Error(`${response.status} ${body.trim()}`);
+  };
+  const clients = Array.from({ length: CLIENTS }, async () => {
+    for (; isRunning; await sleep(20)) {
+      result.requests += 1;
+      await send().catch((error: Error) =>
+        result.failures.push(`${new Date().toISOString()} ${error.cause ?? error}`),
+      );
+    }
+  });
+  return async () => {
+    isRunning = false;
+    await Promise.all(clients);
+    return result;
+  };
+}

@@ -1,0 +1,190 @@
+import { readFileSync } from "node:fs";
+import { expect, onTestFinished, test } from "vitest";
+import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
+import { KINDS } from "../../../src/apps/kubernetes/gateways/core/kinds.ts";
+import type { Gateway, Route, Secret } from "../../../src/apps/kubernetes/gateways/core/objects.ts";
+import { certificateCheck } from "../../../src/apps/kubernetes/gateways/main.ts";
+import { startGateways } from "../../../src/apps/kubernetes/gateways/start.ts";
+import { clientDependencies } from "../../../src/io/client-dependencies.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import type { Clock } from "../../../src/ports/clock.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { quietLog } from "../../support/control-plane.ts";
+import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
+import {
+  aGateway,
+  aRoute,
+  aSecret,
+  aService,
+  CLASS,
+  HTTP,
+  https,
+  to,
+} from "../../support/kubernetes/gateway-api.ts";
+import { aControlPlaneServer } from "../../support/mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+const SOON = { timeout: 20_000, interval: 10 };
+const OF_A = { parentRefs: [{ group: "", kind: "Service", name: "a" }] };
+
+/** The controller's pauses take a hundredth of their time. */
+const hurried: Clock = {
+  nowMs: () => systemClock.nowMs() * 100,
+  wallMs: () => systemClock.wallMs(),
+  after: (delayMs, task) => systemClock.after(delayMs / 100, task),
+};
+
+async function aCluster() {
+  const [server, { address }] = await Promise.all([aFakeApiServer(), aControlPlaneServer()]);
+  const api = connectApi(address);
+  onTestFinished(() => api.close());
+  server.put(KINDS.GatewayClass, CLASS);
+  server.put(KINDS.Gateway, aGateway());
+  for (const name of ["a", "b"]) server.put(KINDS.Service, aService(name));
+  const routes = async () => {
+    const request = { kind: "Route", namespace: "", pageSize: 0, pageToken: "" };
+    const { resources } = await api.resources.listResources(request);
+    return Object.fromEntries(resources.map(({ name, spec }) => [name?.name, spec]));
+  };
+  return {
+    server,
+    routes,
+    async applyRoute(name: string, spec: object) {
+      const named = {
+        name: { kind: "Route", namespace: "shop", name },
+        spec: JSON.stringify(spec),
+      };
+      const resources = [{ ...named, etag: "", revision: 0n, changedBy: "", changedAt: undefined }];
+      await api.resources.applyResources({
+        resources,
+        validateOnly: false,
+        requestId: "",
+        sources: [],
+      });
+    },
+    writes: () => server.requests.filter(({ method }) => method !== "GET").length,
+    controller(more: object = {}) {
+      const flags = { controlPlane: address, gatewayApi: true, image: "weir", ...more };
+      const required: string[][] = [];
+      const world = {
+        ...clientDependencies({ program: "agent" }, "test", quietLog),
+        ...{
+          clock: hurried,
+          kubernetes: server.client(),
+          checkCertificate: certificateCheck(systemClock),
+        },
+        ofPods: () => ({ controlPlane: [address], pin: undefined }),
+      };
+      const part = startGateways(controllerConfigFrom({ flags, env: {} }), world, (keys) =>
+        required.push([...keys]),
+      );
+      onTestFinished(() => part.stop());
+      /** Waits until it has looked at everything several times. */
+      const turns = async () => {
+        const from = required.length;
+        await expect.poll(() => required.length, SOON).toBeGreaterThan(from + 2);
+      };
+      return { part, required, turns };
+    },
+  };
+}
+
+test("CRDs that come later are served, and two controllers write nothing once all is in place", async () => {
+  const { server, routes, controller, writes } = await aCluster();
+  server.put(KINDS.HTTPRoute, aRoute("web", [to("a")]));
+  server.intercept = ({ plural }) =>
+    /^gateway|routes$/.test(plural) ? failure(404, "no") : undefined;
+  const first = controller();
+  await expect.poll(() => first.required, SOON).toEqual([[]]);
+  expect(first.part.whyNotReady()).toEqual([]);
+
+  server.intercept = () => undefined;
+  const second = controller();
+  await expect.poll(routes, SOON).toEqual({ "edge-weir-80": expect.stringContaining('"shop/a"') });
+  await expect
+    .poll(() => server.all<Gateway>(KINDS.Gateway)[0]?.status?.listeners, SOON)
+    .toMatchObject([{ attachedRoutes: 1 }]);
+  await Promise.all([first.turns(), second.turns()]);
+  expect(server.all(KINDS.Deployment)).toMatchObject([
+    { metadata: { name: "edge-weir" }, spec: { replicas: 2 } },
+  ]);
+  expect(first.required.at(-1)).toEqual(["shop/a"]);
+  const before = writes();
+  await Promise.all([first.turns(), second.turns()]);
+  expect(writes()).toBe(before);
+
+  server.put(KINDS.GatewayClass, { ...CLASS, spec: { controllerName: "example.com/other" } });
+  await expect
+    .poll(() => server.all<Route>(KINDS.HTTPRoute)[0]?.status, SOON)
+    .toEqual({ parents: [] });
+  await expect
+    .poll(async () => [await routes(), server.all(KINDS.Deployment), first.required.at(-1)], SOON)
+    .toEqual([{}, [], []]);
+});
+
+test("what users wrote stays, in Weir and in Kubernetes, and the status says so", async () => {
+  const { server, routes, controller, applyRoute } = await aCluster();
+  await applyRoute("a", { sticky: "ip" });
+  await applyRoute("elsewhere", { managedBy: "weir.mesh/gateway in another-cluster" });
+  const own = server.put(KINDS.Service, aService("edge-weir"));
+  server.put(KINDS.HTTPRoute, aRoute("web", [to("b")], OF_A));
+  await controller().turns();
+  expect(await routes()).toMatchObject({ a: '{"sticky":"ip"}', elsewhere: expect.anything() });
+  expect(server.all(KINDS.Service)).toContainEqual(own);
+  expect(JSON.stringify(server.all(KINDS.HTTPRoute))).toContain(
+    "the Weir Route shop/a has another author",
+  );
+  expect(JSON.stringify(server.all(KINDS.Gateway))).toContain(
+    "the Service shop/edge-weir was not made for a Gateway",
+  );
+});
+
+test("a controller that cannot list one kind removes nothing, and names it", async () => {
+  const { server, routes, controller, applyRoute } = await aCluster();
+  await applyRoute("a", { managedBy: "weir.mesh/gateway in kubernetes" });
+  server.intercept = ({ plural }) => (plural === "grpcroutes" ? failure(503, "away") : undefined);
+  const { part, required } = controller();
+  const asked = () => server.requests.filter(({ plural }) => plural === "grpcroutes").length;
+  await expect
+    .poll(() => part.whyNotReady(), SOON)
+    .toEqual([expect.stringMatching(/^grpcroutes: .*away/)]);
+  const from = asked();
+  await expect.poll(asked, SOON).toBeGreaterThan(from + 1);
+  expect([Object.keys(await routes()), required]).toEqual([["a"], []]);
+  server.intercept = () => undefined;
+  await expect.poll(async () => Object.keys(await routes()), SOON).toEqual(["edge-weir-80"]);
+});
+
+test("a certificate is copied while it is usable", async () => {
+  const { server, controller } = await aCluster();
+  const ca = new TestCa(scratchFolder());
+  const put = (days: number) => {
+    const { cert, key } = ca.issue({ days });
+    return server.put(
+      KINDS.Secret,
+      aSecret("tls", readFileSync(cert, "utf8"), readFileSync(key, "utf8")),
+    );
+  };
+  const copy = () =>
+    server.all<Secret>(KINDS.Secret).find(({ metadata }) => metadata.name === "edge-weir");
+  const { data } = put(30);
+  server.put(KINDS.Gateway, aGateway([HTTP, https("tls")]));
+  controller();
+  await expect.poll(() => copy()?.data?.["shop_tls.key"], SOON).toBe(data?.["tls.key"]);
+  put(-1);
+  await expect
+    .poll(() => JSON.stringify(server.all(KINDS.Gateway)), SOON)
+    .toMatch(/tls.crt of the Secret shop\/tls: .* expired/);
+  expect(copy()).toBeUndefined();
+});
+
+test("settings that are missing or without effect are named", async () => {
+  const flags = { gatewayReplicas: "3" };
+  expect(() => controllerConfigFrom({ flags, env: {} })).toThrow(
+    "has no effect without --gateway-api",
+  );
+  const { server, controller } = await aCluster();
+  await controller({ image: undefined }).turns();
+  expect(JSON.stringify(server.all(KINDS.Gateway))).toContain("give it --image");
+});

@@ -1,0 +1,101 @@
+/** Objects of the Gateway API for tests, in the namespace `shop` unless a name has another. */
+import type {
+  Cluster,
+  Gateway,
+  GatewayClass,
+  ListenerSpec,
+  ReferenceGrant,
+  Route,
+  RouteRule,
+  Secret,
+  Service,
+} from "../../../src/apps/kubernetes/gateways/core/objects.ts";
+import { GROUP, keyOf } from "../../../src/apps/kubernetes/gateways/core/objects.ts";
+import { translate } from "../../../src/apps/kubernetes/gateways/core/translate.ts";
+import { checkRule } from "../../../src/apps/kubernetes/gateways/weir-routes.ts";
+
+export const CONTROLLER = "weir.mesh/gateway";
+
+export const CLASS: GatewayClass = {
+  metadata: { name: "weir" },
+  spec: { controllerName: CONTROLLER },
+};
+
+export const HTTP: ListenerSpec = { name: "http", port: 80, protocol: "HTTP" };
+
+/** @param secret `NAME` or `NAMESPACE/NAME` */
+export function https(secret: string, more: Partial<ListenerSpec> = {}): ListenerSpec {
+  return {
+    name: "https",
+    port: 443,
+    protocol: "HTTPS",
+    tls: { certificateRefs: [named(secret)] },
+    ...more,
+  };
+}
+
+function named(key: string) {
+  const [name = "", namespace = "shop"] = key.split("/").reverse();
+  return { name, namespace };
+}
+
+export function aGateway(listeners: readonly ListenerSpec[] = [HTTP], more: object = {}): Gateway {
+  return { metadata: named("edge"), spec: { gatewayClassName: "weir", listeners, ...more } };
+}
+
+/** @param services `NAME` or `NAMESPACE/NAME` */
+export function to(...services: string[]): RouteRule {
+  return { backendRefs: services.map((key) => ({ ...named(key), port: 80 })) };
+}
+
+/** Of the Gateway `shop/edge`, unless `more` has other parents. */
+export function aRoute(
+  key: string,
+  rules: readonly RouteRule[],
+  more: Partial<Route["spec"]> = {},
+): Route {
+  return {
+    kind: "HTTPRoute",
+    metadata: named(key),
+    spec: { parentRefs: [named("edge")], rules, ...more },
+  };
+}
+
+export function aService(key: string, spec: Service["spec"] = {}): Service {
+  return { metadata: named(key), spec: { ports: [{ port: 80 }], ...spec } };
+}
+
+export function aSecret(key: string, cert = "cert", privateKey = "key"): Secret {
+  return { metadata: named(key), data: { "tls.crt": btoa(cert), "tls.key": btoa(privateKey) } };
+}
+
+/** In the namespace `other`, for objects of `shop`. */
+export function aGrant(from: string, kind: string, name?: string): ReferenceGrant {
+  const spec = {
+    from: [{ group: GROUP, kind: from, namespace: "shop" }],
+    to: [{ group: "", kind, ...(name && { name }) }],
+  };
+  return { metadata: named("other/grant"), spec };
+}
+
+export interface Objects
+  extends Partial<Pick<Cluster, "classes" | "gateways" | "routes" | "grants">> {
+  readonly services?: readonly Service[];
+  readonly foreign?: readonly string[];
+}
+
+/** With a class, a Gateway, the Services `a`, `b` and `other/a`, and the Secrets `good`, `bad` and `other/good`. */
+export function translated({ services = [], foreign = [], ...objects }: Objects) {
+  const byKey = <T extends Secret | Service>(all: T[]) =>
+    new Map(all.map((one) => [keyOf(one), one]));
+  const cluster: Cluster = {
+    ...{ classes: [CLASS], gateways: [aGateway()], routes: [], grants: [], ...objects },
+    services: byKey([...["a", "b", "other/a"].map((key) => aService(key)), ...services]),
+    secrets: byKey(["good", "bad", "other/good"].map((key) => aSecret(key))),
+    namespaces: new Map([["other", { metadata: { name: "other", labels: { team: "blue" } } }]]),
+  };
+  const checkCertificate = ({ metadata }: Secret) =>
+    metadata.name === "bad" ? "it is not PEM" : undefined;
+  const context = { controllerName: CONTROLLER, managedBy: "test", foreign: new Set(foreign) };
+  return translate(cluster, { ...context, checkRule, checkCertificate });
+}
