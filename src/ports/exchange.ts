@@ -138,6 +138,8 @@ export interface OwnResponse {
   readonly message: string;
   /** Names in lower case. */
   readonly headers: readonly (readonly [name: string, value: string])[];
+  /** For a gRPC call. Default: the code that stands for `status`. */
+  readonly grpcCode?: number;
 }
 
 /** A copy of a request, whose response is dropped. */

@@ -3,6 +3,7 @@ import { withoutPort } from "../../core/model/host-port.ts";
 import type { Protocol } from "../../core/model/instance.ts";
 import { serviceKey, splitServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
+import { grpcCodeOfAnswer } from "../../core/resilience/grpc-status.ts";
 import { outcomeOfStatus } from "../../core/resilience/outcome.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import {
@@ -228,7 +229,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     } else if (decision.backend.status !== undefined) {
       const { status } = decision.backend;
       routing.count(outcomeOfStatus(status), 0);
-      request.fail(status, "NR", `${status}: the response of the rule ${decision.rule.name}.`);
+      request.respond(statusResponse(status, decision, request.isPublic));
     } else if (service === undefined) {
       // It may have rules of its own, so the decision is made again.
       this.#wait(request, splitServiceKey(decision.backend.service), () =>
@@ -320,6 +321,12 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
         (error: unknown) => request.fail(503, "UH", `The service cannot be looked up: ${error}.`),
       );
   }
+}
+
+function statusResponse(status: number, { rule }: Decision, isPublic: boolean): OwnResponse {
+  const by = isPublic ? "" : ` It is the response of the rule ${rule.name}.`;
+  const message = `Error ${status} (NR).${by}`;
+  return { status, reason: "NR", message, headers: [], grpcCode: grpcCodeOfAnswer(status) };
 }
 
 function isUnmatched({ earlier, rule, rules }: Decision): boolean {

@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { gatewayConfigFrom } from "../../../src/apps/agent/config.ts";
@@ -39,6 +40,7 @@ test("each port has its own Route, whose backends name ports and statuses", asyn
   const rules = [
     at("/", { service: "orders" }),
     at("/closed", { status: 500 }),
+    at("/shop.Orders/Get", { status: 404 }),
     at("/typo", { service: "orders", port: "wbe" }),
   ];
   await plane.apply("Route", { rules }, { name: "one" });
@@ -61,6 +63,15 @@ test("each port has its own Route, whose backends name ports and statuses", asyn
   expect([(await get(one, "/typo")).status, (await get(two, "/closed")).status]).toEqual([
     503, 404,
   ]);
+  const session = connectHttp2(`http://127.0.0.1:${one}`);
+  const call = {
+    ":method": "POST",
+    ":path": "/shop.Orders/Get",
+    "content-type": "application/grpc",
+  };
+  const [head] = await once(session.request(call).end().resume(), "response");
+  session.close();
+  expect(head["grpc-status"]).toBe("12");
 });
 
 test("a certificate with a host is shown for that host only, whatever its names", async () => {

@@ -159,7 +159,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   }
 
   respond(response: OwnResponse): void {
-    this.grpcStatus = grpcCodeOfStatus(response.status);
+    this.grpcStatus = response.grpcCode ?? grpcCodeOfStatus(response.status);
     if (!this.stream.isClosed)
       refuseStream(this.stream, this.request, response, response.headers, this.grpcStatus);
   }
