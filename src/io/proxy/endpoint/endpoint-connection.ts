@@ -4,7 +4,7 @@ import type { MuxStream } from "../mux/mux-stream.ts";
 import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
 import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
-import { isFull, MAX_TEXT_BYTES } from "./socket-writer.ts";
+import { isFull, writeLent } from "./socket-writer.ts";
 
 /** Receives the events of an endpoint's connection while it uses the connection. */
 export interface ConnectionUser {
@@ -33,7 +33,7 @@ export interface RequestCarrier {
   user: ConnectionUser | undefined;
   /** Number of finished requests. */
   readonly answeredCount: number;
-  /** @returns `false` when the user should wait for `drained`. */
+  /** @param body is borrowed: copy what you keep. @returns `false` when the user should wait for `drained`. */
   write(head: string, body: Buffer): boolean;
   /** Closes the sending side. The endpoint can still respond. */
   end(): void;
@@ -139,14 +139,7 @@ export class EndpointConnection implements RequestCarrier {
   write(head: string, body: Buffer): boolean {
     // The endpoint may still send a response.
     if (this.socket.isDeaf) return true;
-    if (body.length <= MAX_TEXT_BYTES) this.socket.write(head + body.toString("latin1"), "latin1");
-    else {
-      // Sends both with one system call and without copying.
-      this.socket.cork();
-      this.socket.write(head, "latin1");
-      this.socket.write(body);
-      this.socket.uncork();
-    }
+    writeLent(this.socket, head, body);
     return !isFull(this.socket);
   }
 

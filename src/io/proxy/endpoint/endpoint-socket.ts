@@ -6,12 +6,13 @@ import { dialOptions } from "../../listener/dial.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
 import { RecordGatherer } from "./record-gatherer.ts";
+import { READ_BYTES } from "./socket-reader.ts";
 
 /** TCP keep-alive detects dead machines, because streams may be silent for hours. */
 export const KEEP_ALIVE_DELAY_MS = 30_000;
 
-/** Shared by all connections, because bytes are forwarded before the next read. Size: that of libuv's reads. */
-const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
+/** Shared by all connections, because bytes are forwarded before the next read. */
+const READ_BUFFER = Buffer.allocUnsafeSlow(READ_BYTES);
 
 /** What a pool needs for TLS. */
 export interface PoolTls {

@@ -1,10 +1,13 @@
+import { writeSync, writevSync } from "node:fs";
 import type { Socket } from "node:net";
 
-/** Up to this size head and body are written as one string, without a buffer. Size: that of Node's own stack buffer. */
-export const MAX_TEXT_BYTES = 16 * 1024;
+/** Up to this size head and body are joined before they are written. Size: that of Node's own stack buffer. */
+const MAX_TEXT_BYTES = 16 * 1024;
 
 /** Fits the bytes of one read, with a head before them. */
 const BUFFER_BYTES = 128 * 1024;
+
+const JOINED = Buffer.allocUnsafeSlow(2 * MAX_TEXT_BYTES);
 
 /** Reused as soon as the kernel has taken its bytes, which is usually at once. */
 let spare: Buffer | undefined;
@@ -16,28 +19,16 @@ let spare: Buffer | undefined;
  * @param part is copied if it cannot be sent at once.
  */
 export function writeLent(socket: Socket, head: string, part: Buffer): void {
-  if (part.length <= MAX_TEXT_BYTES) {
-    socket.write(part.length === 0 ? head : head + part.toString("latin1"), "latin1");
-    return;
-  }
-  const size = head.length + part.length;
-  // Behind other bytes it would wait in a queue, and hold the whole buffer.
-  const fits = size <= BUFFER_BYTES && socket.writableLength === 0;
-  const buffer = fits ? (spare ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)) : undefined;
-  const bytes = buffer?.subarray(0, size) ?? Buffer.allocUnsafeSlow(size);
-  bytes.write(head, "latin1");
-  part.copy(bytes, head.length);
-  const isFree = writeOut(socket, bytes);
-  if (fits) spare = isFree ? buffer : undefined;
+  const sent = sendNow(socket, head, part);
+  if (sent === 0) writeCopy(socket, head, part);
+  else if (sent < head.length + part.length)
+    writeCopy(socket, head.slice(sent), part.subarray(Math.max(0, sent - head.length)));
 }
 
 /** @returns whether the bytes may be overwritten at once, because the kernel or TLS has copied them. */
 export function writeOut(socket: Socket, bytes: Buffer): boolean {
-  // TLS encrypts within the call unless the write is queued, but reports its end only in the next turn of the event loop.
-  const isEncryptedNow =
-    "encrypted" in socket && socket.writableLength === 0 && socket.writableCorked === 0;
-  socket.write(bytes);
-  return isEncryptedNow || socket.writableLength === 0;
+  const sent = sendNow(socket, "", bytes);
+  return sent === bytes.length || writeToStream(socket, sent === 0 ? bytes : bytes.subarray(sent));
 }
 
 /**
@@ -49,4 +40,56 @@ export function isFull(socket: Socket): boolean {
   if (writableLength < writableHighWaterMark) return false;
   // TLS counts its last write until the next turn of the event loop.
   return !("encrypted" in socket) || writableLength >= writableHighWaterMark + BUFFER_BYTES;
+}
+
+/**
+ * Writes past the stream, which makes a native object and a tick for each write.
+ * @returns how many bytes the kernel took. The stream queues the rest, or reports the error.
+ */
+function sendNow(socket: Socket, head: string, part: Buffer): number {
+  const file = idleDescriptor(socket);
+  if (file < 0) return 0;
+  try {
+    if (head === "") return writeSync(file, part, 0, part.length);
+    if (head.length > MAX_TEXT_BYTES || part.length > MAX_TEXT_BYTES)
+      return writevSync(file, [Buffer.from(head, "latin1"), part]);
+    JOINED.write(head, 0, "latin1");
+    if (part.length > 0) JOINED.set(part, head.length);
+    return writeSync(file, JOINED, 0, head.length + part.length);
+  } catch {
+    return 0;
+  }
+}
+
+/** -1 unless the socket is plain, open and has nothing queued. Node has no descriptors of sockets on Windows. */
+function idleDescriptor(
+  socket: Socket & { readonly _handle?: { readonly fd?: number } | null },
+): number {
+  const isIdle = socket.writableLength === 0 && socket.writable && !socket.connecting;
+  // Only the stream's own writes restart its timeout.
+  return isIdle && !socket.timeout && !("encrypted" in socket) ? (socket._handle?.fd ?? -1) : -1;
+}
+
+function writeCopy(socket: Socket, head: string, part: Buffer): void {
+  if (part.length <= MAX_TEXT_BYTES) {
+    socket.write(part.length === 0 ? head : head + part.toString("latin1"), "latin1");
+    return;
+  }
+  const size = head.length + part.length;
+  // Behind other bytes it would wait in a queue, and hold the whole buffer.
+  const fits = size <= BUFFER_BYTES && socket.writableLength === 0;
+  const buffer = fits ? (spare ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)) : undefined;
+  const bytes = buffer?.subarray(0, size) ?? Buffer.allocUnsafeSlow(size);
+  bytes.write(head, "latin1");
+  part.copy(bytes, head.length);
+  const isFree = writeToStream(socket, bytes);
+  if (fits) spare = isFree ? buffer : undefined;
+}
+
+function writeToStream(socket: Socket, bytes: Buffer): boolean {
+  // TLS encrypts within the call unless the write is queued, but reports its end only in the next turn of the event loop.
+  const isEncryptedNow =
+    "encrypted" in socket && socket.writableLength === 0 && socket.writableCorked === 0;
+  socket.write(bytes);
+  return isEncryptedNow || socket.writableLength === 0;
 }

@@ -3,6 +3,7 @@ import type { Caller } from "../../../ports/exchange.ts";
 import { type Refusal, refusalBytes } from "../../http1/refusal.ts";
 import { behindEmptyLines, headAt, MAX_HEAD_BYTES, RequestHead } from "../../http1/request-head.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
+import { readLent } from "../endpoint/socket-reader.ts";
 import { isFull, writeLent } from "../endpoint/socket-writer.ts";
 import { edgeHead } from "../forwarding-headers.ts";
 import { LazyTimer } from "../lazy-timer.ts";
@@ -56,6 +57,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   readonly #socket: Socket;
   /** `undefined` unless the port is public. */
   readonly #isTrusted: boolean | undefined;
+  readonly #stopReading: () => void;
   #phase: Phase = "idle";
   /** Duration of the current phase, as counted by `waited`. */
   #waitedMs = 0;
@@ -81,7 +83,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     this.address = socket.remoteAddress ?? "";
     this.scheme = context.scheme;
     this.#isTrusted = context.trusts?.(this.address);
-    socket.on("data", this.#received);
+    this.#stopReading = readLent(socket, this.#received);
     socket.on("end", this.#clientEnded);
     socket.on("drain", this.#drained);
     socket.on("close", this.#closed);
@@ -207,11 +209,12 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     if (this.#phase === "closing") return;
     const unread = this.#unread;
     this.#unread = undefined;
-    this.#read(unread === undefined ? bytes : Buffer.concat([unread, bytes]));
+    if (unread === undefined) this.#read(bytes, true);
+    else this.#read(Buffer.concat([unread, bytes]));
   };
 
   /** Parses requests and passes on their bodies, as far as possible now. */
-  #read(bytes: Buffer): void {
+  #read(bytes: Buffer, isBorrowed = false): void {
     this.#isReading = true;
     let at = 0;
     while (at < bytes.length && this.#phase !== "closing") {
@@ -220,14 +223,15 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
       at = next;
     }
     this.#isReading = false;
-    if (at < bytes.length && this.#phase !== "closing") this.#keep(bytes, at);
+    if (at < bytes.length && this.#phase !== "closing")
+      this.#keep(isBorrowed ? Buffer.from(bytes.subarray(at)) : bytes.subarray(at));
     if (this.#exchange?.isFull === true) this.pause();
     // The client has closed its sending side, so the rest cannot become a request.
     if (this.#hasEnded && this.#exchange === undefined && this.#phase !== "closing") this.close();
   }
 
-  #keep(bytes: Buffer, at: number): void {
-    this.#unread = at === 0 ? bytes : bytes.subarray(at);
+  #keep(unread: Buffer): void {
+    this.#unread = unread;
     // Pipelined requests wait at the client.
     if (this.#phase === "answer" && this.#unread.length > MAX_HEAD_BYTES) this.pause();
   }
@@ -241,7 +245,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
       return start;
     }
     if (text === HTTP2_PREFACE_HEAD && this.#answeredCount === 0) {
-      this.#context.speakHttp2(this.#leave(), bytes.subarray(start), this.caller);
+      this.#context.speakHttp2(this.#leave(), Buffer.from(bytes.subarray(start)), this.caller);
       return bytes.length;
     }
     if (typeof text === "string") return this.#begin(text, bytes, start + text.length);
@@ -265,7 +269,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
       return bytes.length;
     }
     if (head.method === "CONNECT") {
-      this.#context.openTunnel(this.#leave(), target.host, bytes.subarray(headEnd));
+      this.#context.openTunnel(this.#leave(), target.host, Buffer.from(bytes.subarray(headEnd)));
       return bytes.length;
     }
     this.#enter("answer");
@@ -297,7 +301,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   /** Stops using the connection, which another relay takes over. */
   #leave(): Socket {
     const socket = this.#socket;
-    socket.off("data", this.#received);
+    this.#stopReading();
     socket.off("end", this.#clientEnded);
     socket.off("drain", this.#drained);
     socket.off("close", this.#closed);

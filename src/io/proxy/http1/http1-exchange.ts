@@ -190,6 +190,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
 
   answered(): void {
     clearTimeout(this.#halfClose);
+    this.upload.forget();
     if (this.upload.isComplete) this.client.answered();
     else this.client.close();
   }

@@ -2,17 +2,7 @@ import type { BodyFraming } from "../../http1/body-framing.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 import type { RequestCarrier } from "../endpoint/endpoint-connection.ts";
 import { UploadPace } from "../upload-pace.ts";
-
-/**
- * Longest body that is kept for a retry. Most POST bodies between services are smaller, and 10,000 of them still
- * fit in memory.
- */
-const MAX_REPLAYED_BYTES = 64 * 1024;
-
-/** Above this number, pieces are joined into one. */
-const MAX_KEPT_PIECES = 16;
-
-const NOTHING = Buffer.alloc(0);
+import { KeptBody, MAX_REPLAYED_BYTES } from "./kept-body.ts";
 
 /** A client's request body. It is forwarded as it arrives, and kept for retries while it is short. */
 export class RequestUpload {
@@ -24,8 +14,7 @@ export class RequestUpload {
   #onWhole: ((body: Buffer) => void) | undefined;
   readonly #framing: BodyFraming;
   #connection: RequestCarrier | undefined;
-  #kept: Buffer[] = [];
-  #keptBytes = 0;
+  readonly #kept = new KeptBody();
 
   constructor(head: RequestHead) {
     this.#framing = head.bodyFraming();
@@ -53,11 +42,11 @@ export class RequestUpload {
 
   /** Whether the client should stop sending, because more bytes would only fill the memory. */
   get isFull(): boolean {
-    if (this.#connection === undefined) return this.#keptBytes >= MAX_REPLAYED_BYTES;
+    if (this.#connection === undefined) return this.#kept.length >= MAX_REPLAYED_BYTES;
     return this.isHeldBack;
   }
 
-  /** Takes bytes from the client. @returns the position after those that belong to the body. */
+  /** Takes borrowed bytes from the client. @returns the position after those that belong to the body. */
   take(bytes: Buffer, from: number): number {
     const end = this.#framing.take(bytes, from);
     if (end === from || this.fault !== "") return end;
@@ -72,17 +61,15 @@ export class RequestUpload {
   /** Calls `use` with the body as it was framed, once it is complete, unless it is no longer kept. */
   whenWhole(use: (body: Buffer) => void): void {
     this.#onWhole = this.isComplete ? undefined : use;
-    if (this.isComplete && this.canReplay && this.#keptBytes <= MAX_REPLAYED_BYTES)
-      use(Buffer.concat(this.#kept));
+    if (this.isComplete && this.canReplay && this.#kept.length <= MAX_REPLAYED_BYTES)
+      use(Buffer.from(this.#kept.bytes));
   }
 
   /** Sends the head and the received part of the body. Later parts follow as they arrive. */
   sendTo(connection: RequestCarrier, head: string): void {
     this.#connection = connection;
-    const [only = NOTHING, ...more] = this.#kept;
-    const body = more.length === 0 ? only : Buffer.concat(this.#kept);
-    this.isHeldBack = !connection.write(head, body);
-    this.#forgetLong();
+    this.isHeldBack = !connection.write(head, this.#kept.bytes);
+    if (this.#kept.length > MAX_REPLAYED_BYTES) this.forget();
   }
 
   /** Stops sending, because the attempt is over. Another one may start. */
@@ -94,19 +81,12 @@ export class RequestUpload {
   /** Drops the kept bytes, because there will be no retry. */
   forget(): void {
     this.canReplay = false;
-    this.#kept = [];
+    this.#kept.clear();
   }
 
   #keep(part: Buffer): void {
     if (!this.canReplay) return;
-    this.#kept.push(part);
-    this.#keptBytes += part.length;
-    // Each buffer has an overhead of some hundred bytes.
-    if (this.#kept.length === MAX_KEPT_PIECES) this.#kept = [Buffer.concat(this.#kept)];
-    if (this.#connection !== undefined) this.#forgetLong();
-  }
-
-  #forgetLong(): void {
-    if (this.#keptBytes > MAX_REPLAYED_BYTES) this.forget();
+    if (this.isSending && this.#kept.length + part.length > MAX_REPLAYED_BYTES) this.forget();
+    else this.#kept.add(part);
   }
 }

@@ -60,7 +60,7 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
 
   write(head: string, body: Buffer): boolean {
     this.#request ??= this.#ask(translateRequest(head));
-    if (body.length > 0) this.#upload(this.#request, body);
+    if (body.length > 0) this.#upload(this.#request, Buffer.from(body));
     return this.#stream?.isHolding !== true;
   }
 

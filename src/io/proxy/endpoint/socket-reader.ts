@@ -1,0 +1,49 @@
+import { Socket } from "node:net";
+import { Duplex } from "node:stream";
+import { MuxStream } from "../mux/mux-stream.ts";
+
+/** One read takes a body of 64 KiB together with its head. */
+export const READ_BYTES = 112 * 1024;
+
+/** Shared by all clients, because bytes are forwarded before the next read. */
+const READ_BUFFER = Buffer.allocUnsafeSlow(READ_BYTES);
+
+/** Where a socket keeps its option `onread`, which Node does not offer for accepted ones. */
+const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) =>
+  Object.getOwnPropertySymbols(new Socket()).find(({ description }) => description === name),
+);
+
+type Internals = Socket &
+  Record<symbol, unknown> & { readonly _handle?: { useUserBuffer?(buffer: Buffer): void } | null };
+
+/**
+ * Reads a client's connection. Where it can, it spares the buffer that Node allocates for each read.
+ *
+ * @param received gets bytes that may be overwritten after the call.
+ * @returns stops that, and leaves the socket to listeners of `data`.
+ */
+export function readLent(socket: Socket, received: (bytes: Buffer) => void): () => void {
+  let reader: typeof received | undefined = received;
+  const direct = (bytes: Buffer): boolean => {
+    if (reader === undefined || !socket.readableFlowing || socket.readableLength > 0)
+      return socket.push(Buffer.from(bytes));
+    reader(bytes);
+    return true;
+  };
+  if (socket instanceof MuxStream) socket.onBytes = direct;
+  else if (!("encrypted" in socket)) useSharedBuffer(socket as Internals, direct);
+  socket.on("data", received);
+  return () => {
+    reader = undefined;
+    socket.off("data", received);
+  };
+}
+
+function useSharedBuffer(socket: Internals, direct: (bytes: Buffer) => boolean): void {
+  if (BUFFER === undefined || CALLBACK === undefined || !socket._handle?.useUserBuffer) return;
+  if (socket[BUFFER] === null) socket._handle.useUserBuffer(READ_BUFFER);
+  socket[BUFFER] = READ_BUFFER;
+  socket[CALLBACK] = (length: number) => direct(READ_BUFFER.subarray(0, length));
+  // With `onread` a paused socket would read nothing at all, and miss that its client has left.
+  socket.pause = Duplex.prototype.pause as Socket["pause"];
+}

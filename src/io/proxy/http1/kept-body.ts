@@ -1,0 +1,53 @@
+/**
+ * Longest body that is kept for a retry. Most POST bodies between services are smaller, and 10,000 of them still
+ * fit in memory.
+ */
+export const MAX_REPLAYED_BYTES = 64 * 1024;
+
+/** 4 MiB: enough for that many uploads at a time. */
+const MAX_SPARE_BUFFERS = 64;
+
+const NOTHING = Buffer.alloc(0);
+
+/** Of `MAX_REPLAYED_BYTES` each. New ones for each upload would keep the garbage collector busy. */
+const spare: Buffer[] = [];
+
+/** A copy of a request's body, as far as it has arrived. */
+export class KeptBody {
+  length = 0;
+  #buffer: Buffer = NOTHING;
+
+  /** Borrowed until the next change. */
+  get bytes(): Buffer {
+    return this.length === this.#buffer.length
+      ? this.#buffer
+      : this.#buffer.subarray(0, this.length);
+  }
+
+  add(part: Buffer): void {
+    const { length } = this;
+    const needed = length + part.length;
+    if (needed > this.#buffer.length) {
+      const larger = bufferFor(needed, 2 * length);
+      this.#buffer.copy(larger, 0, 0, length);
+      this.clear();
+      this.#buffer = larger;
+    }
+    this.#buffer.set(part, length);
+    this.length = needed;
+  }
+
+  clear(): void {
+    if (this.#buffer.length === MAX_REPLAYED_BYTES && spare.length < MAX_SPARE_BUFFERS)
+      spare.push(this.#buffer);
+    this.#buffer = NOTHING;
+    this.length = 0;
+  }
+}
+
+function bufferFor(neededBytes: number, wantedBytes: number): Buffer {
+  const size = Math.max(neededBytes, wantedBytes);
+  if (size <= MAX_REPLAYED_BYTES / 2 || neededBytes > MAX_REPLAYED_BYTES)
+    return Buffer.allocUnsafe(size);
+  return spare.pop() ?? Buffer.allocUnsafeSlow(MAX_REPLAYED_BYTES);
+}
