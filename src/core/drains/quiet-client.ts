@@ -17,20 +17,24 @@ const STEP_MS = 1_000;
 
 /** When a client began to go by each version of a service, for as long as its calls of before may run. */
 export class AppliedVersions {
-  #latest: Step = NOTHING;
+  /** The latest step, without an object: a control plane has millions of these. */
+  #version = -1;
+  #atMs = 0;
   /** Those before it, oldest first; the first one may be older than needed. */
   #earlier: Step[] | undefined;
 
   /** -1 before the first one. */
   get version(): number {
-    return this.#latest.version;
+    return this.#version;
   }
 
   applied(version: number, nowMs: number): void {
-    const latest = this.#latest;
-    if (version <= latest.version) return;
-    this.#latest = { version, atMs: nowMs };
-    if (latest === NOTHING) return;
+    if (version <= this.#version) return;
+    const latest = { version: this.#version, atMs: this.#atMs };
+    this.#version = version;
+    // V8 keeps whole numbers in place.
+    this.#atMs = Math.ceil(nowMs);
+    if (latest.version < 0) return;
     const earlier = this.#earlier ?? [];
     const before = earlier.at(-2);
     if (before !== undefined && latest.atMs - before.atMs < STEP_MS) earlier.pop();
@@ -41,9 +45,7 @@ export class AppliedVersions {
 
   /** Since when the client has gone by that version or a later one; `undefined` when it has not. Rather late than early. */
   sinceMs(version: number): number | undefined {
-    const first = this.#earlier?.find((step) => step.version >= version) ?? this.#latest;
-    return first.version >= version ? first.atMs : undefined;
+    if (this.#version < version) return undefined;
+    return this.#earlier?.find((step) => step.version >= version)?.atMs ?? this.#atMs;
   }
 }
-
-const NOTHING: Step = { version: -1, atMs: 0 };

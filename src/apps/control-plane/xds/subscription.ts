@@ -23,29 +23,47 @@ export interface SubscriptionOwner {
 
 const NONE: readonly RegistrationId[] = [];
 
-/** A stream's cursor in one topic. */
-export class XdsSubscription implements ServiceAgent {
+/** In place of a first version: older than all. */
+const RETURNING = -2;
+
+/** What a client has of processes that drain. Most never have any. */
+interface Drains {
+  /** Whether the list that it was sent last has them, because there are no others. */
+  readonly isSent: boolean;
+  /** The same of the list that it has applied. */
+  isHolding: boolean;
+  /** Those that it was sent last for their sessions. */
+  readonly listed: readonly RegistrationId[];
+  /** Since when it has sent no session to each; `undefined` while it may. */
+  readonly leftAtMs: Map<RegistrationId, number | undefined>;
+}
+
+/** A stream's cursor in one topic. A stream has two for each service, so every field counts. */
+export class XdsSubscription extends AppliedVersions implements ServiceAgent {
   readonly owner: SubscriptionOwner;
   readonly topic: Topic<XdsSubscription>;
-  /** The client has a list of an earlier stream. */
-  readonly isReturning: boolean;
   /** Of the content that the client has, or is being sent; `""` for none. */
   contentVersion = "";
   /** The service's version with that content; -1 before the first answer. */
   sentVersion = -1;
-  isHolding = false;
   /** The service's version when the client heard of it first. */
   #firstVersion: number | undefined;
-  #keepsDraining = false;
-  readonly #applied = new AppliedVersions();
-  #sessionsAt: readonly RegistrationId[] = NONE;
-  /** Since when the client has sent no session to a draining process; `undefined` while it may. Most have none. */
-  #sessionsLeftAtMs: Map<RegistrationId, number | undefined> | undefined;
+  #drains: Drains | undefined;
 
   constructor(owner: SubscriptionOwner, topic: Topic<XdsSubscription>, isReturning: boolean) {
+    super();
     this.owner = owner;
     this.topic = topic;
-    this.isReturning = isReturning;
+    if (isReturning) this.#firstVersion = RETURNING;
+  }
+
+  /** The client has a list of an earlier stream. */
+  get isReturning(): boolean {
+    return this.#firstVersion === RETURNING;
+  }
+
+  get isHolding(): boolean {
+    return this.#drains?.isHolding === true;
   }
 
   get agentId(): string {
@@ -53,7 +71,7 @@ export class XdsSubscription implements ServiceAgent {
   }
 
   get ackedVersion(): number {
-    return this.#applied.version;
+    return this.version;
   }
 
   /** Whether the client may call endpoints of the service: not before its first list. */
@@ -65,11 +83,10 @@ export class XdsSubscription implements ServiceAgent {
   sending({ contentVersion, keepsDraining, sessionsAt = NONE }: TopicUpdate): boolean {
     this.sentVersion = this.topic.view?.version ?? 0;
     if (!keepsDraining) this.#firstVersion ??= this.sentVersion;
-    this.#keepsDraining = keepsDraining;
-    this.#sessionsAt = sessionsAt;
-    for (const id of sessionsAt) {
-      this.#sessionsLeftAtMs ??= new Map();
-      this.#sessionsLeftAtMs.set(id, undefined);
+    if (keepsDraining || sessionsAt.length > 0 || this.#drains !== undefined) {
+      const { isHolding = false, leftAtMs = new Map() } = this.#drains ?? {};
+      this.#drains = { isSent: keepsDraining, isHolding, listed: sessionsAt, leftAtMs };
+      for (const id of sessionsAt) leftAtMs.set(id, undefined);
     }
     if (contentVersion === this.contentVersion) return false;
     this.contentVersion = contentVersion;
@@ -77,20 +94,20 @@ export class XdsSubscription implements ServiceAgent {
   }
 
   /** The client goes by what it was sent last. */
-  applied(nowMs: number): void {
-    this.isHolding = this.#keepsDraining;
-    this.#applied.applied(this.sentVersion, nowMs);
-    const left = this.#sessionsLeftAtMs;
-    if (left === undefined) return;
+  acknowledged(nowMs: number): void {
+    this.applied(this.sentVersion, nowMs);
+    if (this.#drains === undefined) return;
+    const { isSent, listed, leftAtMs: left } = this.#drains;
+    this.#drains.isHolding = isSent;
     for (const [id, atMs] of left) {
-      if (atMs === undefined && !this.#sessionsAt.includes(id)) left.set(id, nowMs);
+      if (atMs === undefined && !listed.includes(id)) left.set(id, nowMs);
       else if (nowMs - (atMs ?? nowMs) >= CALLS_END_WITHIN_MS) left.delete(id);
     }
   }
 
   hasSessionsAt(id: RegistrationId): boolean {
-    if (this.#sessionsLeftAtMs?.has(id) !== true) return false;
-    return this.#callsOfBefore(this.#sessionsLeftAtMs.get(id)) === "running";
+    const left = this.#drains?.leftAtMs;
+    return left?.has(id) === true && callsOfBefore(this, left.get(id)) === "running";
   }
 
   whyNotConfigured(): string {
@@ -104,13 +121,16 @@ export class XdsSubscription implements ServiceAgent {
 
   callsBefore(version: number): EarlierCalls {
     // It never heard of what was there before.
-    if (!this.isReturning && (this.#firstVersion ?? -1) >= version) return "over";
-    return this.#callsOfBefore(this.#applied.sinceMs(version));
+    if ((this.#firstVersion ?? -1) >= version) return "over";
+    return callsOfBefore(this, this.sinceMs(version));
   }
+}
 
-  #callsOfBefore(sinceMs: number | undefined): EarlierCalls {
-    if (sinceMs === undefined) return "running";
-    if (this.owner.wasIdleSince(this.topic.cluster, sinceMs)) return "over";
-    return this.owner.nowMs() - sinceMs >= CALLS_END_WITHIN_MS ? "assumed-over" : "running";
-  }
+function callsOfBefore(
+  { owner, topic }: XdsSubscription,
+  sinceMs: number | undefined,
+): EarlierCalls {
+  if (sinceMs === undefined) return "running";
+  if (owner.wasIdleSince(topic.cluster, sinceMs)) return "over";
+  return owner.nowMs() - sinceMs >= CALLS_END_WITHIN_MS ? "assumed-over" : "running";
 }

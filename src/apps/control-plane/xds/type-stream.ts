@@ -295,7 +295,7 @@ export class TypeStream implements SubscriptionOwner {
   }
 
   #applied(subscription: XdsSubscription): void {
-    subscription.applied(this.nowMs());
+    subscription.acknowledged(this.nowMs());
     const { view } = subscription.topic;
     if (view !== undefined) this.#context.discovery.progressed(view.key);
   }

@@ -10,6 +10,7 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import { toServiceError } from "../status.ts";
 import { identityOf, onRevoked } from "./authenticate.ts";
+import { shareLargeMessages } from "./base-call.ts";
 import type { CountEnd } from "./finished-calls.ts";
 import { type PeerEnd, peerEndOf } from "./peer-end.ts";
 import { http2StreamOf, resetWhenUnread } from "./unread-answers.ts";
@@ -171,6 +172,7 @@ export function duplex<Request, Response>(
   unexpected: UnexpectedError = warn,
 ): handleBidiStreamingCall<Request, Response> {
   return (call, _respond?: unknown, finished: CountEnd = uncounted) => {
+    shareLargeMessages(call);
     const stream = new SafeStream<Request, Response>(call, unexpected, finished);
     stream.guard(() => stream.listen(open(stream, new Context(call))));
   };

@@ -1,5 +1,6 @@
 import { constants, type ServerHttp2Stream } from "node:http2";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
+import { baseCallOf } from "./base-call.ts";
 
 /** A peer that takes not one message between two looks does not read. Slow ones take one in less, at 100 kbit/s too. */
 export const UNREAD_MS = 30_000;
@@ -33,16 +34,7 @@ export function resetWhenUnread(call: AnsweredCall): () => void {
   return () => clearInterval(timer);
 }
 
-/**
- * The HTTP/2 stream of a call, behind its interceptors. grpc-js has no way to reset a call.
- * Source: grpc-js 1.14, server-call.ts and server-interceptors.ts.
- */
+/** The HTTP/2 stream of a call. grpc-js has no way to reset a call. */
 export function http2StreamOf(call: object): ServerHttp2Stream | undefined {
-  let layer: unknown = Reflect.get(call, "call");
-  while (typeof layer === "object" && layer !== null) {
-    const stream: unknown = Reflect.get(layer, "stream");
-    if (stream !== undefined) return stream as ServerHttp2Stream;
-    layer = Reflect.get(layer, "nextCall");
-  }
-  return undefined;
+  return baseCallOf(call)?.stream;
 }
