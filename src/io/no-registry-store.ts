@@ -2,6 +2,7 @@ import type { RegistryStore } from "../ports/registry-store.ts";
 
 /** Stores nothing. A server without a state directory starts empty, and its clients register again. */
 export const noRegistryStore: RegistryStore = {
+  keepsNothing: true,
   load: () => ({ header: undefined, records: [], journal: [], problems: [] }),
   appendJournal: () => Promise.resolve(),
   writeSnapshot: () => Promise.resolve(),

@@ -71,6 +71,8 @@ export interface LoadedState {
 
 /** A replica's persistent state. */
 export interface RegistryStore {
+  /** Snapshots need not be made for it. */
+  readonly keepsNothing?: true;
   /** Called once, before the first write. @throws MeshError STORAGE_FAILED when nothing can be read. */
   load(): LoadedState;
   /**

@@ -39,23 +39,18 @@ import { sharing } from "./sharing.ts";
 
 const NO_BYTES = new Uint8Array();
 
-const sharedText = sharing((text: string) => text);
-const sharedLocality = sharing((one: Locality) => joined(one.region, one.zone, one.subZone));
+const sharedText = sharing((text: string) => [text]);
+const sharedLocality = sharing((one: Locality) => [one.region, one.zone, one.subZone]);
 const sharedPorts = sharing((ports: readonly Port[]) => {
-  let key = "";
-  for (const { name, port, protocol } of ports) key += joined(name, `${port}`, protocol);
-  return key;
+  const parts: (string | number)[] = [];
+  for (const { name, port, protocol } of ports) parts.push(name, port, protocol);
+  return parts;
 });
 const sharedMetadata = sharing((metadata: Metadata) => {
-  let key = "";
-  for (const [name, value] of metadata) key += joined(name, value);
-  return key;
+  const parts: string[] = [];
+  for (const [name, value] of metadata) parts.push(name, value);
+  return parts;
 });
-
-/** With lengths, so that different texts never give the same one. */
-function joined(one: string, two: string, three = ""): string {
-  return `${one.length} ${two.length} ${three.length} ${one}${two}${three}`;
-}
 
 /** Checks only the form, because agents may know more policies and parameters than this server. */
 const POLICY = /^[a-z][a-z0-9_]{0,62}(\?[!-~]{1,190})?$/;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { sharing } from "./sharing.ts";
 
 test("values that come only once do not pile up", () => {
-  const shared = sharing<{ readonly n: number }>(JSON.stringify);
+  const shared = sharing<{ readonly n: number }>(({ n }) => [n]);
   const first = shared({ n: 0 });
   expect(shared({ n: 0 })).toBe(first);
   for (let n = 1; n < 5_000; n++) shared({ n });
@@ -10,7 +10,12 @@ test("values that come only once do not pile up", () => {
 });
 
 test("a long value is not kept", () => {
-  const shared = sharing<readonly string[]>(JSON.stringify);
+  const shared = sharing<readonly string[]>((parts) => parts);
   const first = shared(["x".repeat(600)]);
   expect(shared(["x".repeat(600)])).not.toBe(first);
+});
+
+test("values with the same hash stay apart", () => {
+  const shared = sharing<readonly number[]>((parts) => parts);
+  for (const parts of [[1, 0], [0, 31], [31]]) expect(shared(parts)).toBe(parts);
 });

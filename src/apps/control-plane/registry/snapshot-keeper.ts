@@ -43,6 +43,7 @@ export class SnapshotKeeper {
 
   /** Never rejects: a server that cannot write continues from memory, and reports it. */
   async write(): Promise<void> {
+    if (this.#store.keepsNothing) return;
     const { changeCount } = this.#registry;
     try {
       await this.#store.writeSnapshot(snapshotRecords(this.#registry), {
