@@ -1,3 +1,4 @@
+import { changedPart } from "../model/changed-part.ts";
 import { mix32 } from "../model/hash.ts";
 import type { Outcome } from "../model/outcome.ts";
 import type { Random } from "../model/random.ts";
@@ -20,7 +21,7 @@ export class PolicyByLevel implements Picker {
   #levels: readonly Level[] = [];
   #policies: Policy[] = [];
   /** Not kept with the load, because the subsets of a service share their endpoints with it. */
-  #policyOf = new Map<EndpointLoad, Policy>();
+  readonly #policyOf = new Map<EndpointLoad, Policy>();
 
   constructor(name: PolicyName, context: PolicyContext = {}) {
     this.#name = name;
@@ -35,12 +36,12 @@ export class PolicyByLevel implements Picker {
   /** @returns what picks from now on: a single level's policy itself, so that a pick costs no more */
   update(levels: readonly Level[]): Picker {
     const former = new Map(this.#levels.map(({ priority }, i) => [priority, this.#policies[i]]));
-    this.#policyOf = new Map();
+    const arrivals = this.#forgetLeft(levels);
     this.#levels = levels;
-    this.#policies = levels.map(({ priority, loads }) => {
+    this.#policies = levels.map(({ priority, loads }, i) => {
       const policy = former.get(priority) ?? newPolicy(this.#name, this.#context);
       policy.update(loads);
-      for (const load of loads) this.#policyOf.set(load, policy);
+      for (const load of arrivals[i] ?? []) this.#policyOf.set(load, policy);
       return policy;
     });
     const [first] = this.#policies;
@@ -66,5 +67,18 @@ export class PolicyByLevel implements Picker {
   /** Late reports of endpoints that get no more requests are ignored: a policy would pick them again. */
   reported(load: EndpointLoad, report: LoadReport, nowMs: number): void {
     this.#policyOf.get(load)?.reported?.(load, report, nowMs);
+  }
+
+  /** Forgets the loads that may have left their level. @returns for each level, those that may be new to it */
+  #forgetLeft(levels: readonly Level[]): (readonly EndpointLoad[])[] {
+    const arrivals = levels.map(({ loads }) => loads);
+    for (const { priority, loads } of this.#levels) {
+      const i = levels.findIndex((level) => level.priority === priority);
+      const next = arrivals[i] ?? [];
+      const { start, formerEnd, nextEnd } = changedPart(loads, next);
+      for (const load of loads.slice(start, formerEnd)) this.#policyOf.delete(load);
+      if (i >= 0) arrivals[i] = next.slice(start, nextEnd);
+    }
+    return arrivals;
   }
 }

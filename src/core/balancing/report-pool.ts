@@ -91,10 +91,10 @@ export class ReportPool {
   }
 
   update(candidates: readonly EndpointLoad[]): void {
-    const kept = new Set(withoutZeroWeights(candidates));
-    this.#maxAgeMs = kept.size <= MAX_REPORTS ? MAX_AGE_OF_ALL_MS : MAX_AGE_MS;
+    const kept = withoutZeroWeights(candidates);
+    this.#maxAgeMs = kept.length <= MAX_REPORTS ? MAX_AGE_OF_ALL_MS : MAX_AGE_MS;
     for (let i = this.#loads.length - 1; i >= 0; i--) {
-      if (!kept.has(this.#loads[i] as EndpointLoad)) this.#remove(i);
+      if (!kept.includes(this.#loads[i] as EndpointLoad)) this.#remove(i);
     }
   }
 

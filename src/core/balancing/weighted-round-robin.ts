@@ -1,3 +1,4 @@
+import { changedPart } from "../model/changed-part.ts";
 import type { Random } from "../model/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { Policy } from "./policy.ts";
@@ -24,15 +25,24 @@ export class WeightedRoundRobin implements Policy {
 
   /** Remaining endpoints keep their turns, else frequent updates would favour the heaviest. */
   update(candidates: readonly EndpointLoad[]): void {
-    const waits = new Map(
-      this.#candidates.map((load, i) => [load, this.#waitOf(i) * (this.#weights[i] ?? 1)]),
+    const next = withoutZeroWeights(candidates);
+    const weights = weightsOf(next);
+    const { start, formerEnd, nextEnd } = changedPart(this.#candidates, next);
+    const moved = new Map(
+      this.#candidates.slice(start, formerEnd).map((one, i) => [one, start + i]),
     );
-    this.#candidates = withoutZeroWeights(candidates);
-    this.#weights = weightsOf(this.#candidates);
-    this.#now = 0;
-    this.#turns = Float64Array.from(this.#candidates, (load, i) => {
-      return (waits.get(load) ?? this.#shareAt(i)) / (this.#weights[i] ?? 1);
+    const turns = new Float64Array(next.length);
+    next.forEach((load, i) => {
+      const shifted = i < start ? i : i - nextEnd + formerEnd;
+      const at = i < start || i >= nextEnd ? shifted : moved.get(load);
+      const wait =
+        at === undefined ? this.#shareAt(i) : this.#waitOf(at) * (this.#weights[at] ?? 1);
+      turns[i] = wait / (weights[i] ?? 1);
     });
+    this.#candidates = next;
+    this.#weights = weights;
+    this.#turns = turns;
+    this.#now = 0;
     this.#order();
   }
 
@@ -67,7 +77,8 @@ export class WeightedRoundRobin implements Policy {
   }
 
   #order(): void {
-    this.#heap = Uint32Array.from(this.#candidates, (_, i) => i);
+    this.#heap = new Uint32Array(this.#candidates.length);
+    for (let i = 0; i < this.#heap.length; i++) this.#heap[i] = i;
     for (let at = (this.#heap.length >> 1) - 1; at >= 0; at--) this.#sink(at);
   }
 

@@ -36,6 +36,23 @@ const a = endpointNamed("a");
 const b = endpointNamed("b");
 
 describe("load across updates", () => {
+  test("follows any change of members and order, and is kept for those that stay", () => {
+    const lists = fc.array(fc.shuffledSubarray([..."abcdef"].map((id) => endpointNamed(id))));
+    fc.assert(
+      fc.property(lists, (updates) => {
+        const service = serviceWith([]);
+        for (const endpoints of updates) {
+          const before = [...service.loads];
+          service.update(endpoints);
+          const after = [...service.loads];
+          expect(after.map(({ endpoint }) => endpoint)).toEqual(endpoints);
+          for (const load of before)
+            expect(after.includes(load)).toBe(endpoints.includes(load.endpoint));
+        }
+      }),
+    );
+  });
+
   test("is kept for the same process when its data changes", () => {
     const service = serviceWith([a]);
     const load = beginOne(service);

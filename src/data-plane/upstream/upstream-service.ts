@@ -51,7 +51,7 @@ export class UpstreamService {
   #quickLimits: ReturnType<typeof quickLimitsOf>;
   #whole: EndpointChoice;
   #subsets = new WeakMap<LabelSubset, EndpointChoice>();
-  #byId = new Map<string, EndpointLoad>();
+  readonly #byId = new Map<string, EndpointLoad>();
   /** Endpoints that left with requests in flight, by id and registrationId. */
   readonly #retired = new Map<string, EndpointLoad>();
   readonly #sockets: AllowedSockets;
@@ -125,9 +125,21 @@ export class UpstreamService {
 
   /** Replaces the endpoints. Each id may occur only once. */
   update(endpoints: readonly Endpoint[]): void {
-    const former = this.#byId;
-    this.#byId = new Map();
-    for (const endpoint of endpoints) {
+    // Most stay, in their order, and keep their place in the Map. The others are taken out, and added at its end.
+    const former = new Map<string, EndpointLoad>();
+    let next = 0;
+    for (const load of this.#byId.values()) {
+      const endpoint = endpoints[next];
+      const { id } = load.endpoint;
+      if (endpoint !== load.endpoint) former.set(id, load);
+      if (endpoint?.id !== id) {
+        this.#byId.delete(id);
+        continue;
+      }
+      if (endpoint !== load.endpoint) this.#byId.set(id, this.#loadFor(endpoint, load));
+      next++;
+    }
+    for (const endpoint of endpoints.slice(next)) {
       this.#byId.set(endpoint.id, this.#loadFor(endpoint, former.get(endpoint.id)));
     }
     for (const [id, load] of former) {

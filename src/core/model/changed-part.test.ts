@@ -1,0 +1,14 @@
+import { expect, test } from "vitest";
+import { changedPart } from "./changed-part.ts";
+
+test.each([
+  ["abc", "abc", "", ""],
+  ["abc", "ac", "b", ""],
+  ["ac", "abc", "", "b"],
+  ["abcd", "acbd", "bc", "cb"],
+  ["aa", "a", "a", ""],
+  ["", "ab", "", "ab"],
+])("%j becomes %j by replacing %j with %j", (former, next, left, came) => {
+  const { start, formerEnd, nextEnd } = changedPart([...former], [...next]);
+  expect([former.slice(start, formerEnd), next.slice(start, nextEnd)]).toEqual([left, came]);
+});
