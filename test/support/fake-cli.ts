@@ -12,6 +12,7 @@ import type { StopSignal } from "../../src/core/model/signals.ts";
 import type { ServicePolicy } from "../../src/core/policies/service-policy.ts";
 import { keyOfName } from "../../src/core/resources/resource.ts";
 import type { ControlPlaneAccessSettings } from "../../src/ports/control-plane-access.ts";
+import type { KubernetesApi } from "../../src/ports/kubernetes-api.ts";
 import { FakeCheckProbe } from "./fake-check-probe.ts";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeControlPlaneApi } from "./fake-control-plane-api.ts";
@@ -23,6 +24,7 @@ await Promise.all(VERBS.map(({ load }) => load()));
 
 /** A terminal, a control plane and a keyboard for tests of the command line. */
 export class FakeCli {
+  kubernetes: KubernetesApi | undefined;
   readonly api = new FakeControlPlaneApi();
   /** Control planes at further addresses. */
   readonly others = new Map<string, FakeControlPlaneApi>();
@@ -140,6 +142,7 @@ export class FakeCli {
       network: async () => fakeNetwork,
       localIdentity: async () => ({ isInitialised: () => false }) as unknown as LocalIdentity,
       withIdentity: async (_addresses, access) => access,
+      kubernetes: async () => this.kubernetes ?? Promise.reject(new Error("no cluster here")),
       checkProbe: async () => this.probe,
       readText: async (path) => this.files.get(path) ?? "",
       readPolicies: async () =>

@@ -4,6 +4,7 @@ import type { CheckProbe } from "../../ports/check-probe.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
+import type { KubernetesApi } from "../../ports/kubernetes-api.ts";
 import type { LocalNetwork } from "../../ports/local-network.ts";
 import type { SendResult } from "../control-plane/alarms/ports/alarm-channel.ts";
 import type { Revision } from "../control-plane/resources/core/revision.ts";
@@ -37,6 +38,11 @@ export interface CliContext {
   ): Promise<MethodCaller>;
   /** For `weir check`: examines ports and certificates from outside. */
   checkProbe(): Promise<CheckProbe>;
+  /** For `weir check --kubernetes`. @throws MeshError INVALID_ARGUMENT when no cluster is named */
+  kubernetes(choice: {
+    readonly kubeconfig?: string;
+    readonly context?: string;
+  }): Promise<KubernetesApi>;
   network(): Promise<LocalNetwork>;
   localIdentity(): Promise<LocalIdentity>;
   /** Loads the identity that the settings name, or the default one. `connect` and `client` do that themselves. @throws MeshError */

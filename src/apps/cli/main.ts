@@ -173,6 +173,11 @@ const context: CliContext = {
   localIdentity: async () =>
     (await import("./identity/io/local-identity.ts")).localIdentity(systemClock, await log()),
   checkProbe: async () => (await import("../../io/probe/check-probe.ts")).socketCheckProbe,
+  kubernetes: async (choice) =>
+    (await import("../../io/kubernetes/kubernetes-api.ts")).openKubernetes(
+      { ...choice, env: process.env },
+      { clock: systemClock, random: Math.random, log: await log() },
+    ),
   network: async () => (await import("../../io/local-network.ts")).systemNetwork,
   testAlarms: async (path) =>
     (await import("../control-plane/alarms/io/alarm-channels.ts")).testAlarms({
@@ -203,6 +208,7 @@ process.on("uncaughtException", (error) => {
 });
 
 keepNextTickFast();
+if (process.argv[2] === "kubernetes") (await import("../../io/release-memory.ts")).keepHeapSmall();
 
 const programs = loadablePrograms({
   context,

@@ -55,6 +55,12 @@ export function wellFacts(): CheckFacts {
     },
     alarms: { alarms: [], channels: [], isSending: true },
     callers: [],
+    kubernetes: {
+      server: "https://k.test",
+      failure: undefined,
+      accounts: [],
+      podsWithoutAgent: [],
+    },
     takenPorts: [],
   };
 }

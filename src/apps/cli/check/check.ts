@@ -20,9 +20,10 @@ import { counted, printJson } from "../output.ts";
 import type { Verdict } from "../verdict.ts";
 import type { CheckFacts } from "./facts.ts";
 import { type CheckQuestion, gather } from "./gather.ts";
+import { gatherKubernetes } from "./gather-kubernetes.ts";
 import { reportFields, reportText } from "./report.ts";
 import { type Finding, judge, SEVERITIES, type Severity, type Verdicts } from "./rule.ts";
-import { ALL_RULES } from "./rules.ts";
+import { ALL_RULES, RULES_WITHOUT_KUBERNETES } from "./rules.ts";
 
 /** Twice the time that a control plane needs to settle. */
 const DEFAULT_WAIT_MS = 60_000;
@@ -30,10 +31,15 @@ const DEFAULT_WAIT_MS = 60_000;
 /** Each round is a dozen calls: often enough for a waiting script, and no burden for the control plane. */
 const RETRY_MS = 1_000;
 
+const IN_KUBERNETES = { kubernetes: true };
+
 interface CheckOptions extends ConnectionOptions {
   readonly agent?: string;
   readonly admin?: string;
   readonly natsMonitor?: readonly string[];
+  readonly kubernetes?: boolean;
+  readonly kubeconfig?: string;
+  readonly context?: string;
   /** `true` without a duration. */
   readonly wait?: number | true;
   readonly failOn: Exclude<Severity, "info">;
@@ -67,6 +73,13 @@ export function defineCheck(command: Command, context: CliContext, verdict: Verd
         "monitoring ports of NATS servers (default: port 8222 of the one in use)",
       ).argParser((text: string) => text.split(",").map(parseHostPort)),
     )
+    .option("--kubernetes", "also check a Kubernetes cluster: rights, and pods without an agent")
+    .addOption(
+      new Option("--kubeconfig <file>", "that cluster (default: as kubectl)").implies(
+        IN_KUBERNETES,
+      ),
+    )
+    .addOption(new Option("--context <name>", "context of that file").implies(IN_KUBERNETES))
     .addOption(
       new Option(
         "--wait [duration]",
@@ -87,8 +100,12 @@ async function check(context: CliContext, options: CheckOptions): Promise<number
   const { clock, terminal } = context;
   const probe = await context.checkProbe();
   const look = async (): Promise<Look> => {
-    const facts = await gather(context, probe, await questionOf(context, options));
-    const verdicts = judge(ALL_RULES, facts);
+    const kubernetes = await kubernetesFacts(context, options);
+    const facts = {
+      ...(await gather(context, probe, await questionOf(context, options))),
+      kubernetes,
+    };
+    const verdicts = judge(kubernetes === undefined ? RULES_WITHOUT_KUBERNETES : ALL_RULES, facts);
     return { facts, verdicts, failing: verdicts.findings.filter(isFailure(options.failOn)) };
   };
   const deadlineMs = clock.nowMs() + waitMs(options);
@@ -104,6 +121,12 @@ async function check(context: CliContext, options: CheckOptions): Promise<number
   const exitCode = exitOf(last, options);
   print(context, options, last, exitCode);
   return exitCode;
+}
+
+async function kubernetesFacts(context: CliContext, options: CheckOptions) {
+  if (options.kubernetes !== true) return undefined;
+  const api = await context.kubernetes(options);
+  return gatherKubernetes(api, namespaceOf(context, options) ?? "").finally(() => api.close());
 }
 
 /** The first replica that responds. When none does, the rules examine the first one. */

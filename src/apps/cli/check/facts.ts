@@ -9,6 +9,7 @@ import type {
   ServerState,
   ServiceSummary,
 } from "../../../ports/control-plane-api.ts";
+import type { KubernetesRight } from "../../kubernetes/core/needed-rights.ts";
 
 /**
  * Everything that `weir check` collects before the rules judge it. What could not be read is
@@ -36,6 +37,29 @@ export interface CheckFacts {
   readonly agent: LocalAgentFacts | undefined;
   /** Default ports on this machine that another program uses; checked where Weir does not answer. */
   readonly takenPorts: readonly TakenPort[] | undefined;
+  /** Only with `--kubernetes`. */
+  readonly kubernetes?: KubernetesFacts | undefined;
+}
+
+export interface KubernetesFacts {
+  /** The URL of the API server. */
+  readonly server: string;
+  /** Why one of the following is unknown. */
+  readonly failure: string | undefined;
+  readonly accounts: readonly KubernetesAccountFacts[] | undefined;
+  /** `key` is `NAMESPACE/NAME`. A pod without the label has the annotation of a service. */
+  readonly podsWithoutAgent:
+    | readonly { readonly key: string; readonly isLabelled: boolean }[]
+    | undefined;
+}
+
+/** The service account of a controller or a replica. */
+export interface KubernetesAccountFacts {
+  readonly namespace: string;
+  readonly name: string;
+  /** `kubernetes` or `server`. */
+  readonly command: string;
+  readonly missing: readonly KubernetesRight[];
 }
 
 /** The control plane that was asked, and the outcome. */

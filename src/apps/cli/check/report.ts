@@ -76,6 +76,11 @@ function lookedAt(facts: CheckFacts): string[] {
   }
   lines.push(`transport      ${target.usesTls ? "TLS" : "plaintext"}`);
   if (agent !== undefined) lines.push(`agent          ${agentLine(agent)}`);
+  if (facts.kubernetes !== undefined) {
+    const { server: url, accounts = [] } = facts.kubernetes;
+    const names = new Set(accounts.map(({ namespace, name }) => `${namespace}/${name}`));
+    lines.push(`kubernetes     ${url}: rights of ${[...names].join(", ") || "no service account"}`);
+  }
   return lines.map(printable);
 }
 

@@ -14,6 +14,7 @@ import { aBus, aCluster, aMember } from "../../../../test/support/check/cluster.
 import { CLUSTER_FAULTS } from "../../../../test/support/check/cluster-faults.ts";
 import { CONNECTION_FAULTS } from "../../../../test/support/check/connection-faults.ts";
 import { wellFacts } from "../../../../test/support/check/facts.ts";
+import { KUBERNETES_FAULTS } from "../../../../test/support/check/kubernetes-faults.ts";
 import { NATS_FAULTS } from "../../../../test/support/check/nats-faults.ts";
 import { SERVER_FAULTS } from "../../../../test/support/check/server-faults.ts";
 import { SERVICES_FAULTS } from "../../../../test/support/check/services-faults.ts";
@@ -31,6 +32,7 @@ const FAULTS = [
   ...AGENTS_FAULTS,
   ...ALARM_FAULTS,
   ...ACCESS_FAULTS,
+  ...KUBERNETES_FAULTS,
 ];
 
 function findings(change: Change): readonly Finding[] {

@@ -5,6 +5,7 @@ import { CERTIFICATE_RULES } from "./certificate-rules.ts";
 import { CLUSTER_RULES } from "./cluster-rules.ts";
 import { CONNECTION_RULES } from "./connection-rules.ts";
 import { FLEET_RULES } from "./fleet-rules.ts";
+import { KUBERNETES_RULES } from "./kubernetes-rules.ts";
 import { NATS_RULES } from "./nats-rules.ts";
 import { POLICY_STORE_RULES } from "./policy-store-rules.ts";
 import { REGISTRY_RULES } from "./registry-rules.ts";
@@ -30,4 +31,8 @@ export const ALL_RULES: readonly Rule[] = [
   ...XDS_RULES,
   ...XDS_POLICY_RULES,
   ...AGENT_RULES,
+  ...KUBERNETES_RULES,
 ];
+
+/** Without `--kubernetes` its rules do not count as skipped, since most meshes have no use for them. */
+export const RULES_WITHOUT_KUBERNETES = ALL_RULES.filter((one) => !KUBERNETES_RULES.includes(one));

@@ -1,0 +1,18 @@
+import { expect, test } from "vitest";
+import { neededRights } from "./needed-rights.ts";
+
+test.each([
+  ["kubernetes", "services", "list watch"],
+  ["kubernetes --export-services=shop/*", "services", "list watch create patch delete"],
+  [
+    "kubernetes --gateway-api --export-services shop/*",
+    "services",
+    "list watch create patch delete get",
+  ],
+  ["kubernetes --gateway-controller=a/b", "secrets", ""],
+  ["server", "tokenreviews", ""],
+  ["server --kubernetes-accounts", "tokenreviews", "create"],
+])("weir %s needs on %s: %s", (args, on, expected) => {
+  const rights = neededRights(args.split(" ")).filter(({ resource }) => resource === on);
+  expect(rights.map(({ verb }) => verb).join(" ")).toBe(expected);
+});

@@ -1,0 +1,70 @@
+/** One verb on one resource of the Kubernetes API, in all namespaces. */
+export interface KubernetesRight {
+  readonly verb: string;
+  /** Empty for the core group. */
+  readonly group: string;
+  /** Such as `services` or `gateways/status`. */
+  readonly resource: string;
+}
+
+interface Need {
+  readonly command: string;
+  /** The flag that brings the need; without one the command always has it. */
+  readonly flag?: string;
+  readonly group: string;
+  readonly resources: readonly string[];
+  readonly verbs: readonly string[];
+}
+
+const READ = ["list", "watch"];
+const WRITE = ["create", "patch", "delete"];
+const GATEWAY_GROUP = "gateway.networking.k8s.io";
+const WITH_STATUS = ["gatewayclasses", "gateways", "httproutes", "grpcroutes"];
+const CONTROLLER = { command: "kubernetes", group: "" };
+const GATEWAYS = { ...CONTROLLER, flag: "gateway-api" };
+
+/** The chart's ClusterRoles grant these. */
+const NEEDS: readonly Need[] = [
+  { ...CONTROLLER, resources: ["services", "pods"], verbs: READ },
+  {
+    ...CONTROLLER,
+    group: "discovery.k8s.io",
+    resources: ["endpointslices"],
+    verbs: [...READ, ...WRITE],
+  },
+  { ...CONTROLLER, flag: "export-services", resources: ["services"], verbs: WRITE },
+  {
+    ...GATEWAYS,
+    group: GATEWAY_GROUP,
+    resources: [...WITH_STATUS, "referencegrants"],
+    verbs: READ,
+  },
+  {
+    ...GATEWAYS,
+    group: GATEWAY_GROUP,
+    resources: WITH_STATUS.map((one) => `${one}/status`),
+    verbs: ["patch"],
+  },
+  { ...GATEWAYS, resources: ["namespaces"], verbs: READ },
+  {
+    ...GATEWAYS,
+    resources: ["services", "serviceaccounts", "secrets"],
+    verbs: ["get", ...READ, ...WRITE],
+  },
+  { ...GATEWAYS, group: "apps", resources: ["deployments"], verbs: ["get", ...READ, ...WRITE] },
+  {
+    ...{ command: "server", flag: "kubernetes-accounts" },
+    ...{ group: "authentication.k8s.io", resources: ["tokenreviews"], verbs: ["create"] },
+  },
+];
+
+/** The rights that `weir ARGS` needs, each once. Settings from a file or the environment are not seen. */
+export function neededRights([command, ...args]: readonly string[]): KubernetesRight[] {
+  const flags = args.map((arg) => arg.split("=")[0]);
+  const rights = NEEDS.filter((need) => need.command === command)
+    .filter(({ flag }) => flag === undefined || flags.includes(`--${flag}`))
+    .flatMap(({ group, resources, verbs }) =>
+      resources.flatMap((resource) => verbs.map((verb) => ({ verb, group, resource }))),
+    );
+  return [...new Map(rights.map((right) => [JSON.stringify(right), right])).values()];
+}

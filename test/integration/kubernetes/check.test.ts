@@ -1,0 +1,47 @@
+import { expect, test } from "vitest";
+import { POD } from "../../../src/apps/kubernetes/services/core/objects.ts";
+import { FakeCli } from "../../support/fake-cli.ts";
+import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
+import { aPod } from "../../support/kubernetes/service-objects.ts";
+
+async function aCluster() {
+  const server = await aFakeApiServer();
+  const put = (pod: ReturnType<typeof aPod>, spec: object = {}, phase = "Running") =>
+    server.put(POD, { ...pod, spec: { containers: [{ name: "a" }], ...spec }, status: { phase } });
+  const [own, wanting] = [{ "app.kubernetes.io/name": "weir" }, { "weir.mesh/agent": "true" }];
+  const containers = [{ name: "a", args: ["server", "--kubernetes-accounts"] }];
+  for (const name of ["s0", "s1"]) put(aPod(name, own), { serviceAccountName: "weir", containers });
+  put(aPod("injected", wanting), { initContainers: [{ name: "weir-agent" }] });
+  put(aPod("missed", wanting));
+  put(aPod("done", wanting), {}, "Succeeded");
+  put(aPod("unlabelled", {}, { "weir.mesh/service": "shop" }));
+  put(aPod("excused", { "weir.mesh/agent": "false" }, { "weir.mesh/service": "shop" }));
+  put(aPod("plain"));
+  const findings = async (flags: string): Promise<string[]> => {
+    const cli = new FakeCli();
+    cli.kubernetes = server.client();
+    await cli.run(`check -o json ${flags}`.trim());
+    const all: { id: string; what: string }[] = JSON.parse(cli.out).findings;
+    return all.filter(({ id }) => /^(kubernetes|pod)-/.test(id)).map(({ what }) => what);
+  };
+  return { server, findings };
+}
+
+test("weir check --kubernetes names missing rights, and the pods that lack the agent that they ask for", async () => {
+  const { server, findings } = await aCluster();
+  expect([await findings(""), server.requests]).toEqual([[], []]);
+  expect(await findings("--kubernetes")).toEqual([
+    "weir server needs create on tokenreviews.authentication.k8s.io.",
+    "It has 1 pod with the label weir.mesh/agent and no agent: missed.",
+    "It has 1 pod with the annotation weir.mesh/service and no agent: unlabelled.",
+  ]);
+  server.intercept = ({ method }) =>
+    method === "POST" ? [201, { status: { allowed: true } }] : undefined;
+  expect(await findings("--context other -n shop")).toEqual([]);
+});
+
+test("a user that may not review rights is told so, and pods are still checked", async () => {
+  const { server, findings } = await aCluster();
+  server.intercept = ({ method }) => (method === "POST" ? failure(403, "forbidden") : undefined);
+  expect((await findings("--kubernetes")).join()).toMatch(/403: forbidden.*missed/);
+});
