@@ -24,12 +24,14 @@ const SETTINGS: ServiceSettings = {
 export function watchedTable(
   names: readonly string[],
   applied: (update: EndpointsUpdate, result: ApplyResult) => void,
+  policy = SETTINGS.policy,
 ): WatchedServices {
+  const settings = { ...SETTINGS, policy };
   const table = new ServiceTable({
     clock: systemClock,
     log: quietLog,
     wantsAll: false,
-    settingsOf: () => SETTINGS,
+    settingsOf: () => settings,
     isPolicyFixed: () => false,
     onSubscribe: () => undefined,
     onForget: () => undefined,

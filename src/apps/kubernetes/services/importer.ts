@@ -1,6 +1,7 @@
 import type { CachedService } from "../../../client/endpoint-cache.ts";
 import { OneWayCopy } from "../../../client/one-way-copy.ts";
 import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
+import { changedPart } from "../../../core/model/changed-part.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
@@ -18,6 +19,8 @@ export class Importer {
   /** What controllers of this cluster have registered: by service and id, and as contents by entry name. */
   readonly #registered = new Map<ServiceKey, Map<string, Endpoint>>();
   readonly #contents = new Map<string, string>();
+  /** The lists that those were taken from. */
+  readonly #seen = new Map<ServiceKey, readonly Endpoint[]>();
   #required: ReadonlySet<string> | undefined;
   #isStopped = false;
 
@@ -117,18 +120,25 @@ export class Importer {
   }
 
   #note({ key, set }: CachedService): void {
-    const former = this.#registered.get(key);
-    const present = new Map<string, Endpoint>();
-    for (const endpoint of set.endpoints()) {
-      if (endpoint.metadata.get(CLUSTER_KEY) !== this.#sides.clusterName) continue;
+    const [former, endpoints] = [this.#seen.get(key) ?? [], set.endpoints()];
+    const { start, formerEnd, nextEnd } = changedPart(former, endpoints);
+    const present = this.#registered.get(key) ?? new Map<string, Endpoint>();
+    const now = new Set(endpoints.slice(start, nextEnd));
+    for (const { id } of former.slice(start, formerEnd).filter((one) => !now.has(one)))
+      if (present.delete(id)) this.#contents.delete(entryName(key, id));
+    for (const endpoint of now) {
+      const isOwn = endpoint.metadata.get(CLUSTER_KEY) === this.#sides.clusterName;
+      if (!isOwn || present.has(endpoint.id)) continue;
       present.set(endpoint.id, endpoint);
-      if (former?.get(endpoint.id) !== endpoint)
-        this.#contents.set(entryName(key, endpoint.id), contentOf(endpoint));
+      this.#contents.set(entryName(key, endpoint.id), contentOf(endpoint));
     }
-    for (const id of former?.keys() ?? [])
-      if (!present.has(id)) this.#contents.delete(entryName(key, id));
-    if (present.size === 0) this.#registered.delete(key);
-    else this.#registered.set(key, present);
+    if (present.size === 0) {
+      this.#registered.delete(key);
+      this.#seen.delete(key);
+    } else {
+      this.#registered.set(key, present);
+      this.#seen.set(key, endpoints);
+    }
   }
 
   #find(entry: string): { endpoint: Endpoint; lease: LeaseName } | undefined {
