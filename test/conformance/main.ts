@@ -5,6 +5,7 @@ import { differential } from "./differential/differential.ts";
 import { gatewayConformance } from "./kubernetes/gateway-api/conformance.ts";
 import { gatewayOperation } from "./kubernetes/gateway-api/operation.ts";
 import { kubernetesMesh } from "./kubernetes/mesh/mesh.ts";
+import { kubernetesServices } from "./kubernetes/services/services.ts";
 import { RELAY_SUITES, relayConformance } from "./relay.ts";
 
 interface ConformanceRun {
@@ -21,6 +22,7 @@ const RUNS: readonly ConformanceRun[] = [
   { name: "differential", run: (say) => differential(undefined, say) },
   { name: "gateway-conformance", run: (say) => gatewayConformance(undefined, say) },
   { name: "gateway-api", run: gatewayOperation },
+  { name: "kubernetes-services", run: kubernetesServices },
 ];
 
 function say(line: string): void {

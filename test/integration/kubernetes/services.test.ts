@@ -15,10 +15,12 @@ import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
 import { anInstance } from "../../support/builders.ts";
-import { quietLog } from "../../support/control-plane.ts";
+import { aControlPlane, anInput, quietLog } from "../../support/control-plane.ts";
+import { FakeClock } from "../../support/fake-clock.ts";
 import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod, aService, aSlice } from "../../support/kubernetes/service-objects.ts";
 import { aControlPlaneServer } from "../../support/mesh.ts";
+import { aCaller } from "../../support/rights.ts";
 
 /** The controller between a real control plane and a fake API server. `test:conformance -- kubernetes-services` has a real one. */
 
@@ -272,6 +274,23 @@ test("a required Service stays imported until the next controller knows what is 
   await inWeir("p1:healthy p2:healthy");
   next.require(new Set());
   await inWeir("");
+});
+
+test("without a controller, the leases of a service's pods run out, but its list does not empty", () => {
+  const clock = new FakeClock();
+  const { registry } = aControlPlane(clock).access;
+  // Pods came during the minute after the last renewal.
+  const records = Array.from({ length: 6 }, (_, i) => {
+    clock.advance(10_000);
+    const address = { kind: "ip", value: `192.0.2.${i + 1}` } as const;
+    const pod = anInput({ id: `p${i}`, address, leaseMs: 300_000 });
+    return registry.register(aCaller("operator/controller"), () => pod);
+  });
+  const countAfter = (minutes: number): number => {
+    clock.advance(minutes * 60_000);
+    return records.filter(({ isGone }) => !isGone).length;
+  };
+  expect([countAfter(13), countAfter(30)]).toEqual([6, 1]);
 });
 
 test("a pattern without a namespace is refused with the right form", () => {
