@@ -20,6 +20,8 @@ interface AgentOptions {
   /** Default: the sources. */
   readonly program?: string;
   readonly flags?: readonly string[];
+  /** A command that starts it, and becomes it. */
+  readonly launcher?: readonly string[];
 }
 
 /** @param protocol of the backends. */
@@ -85,7 +87,7 @@ export async function startAgent(
   controlPlane: string,
   instances: readonly object[],
   protocol: Protocol,
-  { program = pathOf("../src/apps/cli/main.ts"), flags = [] }: AgentOptions = {},
+  { program = pathOf("../src/apps/cli/main.ts"), flags = [], launcher = [] }: AgentOptions = {},
 ): Promise<RunningProxy> {
   const address = `127.0.0.1:${await freePort()}`;
   const admin = `127.0.0.1:${await freePort()}`;
@@ -93,7 +95,7 @@ export async function startAgent(
   const config = join(directory, "agent.yaml");
   const settings = configuration(instances, controlPlane, address, admin, directory);
   writeFileSync(config, settings);
-  const command = [process.execPath, program, "agent", ...flags, "--config", config];
+  const command = [...launcher, process.execPath, program, "agent", ...flags, "--config", config];
   const agent = await startProgram("the agent", command, address, async () => {
     if (protocol !== "http1") return relaysHttp2(address);
     const answer = await ask({ port: Number(address.split(":")[1]) }, { headers: { host: HOST } });

@@ -21,8 +21,10 @@ export async function workers({
   readonly say: (line: string) => void;
 }): Promise<BenchResult> {
   const backends = await startBackends();
+  // Linux divides busy cores between sessions, and a worker has its own: the primary must not share one with the load.
+  const agent = { program: builtProgram(), launcher: ["setsid"] };
   const subjects = [1, 2].map((count) => ({
-    ...sidecarFor("http1", { program: builtProgram(), flags: ["--workers", String(count)] }),
+    ...sidecarFor("http1", { ...agent, flags: ["--workers", String(count)] }),
     name: `workers_${count}`,
   }));
   const shares: number[] = [];
