@@ -1,5 +1,6 @@
 import type { MetricsText } from "../../../core/model/metrics-text.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { pause } from "../../../timing/pause.ts";
 import type { ControllerPart, ControllerWorld } from "../controller-part.ts";
 import { ClusterView, type Snapshot } from "./cluster-view.ts";
 import { Reconciler, type ReconcilerSettings } from "./reconciler.ts";
@@ -11,6 +12,8 @@ const RETRY_MS = 1_000;
 const RESYNC_MS = 10_000;
 /** A Service that no route names any more stays imported so long, while callers still have the former rules. */
 const LINGER_MS = 10_000;
+/** The import of a Service is that far ahead of the first Route that names it, so that callers do not find it empty. */
+const IMPORT_MS = 250;
 
 export interface GatewayControllerSettings extends Omit<ReconcilerSettings, "need"> {
   readonly controlPlane: readonly string[];
@@ -40,7 +43,11 @@ export class GatewayController implements ControllerPart {
   constructor(settings: GatewayControllerSettings, world: ControllerWorld) {
     this.#settings = settings;
     this.#world = world;
-    const need = (services: ReadonlySet<string>) => this.#need(services);
+    const need = async (services: ReadonlySet<string>) => {
+      const hasNew = [...services].some((key) => !this.#needed.has(key));
+      this.#need(services);
+      if (hasNew) await pause(world.clock, IMPORT_MS);
+    };
     this.#reconciler = new Reconciler({ ...settings, need }, world);
     this.#view = new ClusterView(world.kubernetes, () => this.#within(GATHER_MS));
     this.#within(GATHER_MS);

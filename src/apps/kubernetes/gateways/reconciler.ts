@@ -20,7 +20,7 @@ const PARALLEL_WRITES = 8;
 export interface ReconcilerSettings extends ProvisionerSettings {
   readonly clusterName: string | undefined;
   /** Gets the Services that Routes name, before those are written. */
-  readonly need: (services: ReadonlySet<string>) => void;
+  readonly need: (services: ReadonlySet<string>) => Promise<void>;
 }
 
 /** Brings Weir's Routes, the Gateways' objects and every status in line with one snapshot. It writes only what differs. */
@@ -50,7 +50,7 @@ export class Reconciler {
       foreign: stored.foreign,
       checkRule,
     });
-    need(translation.services);
+    await need(translation.services);
     const refused = await writeRoutes(weir, stored, translation.documents, this.#world.log);
     const problemOf = (key: string): Problem | undefined => {
       const message = refused.get(key);
