@@ -130,7 +130,7 @@ test("a Route is refused while a replica does not know the kind", async () => {
   await expect(apply(plane, {})).rejects.toThrow(/\(routes\) waits .*: old$/);
 });
 
-test("only a Route with later fields waits for a replica of release 0.2", async () => {
+test("only a Route with later fields waits for a replica that does not know them", async () => {
   const pair = new ReplicaPair();
   const plane = aControlPlane(pair.clock, {
     cluster: pair.join("one"),

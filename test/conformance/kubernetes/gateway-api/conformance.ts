@@ -27,7 +27,7 @@ interface Options extends GatewayApiFiles {
   readonly only: string | undefined;
 }
 
-/** @param only the name of one test, or further features after a `+`: `+HTTPRouteMethodMatching,GatewayPort8080` */
+/** @param only the name of one test, or `declared` for those of all features in the status of the class. Default: the core tests */
 export async function gatewayConformance(
   only: string | undefined,
   say: (line: string) => void,
@@ -47,10 +47,10 @@ export function scenario(options: Options, say: (line: string) => void): Promise
     // The suite makes some twenty Gateways.
     await installWeir(cluster, "gatewayApi.replicas=1");
     // Its backends have no agents.
-    await (await asOperator(cluster))("security", "permissive");
+    await (await asOperator(cluster))(["security", "permissive"]);
     stage.note(`Weir is installed; the suite writes ${join(stage.directory, "suite.log")}`);
     const { only = "" } = options;
-    const isOne = only !== "" && !only.startsWith("+");
+    const isOne = only !== "" && only !== "declared";
     const command = [
       ...[
         "env",
@@ -59,7 +59,7 @@ export function scenario(options: Options, say: (line: string) => void): Promise
         "-test.v",
         "--gateway-class=weir",
       ],
-      `--supported-features=${CORE_FEATURES}${isOne ? "" : only.replace("+", ",")}`,
+      ...(only === "" ? [`--supported-features=${CORE_FEATURES}`] : []),
       "--cleanup-base-resources=false",
       ...(isOne ? [`--run-test=${only}`] : []),
     ];

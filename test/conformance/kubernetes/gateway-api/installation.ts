@@ -73,11 +73,10 @@ export async function installWeir(cluster: Cluster, ...values: string[]): Promis
 }
 
 /** @returns a function that runs `weir ARGS` as an operator, and resolves with its stdout */
-export async function asOperator(
-  cluster: Cluster,
-): Promise<(...args: string[]) => Promise<string>> {
-  const weir = (...args: string[]) =>
-    cluster.exec(SERVER, ["weir", ...args, "--identity", "/var/run/weir"]);
-  await weir("init", "--state-dir", "/var/lib/weir", "--replace");
+export async function asOperator(cluster: Cluster) {
+  const script = 'echo "$0" | weir "$@" --identity /var/run/weir';
+  const weir = (args: readonly string[], input = "") =>
+    cluster.exec(SERVER, ["sh", "-c", script, input, ...args]);
+  await weir(["init", "--state-dir", "/var/lib/weir", "--replace"]);
   return weir;
 }

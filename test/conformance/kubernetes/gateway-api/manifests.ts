@@ -11,12 +11,6 @@ function object(apiVersion: string, kind: string, name: string, fields: object) 
   return { apiVersion, kind, metadata: { name, namespace: "shop" }, ...fields };
 }
 
-export const NAMESPACE = {
-  apiVersion: "v1",
-  kind: "Namespace",
-  metadata: { name: "shop", labels: { "pod-security.kubernetes.io/enforce": "restricted" } },
-};
-
 /** A Service with one pod, which responds with its name. @param hasAgent the pod joins the mesh, by the webhook */
 export function backend(name: string, hasAgent: boolean): object[] {
   const container = {

@@ -8,6 +8,7 @@ import { TestCa } from "../../../support/certificates.ts";
 import { waitUntil } from "../../../support/wait-until.ts";
 import type { Cluster } from "../cluster.ts";
 import { runInside } from "../inside.ts";
+import { restrictedNamespace } from "../mesh/workloads.ts";
 import {
   asOperator,
   type GatewayApiFiles,
@@ -16,10 +17,18 @@ import {
   installWeir,
   startCluster,
 } from "./installation.ts";
-import { backend, certificate, gateway, HOST, NAMESPACE, route } from "./manifests.ts";
+import { backend, certificate, gateway, HOST, route } from "./manifests.ts";
 
 const WITHIN_MS = 180_000;
 const VALUES = "webhook.enabled=true";
+
+/** Lets callers of a strict mesh reach the one backend without an agent. */
+const PLAINTEXT = {
+  kind: "Access",
+  namespace: "shop",
+  name: "plain",
+  spec: { mode: "permissive" },
+};
 
 /** Longer than the time after which a controller looks at everything again. */
 const QUIET_MS = 12_000;
@@ -41,7 +50,7 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
     await installCrds(cluster, files);
     await installWeir(cluster, VALUES);
     await cluster.apply([
-      NAMESPACE,
+      restrictedNamespace("shop"),
       ...backend("orders", true),
       ...backend("canary", true),
       ...backend("plain", false),
@@ -54,7 +63,7 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
     const stopLoad = startLoad(`http://${shop.address}/`);
     await changeListeners(stage, shop);
     await routeInMesh(stage, shop);
-    await weir("security", "permissive");
+    await weir(["apply", "--file=-", "--wait"], JSON.stringify(PLAINTEXT));
     await cluster.apply([route("Gateway", "edge", { "/": "plain" })]);
     await shop.leadsTo("plain");
     stage.note("the route has moved to a Service that was not imported");
@@ -64,7 +73,7 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
     await waitUntil("the removal", WITHIN_MS, async () => {
       const left = [
         await shop.kubectl("get", "all,serviceaccounts,secrets"),
-        await weir("get", "route", "-n", "shop"),
+        await weir(["get", "route", "-n", "shop"]),
       ];
       return !/edge-weir/.test(left.join()) && !/orders/.test(left[1] ?? "");
     });

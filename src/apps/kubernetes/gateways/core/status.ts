@@ -56,8 +56,32 @@ function inPlace<Entry>(
   return [...new Set([...kept, ...own])];
 }
 
-/** The names of the conformance suite, in the order that the specification asks for. */
-const FEATURES = ["GRPCRoute", "Gateway", "HTTPRoute", "ReferenceGrant"];
+/** Those whose tests in the conformance suite pass, in the order that the specification asks for. */
+const FEATURES = [
+  "GRPCRoute",
+  "GRPCRouteNamedRouteRule",
+  "Gateway",
+  "GatewayHTTPListenerIsolation",
+  "GatewayInfrastructure",
+  "GatewayPort8080",
+  "HTTPRoute",
+  "HTTPRouteBackendProtocolH2C",
+  "HTTPRouteBackendProtocolWebSocket",
+  "HTTPRouteBackendTimeout",
+  "HTTPRouteDestinationPortMatching",
+  "HTTPRouteHostRewrite",
+  "HTTPRouteMethodMatching",
+  "HTTPRouteNamedRouteRule",
+  "HTTPRouteParentRefPort",
+  "HTTPRoutePathRedirect",
+  "HTTPRoutePathRewrite",
+  "HTTPRoutePortRedirect",
+  "HTTPRouteQueryParamMatching",
+  "HTTPRouteRequestTimeout",
+  "HTTPRouteResponseHeaderModification",
+  "HTTPRouteSchemeRedirect",
+  "ReferenceGrant",
+];
 
 export function classStatus(own: GatewayClass, now: string) {
   const accepted = condition("Accepted", classRefusal(own));
