@@ -1,3 +1,5 @@
+import { OneWayCopy } from "../../client/one-way-copy.ts";
+import { OneWayMirror, type Wanted } from "../../core/mirroring/one-way.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { Instance } from "../../core/model/instance.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
@@ -14,9 +16,7 @@ import {
   type MirroredService,
   type StoredEntries,
 } from "./core/mirrored-service.ts";
-import { OneWayMirror, type Wanted } from "../../core/mirroring/one-way.ts";
 import { moveOf, type ServiceMove } from "./core/service-move.ts";
-import { OneWayCopy } from "../../client/one-way-copy.ts";
 import type { StoreSession } from "./ports/entry-store.ts";
 
 /** Renewals under way at once: thousands of leases take seconds, and the control plane has time for others. */

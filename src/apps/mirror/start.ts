@@ -1,9 +1,9 @@
 import { ControlPlaneClient } from "../../client/control-plane-client.ts";
 import { EndpointCache } from "../../client/endpoint-cache.ts";
 import type { EndpointWatch } from "../../client/endpoint-watch.ts";
+import { WatchedReplica } from "../../client/watched-replica.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { ClientDependencies } from "../../ports/client-dependencies.ts";
-import { WatchedReplica } from "../../client/watched-replica.ts";
 import { pause } from "../../timing/pause.ts";
 import { repeat } from "../../timing/repeat.ts";
 import type { MirrorTask } from "./config.ts";

@@ -14,4 +14,3 @@ export function serving(endpoints: readonly Endpoint[]): Endpoint[] {
 function rankOf(endpoint: Endpoint): number {
   return endpointClass(endpoint) * 1_000 + endpoint.priority;
 }
-

@@ -61,7 +61,8 @@ export class Exporter {
   *problems(): Generator<[service: string, problem: string]> {
     yield* this.#services.problems();
     for (const [key, { wanted }] of this.#slices)
-      for (const problem of this.#unresolved.get(key) ?? wanted?.problems ?? []) yield [key, problem];
+      for (const problem of this.#unresolved.get(key) ?? wanted?.problems ?? [])
+        yield [key, problem];
   }
 
   serviceChanged(key: ServiceKey): void {
@@ -144,7 +145,8 @@ export class Exporter {
   }
 
   #writerOf(key: ServiceKey): SliceWriter {
-    const writer = this.#slices.get(key) ?? new SliceWriter(key, this.#sides, () => this.#mayWrite());
+    const writer =
+      this.#slices.get(key) ?? new SliceWriter(key, this.#sides, () => this.#mayWrite());
     this.#slices.set(key, writer);
     return writer;
   }

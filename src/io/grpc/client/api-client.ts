@@ -88,7 +88,9 @@ export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS
       return renewOutcome(results[0]);
     },
     renewAll: async (leases) =>
-      (await call(registry.renew.bind(registry), { leases: [...leases] })).results.map(renewOutcome),
+      (await call(registry.renew.bind(registry), { leases: [...leases] })).results.map(
+        renewOutcome,
+      ),
     async deregister(lease) {
       return (await call(registry.deregister.bind(registry), withLease(lease))).registrationId;
     },
