@@ -29,6 +29,7 @@ spec:
   selector: {{- include "weir.selector" $server | nindent 4 }}
   ports:
     - { name: grpc, port: 7400 }
+    - { name: admin, port: 7401 }
 ---
 apiVersion: v1
 kind: Service
