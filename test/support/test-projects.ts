@@ -13,6 +13,7 @@ const FULL = [
   "test/integration/*/{package,package-from-checkout,prometheus,prometheus-alerts}.test.ts",
   "test/{e2e,integration}/*/{rebalance,moved-name}.test.ts",
   "test/integration/server/full-ports.test.ts",
+  "test/integration/kubernetes/founding.test.ts",
   "test/e2e/identity/rotate.test.ts",
   "test/simulation/balancing/balancing.test.ts",
 ];
