@@ -45,5 +45,5 @@ function useSharedBuffer(socket: Internals, direct: (bytes: Buffer) => boolean):
   socket[BUFFER] = READ_BUFFER;
   socket[CALLBACK] = (length: number) => direct(READ_BUFFER.subarray(0, length));
   // With `onread` a paused socket would read nothing at all, and miss that its client has left.
-  socket.pause = Duplex.prototype.pause as Socket["pause"];
+  (socket as Duplex).pause = Duplex.prototype.pause;
 }
