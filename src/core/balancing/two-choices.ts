@@ -32,7 +32,7 @@ export class TwoChoices implements Policy {
     this.#candidates = withoutZeroWeights(candidates);
     const weights = weightsOf(this.#candidates);
     this.#totalWeight = weights.reduce((sum, weight) => sum + weight, 0);
-    this.#turns.update(this.#candidates);
+    this.#turns.updateWeighted(this.#candidates, weights);
     this.#lottery.update(weights);
   }
 

@@ -26,7 +26,11 @@ export class WeightedRoundRobin implements Policy {
   /** Remaining endpoints keep their turns, else frequent updates would favour the heaviest. */
   update(candidates: readonly EndpointLoad[]): void {
     const next = withoutZeroWeights(candidates);
-    const weights = weightsOf(next);
+    this.updateWeighted(next, weightsOf(next));
+  }
+
+  /** `update` for a caller that has already applied `withoutZeroWeights` and `weightsOf`, and changes neither result. */
+  updateWeighted(next: readonly EndpointLoad[], weights: Float64Array<ArrayBuffer>): void {
     const { start, formerEnd, nextEnd } = changedPart(this.#candidates, next);
     const moved = new Map(
       this.#candidates.slice(start, formerEnd).map((one, i) => [one, start + i]),

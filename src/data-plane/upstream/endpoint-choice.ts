@@ -30,7 +30,8 @@ export class EndpointChoice {
     const all = selectLevels(loads);
     const levels = limit === undefined ? all : withSubsets(all, limit);
     this.#loads = loads;
-    this.candidates = levels.flatMap((level) => level.loads);
+    // `flatMap` copies one item at a time.
+    this.candidates = ([] as EndpointLoad[]).concat(...levels.map((level) => level.loads));
     this.#isHealthy = this.candidates.some(isUsable);
     this.#picker = this.policies.update(levels);
   }
