@@ -62,7 +62,11 @@ async function build(target) {
       onLog: (level, log, pass) => pass(log.code === "UNRESOLVED_IMPORT" ? "error" : level, log),
     });
     // V8 keeps the text of every loaded file, in two bytes a character if one is not ASCII. Names and lines stay, for stack traces.
-    const minify = { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } };
+    const minify = {
+      compress: false,
+      mangle: false,
+      codegen: { removeWhitespace: false, asciiOnly: true },
+    };
     const { output } = await bundle.write({ dir: fresh, format: "esm", comments: false, minify });
     writeFileSync(join(fresh, "LICENSES.txt"), `${licencesOf(output).join("\n\n")}\n`);
     // Dated to the start, so that a source saved during the build is newer.
