@@ -44,6 +44,11 @@ export interface ListenOptions extends BindOptions {
   readonly protocols?: readonly string[];
   /** Further connections are accepted for a moment, so that their clients get a refusal. Default: no limit. */
   readonly maxConnections?: number;
+  /**
+   * Sockets that share the port, where the system allows that. Node accepts one connection from each in a turn of the
+   * event loop, which takes milliseconds under load. Default: 1.
+   */
+  readonly socketCount?: number;
 }
 
 export interface Listener {
@@ -89,6 +94,8 @@ export async function listen(
   });
   server.maxConnections = maxConnections + SPARE_CONNECTIONS;
   server.on("connection", (socket) => {
+    // Node counts each socket of the port by itself.
+    if (sockets.size >= server.maxConnections) socket.destroy();
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));
   });
@@ -96,9 +103,10 @@ export async function listen(
     server.close();
     throw listenError(address, options, error);
   });
-  // For example out of file descriptors: one connection is lost, but the listener keeps working.
-  server.on("error", (error) => process.emitWarning(error));
   const { address: ip, port } = server.address() as AddressInfo;
+  const servers = [server, ...(await furtherSockets(server, { host: ip, port }, options))];
+  // For example out of file descriptors: one connection is lost, but the listener keeps working.
+  for (const one of servers) one.on("error", (error) => process.emitWarning(error));
   return {
     address: joinHostPort(wanted.host, port),
     bound: joinHostPort(ip, port),
@@ -106,10 +114,33 @@ export async function listen(
       const cut = setTimeout(() => {
         for (const socket of sockets) socket.destroy();
       }, graceMs);
-      await new Promise((resolve) => server.close(resolve));
+      await Promise.all(servers.map((one) => new Promise((resolve) => one.close(resolve))));
       clearTimeout(cut);
     },
   };
+}
+
+/** They pass their connections to `server`. The port works without them, so one that cannot be bound is left out. */
+async function furtherSockets(
+  server: Server,
+  address: HostPort,
+  { socketCount = 1 }: ListenOptions,
+): Promise<Server[]> {
+  const bound = Array.from({ length: CAN_SHARE_PORTS ? socketCount - 1 : 0 }, async () => {
+    const one = createServer({ noDelay: true }, (socket) => server.emit("connection", socket));
+    return open(one, address, true).then(
+      () => [one],
+      () => [],
+    );
+  });
+  return (await Promise.all(bound)).flat();
+}
+
+function open(server: Server, address: HostPort, reusePort: boolean): Promise<unknown> {
+  return once(
+    server.listen({ ...address, reusePort, backlog: BACKLOG, exclusive: true }),
+    "listening",
+  );
 }
 
 /** Calls `sweep` at least once a second: one timer for the timeouts of all connections. @returns stops that */
@@ -167,22 +198,17 @@ async function bind(
 ): Promise<void> {
   if (takeOver && !CAN_SHARE_PORTS)
     throw new Error("taking over a port needs Linux: stop the running agent first");
-  const open = (one: Server, port: number, reusePort: boolean) =>
-    once(
-      one.listen({ ...address, port, reusePort, backlog: BACKLOG, exclusive: true }),
-      "listening",
-    );
   try {
     // Sharing would hide that another program uses the port, so a plain bind is tried first.
     if (!takeOver && CAN_SHARE_PORTS && address.port !== 0) {
       const probe = createServer((socket) => socket.destroy());
-      await open(probe, address.port, false);
+      await open(probe, address, false);
       await once(probe.close(), "close");
     }
-    await open(server, address.port, CAN_SHARE_PORTS);
+    await open(server, address, CAN_SHARE_PORTS);
   } catch (error) {
     if (!mayMove || codeOf(error) !== "EADDRINUSE") throw error;
-    await open(server, 0, CAN_SHARE_PORTS);
+    await open(server, { ...address, port: 0 }, CAN_SHARE_PORTS);
   }
 }
 

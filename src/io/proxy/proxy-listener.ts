@@ -33,6 +33,7 @@ const PORT = {
   errorCode: "INVALID_ARGUMENT",
   protocols: ["h2", "http/1.1"],
   takeOver: false,
+  socketCount: 8,
 } as const;
 
 /** Accepts client connections. Each starts as HTTP/1.1 and switches when the preface of HTTP/2 arrives. */
