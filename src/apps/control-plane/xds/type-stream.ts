@@ -87,11 +87,11 @@ export class TypeStream implements SubscriptionOwner {
   /** Their versions by name, until they are followed again; known in the delta form only. */
   readonly #held: Map<string, string>;
   /** The same, by the collection that they are members of. */
-  readonly #heldIn = new Map<string, Map<string, string>>();
+  readonly #heldIn: Map<string, Map<string, string>> | undefined;
   /** Follows every resource of the type, also those to come. */
   #isWildcard = false;
   /** Names that it asked for beside all: each keeps its answer. */
-  readonly #named = new Set<string>();
+  #named: Set<string> | undefined;
   /** It asked for all, and an empty list is an answer, too. */
   #owesList = false;
   /** Those that may need an answer. */
@@ -108,7 +108,7 @@ export class TypeStream implements SubscriptionOwner {
       first.names !== undefined && (first.type === "listener" || first.type === "cluster");
     this.#isReturning = first.isReturning;
     this.#held = new Map(first.type === "member" ? [] : first.held);
-    if (first.type === "member") this.#heldIn = byCollection(first.held);
+    if (first.type === "member" && first.held.size > 0) this.#heldIn = byCollection(first.held);
     // Later an empty list says that it wants nothing any more.
     if ((first.names ?? first.subscribe).length === 0) this.#followAll();
   }
@@ -159,7 +159,7 @@ export class TypeStream implements SubscriptionOwner {
   /** A service that is forgotten. */
   disappeared(name: string): void {
     const subscription = this.subscriptions.get(name);
-    if (subscription === undefined || this.#named.has(name)) return;
+    if (subscription === undefined || this.#named?.has(name)) return;
     this.#remove(name, subscription);
     this.#held.set(name, "");
     this.#owesList = true;
@@ -197,7 +197,7 @@ export class TypeStream implements SubscriptionOwner {
   /** @returns what the client needs now; `undefined` when it has it, or has to wait */
   #next(subscription: XdsSubscription): Part | undefined {
     const { topic, contentVersion: from } = subscription;
-    const held = from === "" ? this.#heldIn.get(topic.name) : undefined;
+    const held = from === "" ? this.#heldIn?.get(topic.name) : undefined;
     const update = topic.update(this.#stream.form.kind, from, held);
     if (update === undefined) {
       this.#due.delete(subscription);
@@ -207,7 +207,7 @@ export class TypeStream implements SubscriptionOwner {
     }
     if (!this.#isKnown(subscription, update.isProvisional)) return undefined;
     this.#due.delete(subscription);
-    this.#heldIn.delete(topic.name);
+    this.#heldIn?.delete(topic.name);
     if (subscription.sending(update)) return { topic, from, update, isShared: held === undefined };
     this.#applied(subscription);
     return undefined;
@@ -322,13 +322,13 @@ export class TypeStream implements SubscriptionOwner {
       this.#check(name);
       this.#follow(name);
     }
-    if (this.type === "cluster") this.#named.add(name);
+    if (this.type === "cluster") this.#named = (this.#named ?? new Set<string>()).add(name);
   }
 
   #unsubscribe(name: string): void {
     if (name === WILDCARD) this.#stopFollowingAll();
     const subscription = this.subscriptions.get(name);
-    this.#named.delete(name);
+    this.#named?.delete(name);
     if (subscription !== undefined && !this.#isWildcard) this.#remove(name, subscription);
   }
 
