@@ -1,7 +1,12 @@
 import { type Command, Option } from "commander";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
-import { withAgentFlags, withServerFlags } from "./programs/program-flags.ts";
+import {
+  withAgentFlags,
+  withGatewayFlags,
+  withKubernetesFlags,
+  withServerFlags,
+} from "./programs/program-flags.ts";
 import {
   type Configured,
   type Flags,
@@ -18,7 +23,7 @@ const COLUMNS: readonly Column<Setting>[] = [
   { title: "SOURCE", text: ({ source }) => source },
 ];
 
-/** `weir config server|agent [flags]`: the effective settings, and where each comes from. */
+/** `weir config PROGRAM [flags]`: the effective settings, and where each comes from. */
 export function defineConfig(
   config: Command,
   context: CliContext,
@@ -45,5 +50,12 @@ export function defineConfig(
   );
   add(withAgentFlags(config.command("agent").description("of `weir agent`")), (flags) =>
     programs.agent(flags, []),
+  );
+  add(withGatewayFlags(config.command("gateway").description("of `weir gateway`")), (flags) =>
+    programs.gateway(flags),
+  );
+  add(
+    withKubernetesFlags(config.command("kubernetes").description("of `weir kubernetes`")),
+    (flags) => programs.kubernetes(flags),
   );
 }
