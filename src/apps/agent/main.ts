@@ -50,8 +50,10 @@ export interface RunningAgent {
   readonly log: Log;
   /** Whether it is ready for requests; `text` says what it waits for. */
   readiness(): { readonly isReady: boolean; readonly text: string };
-  /** Whether all instances are healthy, and registered unless the control plane is away. */
+  /** Whether all instances are healthy and registered. */
   isServing(): boolean;
+  /** Whether a control plane has accepted its Watch. */
+  isConnected(): boolean;
   /** Reads certificates and tokens again, and takes new settings. @throws MeshError when a file is invalid; the last valid ones stay in use. */
   reload(wanted: AgentConfig): Promise<Reloaded>;
   /**
@@ -202,6 +204,7 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
     needsToken: config.tokenFile !== undefined,
     readiness: () => readinessOf(agent.pages),
     isServing: agent.isServing,
+    isConnected: agent.isConnected,
     reload: (wanted) => reload({ agent, workers }, security, wanted, identity !== undefined),
   };
 }

@@ -39,8 +39,10 @@ export interface Agent {
   readonly inbound: readonly InboundEntrance[];
   readonly pages: PlainRoutes;
   readonly tap: RequestTap;
-  /** Whether all instances are healthy, and registered unless the control plane is away. */
+  /** Whether all instances are healthy and registered. */
   isServing(): boolean;
+  /** Whether a control plane has accepted its Watch. */
+  isConnected(): boolean;
   /** The settings in force. */
   config(): AgentConfig;
   /**
@@ -103,6 +105,7 @@ export function assembleAgent(
     pages,
     tap,
     isServing: () => isServing(plane),
+    isConnected: () => plane.connection.isConnected,
     config: () => config,
     start(id, bound) {
       agentId = id;
@@ -130,10 +133,9 @@ export function assembleAgent(
 }
 
 function isServing(plane: DataPlane): boolean {
-  const isAway = !plane.connection.isConnected;
   return plane
     .instances()
-    .every(({ health, status }) => health === "healthy" && (status === "registered" || isAway));
+    .every(({ health, status }) => health === "healthy" && status === "registered");
 }
 
 /** @param bound the addresses of all entrances, in their order */

@@ -4,12 +4,14 @@ import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import type { AdminRequest } from "../../../ports/admin-http.ts";
 import { startSidecar } from "./sidecar.ts";
 
-function aSidecar() {
+function aSidecar(steps = new Set<string>()) {
   const clock = new FakeClock();
-  const state = { isReady: false, isServing: false, isAsked: false, leaves: 0 };
+  const state = { isReady: false, isConnected: true, isServing: false, isAsked: false, leaves: 0 };
   const drain = Promise.withResolvers<void>();
   const { pages } = startSidecar({
     clock,
+    steps,
+    isConnected: () => state.isConnected,
     isReady: () => state.isReady,
     isServing: () => state.isServing,
     isAskedToLeave: () => state.isAsked,
@@ -32,6 +34,18 @@ it("lets the program start when the agent is ready, and the pod count once it ha
   expect(await both()).toEqual([200, 200]);
   state.isServing = false;
   expect(await both()).toEqual([200, 200]);
+});
+
+it("holds back a new pod without a control plane, but not one whose agent has restarted", async () => {
+  const steps = new Set<string>();
+  const both = async (facts: object) => {
+    const { state, status } = aSidecar(steps);
+    Object.assign(state, { isReady: true, ...facts });
+    return [await status("/started"), await status("/serving")];
+  };
+  expect(await both({ isConnected: false })).toEqual([503, 503]);
+  expect(await both({ isServing: true })).toEqual([200, 200]);
+  expect(await both({ isConnected: false })).toEqual([200, 200]);
 });
 
 it("holds the program's hook until the drain is over, also when that hook comes first", async () => {

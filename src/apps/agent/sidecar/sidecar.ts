@@ -11,6 +11,9 @@ const LEAVE_EXPECTED_MS = 5_000;
 export interface SidecarOptions {
   readonly clock: Clock;
   readonly isReady: () => boolean;
+  readonly isConnected: () => boolean;
+  /** What this pod has reached. It outlives the agent, whose restart then needs no control plane. */
+  readonly steps: { has(step: string): boolean; add(step: string): void };
   /** Whether callers can reach all of its instances. */
   readonly isServing: () => boolean;
   readonly isAskedToLeave: () => boolean;
@@ -23,10 +26,13 @@ export interface SidecarOptions {
  * change nothing and reveal nothing. The request to leave comes from within the agent's container.
  */
 export function startSidecar(options: SidecarOptions): { pages: AdminRoutes; stop(): void } {
-  const { clock, isReady, isServing, isAskedToLeave, leave } = options;
+  const { clock, isReady, isConnected, isServing, isAskedToLeave, leave, steps } = options;
   const leaving = Promise.withResolvers<void>();
   let left: Promise<void> | undefined;
-  let hasServed = false;
+  const hasReached = (step: string, isSo: boolean): boolean => {
+    if (isSo && !steps.has(step)) steps.add(step);
+    return steps.has(step);
+  };
   const stop = repeat(clock, POLL_MS, () => {
     if (left !== undefined || !isAskedToLeave()) return;
     left = leave().catch(() => undefined);
@@ -34,12 +40,10 @@ export function startSidecar(options: SidecarOptions): { pages: AdminRoutes; sto
   });
   const answer = (isSo: boolean) => ({ status: isSo ? 200 : 503, body: isSo ? "yes\n" : "no\n" });
   const pages: AdminRoutes = {
-    "/started": () => answer(isReady()),
+    // A pod that the control plane refuses, or cannot hear, must not replace one that works.
+    "/started": () => answer(hasReached("connected", isConnected()) && isReady()),
     // It holds back a rolling update until the new pod is in the mesh. Later faults are the business of the program's probe.
-    "/serving": () => {
-      hasServed ||= isServing();
-      return answer(hasServed);
-    },
+    "/serving": () => answer(hasReached("served", isServing())),
     // The kubelet also runs a program's hook before it restarts only that container; then no drain begins.
     "/drained": async () => {
       await Promise.race([leaving.promise, pause(clock, LEAVE_EXPECTED_MS)]);
