@@ -3,7 +3,13 @@ import type { Change, Fault } from "./changes.ts";
 
 function orders(of: Partial<ServiceCallers>): Change {
   const none = { callers: [], openPorts: [], plaintextInstances: [], plaintextCount: 0 };
-  const service = { namespace: "default", service: "orders", mode: "", hasRules: false };
+  const service = {
+    namespace: "default",
+    service: "orders",
+    mode: "",
+    hasRules: false,
+    isStrict: false,
+  };
   return (well) => ({ ...well, callers: [{ ...service, ...none, unguardedCount: 0, ...of }] });
 }
 
@@ -19,5 +25,11 @@ export const ACCESS_FAULTS: readonly Fault[] = [
     change: orders({ hasRules: true, unguardedCount: 2 }),
     says: /2 instances without mutual TLS/,
     mends: /weir token create --service default.orders/,
+  },
+  {
+    id: "plaintext-in-strict",
+    change: orders({ isStrict: true, plaintextCount: 1, plaintextInstances: ["o-1"] }),
+    says: /1 instance in plaintext: o-1/,
+    mends: /mode: permissive/,
   },
 ];

@@ -30,4 +30,18 @@ export const ACCESS_RULES: readonly Rule[] = [
         })),
       ),
   },
+  {
+    id: "plaintext-in-strict",
+    severity: "error",
+    title: "A strict service has instances that take no mutual TLS",
+    why: "Agents and gateways send them no requests, and respond with 503 if there are no others.",
+    find: ({ callers }) =>
+      callers?.flatMap(({ namespace, service, isStrict, plaintextCount, plaintextInstances }) =>
+        onlyIf(isStrict && plaintextCount > 0, () => ({
+          subject: `${namespace}/${service}`,
+          what: `It has ${counted(plaintextCount, "instance")} in plaintext: ${someOf(plaintextInstances)}.`,
+          fix: `weir apply -f FILE    # with an Access ${namespace}/${service} of mode: permissive; or give them an agent, by weir agent --join or weir inject`,
+        })),
+      ),
+  },
 ];

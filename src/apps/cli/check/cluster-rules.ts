@@ -76,7 +76,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
       onlyIf(bus?.isConnected === true && members.filter(isLive).length === 1, () => ({
         subject: `cluster ${name}`,
         what: "No other replica is running, or none can be heard.",
-        fix: `weir server --cluster ${name} --nats ${bus?.server ?? ""} --replica-id ID --advertise HOST:PORT    # on two more machines`,
+        fix: `weir server --cluster ${name} --nats ${bus?.server ?? ""} --replica-id ID --advertise HOST:PORT    # on two more machines; with the Helm chart, set server.replicas=3`,
       })),
     ),
   },

@@ -62,9 +62,10 @@ export class TrafficAccess implements TrafficService {
         : { items: [{ namespace, service }], nextPageToken: "" };
     // Checks the right, and that the service exists.
     if (service !== "") this.detail(caller, serviceKey(namespace, service));
+    const mode = this.#guard.rights.rules?.mode;
     const keys = items.map((one) => serviceKey(one.namespace, one.service));
     return {
-      items: keys.map((key) => serviceCallers(key, this.#discovery, this.#traffic)),
+      items: keys.map((key) => serviceCallers(key, this.#discovery, this.#traffic, mode)),
       nextPageToken,
       observedMs: clock.nowMs() - startedAtMs,
     };

@@ -17,6 +17,7 @@ export function serviceCallers(
   key: ServiceKey,
   discovery: Discovery,
   { callers: book, clock }: Traffic,
+  meshMode: string | undefined,
 ): ServiceCallers {
   const nowMs = clock.nowMs();
   const view = discovery.find(key);
@@ -28,6 +29,7 @@ export function serviceCallers(
   return {
     ...splitServiceKey(key),
     mode: access?.mode ?? "",
+    isStrict: meshMode !== undefined && (access?.mode ?? meshMode) === "strict",
     hasRules: access?.allow !== undefined,
     unguardedCount: unmarked.length,
     plaintextCount: plaintext.length,

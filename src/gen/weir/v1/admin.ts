@@ -758,6 +758,8 @@ export interface ServiceCallers {
   plaintextInstances: string[];
   /** Programs that other machines can reach around their inbound port, as `ID at HOST:PORT`. */
   openPorts: string[];
+  /** Whether strict mode holds for it, by its Access or by the mesh. */
+  isStrict: boolean;
 }
 
 /** See AdminService.ListCallers. */
@@ -4056,6 +4058,7 @@ function createBaseServiceCallers(): ServiceCallers {
     plaintextCount: 0,
     plaintextInstances: [],
     openPorts: [],
+    isStrict: false,
   };
 }
 
@@ -4087,6 +4090,9 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
     }
     for (const v of message.openPorts) {
       writer.uint32(74).string(v!);
+    }
+    if (message.isStrict !== false) {
+      writer.uint32(80).bool(message.isStrict);
     }
     return writer;
   },
@@ -4174,6 +4180,14 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
             }
 
             message.openPorts.push(reader.string());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.isStrict = reader.bool();
             continue;
           }
         }
