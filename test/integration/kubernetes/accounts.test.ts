@@ -5,8 +5,10 @@ import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { identityIn } from "../../../src/io/identity/peer-identity.ts";
 import type { KeptIdentity } from "../../../src/io/member/kept-identity.ts";
 import { loadIdentity } from "../../../src/io/member/open-identity.ts";
+import { anInstance } from "../../support/builders.ts";
 import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
 import { secureCluster } from "../../support/secure-cluster.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
 
 async function aMesh(flags: Record<string, unknown> = {}) {
   const kubernetes = await aClusterWithAccounts();
@@ -37,6 +39,32 @@ describe("a pod", () => {
       ["spiffe://weir/operator/weir.controller"],
       ["spiffe://weir/ns/shop/svc/controller"],
     ]);
+  });
+
+  it("with the role of an operator gets that identity from weir join", async () => {
+    const { pod, cluster } = await aMesh({ kubernetesRoles: "ci/deployer=operator" });
+    const { folder, tokenFile } = pod("ci/deployer");
+    const own = ["--identity", join(folder, "id"), "--server", cluster.address];
+    const account = ["--join-token-file", tokenFile, "--join-pin", cluster.operator.trust().pin];
+    const joining = new WeirProcess(["join", ...own, ...account], { cwd: folder });
+    expect([await joining.exited, joining.stderr]).toEqual([0, ""]);
+    const asking = new WeirProcess(["whoami", ...own], { cwd: folder });
+    await asking.exited;
+    expect(asking.stdout).toContain("operator/ci.deployer");
+  });
+
+  it("without an agent is a finding of weir check in a strict mesh", async () => {
+    const { cluster } = await aMesh();
+    const api = cluster.api();
+    await api.register({
+      instance: anInstance(),
+      defaults: undefined,
+      leaseToken: new Uint8Array(),
+    });
+    const seen = async () => (await api.traffic.callers("default")).services;
+    expect(await seen()).toMatchObject([{ isStrict: true, plaintextCount: 1 }]);
+    await api.identity.setMode({ mode: "permissive" });
+    expect(await seen()).toMatchObject([{ isStrict: false, plaintextCount: 1 }]);
   });
 
   it("renews with its present token, also after a rotation, and no longer once it is gone", async () => {

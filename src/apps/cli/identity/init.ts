@@ -9,7 +9,7 @@ import { UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 import { type CaOptions, caFilesOf, withCaOptions } from "./ca-options.ts";
-import type { Initialised, LocalIdentity } from "./ports/local-identity.ts";
+import type { Initialised, JoinOptions, LocalIdentity } from "./ports/local-identity.ts";
 
 interface FolderOptions {
   readonly identity?: string;
@@ -108,15 +108,22 @@ export function defineJoin(command: Command, context: CliContext): void {
       "the control plane (default: as the token says)",
       parseServers,
     )
-    .action(async (given: string | undefined, options: FolderOptions & AccessOptions) => {
-      const text = given ?? context.env["WEIR_JOIN"] ?? "";
-      const { addresses } = readJoinToken(text);
-      const local = await context.localIdentity();
-      const folder = freeFolder(context, local, options);
-      const isNamed = options.server !== undefined || addresses.length === 0;
-      const ids = await local.join(text, folder, isNamed ? serversOf(context, options) : addresses);
-      context.terminal.out(
-        `joined as ${ids.join(", ")}; the identity is in ${printable(folder)}\n`,
-      );
-    });
+    .option("--join-token-file <file>", "or by the token of a Kubernetes service account")
+    .option("--join-pin <pin>", "the pin of the CA, for that")
+    .action(
+      async (given: string | undefined, options: FolderOptions & AccessOptions & JoinOptions) => {
+        const { joinTokenFile, joinPin } = options;
+        const isAccount = (joinTokenFile ?? joinPin) !== undefined;
+        const join = isAccount ? given : (given ?? context.env["WEIR_JOIN"] ?? "");
+        const addresses = join === undefined ? [] : readJoinToken(join).addresses;
+        const local = await context.localIdentity();
+        const folder = freeFolder(context, local, options);
+        const isNamed = options.server !== undefined || addresses.length === 0;
+        const servers = isNamed ? serversOf(context, options) : addresses;
+        const ids = await local.join({ join, joinTokenFile, joinPin }, folder, servers);
+        context.terminal.out(
+          `joined as ${ids.join(", ")}; the identity is in ${printable(folder)}\n`,
+        );
+      },
+    );
 }

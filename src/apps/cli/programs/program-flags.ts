@@ -106,6 +106,7 @@ export function withAgentFlags(command: Command): Command {
         "--workload-dir <folder>",
         "keep certificates there for Envoy, gRPC and SPIFFE clients",
       )
+      .option("--namespace <name>", "of services that are named without one (default: default)")
       .option("--id <id>", "unique name of this agent (default: host name and port)")
       .option("--service <name>", "register an instance of this service, which listens on --port")
       .option("--port <n>", "port of that instance")

@@ -33,8 +33,8 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
       return { isNew, trustDomain, mode, pin, holder, operator: ids[0] ?? "" };
     },
     rotate: async (stateDir, rotation) => (await authorityIn(stateDir)).rotate(rotation),
-    async join(token, folder, addresses) {
-      const identity = await loadIdentity({ join: token, folder, addresses, clock, log });
+    async join(credential, folder, addresses) {
+      const identity = await loadIdentity({ ...credential, folder, addresses, clock, log });
       return identity.svids().map(({ id }) => id);
     },
   };

@@ -6,6 +6,13 @@ export interface CaFiles {
   readonly leafLifeMs: number | undefined;
 }
 
+/** A join token, or the token of a service account with the CA's pin. */
+export interface JoinOptions {
+  readonly join?: string | undefined;
+  readonly joinTokenFile?: string | undefined;
+  readonly joinPin?: string | undefined;
+}
+
 export interface Initialised {
   /** False when the state directory already had a CA. */
   readonly isNew: boolean;
@@ -28,5 +35,5 @@ export interface LocalIdentity {
   ): Promise<Initialised>;
   rotate(stateDir: string, rotation: CaFiles & { readonly step: string }): Promise<void>;
   /** @returns the SPIFFE IDs */
-  join(token: string, folder: string, addresses: readonly string[]): Promise<string[]>;
+  join(credential: JoinOptions, folder: string, addresses: readonly string[]): Promise<string[]>;
 }
