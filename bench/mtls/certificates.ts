@@ -1,6 +1,7 @@
 /** A fleet that starts at once: each machine joins with its own key and its own connections. */
 import { readJoinToken } from "../../src/core/identity/token-text.ts";
 import { joined, renewed } from "../../src/io/member/enrol.ts";
+import { tokenCredential } from "../../src/io/member/join-credential.ts";
 import { pinoLog } from "../../src/io/pino-log.ts";
 import { systemClock as clock } from "../../src/io/system-clock.ts";
 import { round } from "../median.ts";
@@ -15,7 +16,7 @@ export async function certificates(home: string): Promise<Figures> {
   const { address, server, operate } = await startSecureServer(home);
   try {
     const text = await operate("token", "create", "--service", "echo", "--uses", String(MACHINES));
-    const token = readJoinToken(text);
+    const token = tokenCredential(readJoinToken(text));
     const around = { addresses: [address], clock, log: pinoLog("warn", "bench") };
     const fleet = await timed(Array(MACHINES).fill(token), (one) => joined(one, around));
     const again = await timed(fleet.results, (saved) => renewed(saved, around));
