@@ -73,7 +73,7 @@ async function offered(line: string, controlPlane = server): Promise<string[]> {
 
 test.each([
   { line: "weir d", offers: ["delete", "demo", "dev", "diff", "drain"] },
-  { line: "weir config ", offers: ["server", "agent", "help"] },
+  { line: "weir config ", offers: ["server", "agent", "gateway", "kubernetes", "help"] },
   { line: "weir drain --d", offers: ["--deadline"] },
   { line: "weir check --fail-on ", offers: ["error", "warning"] },
   { line: "weir services -o j", offers: ["json"] },
