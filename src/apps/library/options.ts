@@ -2,6 +2,7 @@ import { z } from "zod";
 import { flag } from "../../config/fields.ts";
 import {
   type ControlPlaneOrigin,
+  controlPlaneAccessShape,
   identityShape,
   withTokenAddresses,
 } from "../../config/identity-fields.ts";
@@ -30,14 +31,7 @@ const meshSchema = z.strictObject({
   // When empty, nothing is saved, and the program cannot start without a control plane.
   stateDir: z.string().default(""),
   // Files for connections to the control plane; they are read again for each connection.
-  tls: z
-    .strictObject({
-      ca: filePath.optional(),
-      cert: filePath.optional(),
-      key: filePath.optional(),
-      serverName: z.string().min(1).optional(),
-    })
-    .prefault({}),
+  tls: controlPlaneAccessShape.controlPlaneTls,
   ...identityShape,
   token: z.string().min(1).optional(),
   tokenFile: filePath.optional(),
