@@ -1,19 +1,18 @@
+import { ALL_FAULTS } from "./features/all.ts";
+import type { FeatureRun } from "./features/feature.ts";
 import { drain, evict, undrain } from "./operator.ts";
-import type { Fault, Step, StepKind } from "./plan.ts";
-import { FAULTS } from "./plan.ts";
+import type { Step, StepKind } from "./plan.ts";
 import { type Action, BUS_ACTIONS, REPLICA_ACTIONS, replicaOf } from "./replica-actions.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { SimClient } from "./sim-client.ts";
 import type { World } from "./world.ts";
 
 /** Does what a step says; a step that fits nothing now does nothing. */
-export function act(world: World, step: Step): void {
-  const hasFired = ACTIONS[step.kind](world, step);
-  if (hasFired !== false && isFault(step.kind)) world.count(step.kind);
-}
-
-function isFault(kind: StepKind): kind is Fault {
-  return (FAULTS as readonly string[]).includes(kind);
+export function act(world: World, features: readonly FeatureRun[], step: Step): void {
+  const { kind } = step;
+  const action = features.find(({ actions }) => kind in actions)?.actions[kind];
+  const hasFired = action ? action(step) : ACTIONS[kind as StepKind](world, step);
+  if (hasFired !== false && ALL_FAULTS.includes(kind)) world.count(kind);
 }
 
 const ACTIONS: Readonly<Record<StepKind, Action>> = {

@@ -1,4 +1,3 @@
-import { Delivery } from "../../src/apps/control-plane/resources/delivery.ts";
 import { EndpointSet } from "../../src/core/discovery/endpoint-set.ts";
 import { RetiredRegistrations } from "../../src/core/discovery/retired-registrations.ts";
 import { type ProcessState, served } from "../../src/core/registry/instance-state.ts";
@@ -56,8 +55,6 @@ export const BREAKS: Readonly<Record<string, Break>> = {
   "join-decision": {
     plant: () => plantMerge((theirs, ours = theirs) => ({ ...theirs, decision: ours.decision })),
   },
-  /** A replica that starts applies later changes of resources, but not the stored ones. */
-  "weights-at-start": { plant: plantNoStoredResources },
   /** Replicas do not merge what is over. */
   "join-end": {
     plant: () => plantMerge((theirs, ours = theirs) => ({ ...theirs, end: ours.end })),
@@ -87,17 +84,6 @@ function plantMerge(
       return { ...merged, isOutdated: false };
     },
   );
-}
-
-function plantNoStoredResources(): () => void {
-  const { follow } = Delivery.prototype;
-  return replaced(Delivery.prototype, "follow", function (this: Delivery, kind, listener) {
-    let isStarted = false;
-    follow.call(this, kind, (service, spec) => {
-      if (isStarted) listener(service, spec as never);
-    });
-    isStarted = true;
-  });
 }
 
 function plantEpochSwap(): () => void {
@@ -146,7 +132,12 @@ function plantNackCursor(): () => void {
   };
 }
 
-function replaced<T extends object, K extends keyof T>(target: T, name: K, by: T[K]): () => void {
+/** Replaces a member of the shipped code. @returns what puts it back */
+export function replaced<T extends object, K extends keyof T>(
+  target: T,
+  name: K,
+  by: T[K],
+): () => void {
   const former = target[name];
   target[name] = by;
   return () => {

@@ -4,7 +4,6 @@ import { whyApart } from "./agent-agrees.ts";
 import { whyReplicasDiffer } from "./replicas-agree.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
-import { whyWeightIsLost } from "./weights.ts";
 import type { World } from "./world.ts";
 
 /** Everything runs and every link passes. */
@@ -13,8 +12,6 @@ export function heal(world: World): void {
   world.network.heal();
   world.bus.calm();
   world.bus.restore();
-  if (world.plan.hasWeights)
-    for (const replica of world.replicas) if (replica.plane !== undefined) replica.kill();
   for (const replica of world.replicas) {
     replica.disk.isFull = false;
     replica.disk.latencyMs = [0.1, 5];
@@ -32,7 +29,7 @@ export function heal(world: World): void {
 
 /** What is not yet as it must become after the last fault; `undefined` when all is well. */
 export function whyNotConverged(world: World): string | undefined {
-  const reason = whyReplicasDiffer(world.replicas) ?? whyWeightIsLost(world);
+  const reason = whyReplicasDiffer(world.replicas);
   if (reason !== undefined) return reason;
   for (const replica of world.replicas) {
     const why =

@@ -1,14 +1,15 @@
 /** `npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break NAME] [--json]`. */
+
 import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { BREAKS } from "./breaks.ts";
-import { FAULTS, type Plan, planOf } from "./plan.ts";
+import { ALL_BREAKS, ALL_FAULTS, wholePlanOf } from "./features/all.ts";
+import type { Plan } from "./plan.ts";
 import { shrink } from "./shrink.ts";
 import { kindOf } from "./violation-kind.ts";
 import type { Order, Outcome } from "./worker.ts";
 
-const USAGE = `usage: npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break ${Object.keys(BREAKS).join("|")}] [--json]`;
+const USAGE = `usage: npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break ${Object.keys(ALL_BREAKS).join("|")}] [--json]`;
 
 /** Failing seeds that are named; more of them say nothing new. */
 const MAX_NAMED = 20;
@@ -25,13 +26,13 @@ async function main(): Promise<number> {
     },
   });
   const numbers = [values.seeds, values.first, values.seed ?? "0", values.replicas].map(Number);
-  const isKnown = values.break === "" || Object.hasOwn(BREAKS, values.break);
+  const isKnown = values.break === "" || Object.hasOwn(ALL_BREAKS, values.break);
   if (!isKnown || !numbers.every((number) => Number.isSafeInteger(number) && number >= 0)) {
     process.stderr.write(`${USAGE}\n`);
     return 2;
   }
   const [seeds = 0, first = 0, seed = 0, replicas = 0] = numbers;
-  if (values.seed !== undefined) return explain(planOf(seed, replicas), values.break);
+  if (values.seed !== undefined) return explain(wholePlanOf(seed, replicas), values.break);
 
   const startedMs = performance.now();
   const outcomes = await runAll({ first, count: seeds, every: 1, planted: values.break, replicas });
@@ -41,7 +42,7 @@ async function main(): Promise<number> {
     process.stderr.write(`${seedsOf.length} x ${kind}: ${seedsOf.slice(0, MAX_NAMED).join(" ")}\n`);
   }
   const worst = failed[0];
-  if (worst !== undefined) await explain(planOf(worst.seed, replicas), values.break);
+  if (worst !== undefined) await explain(wholePlanOf(worst.seed, replicas), values.break);
   const figures = figuresOf(outcomes, failed.length, seconds);
   if (values.json) {
     const cores = availableParallelism();
@@ -58,7 +59,7 @@ async function main(): Promise<number> {
 /** Prints the shortest run that was found for a seed. @returns 1 when it fails. */
 async function explain(whole: Plan, planted: string): Promise<number> {
   const { seed, replicaCount } = whole;
-  const { plan, result } = await shrink(whole, BREAKS[planted]);
+  const { plan, result } = await shrink(whole, ALL_BREAKS[planted]);
   const say = (line: string): boolean => process.stderr.write(`${line}\n`);
   if (result.violation === undefined) {
     say(`seed ${seed}: nothing is wrong`);
@@ -118,7 +119,7 @@ function figuresOf(
   violations: number,
   seconds: number,
 ): Record<string, number> {
-  const fired = new Map<string, number>(FAULTS.map((fault) => [`faults_${fault}`, 0]));
+  const fired = new Map<string, number>(ALL_FAULTS.map((fault) => [`faults_${fault}`, 0]));
   for (const outcome of outcomes) {
     for (const [fault, count] of outcome.fired) {
       fired.set(`faults_${fault}`, (fired.get(`faults_${fault}`) ?? 0) + count);

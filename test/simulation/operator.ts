@@ -9,11 +9,10 @@ import type { Step } from "./plan.ts";
 import { UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
-import { setWeight } from "./weights.ts";
 import type { World } from "./world.ts";
 
 /** An operator's calls. Refusals are ordinary: what was seen a moment ago may be gone. */
-function call(replica: SimReplica, work: () => Promise<void>): void {
+export function call(replica: SimReplica, work: () => Promise<void>): void {
   replica.process.run(() => {
     work().catch((error: unknown) => {
       if (!(error instanceof MeshError)) throw error;
@@ -26,8 +25,6 @@ export function drain(world: World, { who, what, durationMs }: Step): void {
   if (chosen === undefined) return;
   const { replica, lease } = chosen;
   world.say(`operator drains ${lease.registrationId}`);
-  const other = world.replicas[what % world.replicas.length] ?? replica;
-  if (world.plan.hasWeights) call(other, () => setWeight(world, other, lease));
   call(replica, async () => {
     const plane = replica.plane;
     if (plane === undefined) return;
@@ -150,7 +147,8 @@ function isOf(endpoint: { registrationId: string }, { registrationId }: LeaseKey
   return endpoint.registrationId === registrationId;
 }
 
-function choose(
+/** A replica, and one of the instances that it lists. */
+export function choose(
   { replicas }: World,
   who: number,
   what: number,

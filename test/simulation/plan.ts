@@ -41,7 +41,8 @@ export type StepKind = Fault | (typeof OPERATIONS)[number];
 
 /** One thing that happens, and how long to wait before it. Numbers choose among what is there then. */
 export interface Step {
-  readonly kind: StepKind;
+  /** A `StepKind`, or a kind of a feature. */
+  readonly kind: string;
   readonly waitMs: number;
   readonly who: number;
   readonly what: number;
@@ -55,8 +56,8 @@ export interface Plan {
   readonly agentCount: number;
   readonly clientCount: number;
   readonly settleAfterMs: number;
-  /** Operators set a weight beside each drain, and all replicas crash at the end. */
-  readonly hasWeights: boolean;
+  /** By name. */
+  readonly features: readonly string[];
   readonly steps: readonly Step[];
 }
 
@@ -98,6 +99,7 @@ export function isSlow(seed: number): boolean {
 }
 
 /**
+ * The steps of registry and replication; `features/all.ts` adds the others.
  * @param replicaCount instead of what the seed says; 0: as it says
  * @param hasLongSilences whether partitions, pauses and absences last for up to ten minutes
  */
@@ -118,20 +120,24 @@ export function planOf(seed: number, replicaCount = 0, hasLongSilences = isSlow(
     agentCount: 1 + whole(3),
     clientCount: 2 + whole(4),
     settleAfterMs: random() < 0.5 ? 30_000 : 5_000,
-    hasWeights: seed % 3 === 0,
+    features: [],
     steps: Array.from({ length: hasLongSilences ? SLOW_STEPS : STEPS }, (): Step => {
       const isOperation = faults.length === 0 || random() < OPERATION_SHARE;
       const kinds: readonly StepKind[] = isOperation ? operations : faults;
-      return {
-        kind: kinds[whole(kinds.length)] ?? "pick",
-        waitMs: waitMs(random, hasLongSilences ? 0.85 : 0.97),
-        who: whole(1_000),
-        what: whole(1_000),
-        durationMs: hasLongSilences
-          ? logUniform(random, 1_000, 600_000)
-          : logUniform(random, 50, 60_000),
-      };
+      return randomStep(kinds[whole(kinds.length)] ?? "pick", random, hasLongSilences);
     }),
+  };
+}
+
+export function randomStep(kind: string, random: Random, hasLongSilences: boolean): Step {
+  return {
+    kind,
+    waitMs: waitMs(random, hasLongSilences ? 0.85 : 0.97),
+    who: Math.floor(random() * 1_000),
+    what: Math.floor(random() * 1_000),
+    durationMs: hasLongSilences
+      ? logUniform(random, 1_000, 600_000)
+      : logUniform(random, 50, 60_000),
   };
 }
 

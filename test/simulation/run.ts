@@ -1,7 +1,9 @@
 import { act } from "./actions.ts";
 import type { Break } from "./breaks.ts";
+import { FEATURES } from "./features/all.ts";
+import type { FeatureRun } from "./features/feature.ts";
 import { heal, whyNotConverged } from "./healed.ts";
-import type { Fault, Plan } from "./plan.ts";
+import type { Plan } from "./plan.ts";
 import { World } from "./world.ts";
 
 /**
@@ -21,7 +23,7 @@ export interface RunResult {
   /** What went wrong first; `undefined` when nothing did. */
   readonly violation: string | undefined;
   readonly trace: readonly string[];
-  readonly fired: ReadonlyMap<Fault, number>;
+  readonly fired: ReadonlyMap<string, number>;
   readonly stepCount: number;
   readonly eventCount: number;
   /** From the healing until everything agreed. */
@@ -41,16 +43,20 @@ export async function run(
   let convergedMs = 0;
   let stepCount = 0;
   try {
+    const features = FEATURES.filter(({ name }) => plan.features.includes(name)).map(({ open }) =>
+      open(world),
+    );
+    world.hooks.push(...features);
     world.start();
     await world.timeline.settle();
     for (const step of plan.steps) {
       await advance(world, step.waitMs);
       if (world.violation !== undefined) break;
       stepCount++;
-      act(world, step);
+      act(world, features, step);
       await world.timeline.settle();
     }
-    if (world.violation === undefined) convergedMs = await converge(world);
+    if (world.violation === undefined) convergedMs = await converge(world, features);
   } catch (error) {
     world.violate(error instanceof Error ? (error.stack ?? error.message) : String(error));
   } finally {
@@ -66,7 +72,8 @@ async function advance(world: World, byMs: number): Promise<void> {
 }
 
 /** @returns how long it took. */
-async function converge(world: World): Promise<number> {
+async function converge(world: World, features: readonly FeatureRun[]): Promise<number> {
+  for (const feature of features) feature.heal?.();
   heal(world);
   const startMs = world.timeline.nowMs;
   let sinceMs: number | undefined;
@@ -75,7 +82,8 @@ async function converge(world: World): Promise<number> {
   while (world.timeline.nowMs - startMs < withinMs + STEADY_MS) {
     await advance(world, LOOK_EVERY_MS);
     if (world.violation !== undefined) return 0;
-    const why = whyNotConverged(world);
+    const why =
+      whyNotConverged(world) ?? features.map((one) => one.whyNotConverged?.()).find(Boolean);
     reason = why ?? reason;
     if (why !== undefined) sinceMs = undefined;
     else sinceMs ??= world.timeline.nowMs;

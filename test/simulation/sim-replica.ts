@@ -1,3 +1,4 @@
+import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
 import { LOST_AGENT_MS } from "../../src/core/drains/drain-barrier.ts";
 import type { ServiceKey } from "../../src/core/model/names.ts";
@@ -57,7 +58,7 @@ export class SimReplica {
     this.#isStopping = false;
     const restored = this.disk.records.map(({ instance }) => instance.registrationId);
     const check = new RegistryCheck(world, this.name, new Set(restored));
-    const plane = startControlPlane({
+    const base: ControlPlaneOptions = {
       replicaId: this.name,
       softwareVersion: "simulated",
       clock: process.clock,
@@ -69,9 +70,12 @@ export class SimReplica {
       host: quietHost,
       settleAfterMs: world.plan.settleAfterMs,
       ...this.#cluster(process),
-    });
+    };
+    const options = world.hooks.reduce((all, hook) => hook.options?.(all, process) ?? all, base);
+    const plane = startControlPlane(options);
     this.plane = plane;
     check.follow(plane);
+    for (const hook of world.hooks) hook.started?.(plane, process, options);
     world.network.listeners.set(this.name, {
       process,
       accept: (connection) => {

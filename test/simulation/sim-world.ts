@@ -1,4 +1,6 @@
+import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.ts";
 import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
+import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import type { Random } from "../../src/core/model/random.ts";
 import type { FakeBusNetwork } from "../support/fake-bus-network.ts";
 import type { Break } from "./breaks.ts";
@@ -6,7 +8,15 @@ import type { Ledger } from "./ledger.ts";
 import type { Network } from "./network.ts";
 import type { Plan } from "./plan.ts";
 import type { Doors } from "./sim-prober.ts";
+import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
+
+/** How a feature takes part in each run of a replica. */
+export interface ReplicaHooks {
+  /** Changes what the replica starts with. */
+  options?(options: ControlPlaneOptions, process: SimProcess): ControlPlaneOptions;
+  started?(plane: ControlPlane, process: SimProcess, options: ControlPlaneOptions): void;
+}
 
 /** What every part of a world knows of it. */
 export interface SimWorld {
@@ -22,6 +32,7 @@ export interface SimWorld {
   /** Outlives every process. */
   readonly resources: ResourceStore;
   readonly doors: Doors;
+  readonly hooks: readonly ReplicaHooks[];
   /** Of the replicas. */
   readonly addresses: string[];
   newId(prefix: string): string;

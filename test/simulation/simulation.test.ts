@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { BREAKS } from "./breaks.ts";
+import { ALL_BREAKS, ALL_FAULTS, wholePlanOf } from "./features/all.ts";
 import { KEPT_SEEDS } from "./kept-seeds.ts";
-import { FAULTS, planOf } from "./plan.ts";
+import { planOf } from "./plan.ts";
 import { run } from "./run.ts";
 
 /** A few seconds; `npm run simulate` runs as many as one has time for. */
@@ -12,8 +12,8 @@ const SEEDS_A_BREAK = 60;
 
 test("the same seed gives the same run", async () => {
   const [once, again] = [
-    await run(planOf(3), { isTracing: true }),
-    await run(planOf(3), { isTracing: true }),
+    await run(wholePlanOf(3), { isTracing: true }),
+    await run(wholePlanOf(3), { isTracing: true }),
   ];
   expect(again).toEqual(once);
 });
@@ -21,25 +21,25 @@ test("the same seed gives the same run", async () => {
 test("no seed breaks an invariant, and every kind of fault happens", async () => {
   const fired = new Set<string>();
   for (let seed = 1_001; seed <= 1_000 + SEEDS; seed++) {
-    const result = await run(planOf(seed));
+    const result = await run(wholePlanOf(seed));
     expect(result, `npm run simulate -- --seed ${seed}`).toMatchObject({
       violation: undefined,
     });
     for (const [fault] of result.fired) fired.add(fault);
   }
-  expect([...fired].sort()).toEqual([...FAULTS].sort());
+  expect([...fired].sort()).toEqual([...ALL_FAULTS].sort());
 });
 
 test.each(KEPT_SEEDS)("seed $seed, which found that $found, is well", async ({ seed }) => {
-  const plan = { ...planOf(seed, 0, false), hasWeights: false };
+  const plan = planOf(seed, 0, false);
   expect((await run(plan)).violation).toBeUndefined();
 });
 
 describe("a planted fault is found", () => {
-  test.each(Object.entries(BREAKS))("%s", async (_name, planted) => {
+  test.each(Object.entries(ALL_BREAKS))("%s", async (_name, planted) => {
     let found: string | undefined;
     for (let seed = 1; seed <= SEEDS_A_BREAK && found === undefined; seed++) {
-      found = (await run(planOf(seed), { planted })).violation;
+      found = (await run(wholePlanOf(seed), { planted })).violation;
     }
     expect(found).toBeDefined();
   });

@@ -1,6 +1,6 @@
 /** Runs the seeds that it is told, one message a seed. */
-import { BREAKS } from "./breaks.ts";
-import { planOf } from "./plan.ts";
+
+import { ALL_BREAKS, wholePlanOf } from "./features/all.ts";
 import { run } from "./run.ts";
 
 /** What a worker is asked: a range of seeds, and how far apart they are. */
@@ -37,7 +37,7 @@ process.once("message", (order: Order) => {
 
 async function work({ first, count, every, planted, replicas }: Order): Promise<void> {
   for (let seed = first; seed < first + count; seed += every) {
-    const result = await run(planOf(seed, replicas), { planted: BREAKS[planted] });
+    const result = await run(wholePlanOf(seed, replicas), { planted: ALL_BREAKS[planted] });
     const { violation, stepCount, fired, convergedMs } = result;
     const outcome: Outcome = { seed, violation, stepCount, fired: [...fired], convergedMs };
     await new Promise((resolve) => process.send?.(outcome, resolve));

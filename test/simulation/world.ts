@@ -6,12 +6,12 @@ import { seededRandom } from "../support/seeded-random.ts";
 import type { Break } from "./breaks.ts";
 import { Ledger } from "./ledger.ts";
 import { Network } from "./network.ts";
-import type { Fault, Plan } from "./plan.ts";
+import type { Plan } from "./plan.ts";
 import { SimAgent } from "./sim-agent.ts";
 import { SimClient } from "./sim-client.ts";
 import type { Doors } from "./sim-prober.ts";
 import { SimReplica } from "./sim-replica.ts";
-import type { SimWorld } from "./sim-world.ts";
+import type { ReplicaHooks, SimWorld } from "./sim-world.ts";
 import { Timeline } from "./timeline.ts";
 
 /** Lines of a trace that is printed. */
@@ -27,13 +27,11 @@ export class World implements SimWorld {
   readonly bus: FakeBusNetwork;
   readonly ledger = new Ledger();
   readonly resources = memoryStore(clockOf(this.timeline));
-  /** The last confirmed weights, by `NAMESPACE/SERVICE/ID`. */
-  readonly weights = new Map<string, number>();
-  lastWeight = 100;
+  readonly hooks: ReplicaHooks[] = [];
   readonly replicas: SimReplica[];
   readonly agents: SimAgent[];
   readonly clients: SimClient[];
-  readonly fired = new Map<Fault, number>();
+  readonly fired = new Map<string, number>();
   /** The first thing that went wrong. */
   violation: string | undefined;
   readonly trace: string[] = [];
@@ -87,7 +85,7 @@ export class World implements SimWorld {
     this.violation ??= what;
   }
 
-  count(fault: Fault): void {
+  count(fault: string): void {
     this.fired.set(fault, (this.fired.get(fault) ?? 0) + 1);
   }
 

@@ -1,6 +1,6 @@
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { FAULTS } from "../simulation/plan.ts";
+import { ALL_FAULTS } from "../simulation/features/all.ts";
 import { repositoryFile } from "./text-fences.ts";
 
 /** docs/faults.md names the test of each fault. Every named test must exist. */
@@ -40,7 +40,7 @@ const composeSteps = `${read("scripts/compose-faults.mjs")}${read("scripts/compo
 
 /** For each kind of reference, a check that its target exists. */
 const KINDS: Readonly<Record<string, (name: string) => boolean>> = {
-  simulation: (names) => names.split(", ").every((name) => FAULTS.some((fault) => fault === name)),
+  simulation: (names) => names.split(", ").every((name) => ALL_FAULTS.includes(name)),
   e2e: (name) => globSync(repositoryFile(`test/e2e/*/${name}.ts`)).length > 0,
   bench: (name) => existsSync(repositoryFile(`bench/${name}/${name}.ts`)),
   compose: (step) => composeSteps.includes(step),

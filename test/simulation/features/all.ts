@@ -1,0 +1,39 @@
+import { seededRandom } from "../../support/seeded-random.ts";
+import { BREAKS, type Break } from "../breaks.ts";
+import { FAULTS, isSlow, type Plan, planOf, randomStep } from "../plan.ts";
+import type { Feature } from "./feature.ts";
+import { WEIGHTS } from "./weights.ts";
+
+/** A feature joins the simulation by one line here. */
+export const FEATURES: readonly Feature[] = [
+  // In the order of their hooks: a later one sees the options that earlier ones made.
+  WEIGHTS,
+];
+
+export const ALL_FAULTS: readonly string[] = [
+  ...FAULTS,
+  ...FEATURES.flatMap(({ faults = [] }) => faults),
+];
+
+export const ALL_BREAKS: Readonly<Record<string, Break>> = Object.assign(
+  { ...BREAKS },
+  ...FEATURES.map(({ breaks }) => breaks),
+);
+
+/**
+ * The plan of a seed with the steps of its features between the others, whose times stay as they are.
+ * @param replicaCount instead of what the seed says; 0: as it says
+ */
+export function wholePlanOf(seed: number, replicaCount = 0): Plan {
+  const plan = planOf(seed, replicaCount);
+  const features = FEATURES.filter(({ isIn }) => isIn(seed));
+  const kinds = features.flatMap(({ steps }) => Object.entries(steps));
+  const random = seededRandom(seed ^ 0xfea7);
+  const steps = plan.steps.flatMap((step) => {
+    const due = kinds.filter(([, count]) => random() * plan.steps.length < count);
+    const waitMs = step.waitMs / (due.length + 1);
+    const added = due.map(([kind]) => ({ ...randomStep(kind, random, isSlow(seed)), waitMs }));
+    return [...added, { ...step, waitMs }];
+  });
+  return { ...plan, features: features.map(({ name }) => name), steps };
+}

@@ -1,0 +1,72 @@
+import { Delivery } from "../../../src/apps/control-plane/resources/delivery.ts";
+import { NO_METADATA } from "../../../src/core/model/instance.ts";
+import { splitServiceKey } from "../../../src/core/model/names.ts";
+import { replaced } from "../breaks.ts";
+import { call, choose } from "../operator.ts";
+import type { Step } from "../plan.ts";
+import { SERVICE_KEYS } from "../services.ts";
+import type { World } from "../world.ts";
+import type { Feature } from "./feature.ts";
+
+/** Operators set weights, and all replicas crash at the end: every confirmed weight must be served. */
+export const WEIGHTS: Feature<"set_weight"> = {
+  name: "weights",
+  isIn: (seed) => seed % 3 === 0,
+  steps: { set_weight: 30 },
+  breaks: {
+    /** A replica that starts applies later changes of resources, but not the stored ones. */
+    "weights-at-start": { plant: plantNoStoredResources },
+  },
+  open(world) {
+    /** The last confirmed weights, by `NAMESPACE/SERVICE/ID`. */
+    const weights = new Map<string, number>();
+    let lastWeight = 100;
+    return {
+      actions: { set_weight: (step) => setWeight(world, step, ++lastWeight, weights) },
+      heal() {
+        for (const replica of world.replicas) if (replica.plane !== undefined) replica.kill();
+      },
+      whyNotConverged: () => whyWeightIsLost(world, weights),
+    };
+  },
+};
+
+function setWeight(world: World, step: Step, weight: number, weights: Map<string, number>): void {
+  const chosen = choose(world, step.who, step.what);
+  if (chosen === undefined) return;
+  const { replica, lease } = chosen;
+  const { service, instanceId } = lease;
+  const change = { ...splitServiceKey(service), instanceId, labels: NO_METADATA, weight };
+  call(replica, async () => {
+    await replica.plane?.access.weights.set({ name: "operator", peer: "" }, change);
+    world.say(`${service}/${instanceId} has weight ${weight}`);
+    weights.set(`${service}/${instanceId}`, weight);
+  });
+}
+
+/** Every replica serves the last confirmed weight of each id, whichever process has the id now, and whatever its state. */
+function whyWeightIsLost(
+  { replicas }: World,
+  weights: ReadonlyMap<string, number>,
+): string | undefined {
+  for (const { name, plane } of replicas) {
+    for (const key of SERVICE_KEYS) {
+      for (const { id, weight } of plane?.discovery.find(key)?.endpoints() ?? []) {
+        const wanted = weights.get(`${key}/${id}`) ?? weight;
+        if (weight !== wanted) return `${name} gives ${key}/${id} weight ${weight}, not ${wanted}`;
+      }
+    }
+  }
+  return undefined;
+}
+
+function plantNoStoredResources(): () => void {
+  const { follow } = Delivery.prototype;
+  return replaced(Delivery.prototype, "follow", function (this: Delivery, kind, listener) {
+    let isStarted = false;
+    follow.call(this, kind, (service, spec) => {
+      if (isStarted) listener(service, spec as never);
+    });
+    isStarted = true;
+  });
+}
