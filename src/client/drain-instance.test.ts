@@ -44,7 +44,7 @@ async function drained(
         problem: "",
       };
     },
-    instances: () => [{ ...view, status, detail: "", reason: "" }],
+    instances: () => [{ ...view, status, detail: "", reason: "", isAnnounced: true }],
   };
   const openApi = (address: string) =>
     ({

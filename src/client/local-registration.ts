@@ -30,6 +30,10 @@ export interface LocalRegistration {
   registrationId: RegistrationId;
   generation: number;
   leaseToken: Uint8Array;
+  /** When it was first sent (monotonic), until a server responds. */
+  unansweredSinceMs: number | undefined;
+  /** See `RegistrationView`. */
+  isAnnounced: boolean;
   health: Health;
   status: RegistrationStatus;
   /** Why it is refused, superseded, evicted or unhealthy; `""` otherwise. */
@@ -47,6 +51,8 @@ export interface RegistrationView {
   readonly status: RegistrationStatus;
   readonly detail: string;
   readonly reason: string;
+  /** The clients of all replicas could learn that it is healthy. A later outage does not take that back. */
+  readonly isAnnounced: boolean;
 }
 
 export function newLocalRegistration(
@@ -58,6 +64,8 @@ export function newLocalRegistration(
     registrationId: withMachineTag(registrationId, local.machine ?? "") as RegistrationId,
     generation: 0,
     leaseToken: new Uint8Array(),
+    unansweredSinceMs: undefined,
+    isAnnounced: false,
     health: local.probe === undefined ? "healthy" : "unhealthy",
     status: local.probe === undefined ? "away" : "starting",
     detail: "",
@@ -73,8 +81,18 @@ export function viewOf({
   status,
   detail,
   reason,
+  isAnnounced,
 }: LocalRegistration): RegistrationView {
-  return { key: local.key, registrationId, generation, health, status, detail, reason };
+  return {
+    key: local.key,
+    registrationId,
+    generation,
+    health,
+    status,
+    detail,
+    reason,
+    isAnnounced,
+  };
 }
 
 export function isInSession({ status }: LocalRegistration): boolean {
@@ -93,10 +111,16 @@ export function leaseOf({ local, registrationId }: LocalRegistration): LeaseName
   return { namespace, service, instanceId: id, registrationId };
 }
 
-export function registrationOf(registration: LocalRegistration): Registration {
+export function registrationOf(registration: LocalRegistration, nowMs: number): Registration {
   const { local, registrationId, generation, health, leaseToken } = registration;
   const instance = { ...local.instance, registrationId, generation, health };
-  return { instance, defaults: local.defaults, leaseToken };
+  const unansweredMs = nowMs - (registration.unansweredSinceMs ?? nowMs);
+  return {
+    instance,
+    defaults: local.defaults,
+    leaseToken,
+    ...(unansweredMs > 0 && { unansweredMs }),
+  };
 }
 
 /** Log messages for registrations that ended: what happened, and what to do. */

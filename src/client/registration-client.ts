@@ -10,6 +10,7 @@ import type {
 } from "../ports/attach-source.ts";
 import type { Destination } from "../ports/destination.ts";
 import { repeat } from "../timing/repeat.ts";
+import { Announcements } from "./announcements.ts";
 import {
   type ConnectionEvents,
   ConnectionLoop,
@@ -79,6 +80,7 @@ export class RegistrationClient {
   #cancelRetry: (() => void) | undefined;
   #cancelAsking: (() => void) | undefined;
   readonly #pending: PendingDeregistrations;
+  readonly #announcements: Announcements;
   readonly #busyBackoff: Backoff;
   #isConnecting = false;
   #isStopping = false;
@@ -87,6 +89,14 @@ export class RegistrationClient {
     this.#options = options;
     this.#busyBackoff = new Backoff(options.random, BUSY_BACKOFF);
     this.#pending = new PendingDeregistrations(options.clock);
+    this.#announcements = new Announcements({
+      clock: options.clock,
+      beat: () => this.#beat(),
+      onAnnounced: (entry) => {
+        entry.isAnnounced = true;
+        this.#become(entry, entry.status);
+      },
+    });
     this.#loop = new ConnectionLoop({
       ...options,
       purpose: "attach",
@@ -131,6 +141,9 @@ export class RegistrationClient {
   healthChanged(key: string, health: Health, detail: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
+    const isNews = health !== entry.health;
+    const { isAnnounced: wasAnnounced } = entry;
+    if (isNews) this.#unannounce(entry);
     entry.health = health;
     entry.detail = health === "healthy" ? "" : detail;
     const { log } = this.#options;
@@ -142,7 +155,9 @@ export class RegistrationClient {
       this.#registerAway();
     } else if (entry.status === "registered" || entry.status === "sent") {
       this.#session?.health([{ lease: leaseOf(entry), health }]);
+      if (isNews && health === "healthy") this.#announcements.expect(entry);
     }
+    if (wasAnnounced && isNews) this.#become(entry, entry.status);
   }
 
   /** Deregisters all instances, waits up to 2 s for a server to confirm it, and closes the session. @returns whether one did */
@@ -187,15 +202,18 @@ export class RegistrationClient {
           this.#sendPending();
           this.#registerAway();
         },
-        registered: (requestId, results) => {
+        registered: (requestId, results, isUnannounced = false) => {
           events.alive();
-          this.#registered(requestId, results);
+          this.#registered(requestId, results, isUnannounced);
         },
         deregistered: (requestId) => {
           events.alive();
           this.#pending.answered(requestId);
         },
-        beat: () => events.alive(),
+        beat: (isUnannounced = false) => {
+          events.alive();
+          this.#announcements.beatAnswered(isUnannounced);
+        },
         notice: (notice) => {
           events.alive();
           this.#notice(notice);
@@ -212,6 +230,7 @@ export class RegistrationClient {
     this.#session = undefined;
     this.#cancelBeat();
     this.#batches.clear();
+    this.#announcements.sessionLost();
     for (const entry of this.#entries.values()) if (isInSession(entry)) this.#become(entry, "away");
     this.#pending.lost();
   }
@@ -219,9 +238,17 @@ export class RegistrationClient {
   #scheduleBeat(): void {
     this.#cancelBeat();
     const everyMs = Math.max(MIN_BEAT_MS, this.#beatEveryMs);
-    this.#cancelBeat = repeat(this.#options.clock, everyMs, () =>
-      this.#session?.beat(++this.#beats),
-    );
+    this.#cancelBeat = repeat(this.#options.clock, everyMs, () => this.#beat());
+  }
+
+  #beat(): void {
+    this.#announcements.beatSent();
+    this.#session?.beat(++this.#beats);
+  }
+
+  #unannounce(entry: LocalRegistration): void {
+    entry.isAnnounced = false;
+    this.#announcements.forget(entry);
   }
 
   /** Registers all instances that are `away`. Each attempt increments the generation. */
@@ -251,13 +278,24 @@ export class RegistrationClient {
   #send(session: AttachSession, entries: readonly LocalRegistration[]): void {
     for (let i = 0; i < entries.length; i += MAX_BATCH) {
       const batch = entries.slice(i, i + MAX_BATCH);
-      for (const entry of batch) entry.generation++;
+      const nowMs = this.#options.clock.nowMs();
+      for (const entry of batch) {
+        entry.generation++;
+        if (entry.leaseToken.length === 0) entry.unansweredSinceMs ??= nowMs;
+      }
       this.#batches.set(++this.#requests, batch);
-      session.register(this.#requests, batch.map(registrationOf));
+      session.register(
+        this.#requests,
+        batch.map((entry) => registrationOf(entry, nowMs)),
+      );
     }
   }
 
-  #registered(requestId: number, results: readonly RegistrationResult[]): void {
+  #registered(
+    requestId: number,
+    results: readonly RegistrationResult[],
+    isUnannounced: boolean,
+  ): void {
     const batch = this.#batches.get(requestId) ?? [];
     this.#batches.delete(requestId);
     if (results.every(({ kind }) => kind === "accepted")) this.#busyBackoff.reset();
@@ -265,12 +303,12 @@ export class RegistrationClient {
     const busyRetryMs = () => (busyMs ??= Math.round(this.#busyBackoff.nextMs()));
     batch.forEach((entry, i) => {
       const result = results[i];
-      if (result?.kind === "accepted") this.#accepted(entry, result);
+      if (result?.kind === "accepted") this.#accepted(entry, result, isUnannounced);
       else if (result?.kind === "refused") this.#refused(entry, result, busyRetryMs);
     });
   }
 
-  #accepted(entry: LocalRegistration, result: Accepted): void {
+  #accepted(entry: LocalRegistration, result: Accepted, isUnannounced: boolean): void {
     // Another one for a process that was superseded and comes back.
     entry.registrationId = result.registrationId as RegistrationId;
     const isWanted = this.#entries.get(entry.local.key) === entry && !this.#isStopping;
@@ -283,6 +321,8 @@ export class RegistrationClient {
     entry.leaseToken = result.leaseToken;
     if (entry.health === "healthy") entry.detail = "";
     entry.reason = "";
+    entry.unansweredSinceMs = undefined;
+    this.#announcements.registered(entry, isUnannounced);
     this.#become(entry, "registered");
     const fields = { instance: entry.local.key, generation: entry.generation };
     this.#options.log.info(fields, "registered the instance");
@@ -301,6 +341,7 @@ export class RegistrationClient {
       this.#ended(entry, reason === "EVICTED" ? "evicted" : "superseded", message);
       return;
     }
+    this.#announcements.forget(entry);
     const isWrong = WRONG.has(code);
     entry.detail = message;
     entry.reason = reason;
@@ -340,6 +381,7 @@ export class RegistrationClient {
   #ended(entry: LocalRegistration, status: "superseded" | "evicted", detail: string): void {
     if (status === "superseded") this.#askForIds();
     if (entry.status === status) return;
+    this.#unannounce(entry);
     entry.detail = detail;
     entry.reason = status === "superseded" ? "SUPERSEDED" : "EVICTED";
     this.#become(entry, status);

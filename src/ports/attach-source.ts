@@ -16,6 +16,8 @@ export interface Registration {
   readonly defaults: ServiceDefaults | undefined;
   /** From the former registration of the same process; empty for the first. */
   readonly leaseToken: Uint8Array;
+  /** Since it was first sent, if no response came. */
+  readonly unansweredMs?: number;
 }
 
 /** The server's answer to one registration. */
@@ -54,10 +56,18 @@ export interface AttachListener {
     /** The replicas that this one knows; empty when the server does not list them. */
     readonly replicas: readonly ReplicaAddress[];
   }): void;
-  /** @param requestId as passed to `register`; results are in the order of the registrations. */
-  registered(requestId: number, results: readonly RegistrationResult[]): void;
+  /**
+   * @param requestId as passed to `register`; results are in the order of the registrations.
+   * @param isUnannounced other replicas have not confirmed this session's changes yet
+   */
+  registered(
+    requestId: number,
+    results: readonly RegistrationResult[],
+    isUnannounced?: boolean,
+  ): void;
   deregistered(requestId: number): void;
-  beat(): void;
+  /** One for each of the client's beats. */
+  beat(isUnannounced?: boolean): void;
   notice(notice: AttachNotice): void;
   /** The server will end the session soon. @param moveTo the id of the replica to try first, if it names one */
   drain(retryAfterMs: number, replicas: readonly ReplicaAddress[], moveTo?: string): void;

@@ -96,6 +96,8 @@ export interface InstanceListing {
   readonly isDraining: boolean;
   /** Negative while expiry is frozen. */
   readonly leaseRemainingMs: number;
+  /** The other replicas have not confirmed it yet, so their clients may not know it. */
+  readonly isUnannounced?: boolean;
   /** Empty when no Attach session renews it. */
   readonly sessionId: string;
   /** Milliseconds since 1970; 0 when unknown. */

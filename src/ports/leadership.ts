@@ -8,6 +8,8 @@ export interface Leadership {
   term(): number | undefined;
   /** The leading replica as far as this one knows; `""` for none. */
   readonly leader: string;
+  /** See `LeaseCell.lacksQuorum`. */
+  readonly lacksQuorum?: boolean;
   /** Resigns, so that another replica can lead without waiting for the term to expire. */
   close(): Promise<void>;
 }
@@ -23,5 +25,7 @@ export interface LeaseCell {
    * @throws Error when the outcome is unknown
    */
   write(value: string, previous: number): Promise<number | undefined>;
+  /** The store has not answered yet, or did not the last time: most of its servers may be on another side of the network. */
+  lacksQuorum?(): boolean;
   close(): Promise<void>;
 }

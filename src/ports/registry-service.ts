@@ -49,6 +49,8 @@ export type EndResult = "removed" | "not-found" | "superseded";
  */
 export interface AttachSession {
   readonly id: string;
+  /** Whether the clients of all replicas can learn what it has registered. */
+  readonly isShared: boolean;
   /**
    * Registers a batch, and tells agents of it.
    * @param read makes one of it ready; what it throws refuses that one only
@@ -99,6 +101,8 @@ export interface Catalog {
   readonly epoch: number;
   /** False after a start until the replica has settled, or has the former instances from its disk or from a settled peer. */
   readonly isWhole: boolean;
+  /** What has registered at other replicas since may be missing. */
+  readonly isCutOff: boolean;
   /** Lists them anew at each call. */
   services(): ServiceView[];
   find(key: ServiceKey): ServiceView | undefined;
@@ -183,6 +187,8 @@ export interface RegistryService {
     version: number,
     signal: AbortSignal,
   ): Promise<ServiceState>;
+  /** Whether the clients of all replicas can learn of its process. */
+  isAnnounced(record: InstanceRecord): boolean;
   /** Milliseconds until the lease ends; negative while expiry is frozen. */
   leaseRemainingMs(record: InstanceRecord): number;
   /** The weight that clients get for an endpoint that the caller may see. */

@@ -63,6 +63,7 @@ export function registryPorts(random: Random, note: (input: string) => void) {
     log: quietLog,
     softwareVersion: "fuzz",
     records: plane.registry,
+    contact: plane.contact,
     replicas: () => [],
     linearRegExp,
   });

@@ -98,7 +98,8 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
       }
     });
     session.flush();
-    this.connection.answer(() => this.listener?.registered(requestId, results));
+    const { isShared } = session;
+    this.connection.answer(() => this.listener?.registered(requestId, results, !isShared));
   }
 
   answerDeregistered(
@@ -146,7 +147,8 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
 function inputOf({ defaults, leaseToken, ...sent }: Registration): RegisterInput {
   // Simulated clients send what they were planned with, which is valid.
   const instance = sent.instance as ValidInstance;
-  if (leaseToken.length === 0) return { instance, defaults };
+  const { unansweredMs } = sent;
+  if (leaseToken.length === 0) return { instance, defaults, ...(unansweredMs && { unansweredMs }) };
   const token = decodeLeaseToken(leaseToken);
   if (token.registrationId !== instance.registrationId) return { instance, defaults };
   return { instance, defaults, firstRegisteredHlc: token.firstRegisteredHlc };
@@ -189,7 +191,8 @@ function clientEnd(
     beat: () =>
       send((end, session) => {
         session.beat();
-        connection.answer(() => end.listener?.beat());
+        const { isShared } = session;
+        connection.answer(() => end.listener?.beat(!isShared));
       }),
     health: (reports) =>
       send((_, session) => {

@@ -70,6 +70,8 @@ export class World implements SimWorld {
 
   readonly doors: Doors = {
     find: (host, port) => {
+      const replica = this.replicas.find(({ name }) => name === host);
+      if (replica !== undefined) return { name: host, isOpen: replica.plane !== undefined };
       const client = this.clients.find((one) => one.host === host);
       if (client === undefined || client.hasVanished) return undefined;
       return { name: client.name, isOpen: client.isListening(port) };

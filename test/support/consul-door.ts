@@ -42,6 +42,7 @@ export class TestConsul {
       softwareVersion: "test",
       memory,
       records: plane.registry,
+      contact: plane.contact,
       replicas: () => [],
       linearRegExp,
       peers,

@@ -2,8 +2,9 @@ import type { ServiceDefaults } from "../../src/core/model/instance.ts";
 import type { ValidInstance } from "../../src/core/model/validate-instance.ts";
 import { type ProcessState, UNDECIDED } from "../../src/core/registry/instance-state.ts";
 import type { InstanceRecord } from "../../src/core/registry/record.ts";
-import { Registry, type RegistryOptions } from "../../src/core/registry/registry.ts";
+import { Registry } from "../../src/core/registry/registry.ts";
 import type { RegistryListener } from "../../src/core/registry/registry-listener.ts";
+import type { RegistryOptions } from "../../src/core/registry/registry-options.ts";
 import { aLease, anInstance } from "./builders.ts";
 
 const nothing = (): void => undefined;

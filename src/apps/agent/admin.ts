@@ -14,7 +14,7 @@ import type { AdminRequest, PlainRoutes } from "../../ports/admin-http.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
 import { ejectionView, explainPage } from "./explain-page.ts";
 import { knownService } from "./known-service.ts";
-import { readinessChecks } from "./readiness.ts";
+import { readinessChecks, whyNotServing } from "./readiness.ts";
 import { tapPage } from "./tap-page.ts";
 import { trafficPage } from "./traffic-page.ts";
 
@@ -42,6 +42,10 @@ export function adminPages(input: AdminInput): PlainRoutes {
     "/healthz": () => text(200, "ok"),
     "/ready": ready,
     "/readyz": ready,
+    "/serving": () => {
+      const missing = [...input.whyNotReady(), ...whyNotServing(input.instances())];
+      return missing.length === 0 ? text(200, "serving") : text(503, missing.join("\n"));
+    },
     "/metrics": () => ({ status: 200, contentType: METRICS_CONTENT_TYPE, body: input.metrics() }),
     "/endpoints": ({ query }) => json(endpointsPage(input, query.get("service"))),
     "/explain": ({ query }) => {

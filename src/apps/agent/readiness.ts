@@ -29,3 +29,12 @@ export function readinessChecks(
     degradedBy("instances", absent.map(({ key, status }) => `${key} is ${status}`).join("; ")),
   ];
 }
+
+/** Why a deploy must keep the instances that these replace; empty when it need not. */
+export function whyNotServing(instances: readonly RegistrationView[]): string[] {
+  return instances.flatMap(({ key, status, health, isAnnounced }) => {
+    if (status !== "registered") return `${key} is ${status}`;
+    if (health !== "healthy") return `${key} is ${health}`;
+    return isAnnounced ? [] : `${key} has not reached the other replicas yet`;
+  });
+}

@@ -19,6 +19,7 @@ import type { SpanWriter } from "../../ports/span-writer.ts";
 import { adminPages } from "./admin.ts";
 import type { AgentConfig } from "./config.ts";
 import { agentMetrics, type ProcessFigures } from "./metrics.ts";
+import { whyNotServing } from "./readiness.ts";
 import { instanceChanges, planAgentReload } from "./reload.ts";
 import { perProcess } from "./workers/settings.ts";
 
@@ -39,7 +40,7 @@ export interface Agent {
   readonly inbound: readonly InboundEntrance[];
   readonly pages: PlainRoutes;
   readonly tap: RequestTap;
-  /** Whether all instances are healthy and registered. */
+  /** Whether all instances are healthy and registered, and the clients of all replicas can learn of them. */
   isServing(): boolean;
   /** Whether a control plane has accepted its Watch. */
   isConnected(): boolean;
@@ -104,7 +105,7 @@ export function assembleAgent(
     inbound: entrances,
     pages,
     tap,
-    isServing: () => isServing(plane),
+    isServing: () => whyNotServing(plane.instances()).length === 0,
     isConnected: () => plane.connection.isConnected,
     config: () => config,
     start(id, bound) {
@@ -130,12 +131,6 @@ export function assembleAgent(
     },
     stop: () => Promise.all([plane.stop(), world.spans?.stop()]).then(() => undefined),
   };
-}
-
-function isServing(plane: DataPlane): boolean {
-  return plane
-    .instances()
-    .every(({ health, status }) => health === "healthy" && status === "registered");
 }
 
 /** @param bound the addresses of all entrances, in their order */

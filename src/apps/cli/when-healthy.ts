@@ -9,7 +9,7 @@ const WAIT_MS = 60_000;
 const LOOK_INTERVAL_MS = 250;
 
 /**
- * Calls `look` until enough instances are healthy, for up to a minute. Also waits for a service that does not exist yet
+ * Calls `look` until enough instances are healthy and known to all replicas, for up to a minute. Also waits for a service that does not exist yet
  * and for a control plane that is still starting.
  * @param wanted number of healthy instances; 0 looks once
  * @throws MeshError TIMEOUT that says how many are healthy, and what to do
@@ -28,7 +28,10 @@ export async function whenHealthy(
       advice = error.message;
       return [];
     });
-    const healthyCount = list.filter(({ state }) => state === "healthy").length;
+    const healthy = list.filter(({ state }) => state === "healthy");
+    const healthyCount = healthy.filter(({ isUnannounced }) => isUnannounced !== true).length;
+    if (healthyCount < healthy.length)
+      advice = `${healthy.length - healthyCount} more have not reached the other replicas: ${advice}`;
     if (healthyCount >= wanted) return list;
     if (clock.nowMs() >= endAtMs) {
       throw new MeshError(

@@ -4,6 +4,7 @@ import type { Trust } from "../../core/identity/trust.ts";
 import type { ReplicaCapability } from "../../core/model/capabilities.ts";
 import { newFastRandom } from "../../core/model/fast-random.ts";
 import type { OriginPosition } from "../../core/model/version-vector.ts";
+import type { OtherReplicas } from "../../core/registry/registry-options.ts";
 import type { ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
 import type { Authorizer } from "../../ports/authorizer.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -14,6 +15,7 @@ import type { RegistryStore } from "../../ports/registry-store.ts";
 import type { ServerHost } from "../../ports/server-host.ts";
 import type { UpdateEncoder } from "../../ports/update-encoder.ts";
 import type { StateCopy } from "./backup/ports/backup-service.ts";
+import { ALONE, type Contact } from "./contact.ts";
 import { Discovery } from "./discovery/discovery.ts";
 import { DrainWaits } from "./drains/drain-waits.ts";
 import { OperatorDrains } from "./drains/operator-drains.ts";
@@ -97,18 +99,20 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   const self = { replicaId, epoch };
   const asksUnowned = options.cluster?.prober !== undefined;
   const rules = { self, asksUnowned, retentionMs, recoversUntilMs: settlesAtMs };
-  const registry = new JournaledRegistry({ ...rules, clock: sharedClock, log, store });
+  const known = options.cluster && { others: othersIn(() => cluster) };
+  const registry = new JournaledRegistry({ ...rules, ...known, clock: sharedClock, log, store });
   const discovery = new Discovery(clock, runEpoch(replicaId, epoch));
   const around = { members, registry, discovery, softwareVersion, clock, log, epoch };
-  const cluster =
+  const cluster: Cluster | undefined =
     options.cluster && new Cluster(options.cluster, { ...around, clusterClock: sharedClock });
   // After the cluster, so that changes which it applies at the end of a batch are published with that batch.
   registry.observe(discovery);
   const events = new MeshEvents(clock);
   registry.observe(events);
   const others = othersOf(options, cluster);
+  const contact: Contact = cluster?.contact ?? ALONE;
   const turnover = newTurnover(options, epoch, others.peers);
-  const sessions = new AttachSessions(registry, turnover, clock);
+  const sessions = new AttachSessions(registry, turnover, clock, contact);
   const encoder = encoderOf(options.encoder, others.positions);
   const traffic = new Traffic(clock, replicaId, registry.records, trafficPeers(options.cluster));
   const weighing = { replicaId, clock: sharedClock, discovery, traffic, peers: options.cluster };
@@ -129,13 +133,13 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   const waits = { clock, discovery, registry: records, replicaId, settlesAtMs, peers, delivery };
   const drains = new DrainWaits(waits);
   const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };
-  const replica = new RegistryReplica({ clock, peers, ...operations });
+  const replica = new RegistryReplica({ clock: sharedClock, peers, contact, ...operations });
   const leading = { clock: sharedClock, cluster: options.cluster };
   return {
     ...operations,
     sharedClock,
     cluster,
-    hearsAll: others.hearsAll,
+    contact,
     turnover,
     events,
     traffic,
@@ -148,6 +152,14 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
     rights: followRights(options, delivery, registry),
     rollouts: new Rollouts({ ...waits, log, resources, drains, traffic, ...leading }),
     replica,
+  };
+}
+
+/** @param cluster is made after the registry */
+function othersIn(cluster: () => Cluster | undefined): OtherReplicas {
+  return {
+    hearsAll: () => cluster()?.contact.hearsAll ?? false,
+    mayLackMs: () => cluster()?.contact.mayLackMs ?? Number.POSITIVE_INFINITY,
   };
 }
 

@@ -274,8 +274,8 @@ function grpcServices(
   return weirServices({ ...access, health, others, alarms: () => alarmReport(alarms) });
 }
 
-function registryOf({ access, registry, watches }: ControlPlane) {
-  return { registry: access.registry, records: registry, replicas: watches.peers };
+function registryOf({ access, registry, watches, contact }: ControlPlane) {
+  return { registry: access.registry, records: registry, replicas: watches.peers, contact };
 }
 
 async function startServer(

@@ -2,21 +2,24 @@ import type { ServiceView } from "../../core/discovery/service-view.ts";
 import type { Metadata } from "../../core/model/instance.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { RegisterInput } from "../../core/registry/admission.ts";
+import { hlcWallMs } from "../../core/registry/hlc.ts";
 import type { InstanceRecord, RegisteredService } from "../../core/registry/record.ts";
 import type { LeaseKey, LeaseResult, Registry } from "../../core/registry/registry.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttachSink, DrainResult, Page, PageRequest } from "../../ports/registry-service.ts";
+import type { Contact } from "./contact.ts";
 import type { Discovery } from "./discovery/discovery.ts";
 import type { DrainWaits } from "./drains/drain-waits.ts";
 import type { OperatorDrains } from "./drains/operator-drains.ts";
 import type { Peers } from "./peers.ts";
 import type { AttachSessions, OpenSession } from "./registry/attach-sessions.ts";
-import { findRecord } from "./registry/find-record.ts";
+import { findRecord, notSynced } from "./registry/find-record.ts";
 import type { JournaledRegistry } from "./registry/journaled-registry.ts";
 import { instancesOf, servicesOf, unknownService } from "./registry/listing.ts";
 import type { Renewals } from "./registry/renewals.ts";
 
 export interface RegistryReplicaOptions {
+  /** Its wall clock is the cluster's. */
   readonly clock: Clock;
   readonly registry: JournaledRegistry;
   readonly sessions: AttachSessions;
@@ -25,6 +28,7 @@ export interface RegistryReplicaOptions {
   readonly operatorDrains: OperatorDrains;
   readonly drains: DrainWaits;
   readonly peers: Peers;
+  readonly contact: Contact;
 }
 
 /** All registry operations, at whichever replica they arrive. Callers' rights are checked before: see `access`. */
@@ -86,16 +90,24 @@ export class RegistryReplica {
     return servicesOf(this.registry, namespace, page);
   }
 
-  /** @throws MeshError SERVICE_NOT_FOUND */
+  /** @throws MeshError SERVICE_NOT_FOUND, or NOT_SYNCED in its place */
   listInstances(key: ServiceKey, metadata: Metadata, page: PageRequest): Page<InstanceRecord> {
+    if (!this.registry.services.get(key)?.records.size && this.#mayLack) throw notSynced(key);
     return instancesOf(this.registry, key, metadata, page);
   }
 
-  /** @throws MeshError SERVICE_NOT_FOUND */
+  /** @throws MeshError SERVICE_NOT_FOUND, or NOT_SYNCED in its place */
   resolve(key: ServiceKey): ServiceView {
     const view = this.#options.discovery.find(key);
-    if (view === undefined || !view.exists) throw unknownService(key);
-    return view;
+    if (view?.exists === true) return view;
+    throw this.#mayLack ? notSynced(key) : unknownService(key);
+  }
+
+  /** Whether the clients of all replicas can learn of its process. One of another replica has left that one. */
+  isAnnounced({ isOwn, firstRegisteredHlc }: InstanceRecord): boolean {
+    const { clock, contact } = this.#options;
+    const ageMs = Math.max(0, clock.wallMs() - hlcWallMs(firstRegisteredHlc) - 1);
+    return !isOwn || contact.isShared(clock.nowMs() - ageMs);
   }
 
   /** Milliseconds until the lease ends; negative while expiry is frozen. */
@@ -115,7 +127,12 @@ export class RegistryReplica {
     this.sessions.drain(retryAfterMs);
   }
 
+  /** Whether another replica may have what this one does not find. */
+  get #mayLack(): boolean {
+    return !this.#options.peers.isSynced || this.#options.contact.isCutOff;
+  }
+
   #find(lease: LeaseKey): InstanceRecord {
-    return findRecord(this.registry, lease, this.#options.peers.isSynced);
+    return findRecord(this.registry, lease, !this.#mayLack);
   }
 }

@@ -10,6 +10,7 @@ import { pause } from "../../timing/pause.ts";
 import { type GuardedPorts, openAccess } from "./access/access.ts";
 import { AdminViews } from "./admin/admin-views.ts";
 import { assemble, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
+import type { Contact } from "./contact.ts";
 import type { Discovery } from "./discovery/discovery.ts";
 import { startLeaderWork } from "./leader/leader-work.ts";
 import { Rebalancer } from "./rebalancer.ts";
@@ -45,6 +46,7 @@ export interface ControlPlane {
   readonly replica: RegistryReplica;
   readonly registry: JournaledRegistry;
   readonly discovery: Discovery;
+  readonly contact: Contact;
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
   readonly admin: AdminViews;
@@ -159,6 +161,7 @@ function joinCluster(
     renew: (leases) => renewals.renewOwn(leases),
     pending: (question) => drains.answer(question),
     rebalance: (share, reason, moveTo) => void turnover.rebalance(share, reason, moveTo),
+    sendAway: (isCutOff) => turnover.setCutOff(isCutOff),
     streams: () => turnover.counts,
     balance: () => rebalancer.tick(),
     fenced,

@@ -22,6 +22,15 @@ const MIN_MOVED_AGE_MS = 2_000;
 
 const SWEEP_MS = 1_000;
 
+/** Behind one address, a client comes back to a replica that is cut off by chance. More often, it has found no better one. */
+const QUICK_VISITS = 3;
+
+/** While all replicas are cut off, 10,000 agents then cost some 40 reconnects a second. */
+const MAX_CUT_OFF_STAY_MS = 300_000;
+
+/** Three times the streams that a replica takes. */
+const MAX_VISITORS = 120_000;
+
 /** A stream that can be asked to move to another replica. */
 export interface MovableStream {
   /** @param moveTo the id of the replica that its client should try first; `""` for any */
@@ -32,6 +41,7 @@ export interface MovableStream {
 
 interface Stay {
   readonly kind: StreamKind;
+  readonly client: string;
   readonly openedAtMs: number;
   moveTo: string;
   dueAtMs: number;
@@ -49,13 +59,15 @@ export interface TurnoverOptions {
 }
 
 /**
- * Asks streams to move to another replica: each when it is old, and some when a replica joins. Clients of xDS move only by
- * `move`: they choose their replica themselves, and a drain waits for each one that left.
+ * Asks streams to move to another replica: each when it is old, some when a replica joins, and all while this one is cut off.
+ * Clients of xDS never move for their age: they choose their replica themselves, and a drain waits for each one that left.
  */
 export class StreamTurnover {
   readonly #options: TurnoverOptions;
   readonly #stays = new Map<MovableStream, Stay>();
   readonly #counts = { watch: 0, attach: 0, xds: 0 };
+  /** How often each client was sent away since this replica was cut off; `undefined` while it is not. */
+  #visits: Map<string, number> | undefined;
   #cancelSweep: () => void;
 
   constructor(options: TurnoverOptions) {
@@ -67,10 +79,20 @@ export class StreamTurnover {
     return { ...this.#counts };
   }
 
-  opened(stream: MovableStream, kind: StreamKind): void {
+  /** @param client the same when it connects again */
+  opened(stream: MovableStream, kind: StreamKind, client = ""): void {
     this.closed(stream);
     const times = { openedAtMs: this.#options.clock.nowMs(), dueAtMs: this.#oldAtMs(kind) };
-    this.#stays.set(stream, { kind, ...times, moveTo: "", reason: OLD, isAsked: false });
+    const stay = {
+      kind,
+      client: `${kind} ${client}`,
+      ...times,
+      moveTo: "",
+      reason: OLD,
+      isAsked: false,
+    };
+    this.#stays.set(stream, stay);
+    if (this.#visits !== undefined) this.#shorten(stay);
     this.#counts[kind]++;
   }
 
@@ -136,8 +158,45 @@ export class StreamTurnover {
     return chosen;
   }
 
+  /**
+   * A replica that is cut off sends every client away, also one that knows no other address: a load balancer may stand
+   * behind it. It cannot tell whether the others are better off, so it serves on, and keeps those longer that come back.
+   */
+  setCutOff(isCutOff: boolean): void {
+    if (isCutOff === (this.#visits !== undefined)) return;
+    this.#visits = isCutOff ? new Map() : undefined;
+    for (const stay of this.#stays.values()) {
+      if (stay.isAsked) continue;
+      if (isCutOff) this.#shorten(stay);
+      else this.#restart(stay);
+    }
+  }
+
   stop(): void {
     this.#cancelSweep();
+  }
+
+  #shorten(stay: Stay): void {
+    const { clock, random } = this.#options;
+    const returns = Math.max(0, (this.#visits?.get(stay.client) ?? 0) - QUICK_VISITS + 1);
+    const stayMs = Math.min(REBALANCE_WINDOW_MS * 2 ** returns, MAX_CUT_OFF_STAY_MS);
+    const share = returns === 0 ? random() : 0.5 + random() / 2;
+    stay.dueAtMs = Math.max(clock.nowMs() + share * stayMs, stay.openedAtMs + MIN_MOVED_AGE_MS);
+    stay.reason = CUT_OFF;
+    stay.moveTo = "";
+  }
+
+  #restart(stay: Stay): void {
+    stay.dueAtMs = this.#oldAtMs(stay.kind);
+    stay.moveTo = "";
+    stay.reason = OLD;
+  }
+
+  #sentAway({ client }: Stay): void {
+    const visits = this.#visits;
+    if (visits === undefined) return;
+    if (visits.size >= MAX_VISITORS) visits.clear();
+    visits.set(client, (visits.get(client) ?? 0) + 1);
   }
 
   #oldAtMs(kind: StreamKind): number {
@@ -154,7 +213,7 @@ export class StreamTurnover {
   }
 
   #sweep(nowMs: number): void {
-    const hasElsewhere = this.#options.hasElsewhere();
+    const hasElsewhere = this.#visits !== undefined || this.#options.hasElsewhere();
     for (const [stream, stay] of this.#stays) {
       if (stay.dueAtMs > nowMs) continue;
       if (stay.isAsked) {
@@ -163,16 +222,14 @@ export class StreamTurnover {
       } else if (hasElsewhere) {
         stay.isAsked = true;
         stay.dueAtMs = nowMs + LEAVE_WITHIN_MS;
+        this.#sentAway(stay);
         stream.drain(0, stay.reason, stay.moveTo);
-      } else {
-        stay.dueAtMs = this.#oldAtMs(stay.kind);
-        stay.moveTo = "";
-        stay.reason = OLD;
-      }
+      } else this.#restart(stay);
     }
   }
 }
 
+const CUT_OFF = "this replica is cut off from the others";
 const REBALANCED = "streams are rebalanced across replicas";
 
 const OLD = `the stream is old; ${REBALANCED}`;

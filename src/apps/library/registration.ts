@@ -13,6 +13,8 @@ export class Registration {
   status: RegistrationStatus = "away";
   /** Why it is not registered; empty while it is. */
   detail = "";
+  /** Whether it is healthy and the callers at all replicas can learn of it: what a deploy should wait for. */
+  isAnnounced = false;
   readonly #plane: DataPlane;
   readonly #remove: (budgetMs: number) => Promise<DrainReport | undefined>;
   #closed: Promise<DrainReport | undefined> | undefined;
@@ -47,8 +49,9 @@ export class Registration {
     return this.#closed;
   }
 
-  changed({ status, detail }: RegistrationView): void {
+  changed({ status, detail, isAnnounced }: RegistrationView): void {
     this.status = status;
     this.detail = detail;
+    this.isAnnounced = isAnnounced;
   }
 }

@@ -1,7 +1,5 @@
 import type { RemovalReason } from "../model/endpoint.ts";
-import { hash64 } from "../model/hash.ts";
 import { formatAddress, type Instance, type ServiceDefaults } from "../model/instance.ts";
-import { machineOf, withMachineTag } from "../model/machine-tag.ts";
 import type { RegistrationId, ServiceKey } from "../model/names.ts";
 import type { ValidInstance } from "../model/validate-instance.ts";
 import {
@@ -11,7 +9,7 @@ import {
   type ProcessState,
   served,
 } from "./instance-state.ts";
-import { type InstanceRecord, MAX_FORMER, type RegisteredService } from "./record.ts";
+import type { InstanceRecord, RegisteredService } from "./record.ts";
 
 export interface RegistryLimits {
   /** Every replica holds all records in memory: 250,000 take some 200 MB. */
@@ -32,6 +30,10 @@ export interface RegisterInput {
   readonly defaults: ServiceDefaults | undefined;
   /** As its client says, from an earlier registration of the same process, perhaps at another replica. */
   readonly firstRegisteredHlc?: number;
+  /** Since its client first sent this registration, if it got no response: a replica may have accepted it then. */
+  readonly unansweredMs?: number;
+  /** See `Attachment.isProvisional`. */
+  readonly isProvisional?: boolean;
 }
 
 /** Why a registration was refused; clients must handle each kind. */
@@ -56,53 +58,6 @@ export interface Candidate {
   readonly state: InstanceState;
   /** The process's first registration, as its client or this replica knows it; `undefined` for a new one. */
   readonly firstHlc: number | undefined;
-}
-
-const DERIVED = "derived-";
-
-/**
- * The id under which a process registers: its own one. A manual registration has none: its id is derived from its
- * content, so that repeating it changes nothing. After such a registration has ended, and after a process was
- * superseded by one that is gone or silent, a new id lets it register again at once.
- */
-export function registrationIdOf(
-  key: ServiceKey,
-  instance: Instance,
-  state: InstanceState,
-): RegistrationId {
-  const holder = served(state);
-  const own = state.find(({ registrationId }) => registrationId === instance.registrationId);
-  // A service's last instance is kept for a day after its death, and must not displace a live process for so long.
-  const isFree = holder === undefined || holder.attachment.isSuspect;
-  const mayReturn = isFree && own?.end?.reason === "superseded";
-  if (instance.registrationId !== "" && !mayReturn) return instance.registrationId;
-  if (
-    holder?.registrationId.startsWith(DERIVED) &&
-    isSamePlace(holder.attachment.instance, instance)
-  )
-    return holder.registrationId;
-  const ports = instance.ports.map(({ name, port }) => `${name}:${port}`).join(",");
-  let attempt = `${key}/${instance.id}/${formatAddress(instance.address, 0)}/${ports}/${instance.registrationId}`;
-  // The first ids are forgotten here by now, but another replica or the journal may know that they ended.
-  if (state.length > MAX_FORMER) attempt = `${attempt}/${state[0]?.registrationId}`;
-  for (;;) {
-    const derived = `${DERIVED}${hash64(attempt).toString(16)}`;
-    const id = withMachineTag(derived, machineOf(instance.registrationId)) as RegistrationId;
-    const known = state.find(({ registrationId }) => registrationId === id);
-    if (known?.end === undefined || known.attachment !== undefined) return id;
-    // Longer each time: several processes may have ended at one time, by one successor.
-    attempt = `${attempt}/${known.end.hlc}`;
-  }
-}
-
-function isSamePlace({ address, ports }: Instance, other: Instance): boolean {
-  return (
-    address.value === other.address.value &&
-    ports.length === other.ports.length &&
-    ports.every(
-      ({ name, port }, at) => name === other.ports[at]?.name && port === other.ports[at].port,
-    )
-  );
 }
 
 /** The client's own count; for a manual registration the present one, or the next after an expiry. */

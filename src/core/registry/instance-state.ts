@@ -14,6 +14,8 @@ export interface Attachment {
   readonly revision: number;
   /** Its lease ran out, and self-preservation keeps it. */
   readonly isSuspect: boolean;
+  /** Its owner renews it in place of a client that may be speaking to another replica, as for Consul's services. */
+  readonly isProvisional?: boolean | undefined;
 }
 
 /** The operators' decision, which any replica writes. */

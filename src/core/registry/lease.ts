@@ -30,6 +30,8 @@ export class LeaseGroup<Member extends Leaseholder> {
    */
   readonly ownerId: string;
   heardAtMs: number;
+  /** Unlike `heardAtMs`, only its client sets this: a restart or a pause does not. */
+  renewedAtMs = Number.NEGATIVE_INFINITY;
   /** True while a member may be suspect; otherwise a renewal need not visit the members. */
   hasSuspects = false;
   /**

@@ -112,7 +112,7 @@ export class InstanceRecord {
   }
 
   /** Whether it is attached with the same content. */
-  holds(instance: Instance, defaults: ServiceDefaults | undefined): boolean {
+  holds(instance: Instance, defaults: ServiceDefaults | undefined, isProvisional = false): boolean {
     const { process, isSuspect } = this;
     const { generation, leaseMs, health } = this.instance;
     return (
@@ -120,6 +120,7 @@ export class InstanceRecord {
       instance.leaseMs === leaseMs &&
       instance.health === health &&
       !isSuspect &&
+      isProvisional === (process.attachment.isProvisional ?? false) &&
       sameDefaults(defaults, this.defaults) &&
       this.#endpoint.matches(process, instance)
     );

@@ -3,10 +3,11 @@ import { aLease, anInstance } from "../../../test/support/builders.ts";
 import { aProcess, aRegistry } from "../../../test/support/registry.ts";
 import type { RegistrationId, ServiceKey } from "../model/names.ts";
 import type { ValidInstance } from "../model/validate-instance.ts";
-import { DEFAULT_REGISTRY_LIMITS, type RegisterInput, registrationIdOf } from "./admission.ts";
+import { DEFAULT_REGISTRY_LIMITS, type RegisterInput } from "./admission.ts";
 import { hlcAt } from "./hlc.ts";
 import { FOR_GOOD, type ProcessState } from "./instance-state.ts";
 import { LeaseGroup } from "./lease.ts";
+import { identityOf } from "./process-order.ts";
 import type { InstanceRecord } from "./record.ts";
 import type { Registry } from "./registry.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
@@ -100,7 +101,8 @@ describe("registering", () => {
     const end = { generation: FOR_GOOD, adoption: 0, reason: "superseded", hlc: 5 } as const;
     const state: ProcessState[] = [];
     for (let i = 0; i < 4; i++) {
-      const registrationId = registrationIdOf("default/orders" as ServiceKey, byHand, state);
+      const claim = { firstHlc: undefined, hearsAll: () => true };
+      const { registrationId } = identityOf("default/orders" as ServiceKey, byHand, state, claim);
       state.push({ ...aProcess(), registrationId, attachment: undefined, end });
     }
     expect(new Set(state.map(({ registrationId }) => registrationId)).size).toBe(4);

@@ -1,5 +1,5 @@
 import type { RemovalReason } from "../model/endpoint.ts";
-import type { Health, Instance, ServiceDefaults } from "../model/instance.ts";
+import type { Health } from "../model/instance.ts";
 import { invariant } from "../model/invariant.ts";
 import {
   type InstanceId,
@@ -8,6 +8,7 @@ import {
   serviceKey,
 } from "../model/names.ts";
 import type { Origin } from "../model/origin.ts";
+import type { ValidInstance } from "../model/validate-instance.ts";
 import {
   completed,
   conflictOf,
@@ -16,8 +17,8 @@ import {
   type RegisterInput,
   type RegisterResult,
   type RegistryLimits,
-  registrationIdOf,
 } from "./admission.ts";
+import { guessAbout, isRepeatedSince, reclaimed } from "./guesses.ts";
 import { HybridClock } from "./hlc.ts";
 import {
   type Attachment,
@@ -32,8 +33,12 @@ import {
 } from "./instance-state.ts";
 import { InstanceTable } from "./instance-table.ts";
 import { DEFAULT_LEASE_MS, LeaseGroup, LeaseWheel } from "./lease.ts";
+import { attachmentOf, endedAs, revisionAfter } from "./own-writes.ts";
+import { identityOf } from "./process-order.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
+import { RegistrationDates } from "./registration-dates.ts";
 import type { RegistryListener } from "./registry-listener.ts";
+import type { RegistryOptions } from "./registry-options.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import type { TableDigest } from "./table-digest.ts";
 import { isForgotten, type Tombstones } from "./tombstones.ts";
@@ -60,20 +65,6 @@ export interface RegistryTime {
   readonly wallMs: number;
 }
 
-export interface RegistryOptions {
-  /** This run of this replica, the owner of what clients register here. */
-  readonly self: Origin;
-  readonly limits?: RegistryLimits;
-  /**
-   * Until then (monotonic) clients are believed when they say that they registered earlier: they bring back what a
-   * restart lost. Later, only what a replica knows counts. Their leases do not run out before.
-   */
-  readonly recoversUntilMs?: number;
-  /** Whether instances without a client are probed; if not, their leases run as well. */
-  readonly asksUnowned?: boolean;
-  readonly retentionMs?: number | undefined;
-}
-
 /**
  * The registered instances. One rule decides each of them: `instance-state.ts`. Deterministic: time is an argument,
  * and effects go to the listener.
@@ -90,6 +81,7 @@ export class Registry {
   #self: Origin;
   readonly #limits: RegistryLimits;
   readonly #recoversUntilMs: number;
+  readonly #dates: RegistrationDates;
   readonly asksUnowned: boolean;
   /** How long tombstones and empty services are kept. */
   readonly retentionMs: number;
@@ -105,6 +97,7 @@ export class Registry {
     this.#self = options.self;
     this.#limits = options.limits ?? DEFAULT_REGISTRY_LIMITS;
     this.#recoversUntilMs = options.recoversUntilMs ?? Number.NEGATIVE_INFINITY;
+    this.#dates = new RegistrationDates(this.hlc, options);
     this.asksUnowned = options.asksUnowned ?? false;
   }
 
@@ -130,21 +123,24 @@ export class Registry {
 
   /**
    * Registers a process, or changes its registration. An older process than the served one is refused.
+   * @param atHlc when a new process registered; by default now
    */
   register(
-    { instance, defaults, firstRegisteredHlc: claimed }: RegisterInput,
+    input: RegisterInput,
     groupFor: LeaseFor,
     time: RegistryTime,
+    atHlc?: number,
   ): RegisterResult {
+    const { instance, defaults } = input;
     const service = this.#table.directory.find(instance.namespace, instance.service);
     const key = service?.key ?? serviceKey(instance.namespace, instance.service);
     const record = service?.records.get(instance.id);
     const state = record?.state ?? this.#table.stateOf(key, instance.id);
-    const registrationId = registrationIdOf(key, instance, state);
+    const claim = this.#dates.claimOf(input, time);
+    const { registrationId, returnsAtHlc = atHlc } = identityOf(key, instance, state, claim);
     const known = state.find((process) => process.registrationId === registrationId);
     // The claim is about the id that the client sent, not about a new one in its place.
-    const isSameId = registrationId === instance.registrationId;
-    const believed = isSameId ? this.hlc.accepted(claimed, time.wallMs) : undefined;
+    const believed = registrationId === instance.registrationId ? claim.firstHlc : undefined;
     const firstHlc = known?.firstHlc ?? believed;
     const refusal =
       conflictOf({ key, instance, registrationId, state, firstHlc }) ??
@@ -155,21 +151,21 @@ export class Registry {
     const attached = completed(instance, to, registrationId, known);
     const group = groupFor(instance.leaseMs, record);
     // Manual registrations are repeated instead of renewed.
-    if (record?.isOwn === true && record.holds(attached, defaults)) {
+    if (record?.isOwn === true && record.holds(attached, defaults, input.isProvisional))
       this.regroup(record, group);
-      return { kind: "registered", record };
+    else {
+      const process: ProcessState = {
+        registrationId,
+        firstHlc: known?.firstHlc ?? this.#dates.firstOf(returnsAtHlc, believed, time),
+        attachment: attachmentOf(attached, input, this.#self, known?.attachment),
+        decision: known?.decision ?? UNDECIDED,
+        end: known?.end,
+      };
+      this.#write(key, attached.id, join(state, [process]), group);
     }
-    const recovered = time.nowMs < this.#recoversUntilMs ? believed : undefined;
-    const process: ProcessState = {
-      registrationId,
-      firstHlc: known?.firstHlc ?? recovered ?? this.hlc.tick(time.wallMs),
-      attachment: this.#attachmentOf(attached, defaults, known?.attachment),
-      decision: known?.decision ?? UNDECIDED,
-      end: known?.end,
-    };
-    this.#write(key, attached.id, join(state, [process]), group);
     const registered = record?.isGone === false ? record : to.records.get(instance.id);
     invariant(registered !== undefined, "a registration that nothing refused is served");
+    if (instance.registrationId === "") this.#dates.repeated(registered, atHlc, time);
     return { kind: "registered", record: registered };
   }
 
@@ -227,6 +223,7 @@ export class Registry {
   /** Renews every lease of the group, after a message from its client. */
   heard(group: RecordLeases, nowMs: number): void {
     group.heardAtMs = nowMs;
+    group.renewedAtMs = nowMs;
     if (!group.hasSuspects) return;
     group.hasSuspects = false;
     for (const record of group.members())
@@ -304,13 +301,7 @@ export class Registry {
       return { isNews: false, isOutdated: false };
     for (const { firstHlc, end } of theirs) this.hlc.advance(Math.max(firstHlc, end?.hlc ?? 0));
     const joined = join(ours, theirs);
-    if (joined !== ours)
-      this.#table.put(
-        service,
-        id,
-        joined,
-        (process, record) => group ?? this.#groupOf(process, record, time.nowMs),
-      );
+    if (joined !== ours) this.#apply(service, id, joined, time, group);
     const isOutdated = join(theirs, this.stateOf(service, id).slice(0, 1)) !== theirs;
     return { isNews: joined !== ours, isOutdated };
   }
@@ -338,37 +329,38 @@ export class Registry {
       this.#listener.forgotten?.(key);
   }
 
-  #attachmentOf(
-    instance: Instance,
-    defaults: ServiceDefaults | undefined,
-    former: Attachment | undefined,
-  ): Attachment {
-    // Its client moved here from another replica without a new generation: this replica takes the lease over.
-    const isTakeover =
-      former?.instance.generation === instance.generation &&
-      former.owner.replicaId !== this.#self.replicaId;
-    // Without a spread, which would cost each of them some 40 bytes more.
-    return {
-      instance,
-      defaults,
-      adoption: (former?.adoption ?? 0) + (isTakeover ? 1 : 0),
-      owner: this.#self,
-      revision: this.#revisionAfter(former),
-      isSuspect: false,
-    };
-  }
-
-  /** Of the next state of an attachment that this run of this replica owns. */
-  #revisionAfter(former: Attachment | undefined): number {
-    const { replicaId, epoch } = this.#self;
-    const isOwn = former?.owner.replicaId === replicaId && former.owner.epoch === epoch;
-    return isOwn ? former.revision + 1 : 0;
+  /** Applies a merged state, but what this replica has heard from the client outranks it. */
+  #apply(
+    service: ServiceKey,
+    id: InstanceId,
+    joined: InstanceState,
+    time: RegistryTime,
+    group: RecordLeases | undefined,
+  ): void {
+    const record = this.services.get(service)?.records.get(id);
+    const own = record?.isOwn === true ? record : undefined;
+    const guess = own && guessAbout(own, joined);
+    const fact = own && guess && reclaimed(own, guess, this.#self, time.nowMs);
+    const state = fact === undefined ? joined : join(joined, [fact]);
+    this.#table.put(
+      service,
+      id,
+      state,
+      (process, present) => group ?? this.#groupOf(process, present, time.nowMs),
+    );
+    // Either way: replicas that hear this one have ignored the guess.
+    if (guess !== undefined) this.#listener.written(service, id);
+    const repeatedHlc = own?.isGone === true ? this.#dates.lastRepeated(own) : undefined;
+    if (own === undefined || repeatedHlc === undefined) return;
+    if (!isRepeatedSince(own, this.stateOf(service, id), repeatedHlc)) return;
+    const instance = { ...own.instance, registrationId: "", generation: 0 } as ValidInstance;
+    this.register({ instance, defaults: own.defaults }, () => own.group, time, repeatedHlc);
   }
 
   /** Changes the lease of a record, as its owner. */
   #amend(record: InstanceRecord, change: Partial<Attachment>, group = record.group): void {
     const { process, former, service, id } = record;
-    const revision = this.#revisionAfter(process.attachment);
+    const revision = revisionAfter(process.attachment, this.#self);
     const attachment = { ...process.attachment, ...change, owner: this.#self, revision };
     this.#write(service.key, id, [{ ...process, attachment }, ...former], group);
   }
@@ -404,16 +396,4 @@ export class Registry {
     this.foreign.set(replicaId, group);
     return group;
   }
-}
-
-function endedAs(
-  { process, instance, adoption }: InstanceRecord,
-  reason: RemovalReason,
-  hlc: number,
-) {
-  const last =
-    reason === "expired"
-      ? { generation: instance.generation, adoption }
-      : { generation: FOR_GOOD, adoption: 0 };
-  return { ...process, attachment: undefined, end: { ...last, reason, hlc } };
 }

@@ -19,6 +19,8 @@ export interface MemberView {
   readonly silentMs: number;
   /** Its wall clock minus ours at its last heartbeat; includes the message's latency. */
   readonly clockOffsetMs: number;
+  /** The same with the latency allowed for; `undefined` when its last heartbeat had no echo. */
+  readonly mostClockOffsetMs?: number;
 }
 
 /** Another replica of the cluster, and its last heartbeat. */
@@ -27,6 +29,8 @@ export class Member {
   #heartbeat: Heartbeat;
   #heardMs: number;
   #clockOffsetMs: number;
+  /** From this replica's heartbeat to the one that echoed it, without the time between. */
+  #roundTripMs: number | undefined;
 
   constructor(heartbeat: Heartbeat, nowMs: number, wallMs: number) {
     this.#heartbeat = heartbeat;
@@ -54,6 +58,15 @@ export class Member {
         position.epoch === epoch &&
         position.silentMs < withinMs,
     );
+  }
+
+  /** To be called after a heartbeat was taken. */
+  timed(heartbeat: Heartbeat, { replicaId, epoch }: Origin, nowMs: number): void {
+    if (heartbeat !== this.#heartbeat) return;
+    const own = heartbeat.received.find(
+      (one) => one.replicaId === replicaId && one.epoch === epoch,
+    );
+    this.#roundTripMs = own?.echoMs === undefined ? undefined : Math.max(0, nowMs - own.echoMs);
   }
 
   /** Resets its failure timer. */
@@ -98,6 +111,9 @@ export class Member {
       streams: this.#heartbeat.streams,
       silentMs: this.silentMs(nowMs),
       clockOffsetMs: this.#clockOffsetMs,
+      ...(this.#roundTripMs !== undefined && {
+        mostClockOffsetMs: this.#clockOffsetMs + this.#roundTripMs,
+      }),
     };
   }
 }

@@ -18,7 +18,7 @@ const PAUSED_AFTER_MS = 2 * MEMBERSHIP_TICK_MS;
 
 /**
  * When most other replicas fall silent at once, this one is probably cut off. When that lasts for five minutes
- * with a working bus, they are taken for dead. In either case their instances end only by evidence.
+ * with a working bus, they are taken for dead, unless the witness knows better. In either case their instances end only by evidence.
  */
 const MAX_ISOLATION_MS = 5 * 60_000;
 
@@ -51,6 +51,12 @@ export type MembershipChange =
   | { readonly kind: "paused"; readonly forMs: number };
 
 /**
+ * What JetStream's quorum says. `here`: the leader is this replica, or one that it hears. `elsewhere`: there is no quorum
+ * on this side of NATS, or the leader is not heard. `unknown`: there is no leader, as without JetStream.
+ */
+export type Witness = "here" | "elsewhere" | "unknown";
+
+/**
  * Failure detection by heartbeats. No replica is declared dead while this one is cut off, was just paused, or
  * receives heartbeats from less than half of the others.
  */
@@ -60,6 +66,10 @@ export class Membership {
   readonly #members = new Map<string, Member>();
   #isBusConnected = true;
   #isIsolated = false;
+  /** Set before each `tick`. */
+  witness: Witness = "unknown";
+  /** Whether this run has heard another replica, or had no reason to think that it misses one. */
+  #hasMetCluster = false;
   /** When at least half of the others were last reachable. */
   #majorityHeardMs = 0;
   #lastTickMs: number;
@@ -128,10 +138,13 @@ export class Membership {
     const member = this.#members.get(origin.replicaId);
     if (member !== undefined) {
       const kind = member.heard(heartbeat, nowMs, wallMs);
+      member.timed(heartbeat, this.#self, nowMs);
       return kind === undefined ? [] : [{ kind, member: origin }];
     }
     if (this.#members.size >= MAX_MEMBERS) return [];
-    this.#members.set(origin.replicaId, new Member(heartbeat, nowMs, wallMs));
+    const joined = new Member(heartbeat, nowMs, wallMs);
+    joined.timed(heartbeat, this.#self, nowMs);
+    this.#members.set(origin.replicaId, joined);
     return [{ kind: "joined", member: origin }];
   }
 
@@ -158,7 +171,7 @@ export class Membership {
     const changes: MembershipChange[] = [];
     this.#lastTickMs = nowMs;
     this.health.late(lateMs);
-    if (this.#isUnheard(nowMs)) this.health.unheard();
+    if (this.isUnheard(nowMs)) this.health.unheard();
     this.health.tick();
     if (lateMs > PAUSED_AFTER_MS - MEMBERSHIP_TICK_MS) {
       this.#rearm(nowMs);
@@ -175,7 +188,7 @@ export class Membership {
   }
 
   /** True when other replicas are reachable and all of them report that they do not receive our heartbeats. */
-  #isUnheard(nowMs: number): boolean {
+  isUnheard(nowMs: number): boolean {
     let isUnheard = false;
     for (const member of this.#members.values()) {
       if (!member.isLive || member.silentMs(nowMs) >= SUSPECT_AFTER_MS) continue;
@@ -196,8 +209,13 @@ export class Membership {
     const silent = live.filter((member) => member.silentMs(nowMs) >= limit);
     const isMostSilent = this.#isBusConnected && silent.length * 2 > live.length;
     if (!isMostSilent) this.#majorityHeardMs = nowMs;
-    const isMinority = isMostSilent && nowMs - this.#majorityHeardMs < MAX_ISOLATION_MS;
-    const isIsolated = !this.#isBusConnected || isMinority;
+    // Two halves cannot both have the leader, whose term ends within this time when it loses the quorum.
+    const hasWonTie = this.witness === "here" && silent.length * 2 === live.length + 1;
+    const doubtMs = hasWonTie ? DEAD_AFTER_MS : MAX_ISOLATION_MS;
+    const isElsewhere = this.witness === "elsewhere";
+    const isMinority = isMostSilent && (isElsewhere || nowMs - this.#majorityHeardMs < doubtMs);
+    this.#hasMetCluster ||= this.#isBusConnected && (live.length > 0 || !isElsewhere);
+    const isIsolated = !this.#isBusConnected || isMinority || !this.#hasMetCluster;
     if (isIsolated !== this.#isIsolated) {
       this.#isIsolated = isIsolated;
       changes.push({ kind: isIsolated ? "isolated" : "connected" });

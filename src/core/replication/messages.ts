@@ -39,6 +39,8 @@ export interface ReceivedPosition extends Origin {
   readonly heardEpoch: number;
   /** Time since it received a message from that replica. */
   readonly silentMs: number;
+  /** `sentMs` of that replica's last heartbeat, plus the time since it arrived. */
+  readonly echoMs?: number | undefined;
 }
 
 /** Sent by every replica each second. */
@@ -48,6 +50,8 @@ export interface Heartbeat {
   readonly seq: number;
   /** The sender's wall clock, to compute clock offsets. */
   readonly wallMs: number;
+  /** The sender's monotonic clock, which others echo. Earlier releases send none. */
+  readonly sentMs?: number | undefined;
   readonly received: readonly ReceivedPosition[];
   /** Where agents and clients reach the replica, `host:port`. */
   readonly address: string;

@@ -182,14 +182,14 @@ test("an unknown port name is a 503 that lists the existing ones", () => {
   expect(exchange.rejected?.message).toContain('no port "grpc", only: http');
 });
 
-test("a request waits for its service, and gets a 404 when no answer comes", async () => {
+test("a request waits for its service, and gets a 503 when no answer comes", async () => {
   const { build, service } = pathTo(1);
   const known = new ScriptedExchange(["responded"]);
   const never = new ScriptedExchange(["responded"]);
   build({ table: { lookup: () => undefined, waitFor: async () => service } }).handle(known);
   build({ table: { lookup: () => undefined, waitFor: async () => undefined } }).handle(never);
   await expect.poll(() => known.targets.length).toBe(1);
-  await expect.poll(() => never.rejected).toMatchObject({ status: 404, reason: "NR" });
+  await expect.poll(() => never.rejected).toMatchObject({ status: 503, reason: "NR" });
   expect(never.targets).toHaveLength(0);
 });
 

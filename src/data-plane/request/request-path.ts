@@ -315,7 +315,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       })
       .then(
         (service) => {
-          if (service === undefined) request.fail(404, "NR", unknownService(route));
+          if (service === undefined) request.fail(503, "NR", unknownService(route));
           else start(service);
         },
         (error: unknown) => request.fail(503, "UH", `The service cannot be looked up: ${error}.`),
@@ -371,6 +371,7 @@ function unknownService({ namespace, service }: Named): string {
   const key = serviceKey(namespace, service);
   return (
     `Service ${key} is not known: no answer about it within ${SERVICE_WAIT_MS} ms. ` +
+    "The control plane may be away, just started or cut off. " +
     `Check the name with "weir services -n ${namespace}", or register an instance: ` +
     `weir register ${service} HOST:PORT -n ${namespace}`
   );

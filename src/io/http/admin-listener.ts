@@ -28,7 +28,7 @@ const PORT = {
 };
 
 /** Probes come from orchestrators that hold no token, and learn only whether this process is well. */
-const OPEN_PATHS: ReadonlySet<string> = new Set(["/healthz", "/readyz", "/ready"]);
+const OPEN_PATHS: ReadonlySet<string> = new Set(["/healthz", "/readyz", "/ready", "/serving"]);
 
 /**
  * Serves GET and HEAD on an admin port, and POST for what can be changed. A `Host` that is neither an IP address, `localhost`

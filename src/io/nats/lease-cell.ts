@@ -7,6 +7,7 @@ import { dialNats, type NatsDialOptions } from "./nats-dial.ts";
 import { NatsLink } from "./nats-link.ts";
 import { forbiddenAction } from "./nats-problem.ts";
 import { parseServers } from "./nats-settings.ts";
+import { QuorumWatch } from "./quorum-watch.ts";
 import { withinTime } from "./within-time.ts";
 
 /** Well below a third of any sensible lease, so that a slow answer costs one renewal only. */
@@ -50,6 +51,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
   let streams: Streams | undefined;
   let problem = "there is no connection to NATS yet";
   let refused: { readonly trouble: PolicyTrouble; readonly revision: number } | undefined;
+  const quorum = new QuorumWatch();
   const link = new NatsLink({
     servers: parseServers(options),
     dial: (server) => dialNats(server, options),
@@ -58,7 +60,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
     events: {
       async ready(connection) {
         streams = await withinTime(
-          openBucket(connection, options),
+          openBucket(connection, options, quorum),
           2 * ANSWER_WITHIN_MS,
           clock,
           "opening the bucket",
@@ -74,6 +76,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
         problem = message;
       },
       denied(operation, subject) {
+        quorum.denied();
         problem = `NATS forbids ${forbiddenAction(operation, subject)}`;
       },
     },
@@ -81,7 +84,13 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
   link.start();
   const ask = <T>(question: (streams: Streams) => Promise<T>): Promise<T> => {
     if (streams === undefined) return Promise.reject(new Error(problem));
-    return withinTime(question(streams), 2 * ANSWER_WITHIN_MS, clock, "access to the lease");
+    const answer = withinTime(
+      question(streams),
+      2 * ANSWER_WITHIN_MS,
+      clock,
+      "access to the lease",
+    );
+    return quorum.follow(answer, true);
   };
   return {
     async read() {
@@ -105,13 +114,21 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
       }
     },
     storageTrouble: () => refused?.trouble,
+    lacksQuorum: () => quorum.isMissing,
     close: () => link.close(),
   };
 }
 
-async function openBucket(connection: NatsConnection, options: LeaseCellOptions): Promise<Streams> {
+async function openBucket(
+  connection: NatsConnection,
+  options: LeaseCellOptions,
+  quorum: QuorumWatch,
+): Promise<Streams> {
   const client = connection.jetstream({ timeout: ANSWER_WITHIN_MS });
-  const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS });
+  const manager = await quorum.follow(
+    connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS }),
+    false,
+  );
   const create = async (): Promise<void> => {
     // Revisions are terms, and grow more slowly than seconds: those of a new bucket are above those of a deleted one.
     const isTooOld = /^2\.\d\./.test(connection.info?.version ?? "");

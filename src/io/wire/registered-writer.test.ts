@@ -40,6 +40,7 @@ test.each([0n, 7n, 2n ** 64n - 1n])("the answers to batch %s read back in its or
   expect(AttachResponse.decode(bytes).message).toEqual({
     $case: "registered",
     value: {
+      unannounced: false,
       requestId: id,
       results: [
         accepted(first),
@@ -53,5 +54,8 @@ test.each([0n, 7n, 2n ** 64n - 1n])("the answers to batch %s read back in its or
 
 test("an empty list of results is valid", () => {
   const message = AttachResponse.decode(encodeResults(encodeRequestId(3n), [])).message;
-  expect(message).toEqual({ $case: "registered", value: { requestId: 3n, results: [] } });
+  expect(message).toEqual({
+    $case: "registered",
+    value: { requestId: 3n, results: [], unannounced: false },
+  });
 });

@@ -29,9 +29,9 @@ export function encodeRegistered(record: InstanceRecord): Buffer {
   return bytes;
 }
 
-/** The request id's field of a RegisterResults, as bytes. */
-export function encodeRequestId(requestId: bigint): Uint8Array {
-  return RegisterResults.encode({ requestId, results: [] }).finish();
+/** The fields of a RegisterResults other than its results, as bytes. */
+export function encodeRequestId(requestId: bigint, unannounced = false): Uint8Array {
+  return RegisterResults.encode({ requestId, results: [], unannounced }).finish();
 }
 
 /**

@@ -50,7 +50,10 @@ export function readRegistration(bytes: Uint8Array, path: string): RegisterInput
 export function registrationFromWire(message: Registration, prefix: string): RegisterInput {
   const instance = instanceFromWire(message.instance, `${prefix}instance`);
   const defaults = defaultsFromWire(message.serviceDefaults, `${prefix}service_defaults`);
-  if (message.leaseToken.length === 0) return { instance, defaults };
+  if (message.leaseToken.length === 0) {
+    const { unansweredMs = 0 } = message;
+    return unansweredMs > 0 ? { instance, defaults, unansweredMs } : { instance, defaults };
+  }
   const token = decodeLeaseToken(message.leaseToken);
   // Another process's token says nothing about this one.
   if (token.registrationId !== instance.registrationId) return { instance, defaults };

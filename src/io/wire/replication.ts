@@ -175,6 +175,7 @@ function heartbeatToWire(heartbeat: Heartbeat): HeartbeatMessage {
     isolated: isIsolated,
     settled: isSettled,
     streams: heartbeat.streams,
+    sentMs: wholeMs(heartbeat.sentMs),
   };
 }
 
@@ -189,6 +190,7 @@ function heartbeatFromWire(message: HeartbeatMessage): Heartbeat {
     ...{ address, softwareVersion, capabilities: announced(message.capabilities) },
     flags: { isLeaving: leaving, isIsolated: isolated, isSettled: settled },
     ...(message.streams && { streams: message.streams }),
+    ...(message.sentMs !== undefined && { sentMs: wholeNumber(message.sentMs, "sent_ms") }),
   };
 }
 
@@ -196,12 +198,18 @@ function receivedToWire({
   seq,
   heardEpoch,
   silentMs,
+  echoMs,
   ...origin
 }: ReceivedPosition): ReceivedMessage {
   return {
     ...{ origin: originToWire(origin), seq: BigInt(seq), heardEpoch: BigInt(heardEpoch) },
     silentMs: BigInt(Math.max(0, Math.floor(silentMs))),
+    echoMs: wholeMs(echoMs),
   };
+}
+
+function wholeMs(ms: number | undefined): bigint | undefined {
+  return ms === undefined ? undefined : BigInt(Math.max(0, Math.floor(ms)));
 }
 
 function receivedFromWire(message: ReceivedMessage): ReceivedPosition {
@@ -210,6 +218,7 @@ function receivedFromWire(message: ReceivedMessage): ReceivedPosition {
     seq: wholeNumber(message.seq, "seq"),
     silentMs: wholeNumber(message.silentMs, "silent_ms"),
     heardEpoch: wholeNumber(message.heardEpoch, "heard_epoch"),
+    ...(message.echoMs !== undefined && { echoMs: wholeNumber(message.echoMs, "echo_ms") }),
   };
 }
 

@@ -105,6 +105,7 @@ function attachmentToWire(attachment: Attachment): AttachmentMessage {
     defaults: defaults && defaultsToWire(defaults),
     ...{ adoption: BigInt(adoption), owner: originToWire(owner) },
     ...{ revision: BigInt(revision), suspect, native: instance.native ?? "" },
+    provisional: attachment.isProvisional === true,
   };
 }
 
@@ -119,6 +120,7 @@ function attachmentFromWire(message: AttachmentMessage): Attachment {
     owner: originFromWire(message.owner),
     revision: wholeNumber(message.revision, "revision"),
     isSuspect: message.suspect,
+    ...(message.provisional && { isProvisional: true }),
   };
 }
 

@@ -98,11 +98,13 @@ test("a replica that starts without its peers takes nothing from an agent of ano
   moved.ack();
   await cluster.pass(60_000, 100);
   expect(moved.updates.map(({ settled }) => settled)).toEqual([false]);
+  // It was sent away, and has found no better replica.
+  const back = new TestAgent(two, "agent-1", true, agent.updates.at(-1)?.positions).watch();
   network.restore();
   await cluster.pass(5_000);
-  moved.ack();
-  expect(isTold(moved, "a")).toBe(true);
-  expect(moved.updates.at(-1)).toMatchObject({ settled: true });
+  back.ack();
+  expect(isTold(back, "a")).toBe(true);
+  expect(back.updates.at(-1)).toMatchObject({ settled: true });
 });
 
 test("a replica that cannot ask for what it lacks does not settle without it", async () => {
@@ -124,9 +126,10 @@ test("a replica that cannot ask for what it lacks does not settle without it", a
   expect(moved.updates.map(({ settled }) => settled)).toEqual([false]);
   network.calm();
   await cluster.pass(40_000, 100);
-  moved.ack();
-  expect(isTold(moved, "a")).toBe(true);
-  expect(moved.updates.at(-1)).toMatchObject({ settled: true });
+  const back = new TestAgent(two, "agent-1", true, agent.updates.at(-1)?.positions).watch();
+  await cluster.pass(100);
+  expect(isTold(back, "a")).toBe(true);
+  expect(back.updates.at(-1)).toMatchObject({ settled: true });
 });
 
 test("a replica that is cut off settles no answer until it has received what it missed", async () => {

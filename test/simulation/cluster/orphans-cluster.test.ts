@@ -165,7 +165,7 @@ describe("a replica dies, and its clients attach elsewhere", () => {
 });
 
 describe("a replica that was thought dead returns", () => {
-  test("with its clients: they attach anew, and all is as before", async () => {
+  test("with its clients: it takes their instances back, and they notice nothing", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -174,14 +174,11 @@ describe("a replica that was thought dead returns", () => {
     expect(viewOf(one).match(/1\+0 healthy@one/g)).toHaveLength(6);
     cluster.network.connect("one");
     await pass(5_000, client);
-    expect([...client.notices].sort()).toEqual([0, 1, 2, 3, 4, 5].map((i) => `i${i} reattach`));
-    client.register();
-    await pass(5_000, client);
     expect(agree(one, two, three, four)).toBe(true);
-    expect(viewOf(two).match(/2\+\d healthy@one/g)).toHaveLength(6);
+    expect(viewOf(two).match(/1\+2 healthy@one/g)).toHaveLength(6);
     await pass(ADOPTED_MS * 2, client);
-    expect(viewOf(two).match(/2\+\d healthy@one/g)).toHaveLength(6);
-    expect(client.notices).toHaveLength(6);
+    expect(viewOf(two).match(/1\+2 healthy@one/g)).toHaveLength(6);
+    expect(client.notices).toEqual([]);
   });
 
   test("before any replica acted: nothing changes", async () => {

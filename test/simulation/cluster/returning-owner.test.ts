@@ -64,8 +64,31 @@ test("a live client whose registration was adopted attaches again, and its owner
   expect(notices).toEqual(["reattach"]);
 });
 
-test("a live client whose registration expired elsewhere attaches again", async () => {
+test("a registration that expired elsewhere stays, if its owner hears the client", async () => {
+  const { cluster, one, two, three, notices, heal } = await cutOff();
+  two.replica.registry.remove(recordAt(two), "expired", cluster.clock.wallMs());
+  two.replica.publish();
+  await heal();
+  expect(notices).toEqual([]);
+  expect(views(one, two, three)).toEqual(new Set(["1+1@one"]));
+});
+
+test("a replica that hears the owner never serves another one's guess", async () => {
+  const { cluster, one, two, three } = await cutOff();
+  cluster.network.calm();
+  cluster.network.partition(["one"], ["two"]);
+  await cluster.pass(3_000);
+  const { registry } = two.replica;
+  registry.adopt(recordAt(two), registry.unowned.group, cluster.clock.nowMs());
+  registry.remove(recordAt(two), "expired", cluster.clock.wallMs());
+  two.replica.publish();
+  await cluster.pass(1_000);
+  expect(views(one, three)).toEqual(new Set(["1+0@one"]));
+});
+
+test("a silent client whose registration expired elsewhere attaches again", async () => {
   const { cluster, one, two, three, session, notices, heal } = await cutOff();
+  await cluster.pass(16_000, 100);
   const { registry } = two.replica;
   registry.remove(recordAt(two), "expired", cluster.clock.wallMs());
   two.replica.publish();

@@ -54,6 +54,10 @@ export class AttachAccess implements AttachSession {
     return results;
   }
 
+  get isShared(): boolean {
+    return this.#session.isShared;
+  }
+
   beat(): void {
     this.#session.beat();
   }

@@ -179,6 +179,10 @@ export class RegistryAccess implements RegistryService {
     return this.#stateOf(service);
   }
 
+  isAnnounced(record: InstanceRecord): boolean {
+    return this.#replica.isAnnounced(record);
+  }
+
   leaseRemainingMs(record: InstanceRecord): number {
     return this.#replica.leaseRemainingMs(record);
   }
@@ -197,11 +201,11 @@ export class RegistryAccess implements RegistryService {
   }
 
   #catalogOf(namespace: string): Catalog {
-    const { version, epoch, isSettled, isRestored } = this.#discovery;
+    const { version, epoch, isSettled, isRestored, isCutOff } = this.#discovery;
     const isInside = (view: ServiceView) => namespace === "" || view.namespace === namespace;
     const isListed = (view: ServiceView) => view.exists && isInside(view);
     return {
-      ...{ version, epoch, isWhole: isSettled || isRestored },
+      ...{ version, epoch, isCutOff, isWhole: isSettled || isRestored },
       services: () => this.#discovery.views().filter(isListed),
       find: (key) => [this.#discovery.find(key)].find((view) => view && isListed(view)),
       changedSince: (known) => this.#changeLog().since(known)?.filter(isInside),

@@ -75,8 +75,12 @@ export class Readiness {
 
 function whyUnsettled(cluster: ClusterStatus | undefined): string {
   const [stray] = cluster?.strays ?? [];
-  return stray === undefined ? UNSETTLED : strayText(stray);
+  if (stray !== undefined) return strayText(stray);
+  return cluster?.members.some(({ isSelf, isIsolated }) => isSelf && isIsolated) ? LONE : UNSETTLED;
 }
+
+const LONE =
+  "it is cut off from the other replicas and may not know every instance; it sends its clients to look for another one";
 
 const UNSETTLED =
   "it started a moment ago and may not know every instance; agents remove nothing without a cause";

@@ -6,6 +6,7 @@ import { CONSUL_FILE } from "../../../io/file/formats.ts";
 import type { StateFiles } from "../../../io/file/state-files.ts";
 import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
 import { startGrpcServer } from "../../../io/grpc/server/server.ts";
+import { failed } from "../../../io/http/http-caller.ts";
 import { startRegistryHttp } from "../../../io/http/registry/registry-listener.ts";
 import { httpProber } from "../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../io/probe/tcp-prober.ts";
@@ -14,6 +15,7 @@ import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { RegistryService } from "../../../ports/registry-service.ts";
 import type { ServerConfig } from "../config.ts";
+import { closingWhileCutOff } from "./closing-while-cut-off.ts";
 import { type ConsulDoorOptions, openConsulDoor } from "./consul/consul-door.ts";
 import type { DnsCode } from "./dns/core/dns-answer.ts";
 import { startDns } from "./dns/io/dns-server.ts";
@@ -29,7 +31,7 @@ interface OpenDoor {
   stop(): Promise<void>;
 }
 
-interface DoorsWorld extends Pick<ConsulDoorOptions, "records" | "peers" | "replicas"> {
+interface DoorsWorld extends Pick<ConsulDoorOptions, "records" | "peers" | "replicas" | "contact"> {
   readonly registry: RegistryService;
   readonly security: ListenerSecurity;
   readonly log: Log;
@@ -55,23 +57,29 @@ const DOORS: Readonly<Record<DoorName, OpenOne>> = {
     const memory = stateFiles?.document("consul", CONSUL_FILE);
     const door = openConsulDoor({ ...around, ...world, memory, advertise });
     const port = { name: "the Consul API", flag: "--consul", security, hostNames };
-    const http = await startRegistryHttp(listen, door.api, port).catch(async (error: unknown) => {
+    const api = closingWhileCutOff(door.api, world.contact, failed);
+    const http = await startRegistryHttp(listen, api, port).catch(async (error: unknown) => {
       await door.stop();
       throw error;
     });
     return { address: http.address, stop: () => http.stop().then(() => door.stop()) };
   },
-  eureka: (listen, { registry, security }, { registryHosts: hostNames }) => {
+  eureka: (listen, { registry, security, contact }, { registryHosts: hostNames }) => {
     const port = { name: "the Eureka API", flag: "--eureka", security, hostNames };
-    return startRegistryHttp(listen, eurekaApi(registry), port);
+    return startRegistryHttp(
+      listen,
+      closingWhileCutOff(eurekaApi(registry), contact, failed),
+      port,
+    );
   },
   nacos(listen, { registry, security: { certificates } }) {
     const services = nacosServices(nacosApi(registry, systemClock));
     return startGrpcServer(listen, services, { certificates }, undefined, "--nacos");
   },
-  nacosHttp(listen, { registry, security }, { registryHosts: hostNames }) {
+  nacosHttp(listen, { registry, security, contact }, { registryHosts: hostNames }) {
     const port = { name: "Nacos' HTTP API", flag: "--nacos-http", security, hostNames };
-    return startRegistryHttp(listen, nacosHttpApi(registry, systemClock), port);
+    const api = closingWhileCutOff(nacosHttpApi(registry, systemClock), contact, failed);
+    return startRegistryHttp(listen, api, port);
   },
 };
 

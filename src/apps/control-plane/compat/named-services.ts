@@ -68,7 +68,12 @@ function versionOf(states: States): number {
   );
 }
 
+/** Whether `resolve` found no such service, be it sure of that or not. */
+export function isMissingService(error: unknown): boolean {
+  return error instanceof MeshError && ["SERVICE_NOT_FOUND", "NOT_SYNCED"].includes(error.code);
+}
+
 function unlessMissing(error: unknown): undefined {
-  if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return undefined;
+  if (isMissingService(error)) return undefined;
   throw error;
 }

@@ -47,6 +47,10 @@ export class Discovery implements RegistryObserver, FollowedServices {
     this.#followers.push(follower);
   }
 
+  get isCutOff(): boolean {
+    return this.#isCutOff;
+  }
+
   /** False while a service that is not listed may exist all the same. */
   get isComplete(): boolean {
     return this.isSettled && !this.#isCutOff;

@@ -66,6 +66,10 @@ export class LeaderLease implements Leadership {
     return isRecent && this.#leader !== replicaId ? this.#leader : "";
   }
 
+  get lacksQuorum(): boolean {
+    return this.#options.cell.lacksQuorum?.() ?? false;
+  }
+
   term(): number | undefined {
     return this.#options.clock.nowMs() < this.#leadsUntilMs ? this.#term : undefined;
   }

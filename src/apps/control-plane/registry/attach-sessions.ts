@@ -7,6 +7,7 @@ import type { LeaseKey } from "../../../core/registry/registry.ts";
 import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { AttachSink, EndResult, NoticeKind } from "../../../ports/registry-service.ts";
+import type { Contact } from "../contact.ts";
 import type { MovableStream, StreamTurnover } from "../stream-turnover.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
 import { drainingError } from "./registry-errors.ts";
@@ -27,11 +28,18 @@ export class AttachSessions implements RegistryObserver {
   readonly #registry: JournaledRegistry;
   readonly #turnover: StreamTurnover;
   readonly #clock: Clock;
+  readonly #contact: Contact;
   readonly #sessions = new Map<string, OpenSession>();
   #opened = 0;
   #isDraining = false;
 
-  constructor(registry: JournaledRegistry, turnover: StreamTurnover, clock: Clock) {
+  constructor(
+    registry: JournaledRegistry,
+    turnover: StreamTurnover,
+    clock: Clock,
+    contact: Contact,
+  ) {
+    this.#contact = contact;
     this.#clock = clock;
     this.#registry = registry;
     this.#turnover = turnover;
@@ -56,13 +64,14 @@ export class AttachSessions implements RegistryObserver {
       );
     }
     const id = `${this.#registry.replicaId}-${++this.#opened}-${clientId}`;
-    const session: OpenSession = new OpenSession(id, this.#registry, sink, () => {
+    const around = { registry: this.#registry, clock: this.#clock, contact: this.#contact };
+    const session: OpenSession = new OpenSession(id, around, sink, () => {
       this.#sessions.delete(id);
       this.#turnover.closed(session.movable);
       if (session.isSentAway) this.#renewWhileMoving(session, MOVE_GRACE_MS);
     });
     this.#sessions.set(id, session);
-    if (sink.isLocal !== true) this.#turnover.opened(session.movable, "attach");
+    if (sink.isLocal !== true) this.#turnover.opened(session.movable, "attach", clientId);
     return session;
   }
 
@@ -127,11 +136,20 @@ export function leaseOf({ service, instance }: InstanceRecord): LeaseKey {
   return { service: service.key, instanceId, registrationId };
 }
 
+interface SessionParts {
+  readonly registry: JournaledRegistry;
+  readonly clock: Clock;
+  readonly contact: Contact;
+}
+
 /** One Attach session. Every call is a sign of life of its client. */
 export class OpenSession {
   readonly id: string;
   readonly sink: AttachSink;
   readonly #registry: JournaledRegistry;
+  readonly #parts: SessionParts;
+  /** When it last registered an instance, or changed the health of one. */
+  #changedAtMs = Number.NEGATIVE_INFINITY;
   readonly #forget: () => void;
   readonly #groups = new Map<number, RecordLeases>();
   /** Its own client is taking instances out. */
@@ -149,11 +167,20 @@ export class OpenSession {
     },
   };
 
-  constructor(id: string, registry: JournaledRegistry, sink: AttachSink, forget: () => void) {
+  constructor(id: string, parts: SessionParts, sink: AttachSink, forget: () => void) {
     this.id = id;
     this.sink = sink;
-    this.#registry = registry;
+    this.#parts = parts;
+    this.#registry = parts.registry;
     this.#forget = forget;
+  }
+
+  /** Whether the clients of all replicas can learn what it has registered. */
+  get isShared(): boolean {
+    return (
+      this.#changedAtMs === Number.NEGATIVE_INFINITY ||
+      this.#parts.contact.isShared(this.#changedAtMs)
+    );
   }
 
   get hasLeases(): boolean {
@@ -171,6 +198,7 @@ export class OpenSession {
 
   /** Publishes changes; called once after a batch. */
   flush(): void {
+    this.#changedAtMs = this.#parts.clock.nowMs();
     this.beat();
     this.#registry.publish();
   }

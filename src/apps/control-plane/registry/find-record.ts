@@ -29,7 +29,7 @@ export function findRecord(registry: Registry, lease: LeaseKey, isSynced: boolea
 export function notSynced(name: string): MeshError {
   return new MeshError(
     "NOT_SYNCED",
-    `this replica does not know ${name}, and may not have all records of the others yet; ask again, or ask another replica`,
+    `this replica does not know ${name}, but has just started or is cut off from the others; ask again, or ask another replica`,
     { retryAfterMs: SYNC_RETRY_MS },
   );
 }

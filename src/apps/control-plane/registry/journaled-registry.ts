@@ -2,16 +2,12 @@ import type { Health } from "../../../core/model/instance.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
 import { LeaseGroup } from "../../../core/registry/lease.ts";
 import type { InstanceRecord, RecordLeases } from "../../../core/registry/record.ts";
-import {
-  type LeaseFor,
-  type LeaseKey,
-  Registry,
-  type RegistryOptions,
-} from "../../../core/registry/registry.ts";
+import { type LeaseFor, type LeaseKey, Registry } from "../../../core/registry/registry.ts";
 import type {
   RegistryListener,
   RegistryObserver,
 } from "../../../core/registry/registry-listener.ts";
+import type { RegistryOptions } from "../../../core/registry/registry-options.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { EndResult } from "../../../ports/registry-service.ts";
@@ -70,6 +66,7 @@ export class JournaledRegistry {
   /** @param sessionId `""` for leases that are renewed one by one */
   newGroup(leaseMs: number, sessionId = ""): RecordLeases {
     const group = new LeaseGroup<InstanceRecord>(leaseMs, sessionId, this.#clock.nowMs());
+    group.renewedAtMs = group.heardAtMs;
     this.records.leases.add(group);
     return group;
   }
@@ -108,6 +105,12 @@ export class JournaledRegistry {
     this.publish();
     await Promise.all(written);
     return results;
+  }
+
+  /** Ends this replica's attachment only: one that the client has made elsewhere since stays. */
+  expire(record: InstanceRecord): void {
+    this.records.remove(record, "expired", this.#clock.wallMs());
+    this.publish();
   }
 
   /** An operator ends a registration. Resolves when that is on disk. */
@@ -149,6 +152,7 @@ export class JournaledRegistry {
     if (present?.group.leaseMs !== leaseMs || !this.records.hasSingleLease(present, nowMs))
       return this.newGroup(leaseMs);
     present.group.heardAtMs = nowMs;
+    present.group.renewedAtMs = nowMs;
     return present.group;
   };
 

@@ -13,12 +13,10 @@ import { sweepIntervalMs } from "../../../core/registry/retention.ts";
 import type { SelfPreservation } from "../../../core/registry/self-preservation.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
+import type { Contact } from "../contact.ts";
 import type { MeshEvents } from "../events/mesh-events.ts";
 import type { AttachSessions } from "./attach-sessions.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
-
-/** A reconnected replica re-sends missed changes within this time, such as clients that moved to it. */
-const SURE_AFTER_MS = 5_000;
 
 export interface LeaseReaperOptions {
   readonly clock: Clock;
@@ -27,8 +25,7 @@ export interface LeaseReaperOptions {
   readonly sessions: AttachSessions;
   readonly preservation: SelfPreservation;
   readonly events: Pick<MeshEvents, "frozen">;
-  /** Whether all other replicas are heard. */
-  readonly hearsAll: () => boolean;
+  readonly contact: Pick<Contact, "hearsAll">;
 }
 
 /**
@@ -39,8 +36,6 @@ export class LeaseReaper {
   /** How many registrations it ended, by reason. */
   readonly expired = new Tally<ExpiryReason>(EXPIRY_REASONS);
   readonly #options: LeaseReaperOptions;
-  /** When a replica was last out of reach. */
-  #unsureAtMs = Number.NEGATIVE_INFINITY;
   #last: RoundTime;
   #forgotAtMs = 0;
   #frozenScopes = "";
@@ -77,7 +72,7 @@ export class LeaseReaper {
       log.warn({ pausedMs }, "this process was paused; all leases were restarted");
       rearmAll(records, time.nowMs);
     } else {
-      const ended = expireDue(records, preservation, time, this.#expiryHold(time.nowMs));
+      const ended = expireDue(records, preservation, time, this.#expiryHold());
       for (const reason of EXPIRY_REASONS) this.expired.add(reason, ended[reason]);
       const expired = EXPIRY_REASONS.reduce((sum, reason) => sum + ended[reason], 0);
       if (expired > 0) log.info({ expired }, "leases expired");
@@ -91,10 +86,9 @@ export class LeaseReaper {
     registry.publish();
   }
 
-  #expiryHold(nowMs: number): ExpiryHold | undefined {
-    if (!this.#options.hearsAll()) this.#unsureAtMs = nowMs;
-    if (nowMs - this.#unsureAtMs >= SURE_AFTER_MS) return undefined;
-    const { sessions } = this.#options;
+  #expiryHold(): ExpiryHold | undefined {
+    const { sessions, contact } = this.#options;
+    if (contact.hearsAll) return undefined;
     return { isAttached: (sessionId) => sessions.isOpen(sessionId) };
   }
 

@@ -1,5 +1,6 @@
 import type { InstanceId, ServiceKey } from "../../../core/model/names.ts";
 import type { Origin } from "../../../core/model/origin.ts";
+import { isGuess } from "../../../core/registry/guesses.ts";
 import {
   FOR_GOOD,
   type InstanceState,
@@ -19,8 +20,8 @@ export function savedRecord({ unowned }: Registry, record: InstanceRecord): Snap
     operatorRevision: record.operatorRevision,
     isDraining: record.isDraining,
     ...(record.adoption > 0 && { adoption: record.adoption }),
-    // That it was suspect is not saved: this run would say something else with the same number.
-    ...(!record.isSuspect && { written: { epoch: owner.epoch, revision } }),
+    // That it was a guess is not saved: this run would say something else with the same number.
+    ...(!isGuess(record.process.attachment) && { written: { epoch: owner.epoch, revision } }),
     ...(unowned.has(record) && { isUnowned: true }),
   };
 }

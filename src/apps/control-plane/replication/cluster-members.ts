@@ -1,5 +1,6 @@
 import type { Origin } from "../../../core/model/origin.ts";
 import { isLive, type ReplicaState } from "../../../core/model/replica-state.ts";
+import { provenOffsetMs } from "../../../core/replication/clock-offset.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
 import { Membership, type MembershipChange } from "../../../core/replication/membership.ts";
 import type { Control, Heartbeat } from "../../../core/replication/messages.ts";
@@ -13,12 +14,6 @@ const SILENT_AFTER_MS = 3_000;
 /** No client uses a replica that has been dead for this long: no partition lasts that long unnoticed. */
 const GIVEN_UP_AFTER_MS = 600_000;
 
-/**
- * Longer than a hiccup, and short enough: with the 5 s until silence is noticed and the 10 s in which
- * streams leave, agents have moved before a drain elsewhere stops waiting for those here, after 30 s.
- */
-const CUT_OFF_AFTER_MS = 8_000;
-
 /** Reactions to changes of the membership. */
 export interface MemberEvents {
   /** A replica joined whose answers are complete. @param liveCount it and this one included. */
@@ -29,8 +24,6 @@ export interface MemberEvents {
   stale(): void;
   /** This process was paused, or heard too few others: replicas that seem silent may have spoken meanwhile. */
   renewed(): void;
-  /** This replica has heard too few others for longer than a hiccup. */
-  cutOff(): void;
 }
 
 /** The other replicas: their states, their addresses for clients, and reactions to changes. */
@@ -40,7 +33,6 @@ export class ClusterMembers {
   readonly #log: Log;
   readonly #listeners: MemberEvents[] = [];
   #wasConnected = false;
-  #isolatedSinceMs = Number.POSITIVE_INFINITY;
   /** Lives that were settled when they were last heard. */
   readonly #ready = new Map<string, number>();
 
@@ -58,9 +50,11 @@ export class ClusterMembers {
   list(): MemberView[] {
     const nowMs = this.#clock.nowMs();
     const ownMs = this.#clock.wallMs() - nowMs;
-    return this.membership
-      .members(nowMs)
-      .map((view) => ({ ...view, clockOffsetMs: view.clockOffsetMs - ownMs }));
+    return this.membership.members(nowMs).map(({ mostClockOffsetMs: mostMs, ...view }) => {
+      const leastMs = view.clockOffsetMs;
+      const offsetMs = provenOffsetMs({ leastMs, mostMs: mostMs ?? leastMs }, ownMs);
+      return { ...view, clockOffsetMs: offsetMs };
+    });
   }
 
   /** Where clients reach the others. Replicas that are leaving or out of reach are not listed. */
@@ -74,19 +68,27 @@ export class ClusterMembers {
       .map(({ origin: { replicaId }, address }) => ({ replicaId, address }));
   }
 
-  /** Offsets of the others' wall clocks to this one's. */
+  /** Offsets of the others' wall clocks to this one's. The clock of the replica that went last breaks a tie. */
   get clockOffsetsMs(): number[] {
-    const live = this.list().filter(({ state }) => isLive(state));
-    return live.map(({ clockOffsetMs }) => clockOffsetMs);
+    const nowMs = this.#clock.nowMs();
+    const ownMs = this.#clock.wallMs() - nowMs;
+    const all = this.membership.members(nowMs).sort((a, b) => a.silentMs - b.silentMs);
+    const live = all.filter(({ state }) => isLive(state));
+    const gone = all.filter(({ state }) => !isLive(state)).slice(0, live.length % 2);
+    return [...live, ...gone].map(({ clockOffsetMs: leastMs, mostClockOffsetMs: mostMs }) =>
+      provenOffsetMs({ leastMs, mostMs }, ownMs),
+    );
   }
 
   /** False while clients may be connected to a replica that this one does not hear. */
   get hearsAll(): boolean {
-    if (this.membership.isIsolated) return false;
-    return this.list().every(
-      ({ state, silentMs }) =>
-        state === "left" || silentMs <= SILENT_AFTER_MS || silentMs > GIVEN_UP_AFTER_MS,
-    );
+    return !this.membership.isIsolated && this.unheard().every(isGivenUp);
+  }
+
+  /** Those that are silent, and have not said goodbye. */
+  unheard(): MemberView[] {
+    const all = this.membership.members(this.#clock.nowMs());
+    return all.filter(({ state, silentMs }) => state !== "left" && silentMs > SILENT_AFTER_MS);
   }
 
   /** Whether any other replica is heard. */
@@ -114,11 +116,7 @@ export class ClusterMembers {
   }
 
   tick(): void {
-    const nowMs = this.#clock.nowMs();
-    this.#apply(this.membership.tick(nowMs));
-    if (nowMs - this.#isolatedSinceMs < CUT_OFF_AFTER_MS) return;
-    this.#isolatedSinceMs = Number.POSITIVE_INFINITY;
-    this.#tell((listener) => listener.cutOff());
+    this.#apply(this.membership.tick(this.#clock.nowMs()));
   }
 
   #apply(changes: readonly MembershipChange[]): void {
@@ -130,11 +128,9 @@ export class ClusterMembers {
 
   #follow(change: MembershipChange): void {
     const { kind } = change;
-    if (kind === "connected") this.#isolatedSinceMs = Number.POSITIVE_INFINITY;
     if (kind === "dead" || kind === "left") this.#ready.delete(change.member.replicaId);
     else if (kind === "fenced") this.#tell((listener) => listener.fenced(FENCED));
     else if (kind === "stale") this.#tell((listener) => listener.stale());
-    else if (kind === "isolated" && this.#wasConnected) this.#isolatedSinceMs = this.#clock.nowMs();
     else if (kind === "paused" || kind === "connected")
       this.#tell((listener) => listener.renewed());
   }
@@ -150,6 +146,10 @@ export class ClusterMembers {
     const [level, text] = NEWS[change.kind];
     this.#log[level](fields, text);
   }
+}
+
+export function isGivenUp({ silentMs }: MemberView): boolean {
+  return silentMs > GIVEN_UP_AFTER_MS;
 }
 
 const FENCED =

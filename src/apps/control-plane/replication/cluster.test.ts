@@ -274,7 +274,6 @@ test("an agent keeps what it saw across a split at a replica that has not receiv
   const there = new TestAgent(other, "agent-1").watch();
   await cluster.pass(1_000, 100);
   const { positions } = there.updates.at(-1) ?? {};
-  // Once the agents that were here at the split have been sent away.
   await cluster.pass(40_000, 1_000);
   const here = new TestAgent(one, "agent-1", true, positions ?? []).watch();
   for (let i = 0; i < 4; i++) {
@@ -284,10 +283,11 @@ test("an agent keeps what it saw across a split at a replica that has not receiv
   expect(here.updates.map(({ kind, settled }) => [kind, settled])).toEqual([["pending", false]]);
   network.calm();
   await cluster.pass(20_000, 1_000);
-  here.ack();
-  await cluster.pass(20_000, 1_000);
-  expect(here.updates.at(-1)).toMatchObject({ settled: true });
-  expect(here.told.join(" ")).toContain("+a:");
+  // The first stream was sent away.
+  const back = new TestAgent(one, "agent-1", true, positions ?? []).watch();
+  await cluster.pass(1_000, 100);
+  expect(back.updates.at(-1)).toMatchObject({ settled: true });
+  expect(back.told.join(" ")).toContain("+a:");
 });
 
 test("a start time that cannot be is not believed, neither of this replica's id nor of another one's", async () => {

@@ -20,6 +20,7 @@ import type { TrafficCodec } from "../../../ports/traffic-codec.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
+import { ClusterContact } from "./cluster-contact.ts";
 import type { ClusterMembers, MemberEvents } from "./cluster-members.ts";
 import { ClusterViews } from "./cluster-views.ts";
 import { LaterLife } from "./later-life.ts";
@@ -32,7 +33,7 @@ import { HEARTBEAT_MS, Replicator } from "./replicator.ts";
 /** Every running replica has been heard by then. */
 const HEARD_WITHIN_MS = 2 * HEARTBEAT_MS;
 
-/** How long a start waits for a silent bus: then this replica is alone, and serves what it has. */
+/** How long a start waits for a silent bus: then this replica serves what it has, but does not settle. */
 const WAIT_FOR_BUS_MS = 10_000;
 
 /** How long a start waits for records with future timestamps: clocks differ by less, or are wrong for hours. */
@@ -75,6 +76,8 @@ export interface ClusterContext {
 export interface ClusterDuties extends CallHandlers {
   /** Asks a share of the streams, 0..1, to leave for other replicas. */
   rebalance(share: number, reason?: string, moveTo?: string): void;
+  /** Called each second: whether all clients should look for another replica, because this one is cut off. */
+  sendAway(isCutOff: boolean): void;
   /** The clients that could move to other replicas. */
   streams(): StreamCounts;
   /** Called each second, to give other replicas their shares of them. */
@@ -90,6 +93,7 @@ export class Cluster {
   /** For what only other replicas may change or know. */
   readonly calls: OwnerCalls;
   readonly releases: MixedReleases;
+  readonly contact: ClusterContact;
   /** For operators. */
   readonly view: ClusterViews;
   readonly #options: ClusterOptions;
@@ -128,13 +132,18 @@ export class Cluster {
       },
       heardStray: (stray) => this.releases.heardStray(stray),
     });
+    const isSynced = () => this.isSynced;
+    this.contact = new ClusterContact({
+      ...{ clock, members, own: this.replicator.own, isSynced, prober: options.prober },
+      isOneMachine: () => this.#isOneMachine(),
+    });
     this.#orphans = options.prober && this.#orphanKeeper(options.prober);
     this.view = new ClusterViews({
       ...options,
       ...{ softwareVersion, flags, replicator: this.replicator, releases: this.releases },
       name: options.subjects.cluster,
       members: () => this.list(),
-      isSynced: () => this.isSynced,
+      isSynced,
       identity: () => members.membership.identity(clock.nowMs()),
       orphans: () => this.#orphans?.counts,
       ownedCount: (replicaId) => registry.records.ownedCount(replicaId),
@@ -147,7 +156,7 @@ export class Cluster {
       ...{ ...options, log, origin: self },
       members: () => this.list(),
       isIsolated: () => members.membership.isIsolated,
-      isSynced: () => this.isSynced,
+      isSynced,
     });
     registry.observe(this.replicator);
   }
@@ -158,7 +167,9 @@ export class Cluster {
     this.#duties = duties;
     this.#startedAtMs = clock.nowMs();
     this.members.listen(this.#memberEvents(duties));
+    this.#askWitness();
     this.members.busChanged(bus.state.isConnected);
+    this.#tellCompleteness();
     this.#ends.push(
       this.calls.serve(duties),
       bus.onState(({ kind }) => {
@@ -171,8 +182,12 @@ export class Cluster {
     this.#orphans?.start();
     this.#ends.push(
       () => this.#orphans?.stop(),
+      () => this.contact.stop(),
       repeat(clock, MEMBERSHIP_TICK_MS, () => {
+        this.#askWitness();
         this.members.tick();
+        this.contact.tick();
+        duties.sendAway(this.contact.sendsClientsAway);
         this.#tellCompleteness();
         this.#raiseEpoch();
         this.releases.review();
@@ -213,7 +228,19 @@ export class Cluster {
    * without one they are the running cluster, and this replica does not know their instances.
    */
   get maySettle(): boolean {
-    return this.isSynced && (this.releases.strays.length === 0 || this.#hasAllOfSettledPeer());
+    if (!this.isSynced || this.contact.isCutOff) return false;
+    return this.releases.strays.length === 0 || this.#hasAllOfSettledPeer();
+  }
+
+  #askWitness(): void {
+    const { leadership } = this.#options;
+    const { membership } = this.members;
+    const leader = leadership?.leader ?? "";
+    const isHere =
+      leader === this.#context.registry.replicaId || membership.stateOf(leader) === "alive";
+    if (leadership?.lacksQuorum === true) membership.witness = "elsewhere";
+    else if (leader === "") membership.witness = "unknown";
+    else membership.witness = isHere ? "here" : "elsewhere";
   }
 
   #gateFacts(): GateFacts {
@@ -226,7 +253,7 @@ export class Cluster {
   /** While cut off, a replica cannot know what is missing; afterwards that has to arrive first. */
   #tellCompleteness(): void {
     const { discovery } = this.#context;
-    if (this.members.membership.isIsolated) discovery.setCutOff(true);
+    if (this.contact.isCutOff) discovery.setCutOff(true);
     else if (this.isSynced) {
       discovery.setCutOff(false);
       if (!discovery.isRestored && this.#hasAllOfSettledPeer()) discovery.restored();
@@ -269,8 +296,10 @@ export class Cluster {
       },
       fenced: (reason) => duties.fenced(reason),
       stale: () => this.replicator.reload(),
-      renewed: () => rearmAll(this.#context.registry.records, this.#context.clock.nowMs()),
-      cutOff: () => duties.rebalance(1, CUT_OFF),
+      renewed: () => {
+        this.contact.paused();
+        rearmAll(this.#context.registry.records, this.#context.clock.nowMs());
+      },
     };
   }
 
@@ -316,6 +345,3 @@ export class Cluster {
     return addresses.every((address) => address !== "" && isLoopback(address));
   }
 }
-
-/** Reason for agents to leave: the other replicas' drains cannot wait for them, and changes do not arrive. */
-const CUT_OFF = "this replica is cut off from the others";

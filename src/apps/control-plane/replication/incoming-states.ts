@@ -1,3 +1,4 @@
+import { withoutGuess } from "../../../core/registry/guesses.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import type { StateEntry } from "../../../core/replication/messages.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -11,11 +12,13 @@ const NOTHING = { isNews: false, isOutdated: false };
 export class IncomingStates {
   readonly #registry: Registry;
   readonly #clock: Clock;
+  readonly #isHeard: (replicaId: string) => boolean;
   /** Instances whose first registration lies too far ahead: they would win over all others. */
   readonly #early = new Map<string, StateEntry>();
 
   /** @param clock its wall time is the cluster's: other replicas' timestamps are checked against it */
-  constructor(registry: Registry, clock: Clock) {
+  constructor(registry: Registry, clock: Clock, isHeard: (replicaId: string) => boolean) {
+    this.#isHeard = isHeard;
     this.#registry = registry;
     this.#clock = clock;
   }
@@ -32,14 +35,14 @@ export class IncomingStates {
       .length;
   }
 
-  /** @returns see `Registry.merge` */
-  merge(entry: StateEntry): ReturnType<Registry["merge"]> {
-    const { service, id, state } = entry;
+  /** @param from the replica that sent it. @returns see `Registry.merge` */
+  merge(entry: StateEntry, from = ""): ReturnType<Registry["merge"]> {
+    const { service, id } = entry;
     const time = { nowMs: this.#clock.nowMs(), wallMs: this.#clock.wallMs() };
     const key = `${service}/${id}`;
     if (!this.#isEarly(entry, time.wallMs)) {
       if (this.#early.size > 0) this.#early.delete(key);
-      return this.#registry.merge(service, id, state, time);
+      return this.#registry.merge(service, id, this.#believed(entry, from), time);
     }
     if (this.#early.size < MAX_EARLY) this.#early.set(key, entry);
     return NOTHING;
@@ -48,6 +51,13 @@ export class IncomingStates {
   /** Called each second: time has passed. */
   retry(): void {
     for (const entry of this.#early.values()) this.merge(entry);
+  }
+
+  /** An owner that is heard says itself whether a guess about its instance is right. */
+  #believed({ service, id, state }: StateEntry, from: string): StateEntry["state"] {
+    const record = this.#registry.services.get(service)?.records.get(id);
+    if (record === undefined || record.group.ownerId === from) return state;
+    return this.#isHeard(record.group.ownerId) ? withoutGuess(record, state) : state;
   }
 
   /** Timestamps decide between processes; that of a process which is known already is trusted. */

@@ -30,6 +30,11 @@ export class OwnChanges {
     return this.#log;
   }
 
+  /** The number that the last written change has, or will get. */
+  get lastSeq(): number {
+    return this.#log.seq + this.#pending.size;
+  }
+
   /** Numbers changes anew, under a higher epoch: other replicas then compare everything. */
   restart(epoch: number): void {
     const { origin, limits } = this.#log;

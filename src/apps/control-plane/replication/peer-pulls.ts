@@ -111,7 +111,7 @@ export class PeerPulls {
     let isSpreading = false;
     for (const entry of session.entries()) {
       const known = registry.stateOf(entry.service, entry.id)[0]?.attachment?.owner.replicaId;
-      const { isNews } = incoming.merge(entry);
+      const { isNews } = incoming.merge(entry, replicaId);
       if (isNews && known !== undefined && known !== replicaId) isSpreading = true;
     }
     for (const position of session.known)

@@ -30,6 +30,7 @@ export class Peer {
   loadCount = 0;
   repairCount = 0;
   #wasBehind = false;
+  #echo: { readonly epoch: number; readonly aheadMs: number } | undefined;
   #comparedAtMs = Number.NEGATIVE_INFINITY;
   #compareAtMs = Number.POSITIVE_INFINITY;
   readonly #random: Random;
@@ -87,10 +88,16 @@ export class Peer {
   }
 
   /** After a heartbeat: changes that were missing at the last one, too, are lost. */
-  beat(nowMs: number): void {
+  beat(nowMs: number, sentMs?: number): void {
+    if (sentMs !== undefined) this.#echo = { epoch: this.received.epoch, aheadMs: sentMs - nowMs };
     const isBehind = this.received.lag > 0;
     if (isBehind && this.#wasBehind) this.want("changes", nowMs);
     this.#wasBehind = isBehind;
+  }
+
+  /** See `ReceivedPosition.echoMs`. */
+  echoMs(nowMs: number): number | undefined {
+    return this.#echo?.epoch === this.received.epoch ? nowMs + this.#echo.aheadMs : undefined;
   }
 
   want(kind: PullWant["kind"], dueMs: number): void {

@@ -87,7 +87,11 @@ export class Replicator {
     const { origin, clock, registry } = options;
     this.own = new OwnChanges(origin, clock, registry, (batch) => this.#send("delta", batch));
     this.#absence = new LongAbsence(registry);
-    this.incoming = new IncomingStates(registry, options.clusterClock);
+    this.incoming = new IncomingStates(
+      registry,
+      options.clusterClock,
+      (replicaId) => this.peers.get(replicaId)?.isHeard(clock.nowMs()) === true,
+    );
     this.#pulls = new PeerPulls({
       ...options,
       ...{ selfId: origin.replicaId, absence: this.#absence, incoming: this.incoming },
@@ -198,16 +202,16 @@ export class Replicator {
     const peer = this.#peer(replicaId);
     const nowMs = this.#options.clock.nowMs();
     if (peer?.spoke(epoch, message.seq, nowMs) !== true) return;
-    if (message.type === "heartbeat") peer.beat(nowMs);
+    if (message.type === "heartbeat") peer.beat(nowMs, message.sentMs);
     else this.#apply(peer.batch(message, nowMs));
   }
 
   /** Changes of another replica. What it does not know yet is sent to it, and to all others. */
   #apply(batches: readonly ChangeBatch[]): void {
     if (batches.length === 0) return;
-    for (const { entries } of batches) {
+    for (const { entries, origin } of batches) {
       for (const entry of entries) {
-        const { isOutdated } = this.incoming.merge(entry);
+        const { isOutdated } = this.incoming.merge(entry, origin.replicaId);
         if (isOutdated && !this.#absence.isOpen) this.own.written(entry.service, entry.id);
       }
     }
@@ -307,16 +311,19 @@ export class Replicator {
       ...{ type: "heartbeat", origin, seq, wallMs, received, address, softwareVersion },
       capabilities: REPLICA_CAPABILITIES,
       flags: flags(),
+      sentMs: clock.nowMs(),
       streams: this.#options.streams?.(),
     });
   }
 
   #received(): ReceivedPosition[] {
     const nowMs = this.#options.clock.nowMs();
-    return Array.from(this.peers.values(), ({ received, heardAtMs }) => {
+    return Array.from(this.peers.values(), (peer) => {
+      const { received, heardAtMs } = peer;
       const { replicaId, epoch, sequence } = received.position;
       const seq = received.isLoaded ? sequence : 0;
-      return { replicaId, epoch, seq, heardEpoch: epoch, silentMs: nowMs - heardAtMs };
+      const times = { silentMs: nowMs - heardAtMs, echoMs: peer.echoMs(nowMs) };
+      return { replicaId, epoch, seq, heardEpoch: epoch, ...times };
     });
   }
 

@@ -121,7 +121,7 @@ export class WatchSessions implements Follower {
     const watcher = new Watcher(hello, sink, clock.nowMs());
     this.#slots[this.#opened++ % HEARTBEAT_SLOTS]?.add(watcher);
     this.#fanOut.watchers.add(watcher);
-    turnover.opened(sink, "watch");
+    turnover.opened(sink, "watch", hello.agentId);
     const held = new DeferredSubscriptions();
     if (whenCaughtUp !== undefined && hello.seen?.length) {
       held.hold();

@@ -1,3 +1,4 @@
+import { withoutPort } from "../../../core/model/host-port.ts";
 import type { MovableStream, StreamTurnover } from "../stream-turnover.ts";
 
 /** A stream on an xDS client's connection. */
@@ -23,7 +24,8 @@ export class MovableConnections {
     const connection = this.#byPeer.get(peer) ?? new MovableConnection();
     const { discovery, loads } = connection;
     this.#byPeer.set(peer, connection);
-    if (use === "discovery" && discovery.size === 0) this.#turnover.opened(connection, "xds");
+    if (use === "discovery" && discovery.size === 0)
+      this.#turnover.opened(connection, "xds", withoutPort(peer));
     connection[use].add(stream);
     return () => {
       if (!connection[use].delete(stream) || discovery.size > 0) return;

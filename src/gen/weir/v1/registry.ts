@@ -144,9 +144,14 @@ export interface RegisterRequest {
     | undefined;
   /**
    * From an earlier RegisterResponse of the same registration_id; orders it against other processes with the same id
-   * after the server forgot both.
+   * at a replica that has not heard of it.
    */
   leaseToken: Buffer;
+  /**
+   * Without a lease token: how many milliseconds ago this registration_id was first sent, if no response came. A replica may have
+   * accepted it then, so it is ordered by that time.
+   */
+  unansweredMs?: number | undefined;
 }
 
 /** See RegistryService.Register. */
@@ -289,6 +294,8 @@ export interface Registration {
     | undefined;
   /** See RegisterRequest.lease_token. */
   leaseToken: Buffer;
+  /** See RegisterRequest.unanswered_ms. */
+  unansweredMs?: number | undefined;
 }
 
 /** Up to 1,000 registrations; the server answers with one RegisterResults. */
@@ -303,6 +310,8 @@ export interface RegisterBatch {
 export interface Beat {
   /** Counts the sender's beats. */
   sequence: bigint;
+  /** In the server's answer to a beat: see RegisterResults.unannounced. */
+  unannounced?: boolean | undefined;
 }
 
 /** A new health of an instance that this session registered. */
@@ -388,6 +397,11 @@ export interface RegisterResults {
   requestId: bigint;
   /** One for each registration, in its order. */
   results: RegisterResult[];
+  /**
+   * The other replicas have not confirmed this session's registrations and health reports yet, so their clients may not know them.
+   * A deploy should wait: beat until the answer no longer says so.
+   */
+  unannounced: boolean;
 }
 
 /** Answers a DeregisterBatch. */
@@ -484,7 +498,11 @@ export interface InstanceView {
     | Date
     | undefined;
   /** What it says of its service, if anything; compare Service.has_conflicting_defaults. */
-  serviceDefaults: ServiceDefaults | undefined;
+  serviceDefaults:
+    | ServiceDefaults
+    | undefined;
+  /** It registered at this replica, and the others have not confirmed that yet: their clients may not know it. */
+  unannounced: boolean;
 }
 
 /** See RegistryService.ListInstances. */
@@ -496,7 +514,7 @@ export interface ListInstancesResponse {
 }
 
 function createBaseRegisterRequest(): RegisterRequest {
-  return { instance: undefined, serviceDefaults: undefined, leaseToken: Buffer.alloc(0) };
+  return { instance: undefined, serviceDefaults: undefined, leaseToken: Buffer.alloc(0), unansweredMs: undefined };
 }
 
 export const RegisterRequest: MessageFns<RegisterRequest> = {
@@ -509,6 +527,9 @@ export const RegisterRequest: MessageFns<RegisterRequest> = {
     }
     if (message.leaseToken.length !== 0) {
       writer.uint32(26).bytes(message.leaseToken);
+    }
+    if (message.unansweredMs !== undefined) {
+      writer.uint32(32).uint32(message.unansweredMs);
     }
     return writer;
   },
@@ -548,6 +569,14 @@ export const RegisterRequest: MessageFns<RegisterRequest> = {
             }
 
             message.leaseToken = Buffer.from(reader.bytes());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.unansweredMs = reader.uint32();
             continue;
           }
         }
@@ -1388,7 +1417,7 @@ export const AttachHello: MessageFns<AttachHello> = {
 };
 
 function createBaseRegistration(): Registration {
-  return { instance: undefined, serviceDefaults: undefined, leaseToken: Buffer.alloc(0) };
+  return { instance: undefined, serviceDefaults: undefined, leaseToken: Buffer.alloc(0), unansweredMs: undefined };
 }
 
 export const Registration: MessageFns<Registration> = {
@@ -1401,6 +1430,9 @@ export const Registration: MessageFns<Registration> = {
     }
     if (message.leaseToken.length !== 0) {
       writer.uint32(26).bytes(message.leaseToken);
+    }
+    if (message.unansweredMs !== undefined) {
+      writer.uint32(32).uint32(message.unansweredMs);
     }
     return writer;
   },
@@ -1440,6 +1472,14 @@ export const Registration: MessageFns<Registration> = {
             }
 
             message.leaseToken = Buffer.from(reader.bytes());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.unansweredMs = reader.uint32();
             continue;
           }
         }
@@ -1516,7 +1556,7 @@ export const RegisterBatch: MessageFns<RegisterBatch> = {
 };
 
 function createBaseBeat(): Beat {
-  return { sequence: 0n };
+  return { sequence: 0n, unannounced: undefined };
 }
 
 export const Beat: MessageFns<Beat> = {
@@ -1526,6 +1566,9 @@ export const Beat: MessageFns<Beat> = {
         throw new globalThis.Error("value provided for field message.sequence of type uint64 too large");
       }
       writer.uint32(8).uint64(message.sequence);
+    }
+    if (message.unannounced !== undefined) {
+      writer.uint32(16).bool(message.unannounced);
     }
     return writer;
   },
@@ -1549,6 +1592,14 @@ export const Beat: MessageFns<Beat> = {
             }
 
             message.sequence = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.unannounced = reader.bool();
             continue;
           }
         }
@@ -1989,7 +2040,7 @@ export const RegisterResult: MessageFns<RegisterResult> = {
 };
 
 function createBaseRegisterResults(): RegisterResults {
-  return { requestId: 0n, results: [] };
+  return { requestId: 0n, results: [], unannounced: false };
 }
 
 export const RegisterResults: MessageFns<RegisterResults> = {
@@ -2002,6 +2053,9 @@ export const RegisterResults: MessageFns<RegisterResults> = {
     }
     for (const v of message.results) {
       RegisterResult.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.unannounced !== false) {
+      writer.uint32(24).bool(message.unannounced);
     }
     return writer;
   },
@@ -2033,6 +2087,14 @@ export const RegisterResults: MessageFns<RegisterResults> = {
             }
 
             message.results.push(RegisterResult.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.unannounced = reader.bool();
             continue;
           }
         }
@@ -2544,6 +2606,7 @@ function createBaseInstanceView(): InstanceView {
     sessionId: "",
     registeredAt: undefined,
     serviceDefaults: undefined,
+    unannounced: false,
   };
 }
 
@@ -2578,6 +2641,9 @@ export const InstanceView: MessageFns<InstanceView> = {
     }
     if (message.serviceDefaults !== undefined) {
       ServiceDefaults.encode(message.serviceDefaults, writer.uint32(74).fork()).join();
+    }
+    if (message.unannounced !== false) {
+      writer.uint32(80).bool(message.unannounced);
     }
     return writer;
   },
@@ -2665,6 +2731,14 @@ export const InstanceView: MessageFns<InstanceView> = {
             }
 
             message.serviceDefaults = ServiceDefaults.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.unannounced = reader.bool();
             continue;
           }
         }

@@ -45,6 +45,7 @@ export function instanceListing(view: InstanceView): InstanceListing {
     isDraining: view.draining,
     leaseRemainingMs: durationToMs(view.leaseRemaining) ?? 0,
     sessionId: view.sessionId,
+    ...(view.unannounced && { isUnannounced: true }),
     registeredAtMs: view.registeredAt?.getTime() ?? 0,
     defaults: view.serviceDefaults && defaultsUnchecked(view.serviceDefaults),
   };

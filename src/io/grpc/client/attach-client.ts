@@ -22,6 +22,8 @@ import { prepareStream, StreamClient } from "./stream-client.ts";
 /** Used when the server names no interval: a third of the default lease. */
 const DEFAULT_RENEW_MS = 5_000;
 
+const MAX_UINT32 = 2 ** 32 - 1;
+
 /** The session returned when credentials cannot be used. */
 const NOT_OPEN: AttachSession = {
   register() {},
@@ -63,15 +65,15 @@ function receive({ message }: AttachResponse, listener: AttachListener): void {
       return;
     }
     case "registered": {
-      const { requestId, results } = message.value;
-      listener.registered(Number(requestId), results.map(resultFromWire));
+      const { requestId, results, unannounced } = message.value;
+      listener.registered(Number(requestId), results.map(resultFromWire), unannounced);
       return;
     }
     case "deregistered":
       listener.deregistered(Number(message.value.requestId));
       return;
     case "beat":
-      listener.beat();
+      listener.beat(message.value.unannounced);
       return;
     case "notice": {
       const notice = noticeFromWire(message.value);
@@ -124,7 +126,9 @@ function attachSession(stream: StreamClient<AttachRequest>): AttachSession {
       stream.write({ message: { $case: "register", value } });
     },
     beat(sequence) {
-      stream.write({ message: { $case: "beat", value: { sequence: BigInt(sequence) } } });
+      stream.write({
+        message: { $case: "beat", value: { sequence: BigInt(sequence) } },
+      });
     },
     health(reports) {
       const value = {
@@ -143,10 +147,11 @@ function attachSession(stream: StreamClient<AttachRequest>): AttachSession {
   };
 }
 
-function registrationToWire({ instance, defaults, leaseToken }: Registration) {
+function registrationToWire({ instance, defaults, leaseToken, unansweredMs }: Registration) {
   return {
     instance: instanceToWire(instance),
     serviceDefaults: defaults && defaultsToWire(defaults),
     leaseToken: Buffer.from(leaseToken),
+    unansweredMs: unansweredMs && Math.min(Math.ceil(unansweredMs), MAX_UINT32),
   };
 }

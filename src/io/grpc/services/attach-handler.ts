@@ -79,7 +79,10 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
         return this.#deregister(session, message.value);
       case "beat":
         session.beat();
-        this.#write({ $case: "beat", value: { sequence: BigInt(++this.#beats) } });
+        this.#write({
+          $case: "beat",
+          value: { sequence: BigInt(++this.#beats), unannounced: !session.isShared },
+        });
         return;
       default:
         // A newer client's message: it lives, that much is understood.
@@ -138,7 +141,9 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
       readRegistration(bytes, `registrations[${i}]`),
     );
     // The call's serializer passes bytes through: see `registryDefinition`.
-    this.#call.write(encodeResults(encodeRequestId(requestId), results.map(asAnswer)));
+    this.#call.write(
+      encodeResults(encodeRequestId(requestId, !session.isShared), results.map(asAnswer)),
+    );
   }
 
   #health(session: AttachSession, { reports }: HealthBatch): void {

@@ -139,6 +139,7 @@ function viewToWire(record: InstanceRecord, registry: RegistryService): Instance
     operatorRevision: BigInt(record.operatorRevision),
     leaseRemaining: msToDuration(registry.leaseRemainingMs(record)),
     sessionId: record.group.sessionId,
+    unannounced: !registry.isAnnounced(record),
     registeredAt: new Date(hlcWallMs(record.firstRegisteredHlc)),
     serviceDefaults: record.defaults === undefined ? undefined : defaultsToWire(record.defaults),
   };

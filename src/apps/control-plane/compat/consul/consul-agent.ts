@@ -8,6 +8,7 @@ import type { InstanceRecord } from "../../../../core/registry/record.ts";
 import type { LeaseKey } from "../../../../core/registry/registry.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import { leaseOf } from "../../registry/attach-sessions.ts";
+import { notSynced } from "../../registry/find-record.ts";
 import { serviceFor } from "../named-services.ts";
 import type { CheckDefinition } from "./check-definition.ts";
 import { type Keeper, type KeeperOptions, scopedId } from "./keeper.ts";
@@ -25,6 +26,9 @@ export interface Sender {
   readonly origin: Origin;
   readonly signal: AbortSignal;
 }
+
+const UNSHARED_REPORT =
+  "this replica has taken the report, but is cut off from the others and cannot tell them this status; report to another replica";
 
 type Maintenance = Pick<Registration, "maintenance" | "nodeMaintenance">;
 
@@ -178,8 +182,11 @@ export class ConsulAgent {
       return;
     if (!this.#keeper.kept.has(record) && !record.isGone)
       this.#keeper.takeOver(registration, leaseOf(record));
-    const check = this.#keeper.kept.get(record)?.checks.get(checkId);
-    (check ?? unknownCheck(checkId)).report(result);
+    const { changedAtMs } = this.#keeper.report(record, checkId, result) ?? unknownCheck(checkId);
+    // The others keep the status that they know, so a report that repeats it is honoured.
+    const { contact } = this.#options;
+    if (contact.isCutOff && !contact.isShared(changedAtMs))
+      throw new MeshError("NOT_SYNCED", UNSHARED_REPORT);
   }
 
   /**
@@ -243,7 +250,7 @@ export class ConsulAgent {
     if (kept === undefined || JSON.stringify(kept.registration) !== JSON.stringify(registration))
       return false;
     this.#options.registry.checkRight(caller, "register", leaseOf(record));
-    for (const check of kept.checks.values()) check.expireLater();
+    this.#keeper.repeat(kept);
     return true;
   }
 
@@ -289,6 +296,7 @@ export class ConsulAgent {
       )
       .filter((record) => this.#keeper.index.registrationOf(record) === undefined);
     const [first, second] = others;
+    if (first === undefined && this.#options.contact.isCutOff) throw notSynced(echo(id));
     if (first === undefined)
       return unknownService(id, this.#keeper.index.first("id", id)?.registration.machine);
     if (second === undefined) return { ...leaseOf(first), registrationId: "" };

@@ -1,4 +1,3 @@
-import { hostOf } from "../../../../core/model/host-port.ts";
 import type { RegistryApi } from "../../../../ports/registry-http.ts";
 import type { SavedBody } from "../../../../ports/saved-body.ts";
 import { ConsulAgent } from "./consul-agent.ts";
@@ -11,8 +10,6 @@ import { type ConsulPeers, PeerReports } from "./peer-reports.ts";
 export interface ConsulDoorOptions
   extends KeeperOptions,
     Pick<ConsulApiOptions, "softwareVersion" | "replicas" | "linearRegExp"> {
-  /** Where others reach this machine, `host:port`; left out when only its own programs do. */
-  readonly advertise?: string | undefined;
   /** Left out by a replica that runs alone. */
   readonly peers?: ConsulPeers | undefined;
   /** The file `consul`; left out without a state directory. */
@@ -27,7 +24,7 @@ export interface ConsulDoor {
 
 /** Lets programs that were written for Consul register and discover, with the services of the last run. */
 export function openConsulDoor(options: ConsulDoorOptions): ConsulDoor {
-  const { advertise = "127.0.0.1:0", memory, peers, log } = options;
+  const { memory, peers, log } = options;
   if ((memory ?? peers) === undefined) {
     log.warn({}, "programs register with Consul once: give --state-dir, or a restart forgets them");
   }
@@ -36,7 +33,7 @@ export function openConsulDoor(options: ConsulDoorOptions): ConsulDoor {
   const reports = new PeerReports(options, keeper, peers);
   const agent = new ConsulAgent(options, keeper, reports);
   return {
-    api: consulApi({ ...options, agent, keeper, host: hostOf(advertise) }),
+    api: consulApi({ ...options, agent, keeper, host: keeper.host }),
     async stop() {
       cancelMigration?.();
       reports.stop();

@@ -96,7 +96,7 @@ test("another replica runs the checks of a dead one, and the service is listed a
     expect([second, await listed(two)]).toEqual([second, [BOTH[0]]]);
   }
   const { result } = two;
-  two.result = { ok: false, detail: "GET / answered 500" };
+  two.result = { ok: false, detail: "GET / answered 500", status: 500 };
   three.result = two.result;
   await pair.pass(3_000);
   expect(await listed(two)).toEqual([]);

@@ -1,5 +1,6 @@
 import { scopedIdOf } from "../../../../core/consul/names.ts";
 import type { RemovalReason } from "../../../../core/model/endpoint.ts";
+import { hostOf } from "../../../../core/model/host-port.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { Random } from "../../../../core/model/random.ts";
 import type { InstanceRecord } from "../../../../core/registry/record.ts";
@@ -13,13 +14,16 @@ import type {
   RegistryService,
 } from "../../../../ports/registry-service.ts";
 import { repeat } from "../../../../timing/repeat.ts";
+import type { Contact } from "../../contact.ts";
 import { leaseOf } from "../../registry/attach-sessions.ts";
 import type { JournaledRegistry } from "../../registry/journaled-registry.ts";
 import { inputOf, LEASE_MS } from "./consul-instance.ts";
 import { KeptService, type Place } from "./kept-service.ts";
 import { isOfAnotherMachine } from "./machines.ts";
 import { callerOf, joinedFor, type Registration } from "./registration.ts";
+import type { CheckResult } from "./running-check.ts";
 import { type Found, ServiceIndex } from "./service-index.ts";
+import { SilentChecks } from "./silent-checks.ts";
 
 /** Two beats may be late. */
 const BEAT_MS = LEASE_MS / 3;
@@ -32,7 +36,10 @@ const SINK: AttachSink = { isLocal: true, notice() {}, drain() {}, end() {} };
 
 export interface KeeperOptions {
   readonly registry: RegistryService;
-  readonly records: Pick<JournaledRegistry, "records" | "observe" | "save">;
+  readonly records: Pick<JournaledRegistry, "records" | "observe" | "save" | "expire">;
+  readonly contact: Contact;
+  /** Where others reach this machine, `host:port`; left out when only its own programs do. */
+  readonly advertise?: string | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober;
@@ -45,18 +52,23 @@ export interface KeeperOptions {
  */
 export class Keeper {
   readonly index = new ServiceIndex();
+  /** At which others reach this machine. */
+  readonly host: string;
   readonly #options: KeeperOptions;
   readonly #kept = new Map<InstanceRecord, KeptService>();
   /** One for each caller, with its rights. */
   readonly #sessions = new Map<string, AttachSession>();
   /** Adopted by a replica that does not keep them, as of the last beat. */
   #neglected = new Set<InstanceRecord>();
+  readonly #silent: SilentChecks;
   readonly #stopBeats: () => void;
   #isStopped = false;
 
   constructor(options: KeeperOptions) {
     this.#options = options;
-    const { records, clock } = options;
+    const { records, clock, advertise = "127.0.0.1:0" } = options;
+    this.host = hostOf(advertise);
+    this.#silent = new SilentChecks({ ...options, kept: this.#kept, host: this.host });
     for (const service of records.records.services.values()) {
       for (const record of service.records.values()) this.index.update(record);
     }
@@ -89,15 +101,21 @@ export class Keeper {
     caller: Principal,
     isTakenOver = false,
   ): InstanceRecord {
-    const { clock, random, prober, records } = this.#options;
+    const { clock, random, prober, records, contact } = this.#options;
     const kept: KeptService = new KeptService(registration, place, caller, {
       ...{ clock, random, prober },
-      changed: () => this.#attempt(kept.registration, () => this.#write(kept)),
+      changed: () => {
+        kept.changedAtMs = clock.nowMs();
+        this.#rewrite(kept);
+      },
+      silent: () => this.#countsSilence(kept),
       outputChanged: () => {
         kept.hasNewOutput = true;
       },
       givenUp: () => this.#giveUp(kept),
     });
+    if (isTakenOver) kept.isProvisional = !contact.hearsEveryone;
+    else kept.changedAtMs = clock.nowMs();
     const former = records.records.find({ ...place, registrationId: "" });
     const replaced = former && this.#kept.get(former);
     // Before the write, which must not be taken for another machine's.
@@ -120,10 +138,31 @@ export class Keeper {
     return this.#attempt(registration, () => this.keep(registration, place, caller, true));
   }
 
+  /** What a program says of its TTL check. @returns its service; `undefined` when this replica does not run that check */
+  report(record: InstanceRecord, checkId: string, result: CheckResult): KeptService | undefined {
+    const kept = this.#kept.get(record);
+    const check = kept?.checks.get(checkId);
+    if (kept === undefined || check === undefined) return undefined;
+    this.#setProvisional(kept, false);
+    check.report(result);
+    return kept;
+  }
+
+  /** Its program has registered it again without a change: a sign of life, and newer than a deregistration elsewhere. */
+  repeat(kept: KeptService): void {
+    kept.isProvisional = false;
+    this.#write(kept, { ...kept.place, registrationId: "" });
+    for (const check of kept.checks.values()) {
+      check.endDoubt();
+      check.expireLater();
+    }
+  }
+
   /** Its services stay registered until their leases run out, or another replica adopts them. */
   stop(): void {
     this.#isStopped = true;
     this.#stopBeats();
+    this.#silent.stop();
     for (const kept of this.#kept.values()) kept.stop();
     for (const session of this.#sessions.values()) session.closed();
   }
@@ -131,7 +170,7 @@ export class Keeper {
   /** An adopted service is taken at once: without an owner it would expire if its port is closed, where its check should fail. */
   #upserted(record: InstanceRecord): void {
     this.index.update(record);
-    if (!record.isOwn || !record.isSuspect) return;
+    if (!record.isOwn || this.#kept.has(record) || !this.index.has(record)) return;
     queueMicrotask(() => {
       const registration = this.#kept.has(record) ? undefined : this.index.registrationOf(record);
       if (registration !== undefined && record.isOwn) this.takeOver(registration, leaseOf(record));
@@ -141,11 +180,31 @@ export class Keeper {
   #beat(): void {
     for (const session of this.#sessions.values()) session.beat();
     this.#takeUnkept();
-    const nowMs = this.#options.clock.nowMs();
+    const { clock, contact } = this.#options;
+    const [nowMs, { hearsEveryone }] = [clock.nowMs(), contact];
     for (const kept of this.#kept.values()) {
-      const isDue = kept.hasNewOutput && nowMs - kept.writtenAtMs >= OUTPUT_DELAY_MS;
-      if (isDue) this.#attempt(kept.registration, () => this.#write(kept));
+      if (hearsEveryone) this.#setProvisional(kept, false);
+      if (kept.hasNewOutput && nowMs - kept.writtenAtMs >= OUTPUT_DELAY_MS) this.#rewrite(kept);
     }
+    void this.#silent.review();
+  }
+
+  /** Silence proves nothing while a replica is out of reach: the program may be speaking to that one. */
+  #countsSilence(kept: KeptService): boolean {
+    if (!kept.isProvisional && this.#options.contact.hearsAll) return true;
+    this.#setProvisional(kept, true);
+    return false;
+  }
+
+  #setProvisional(kept: KeptService, isProvisional: boolean): void {
+    if (kept.isProvisional === isProvisional) return;
+    kept.isProvisional = isProvisional;
+    if (!isProvisional) for (const check of kept.checks.values()) check.endDoubt();
+    this.#rewrite(kept);
+  }
+
+  #rewrite(kept: KeptService): void {
+    this.#attempt(kept.registration, () => this.#write(kept));
   }
 
   /** An adopter without a Consul port leaves a service suspect; after a beat, any replica with one takes it. */
@@ -162,17 +221,18 @@ export class Keeper {
     }
   }
 
-  #write(kept: KeptService): InstanceRecord {
+  #write(kept: KeptService, place = kept.place): InstanceRecord {
     const { registry, clock } = this.#options;
-    const { caller, place, registration } = kept;
+    const { caller, registration, isProvisional } = kept;
     const key = sessionKey(caller);
     const revoke = (): void => this.#judgeAgain(key);
     const session =
       this.#sessions.get(key) ?? registry.attach(caller, "consul", { ...SINK, revoke });
     this.#sessions.set(key, session);
-    const [result] = session.register([kept], () =>
-      inputOf(registration, place, registry.replicaId),
-    );
+    const [result] = session.register([kept], () => ({
+      ...inputOf(registration, place, registry.replicaId),
+      isProvisional,
+    }));
     if (result === undefined || result instanceof MeshError) throw result;
     kept.place = leaseOf(result);
     kept.writtenAtMs = clock.nowMs();
@@ -229,13 +289,22 @@ export class Keeper {
     return kept;
   }
 
-  #giveUp({ caller, place, registration: { definition } }: KeptService): void {
-    const { registry, log } = this.#options;
+  /** A deregistration is final at every replica, so only one that hears them all may decide it. @returns whether it ends */
+  #giveUp({ caller, place, isProvisional, registration: { definition } }: KeptService): boolean {
+    const { registry, records, contact, log } = this.#options;
+    const record = records.records.find(place);
+    if (contact.isCutOff || record === undefined) return false;
     const fields = { service: definition.name, id: definition.id };
     log.warn(fields, "was critical for too long and is deregistered");
-    registry
-      .deregister(caller, place)
-      .catch((err: unknown) => log.warn({ ...fields, err }, "could not be deregistered"));
+    if (contact.hearsEveryone && !isProvisional) {
+      registry
+        .deregister(caller, place)
+        .catch((err: unknown) => log.warn({ ...fields, err }, "could not be deregistered"));
+    } else {
+      this.#drop(record);
+      records.expire(record);
+    }
+    return true;
   }
 }
 

@@ -20,6 +20,10 @@ export class KeptService {
   place: Place;
   /** When its record was written last (monotonic). */
   writtenAtMs = 0;
+  /** When it was registered here, or the status of a check changed (monotonic). */
+  changedAtMs = Number.NEGATIVE_INFINITY;
+  /** Its program may be speaking to a replica that this one does not hear: see `Attachment.isProvisional`. */
+  isProvisional = false;
   /** The output of a check has changed since. */
   hasNewOutput = false;
   readonly #registration: Registration;

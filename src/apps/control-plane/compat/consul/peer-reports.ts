@@ -40,9 +40,8 @@ export class PeerReports {
         JSON.parse(new TextDecoder().decode(message.payload)),
       );
       const record = records.records.find(lease as LeaseKey);
-      const check = record && keeper.kept.get(record)?.checks.get(checkId);
-      check?.report(result);
-      message.reply(check === undefined ? new Uint8Array() : TAKEN);
+      const kept = record && keeper.report(record, checkId, result);
+      message.reply(kept === undefined ? new Uint8Array() : TAKEN);
     };
     const subscription = peers?.bus.subscribe(
       peers.subjects.of("consul", registry.replicaId),

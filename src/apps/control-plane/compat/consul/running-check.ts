@@ -10,6 +10,9 @@ import { BUSY, consulProber } from "./http-check.ts";
 /** Consul's own limit. Source: hashicorp/consul, checks.DefaultBufSize. */
 const MAX_OUTPUT_CHARACTERS = 4_096;
 
+const IN_DOUBT =
+  "no report within the TTL, but the program may be reporting to a replica that is out of reach; its port accepts connections";
+
 export interface CheckOptions {
   readonly clock: Clock;
   readonly random: Random;
@@ -18,8 +21,10 @@ export interface CheckOptions {
   readonly changed: () => void;
   /** Called when only the output changes. */
   readonly outputChanged: () => void;
-  /** It was critical for as long as its definition allows. */
-  readonly givenUp: () => void;
+  /** It was critical for as long as its definition allows. @returns false to be called again after as long */
+  readonly givenUp: () => boolean;
+  /** Called when it fails without a word from the program. @returns whether that counts; if not, `judge` decides */
+  readonly silent: () => boolean;
 }
 
 /** What a check found last. */
@@ -34,6 +39,8 @@ export class RunningCheck {
   readonly #options: CheckOptions;
   readonly #monitor: HealthMonitor;
   #result: CheckResult;
+  /** Set while silence does not count: the result that it would give, and the one before. */
+  #doubt: { readonly failure: CheckResult; readonly before: CheckResult } | undefined;
   #cancelStart = () => {};
   #cancelExpiry = () => {};
   #cancelEnd = () => {};
@@ -47,9 +54,11 @@ export class RunningCheck {
       ...options,
       prober: consulProber(options.prober),
       onChange: () => undefined,
-      onResult: ({ ok, status, detail }) => {
+      onResult: ({ ok, status, detail, isRefused }) => {
         const passing = status === BUSY ? "warning" : "passing";
-        this.#found({ status: ok ? passing : "critical", output: detail });
+        const result: CheckResult = { status: ok ? passing : "critical", output: detail };
+        if (ok || status !== undefined || isRefused) this.#heard(result);
+        else this.#silent(result);
       },
     });
   }
@@ -75,7 +84,25 @@ export class RunningCheck {
   /** What the program says, which holds for the TTL. */
   report(result: CheckResult): void {
     this.expireLater();
-    this.#found(result);
+    this.#heard(result);
+  }
+
+  get isInDoubt(): boolean {
+    return this.#doubt !== undefined;
+  }
+
+  /** Decides a silence that does not count by other evidence. It may be decided again. */
+  judge(isDown: boolean): void {
+    if (this.#doubt === undefined) return;
+    const { failure, before } = this.#doubt;
+    this.#found(isDown ? failure : { status: before.status, output: IN_DOUBT });
+  }
+
+  /** Silence counts again, from now. */
+  endDoubt(): void {
+    if (this.#doubt === undefined) return;
+    this.#doubt = undefined;
+    this.expireLater();
   }
 
   stop(): void {
@@ -83,6 +110,17 @@ export class RunningCheck {
     this.#monitor.stop();
     this.#cancelExpiry();
     this.#cancelEnd();
+  }
+
+  #heard(result: CheckResult): void {
+    this.#doubt = undefined;
+    this.#found(result);
+  }
+
+  #silent(failure: CheckResult): void {
+    const before = this.#doubt?.before ?? this.#result;
+    if (this.#options.silent()) this.#heard(failure);
+    else this.#doubt = { failure, before };
   }
 
   #found({ status, output }: CheckResult): void {
@@ -103,7 +141,7 @@ export class RunningCheck {
     this.#cancelExpiry();
     this.#cancelExpiry = this.#options.clock.after(ttlMs, () => {
       const output = `TTL expired (last output before timeout: ${this.#result.output})`;
-      this.#found({ status: "critical", output });
+      this.#silent({ status: "critical", output });
     });
   }
 
@@ -111,6 +149,8 @@ export class RunningCheck {
     const { deregisterAfterMs } = this.definition;
     this.#cancelEnd();
     if (deregisterAfterMs === undefined || this.#result.status !== "critical") return;
-    this.#cancelEnd = this.#options.clock.after(deregisterAfterMs, this.#options.givenUp);
+    this.#cancelEnd = this.#options.clock.after(deregisterAfterMs, () => {
+      if (!this.#options.givenUp()) this.#endLater();
+    });
   }
 }

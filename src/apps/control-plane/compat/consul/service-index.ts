@@ -42,6 +42,10 @@ export class ServiceIndex {
     this.#natives.delete(record);
   }
 
+  has(record: InstanceRecord): boolean {
+    return this.#natives.has(record);
+  }
+
   registrationOf(record: InstanceRecord): Registration | undefined {
     return fromNative(this.#natives.get(record));
   }

@@ -19,7 +19,7 @@ import { candidatesOf } from "./names.ts";
 /** Clients keep the list that they have; a short one would replace it. */
 const NOT_YET: HttpAnswer = {
   status: 503,
-  body: "this replica has just started and has not heard from all instances yet; ask another one, or again when it has settled\n",
+  body: "this replica has just started or is cut off from the others, and may not know all instances; ask another one, or again later\n",
 };
 
 const NOT_FOUND: HttpAnswer = { status: 404, body: "there is no such application or instance\n" };
@@ -42,11 +42,12 @@ export function readsOf(
     if (!isList && lookUp === undefined) return undefined;
     const catalog = registry.catalog(caller, DEFAULT_NAMESPACE);
     if (!catalog.isWhole) return NOT_YET;
+    const missing = catalog.isCutOff ? NOT_YET : NOT_FOUND;
     const format = formatFor(accept);
     if (isList) return lists.get(format)?.answer(catalog, acceptsGzip);
     const { contentType } = format;
     return lookUp?.({ catalog, format, name, id }).then((body) =>
-      body === undefined ? NOT_FOUND : { status: 200, body, contentType },
+      body === undefined ? missing : { status: 200, body, contentType },
     );
   };
 }

@@ -1,3 +1,4 @@
+import { hostOf } from "../../../../core/model/host-port.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
@@ -68,7 +69,7 @@ function connect(
 ): { readonly client: NacosClient; readonly connection: NacosConnection } {
   const sendAway = () =>
     sink.fail(new MeshError("DRAINING", "this replica sends its clients to others; connect again"));
-  const session = registry.attach(caller, "nacos", {
+  const session = registry.attach(caller, `nacos-${hostOf(caller.peer)}`, {
     notice: (lease, kind) => registrations.noticed(lease, kind),
     drain: sendAway,
     end: sendAway,

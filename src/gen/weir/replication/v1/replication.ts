@@ -207,6 +207,8 @@ export interface Attachment {
   suspect: boolean;
   /** What a client of another registry registered, for that registry's clients: its name, a colon, and JSON. Mostly empty. */
   native: string;
+  /** Whether the owner renews it in place of a client that may be speaking to another replica. A replica that hears the client outranks it. */
+  provisional: boolean;
 }
 
 /** The end of attachments, which keeps them from coming back. */
@@ -248,7 +250,11 @@ export interface Heartbeat {
   /** What it can do beyond release 0.1. A feature that needs all replicas waits until each one lists its capability. */
   capabilities: string[];
   /** Its clients, so that replicas with more than their share can send it some. Release 0.1 does not say. */
-  streams: StreamCounts | undefined;
+  streams:
+    | StreamCounts
+    | undefined;
+  /** Its monotonic clock in milliseconds, which others return in ReceivedPosition.echo_ms. */
+  sentMs?: bigint | undefined;
 }
 
 /** The clients of a replica that could move to another one. */
@@ -273,6 +279,8 @@ export interface ReceivedPosition {
   silentMs: bigint;
   /** The latest epoch of that replica that was heard of, received or not: it must begin above. */
   heardEpoch: bigint;
+  /** Heartbeat.sent_ms of that replica's last heartbeat, plus the time since it arrived. It tells a delay from a difference of clocks. */
+  echoMs?: bigint | undefined;
 }
 
 /** Asks for one chunk of instances. The first chunk opens a session; all chunks of it are of one moment. */
@@ -1040,6 +1048,7 @@ function createBaseAttachment(): Attachment {
     revision: 0n,
     suspect: false,
     native: "",
+    provisional: false,
   };
 }
 
@@ -1071,6 +1080,9 @@ export const Attachment: MessageFns<Attachment> = {
     }
     if (message.native !== "") {
       writer.uint32(58).string(message.native);
+    }
+    if (message.provisional !== false) {
+      writer.uint32(64).bool(message.provisional);
     }
     return writer;
   },
@@ -1142,6 +1154,14 @@ export const Attachment: MessageFns<Attachment> = {
             }
 
             message.native = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.provisional = reader.bool();
             continue;
           }
         }
@@ -1258,6 +1278,7 @@ function createBaseHeartbeat(): Heartbeat {
     settled: false,
     capabilities: [],
     streams: undefined,
+    sentMs: undefined,
   };
 }
 
@@ -1301,6 +1322,12 @@ export const Heartbeat: MessageFns<Heartbeat> = {
     }
     if (message.streams !== undefined) {
       StreamCounts.encode(message.streams, writer.uint32(90).fork()).join();
+    }
+    if (message.sentMs !== undefined) {
+      if (BigInt.asUintN(64, message.sentMs) !== message.sentMs) {
+        throw new globalThis.Error("value provided for field message.sentMs of type uint64 too large");
+      }
+      writer.uint32(96).uint64(message.sentMs);
     }
     return writer;
   },
@@ -1406,6 +1433,14 @@ export const Heartbeat: MessageFns<Heartbeat> = {
             message.streams = StreamCounts.decode(reader, reader.uint32());
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.sentMs = reader.uint64() as bigint;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1488,7 +1523,7 @@ export const StreamCounts: MessageFns<StreamCounts> = {
 };
 
 function createBaseReceivedPosition(): ReceivedPosition {
-  return { origin: undefined, seq: 0n, silentMs: 0n, heardEpoch: 0n };
+  return { origin: undefined, seq: 0n, silentMs: 0n, heardEpoch: 0n, echoMs: undefined };
 }
 
 export const ReceivedPosition: MessageFns<ReceivedPosition> = {
@@ -1513,6 +1548,12 @@ export const ReceivedPosition: MessageFns<ReceivedPosition> = {
         throw new globalThis.Error("value provided for field message.heardEpoch of type uint64 too large");
       }
       writer.uint32(32).uint64(message.heardEpoch);
+    }
+    if (message.echoMs !== undefined) {
+      if (BigInt.asUintN(64, message.echoMs) !== message.echoMs) {
+        throw new globalThis.Error("value provided for field message.echoMs of type uint64 too large");
+      }
+      writer.uint32(40).uint64(message.echoMs);
     }
     return writer;
   },
@@ -1560,6 +1601,14 @@ export const ReceivedPosition: MessageFns<ReceivedPosition> = {
             }
 
             message.heardEpoch = reader.uint64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.echoMs = reader.uint64() as bigint;
             continue;
           }
         }

@@ -8,6 +8,7 @@ import type { ServiceKey } from "../../../../../core/model/names.ts";
 import type { Tally } from "../../../../../core/model/tally.ts";
 import type { ReplicaAddress } from "../../../../../ports/destination.ts";
 import type { RegistryService } from "../../../../../ports/registry-service.ts";
+import { isMissingService } from "../../named-services.ts";
 import { answerTo, type DnsAnswer, type DnsCode } from "../core/dns-answer.ts";
 import { type DnsEndpoint, dnsEndpoints } from "../core/dns-endpoint.ts";
 import { type DnsQuery, readQuery } from "./dns-query.ts";
@@ -107,8 +108,7 @@ export class DnsResponder {
       this.#listed.set(view, { version: view.version, endpoints });
       return endpoints;
     } catch (error) {
-      if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND")
-        return service === SERVERS ? this.#servers() : [];
+      if (isMissingService(error)) return service === SERVERS ? this.#servers() : [];
       throw error;
     }
   }

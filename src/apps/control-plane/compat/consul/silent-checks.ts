@@ -1,0 +1,129 @@
+import type { Instance } from "../../../../core/model/instance.ts";
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { InstanceRecord } from "../../../../core/registry/record.ts";
+import { type ScopeCount, SelfPreservation } from "../../../../core/registry/self-preservation.ts";
+import { UNREACHABLE_AFTER_MS } from "../../../../core/registry/unowned.ts";
+import { doorOf, type ProbeAddress } from "../../../../core/replication/orphan-probe.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Prober } from "../../../../ports/prober.ts";
+import type { KeptService } from "./kept-service.ts";
+import type { RunningCheck } from "./running-check.ts";
+
+/** Each probe holds a socket for up to two seconds. */
+const MAX_PROBES = 32;
+const PROBE_TIMEOUT_MS = 2_000;
+
+export interface SilentChecksOptions {
+  readonly clock: Clock;
+  readonly prober: Prober;
+  readonly kept: ReadonlyMap<InstanceRecord, KeptService>;
+  /** Where others reach this machine: a loopback address that was registered from there can be probed. */
+  readonly host: string;
+}
+
+interface Doubted {
+  readonly record: InstanceRecord;
+  readonly check: RunningCheck;
+  readonly door: ProbeAddress;
+}
+
+/**
+ * Judges checks that heard nothing while a replica is out of reach. The program may be reporting to that one, or this one's
+ * network may be at fault, so the port decides, as it does for other instances without an owner.
+ */
+export class SilentChecks {
+  readonly #options: SilentChecksOptions;
+  readonly #guard = new SelfPreservation();
+  readonly #abort = new AbortController();
+  /** Since when the port of a check has neither accepted nor refused. */
+  #unreachableSinceMs = new Map<RunningCheck, number>();
+  #isAtWork = false;
+
+  constructor(options: SilentChecksOptions) {
+    this.#options = options;
+  }
+
+  /** Probes all of them once, unless that is under way. Never rejects. */
+  async review(): Promise<void> {
+    if (this.#isAtWork) return;
+    this.#isAtWork = true;
+    const waiting = this.#doubted();
+    const unreachable: Doubted[] = [];
+    const work = async (): Promise<void> => {
+      for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
+        if (!(await this.#probe(next))) unreachable.push(next);
+      }
+    };
+    await Promise.all(Array.from({ length: Math.min(MAX_PROBES, waiting.length) }, work));
+    this.#judgeUnreachable(unreachable.filter((one) => this.#isKept(one)));
+    this.#isAtWork = false;
+  }
+
+  stop(): void {
+    this.#abort.abort();
+  }
+
+  #doubted(): Doubted[] {
+    const doubted: Doubted[] = [];
+    for (const [record, kept] of this.#options.kept) {
+      for (const check of kept.isProvisional ? kept.checks.values() : []) {
+        const door = check.isInDoubt ? this.#doorOf(record.instance, kept, check) : undefined;
+        if (door !== undefined) doubted.push({ record, check, door });
+      }
+    }
+    return doubted;
+  }
+
+  #doorOf(instance: Instance, kept: KeptService, check: RunningCheck): ProbeAddress | undefined {
+    const target = check.definition.plan?.target;
+    if (target !== undefined) return { host: target.host, port: target.port };
+    const { machine, definition } = kept.registration;
+    return definition.port === 0 ? undefined : doorOf(instance, machine === this.#options.host);
+  }
+
+  #isKept({ record, check }: Doubted): boolean {
+    const kept = this.#options.kept.get(record);
+    return !this.#abort.signal.aborted && kept?.checks.get(check.definition.id) === check;
+  }
+
+  /** @returns whether the port responded */
+  async #probe(doubted: Doubted): Promise<boolean> {
+    const { check, door } = doubted;
+    const { ok, isRefused } = await this.#options.prober.probe(
+      { kind: "tcp", ...door },
+      PROBE_TIMEOUT_MS,
+      this.#abort.signal,
+    );
+    if (!ok && !isRefused) return false;
+    // A probe that fails at a port within reach has failed by the program's fault.
+    if (this.#isKept(doubted)) check.judge(!ok || check.definition.plan !== undefined);
+    return true;
+  }
+
+  #judgeUnreachable(all: readonly Doubted[]): void {
+    const nowMs = this.#options.clock.nowMs();
+    const former = this.#unreachableSinceMs;
+    this.#unreachableSinceMs = new Map(all.map(({ check }) => [check, former.get(check) ?? nowMs]));
+    const passing = all.filter(({ record }) => record.instance.health === "healthy");
+    const records = new Set(passing.map(({ record }) => record));
+    const services = new Map<ServiceKey, ScopeCount>();
+    for (const record of records) {
+      const overdue = 1 + (services.get(record.service.key)?.overdue ?? 0);
+      services.set(record.service.key, { total: usableBeside(record), overdue });
+    }
+    this.#guard.review({ total: this.#options.kept.size, overdue: records.size }, services, nowMs);
+    for (const { record, check } of passing) {
+      const silentMs = nowMs - (former.get(check) ?? nowMs);
+      const { key } = record.service;
+      if (silentMs < UNREACHABLE_AFTER_MS || record.instance.health !== "healthy") continue;
+      if (!this.#guard.mayExpire(key, usableBeside(record) <= 1, silentMs, nowMs)) continue;
+      this.#guard.expired(key, nowMs);
+      check.judge(true);
+    }
+  }
+}
+
+/** The instances of its service that get requests, itself included. */
+function usableBeside({ service: { states } }: InstanceRecord): number {
+  return states.healthy + states.suspect;
+}

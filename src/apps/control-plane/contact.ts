@@ -1,0 +1,22 @@
+/** How far a replica can speak for its cluster. */
+export interface Contact {
+  /** It hears too few of the others, or none hears it: it may lack their changes, and they may lack its own. */
+  readonly isCutOff: boolean;
+  /**
+   * A client that is silent here is not speaking to another replica instead: all have been heard for some seconds,
+   * apart from those whose port is closed, or that have been silent for ten minutes.
+   */
+  readonly hearsAll: boolean;
+  /** The same, also for those, until they are forgotten after a day. */
+  readonly hearsEveryone: boolean;
+  /** Whether the clients of all replicas can learn of what this one changed at that time (monotonic). */
+  isShared(changedAtMs: number): boolean;
+}
+
+/** Of a replica that runs alone. */
+export const ALONE: Contact = {
+  isCutOff: false,
+  hearsAll: true,
+  hearsEveryone: true,
+  isShared: () => true,
+};

@@ -1,0 +1,47 @@
+import type { RemovalReason } from "../model/endpoint.ts";
+import type { Instance } from "../model/instance.ts";
+import type { Origin } from "../model/origin.ts";
+import type { RegisterInput } from "./admission.ts";
+import { type Attachment, FOR_GOOD, type ProcessState } from "./instance-state.ts";
+import type { InstanceRecord } from "./record.ts";
+
+/** The attachment that a replica writes for a registration, numbered above the former one. */
+export function attachmentOf(
+  instance: Instance,
+  { defaults, isProvisional }: RegisterInput,
+  self: Origin,
+  former: Attachment | undefined,
+): Attachment {
+  // Its client moved here from another replica without a new generation: this replica takes the lease over.
+  const isTakeover =
+    former?.instance.generation === instance.generation &&
+    former.owner.replicaId !== self.replicaId;
+  // Without a spread, which would cost each of them some 40 bytes more.
+  const attachment = {
+    instance,
+    defaults,
+    adoption: (former?.adoption ?? 0) + (isTakeover ? 1 : 0),
+    owner: self,
+    revision: revisionAfter(former, self),
+    isSuspect: false,
+  };
+  return isProvisional === true ? { ...attachment, isProvisional } : attachment;
+}
+
+/** Of the next state of an attachment that this run of this replica owns. */
+export function revisionAfter(former: Attachment | undefined, self: Origin): number {
+  const isOwn = former?.owner.replicaId === self.replicaId && former.owner.epoch === self.epoch;
+  return isOwn ? former.revision + 1 : 0;
+}
+
+export function endedAs(
+  { process, instance, adoption }: InstanceRecord,
+  reason: RemovalReason,
+  hlc: number,
+): ProcessState {
+  const last =
+    reason === "expired"
+      ? { generation: instance.generation, adoption }
+      : { generation: FOR_GOOD, adoption: 0 };
+  return { ...process, attachment: undefined, end: { ...last, reason, hlc } };
+}

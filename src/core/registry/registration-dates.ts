@@ -1,0 +1,65 @@
+import type { RegisterInput } from "./admission.ts";
+import { type HybridClock, hlcAt } from "./hlc.ts";
+import type { Claim } from "./process-order.ts";
+import type { InstanceRecord } from "./record.ts";
+import type { OtherReplicas, RegistryOptions } from "./registry-options.ts";
+
+/** Dates registrations, so that every replica orders them alike, whichever it hears of first. */
+export class RegistrationDates {
+  readonly #hlc: HybridClock;
+  readonly #others: OtherReplicas | undefined;
+  readonly #recoversUntilMs: number;
+  readonly #hearsAll = (): boolean => this.#others?.hearsAll() ?? true;
+  /** When each manual registration of this replica was last repeated. */
+  readonly #repeatedHlc = new WeakMap<InstanceRecord, number>();
+
+  constructor(hlc: HybridClock, { others, recoversUntilMs }: RegistryOptions) {
+    this.#hlc = hlc;
+    this.#others = others;
+    this.#recoversUntilMs = recoversUntilMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  claimOf(
+    { firstRegisteredHlc, unansweredMs }: RegisterInput,
+    time: { readonly wallMs: number },
+  ): Claim {
+    const claimed =
+      firstRegisteredHlc ??
+      (unansweredMs === undefined ? undefined : hlcAt(time.wallMs - unansweredMs));
+    // A plain registration does not read the clock.
+    const firstHlc = claimed === undefined ? undefined : this.#hlc.accepted(claimed, time.wallMs);
+    return { firstHlc, hearsAll: this.#hearsAll };
+  }
+
+  /**
+   * The first registration of a process that is new here. A client can make up its claim, and would then pass for the
+   * oldest of its service: the claim counts only as far back as this replica may have missed a registration.
+   * @param given by the registry itself
+   */
+  firstOf(
+    given: number | undefined,
+    claimed: number | undefined,
+    time: { readonly nowMs: number; readonly wallMs: number },
+  ): number {
+    if (given !== undefined) {
+      this.#hlc.advance(given);
+      return given;
+    }
+    if (claimed !== undefined && time.nowMs < this.#recoversUntilMs) return claimed;
+    if (claimed === undefined || this.#others === undefined) return this.#hlc.tick(time.wallMs);
+    return Math.max(claimed, hlcAt(time.wallMs - this.#others.mayLackMs()));
+  }
+
+  /** A manual registration was made, or made again. */
+  repeated(
+    record: InstanceRecord,
+    given: number | undefined,
+    time: { readonly wallMs: number },
+  ): void {
+    if (this.#others !== undefined) this.#repeatedHlc.set(record, given ?? hlcAt(time.wallMs));
+  }
+
+  lastRepeated(record: InstanceRecord): number | undefined {
+    return this.#repeatedHlc.get(record);
+  }
+}
