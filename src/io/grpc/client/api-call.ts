@@ -1,10 +1,15 @@
 import type { ClientUnaryCall, Metadata as GrpcMetadata, ServiceError } from "@grpc/grpc-js";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { UnaryApi } from "../../../ports/unary-api.ts";
 import { apiError } from "./api-error.ts";
 import type { ChannelAccess } from "./channel-access.ts";
 
 /** A person waits at the terminal; a healthy control plane answers in milliseconds. */
 const CALL_TIMEOUT_MS = 5_000;
+
+/** Less than the five seconds in which a server wants its ping answered. */
+const TRUSTED_FOR_MS = 4_000;
 
 /** The largest page that the API allows, for the fewest round trips. */
 export const PAGE_SIZE = 1_000;
@@ -34,6 +39,31 @@ export function caller(address: string, access: ChannelAccess): Call {
         else void apiError(error, address, access).then(reject);
       });
     });
+}
+
+/**
+ * A process that computes or is suspended answers no pings, so the server closes the connection, which only the
+ * next call finds out. After a pause that call is `probe`, which is harmless, and the real one connects anew.
+ */
+export function probedAfterPauses(call: Call, probe: () => Promise<unknown>, clock: Clock): Call {
+  let lastAtMs: number | undefined;
+  let probing: Promise<unknown> | undefined;
+  return async (method, request, timeoutMs) => {
+    const pauseMs = clock.nowMs() - (lastAtMs ?? clock.nowMs());
+    lastAtMs = clock.nowMs();
+    if (pauseMs > TRUSTED_FOR_MS) {
+      probing ??= probe()
+        .catch((error: unknown) => {
+          // A frozen server must not cost two timeouts.
+          if (error instanceof MeshError && error.code === "TIMEOUT") throw error;
+        })
+        .finally(() => {
+          probing = undefined;
+        });
+    }
+    if (probing !== undefined) await probing;
+    return call(method, request, timeoutMs);
+  };
 }
 
 /** Every method of a generated client as such a call. */

@@ -22,11 +22,12 @@ import {
 import { WeightServiceClient } from "../../../gen/weir/v1/weight.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
 import type { ControlPlaneApi, RenewOutcome } from "../../../ports/control-plane-api.ts";
+import { systemClock } from "../../system-clock.ts";
 import { msToDuration } from "../../wire/duration.ts";
 import { defaultsToWire, instanceToWire } from "../../wire/instance.ts";
 import { metadataToWire } from "../../wire/parts.ts";
 import { policyStoreFromWire } from "../policy-store-state.ts";
-import { allPages, type Call, caller, PAGE_SIZE, unaryApi } from "./api-call.ts";
+import { allPages, type Call, caller, PAGE_SIZE, probedAfterPauses, unaryApi } from "./api-call.ts";
 import { explanationFromWire } from "./api-explanation.ts";
 import { drainReport, instanceListing, leaseGrant, serviceSummary } from "./api-listings.ts";
 import { trafficApi } from "./api-traffic.ts";
@@ -51,7 +52,11 @@ export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS
   const sharing = { ...CHANNEL, channelOverride: registry.getChannel() };
   const admin = new AdminServiceClient(address, credentials, sharing);
   const discovery = new DiscoveryServiceClient(address, credentials, sharing);
-  const call = caller(address, access);
+  const call = probedCaller(
+    address,
+    access,
+    new RightsServiceClient(address, credentials, sharing),
+  );
 
   return {
     async listServices(namespace) {
@@ -107,6 +112,12 @@ export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS
     ...generatedApis(address, credentials, sharing, call),
     close: () => registry.close(),
   };
+}
+
+function probedCaller(address: string, access: ChannelAccess, rights: RightsServiceClient): Call {
+  const call = caller(address, access);
+  // It needs no right, so the audit log gets no refusal.
+  return probedAfterPauses(call, () => call(rights.getCaller.bind(rights), {}), systemClock);
 }
 
 function adminApi(

@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { type Call, probedAfterPauses } from "./api-call.ts";
+
+/** A connection whose next call fails, as after the server closed it. */
+function stage() {
+  const clock = new FakeClock();
+  const state = { failure: undefined as MeshError | undefined, sent: [] as unknown[] };
+  const send = async (request: unknown): Promise<never> => {
+    const { failure } = state;
+    state.failure = undefined;
+    state.sent.push(request);
+    if (failure !== undefined) throw failure;
+    return request as never;
+  };
+  const plain: Call = (_method, request) => send(request);
+  const call = probedAfterPauses(plain, () => send("probe"), clock);
+  return { clock, state, call: (request: string) => call(expect.unreachable as never, request) };
+}
+
+test("calls after a long pause succeed although the server has closed the connection", async () => {
+  const { clock, state, call } = stage();
+  await call("first");
+  await call("second");
+  clock.advance(20_000);
+  state.failure = new MeshError("UNREACHABLE", "it closed the connection");
+  await Promise.all([call("a"), call("b")]);
+  expect(state.sent).toEqual(["first", "second", "probe", "a", "b"]);
+});
+
+test("a server that froze in the pause costs one timeout, and is sent no change", async () => {
+  const { clock, state, call } = stage();
+  await call("first");
+  clock.advance(20_000);
+  state.failure = new MeshError("TIMEOUT", "it did not answer");
+  await expect(call("a")).rejects.toThrow("it did not answer");
+  expect(state.sent).toEqual(["first", "probe"]);
+});
