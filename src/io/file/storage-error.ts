@@ -24,6 +24,13 @@ export function storageFailed(action: string, path: string, cause: unknown): Mes
   });
 }
 
+/** Whether a smaller file might have been written. @param error of `storageFailed` */
+export function isOutOfRoom(error: unknown): boolean {
+  return (
+    error instanceof MeshError && ["ENOSPC", "EDQUOT", "EFBIG"].includes(errorCode(error.cause))
+  );
+}
+
 /** A code such as `ENOENT`; `""` for errors without one. */
 export function errorCode(error: unknown): string {
   const code = error instanceof Error && "code" in error ? error.code : "";

@@ -6,9 +6,10 @@ import { balancingIn, policyChange, policyOf } from "../../../../../test/support
 import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import { resourceKey } from "../../../../core/resources/resource.ts";
+import { storageFailed } from "../../../../io/file/storage-error.ts";
 import { KEEP_HISTORY_MS } from "../core/clearable.ts";
 import type { ResourceStore } from "../ports/resource-store.ts";
-import { openFileStore, readResourceFile } from "./file-store.ts";
+import { openFileStore, readResourceFile, shedHistoryIfFull } from "./file-store.ts";
 
 const key = serviceKey("default", "orders");
 
@@ -84,4 +85,18 @@ test("the file has version 2 only while it holds more than balancing policies", 
   clock.advance(KEEP_HISTORY_MS);
   await write(store, "2");
   expect(version()).toBe("1");
+});
+
+test("a disk without room for the history still takes a deletion", async () => {
+  const store = openFileStore(path, new FakeClock());
+  await store.write(policyChange(serviceKey("default", "carts"), "random"));
+  for (const balancing of ["random", "peak_ewma", undefined])
+    await store.write(policyChange(key, balancing));
+  const full = storageFailed("write", path, Object.assign(new Error(), { code: "ENOSPC" }));
+  let written: number[] = [];
+  await shedHistoryIfFull(store.content(), async ({ revisions }) => {
+    if (revisions.length > 2) throw full;
+    written = revisions.map(({ revision }) => revision);
+  });
+  expect(written).toEqual([1, 4]);
 });

@@ -8,7 +8,7 @@ import {
   writeChecksummed,
 } from "../../../../io/file/checksummed.ts";
 import { type FileFormat, POLICY_FILE } from "../../../../io/file/formats.ts";
-import { storageFailed } from "../../../../io/file/storage-error.ts";
+import { isOutOfRoom, storageFailed } from "../../../../io/file/storage-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import { isPlainPolicy, type Revision } from "../core/revision.ts";
@@ -85,7 +85,24 @@ async function save(path: string, content: SavedResources): Promise<void> {
   } catch (error) {
     throw storageFailed("create", dirname(path), error);
   }
-  await writeChecksummed(path, formatFor(content), fileChunks(content));
+  await shedHistoryIfFull(content, (kept) =>
+    writeChecksummed(path, formatFor(kept), fileChunks(kept)),
+  );
+}
+
+/** A file is replaced by a second one. If there is no room for that, it is written without replaced revisions. */
+export async function shedHistoryIfFull(
+  content: SavedResources,
+  write: (content: SavedResources) => Promise<void>,
+): Promise<void> {
+  try {
+    await write(content);
+  } catch (error) {
+    if (!isOutOfRoom(error)) throw error;
+    const latest = new Map(content.revisions.map(({ key, revision }) => [key, revision]));
+    const revisions = content.revisions.filter(({ key, revision }) => latest.get(key) === revision);
+    await write({ ...content, revisions });
+  }
 }
 
 /** What either file would hold. */
