@@ -17,8 +17,9 @@ const NOT_ENABLED = 10076;
 const NOT_CLUSTERED = 10074;
 /** No suitable peers; system unavailable; not the leader. */
 const WITHOUT_QUORUM: ReadonlySet<number> = new Set([10005, 10008, 10009]);
+const INSUFFICIENT_RESOURCES = 10023;
 /** Limits of the account, of the server's resources, and of its file storage. */
-const WITHOUT_STORAGE: ReadonlySet<number> = new Set([10002, 10023, 10047]);
+const WITHOUT_STORAGE: ReadonlySet<number> = new Set([10002, INSUFFICIENT_RESOURCES, 10047]);
 /** How other errors say the same: no peer has room, or the stream's own limit is reached. */
 const SAYS_FULL = /insufficient storage|maximum (bytes|messages) exceeded/;
 
@@ -31,7 +32,7 @@ const NO_JETSTREAM: PolicyTrouble = {
 const NO_QUORUM: PolicyTrouble = {
   kind: "no-quorum",
   message:
-    "JetStream does not answer: a majority of its servers must be up and connected, with room on their disks (`nats server report jetstream`)",
+    "JetStream does not answer: a majority of its servers must be up and connected, with room on their disks and below max_file_store (`nats server report jetstream`)",
 };
 
 const ONE_COPY =
@@ -42,7 +43,7 @@ function storageFull(description: string): PolicyTrouble {
     kind: "storage-full",
     message:
       `JetStream's storage is used up (${description}): raise max_file_store of the NATS servers, or the limit of their account, ` +
-      "or delete streams that are not needed (`nats server report jetstream`)",
+      "or delete streams that are not needed (`nats server report jetstream`). Before 2.10.4, NATS may count removed messages until it is restarted",
   };
 }
 
@@ -71,14 +72,26 @@ function refusedBecause({ err_code: number = 0, description }: ApiError): Policy
   return WITHOUT_QUORUM.has(number) ? NO_QUORUM : { kind: "other", message: description };
 }
 
+export function isStorageFull(error: unknown): boolean {
+  return policyTrouble(error).kind === "storage-full";
+}
+
+/** The error of a full NATS, for a write that is not even sent. */
+export function noRoom(description: string): NatsError {
+  const refusal = { code: 400, err_code: INSUFFICIENT_RESOURCES, description };
+  return Object.assign(new NatsError(description, String(refusal.code)), { api_error: refusal });
+}
+
 /** Calls `listener` whenever NATS forbids a subject to this connection. */
 export function onForbidden(
   connection: NatsConnection,
-  listener: (trouble: PolicyTrouble) => void,
+  listener: (trouble: PolicyTrouble, subject: string) => void,
 ): void {
   const read = async (): Promise<void> => {
     for await (const { permissionContext: at } of connection.status()) {
-      if (at) listener(forbidden(at.operation === "publish" ? "publish" : "subscribe", at.subject));
+      if (at === undefined) continue;
+      const operation = at.operation === "publish" ? "publish" : "subscribe";
+      listener(forbidden(operation, at.subject), at.subject);
     }
   };
   // Its end is reported by `closed`.

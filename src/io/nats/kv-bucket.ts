@@ -15,6 +15,8 @@ const NAME_IN_USE = 10058;
 const MAX_BYTES_REQUIRED = 10113;
 /** "wrong last sequence"; since 2.11 a replicated stream answers with the second one. */
 const WRONG_LAST_SEQUENCE: readonly number[] = [10071, 10164];
+/** "sequence not found", and "no message found" as the reason of a failed deletion. */
+const NOT_REMOVED: readonly number[] = [10043, 10057];
 
 export interface BucketConfig {
   readonly bucket: string;
@@ -86,6 +88,15 @@ export async function ifFresh<T>(written: Promise<T>): Promise<T | undefined> {
   } catch (error) {
     if (WRONG_LAST_SEQUENCE.includes(codeOf(error))) return undefined;
     throw error;
+  }
+}
+
+/** For the removal of a message, which another replica may have removed first. */
+export async function ifPresent(removed: Promise<unknown>): Promise<void> {
+  try {
+    await removed;
+  } catch (error) {
+    if (!NOT_REMOVED.includes(codeOf(error))) throw error;
   }
 }
 

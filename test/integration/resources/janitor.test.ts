@@ -5,6 +5,7 @@ import { KEEP_HISTORY_MS } from "../../../src/apps/control-plane/resources/core/
 import type { Revision } from "../../../src/apps/control-plane/resources/core/revision.ts";
 import { NatsBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
+import { openNatsStream } from "../../../src/apps/control-plane/resources/io/nats-stream.ts";
 import { Janitor } from "../../../src/apps/control-plane/resources/janitor.ts";
 import { type ServiceKey, serviceKey } from "../../../src/core/model/names.ts";
 import { natsLeaseCell } from "../../../src/io/nats/lease-cell.ts";
@@ -144,7 +145,8 @@ async function bucketAt(server: NatsServerProcess): Promise<NatsBucket> {
   if (url === undefined) throw new Error("no server");
   const connection = await dialNats(url, options);
   onTestFinished(() => connection.close());
-  return NatsBucket.open(connection, { ...options, bucket: "weir-policies-test", replicas: 1 });
+  const named = { ...options, bucket: "weir-policies-test", replicas: 1 };
+  return new NatsBucket(await openNatsStream(connection, named), named);
 }
 
 /** All that the stream keeps, oldest first. */

@@ -74,8 +74,8 @@ test("only what is in force counts, in bytes of UTF-8", () => {
   expect(book.usage).toEqual({ count: 1, bytes: 12 });
 });
 
-test("history has a size limit, which never takes what is in force", () => {
-  const spec = "x".repeat(MAX_HISTORY_BYTES / 4 - 1_000);
+test("history has a limit in bytes, which never takes what is in force", () => {
+  const spec = "€".repeat(MAX_HISTORY_BYTES / 12 - 1_000);
   for (const revision of [1, 2, 3]) book.record(decided(carts, revision, { spec }));
   for (const revision of [4, 5, 6, 7, 8]) book.record(decided(orders, revision, { spec }));
   expect([revisionsOf(carts), revisionsOf(orders)]).toEqual([[3], [8, 7, 6, 5, 4]]);

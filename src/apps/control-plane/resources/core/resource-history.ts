@@ -30,11 +30,6 @@ export class ResourceHistory {
     return this.#lastRevision;
   }
 
-  /** All kept revisions. */
-  get size(): number {
-    return this.#histories.size + this.#replaced.size;
-  }
-
   /** The highest leader term seen so far; 0 for none. */
   get highestTerm(): number {
     return this.#terms.highest;
@@ -135,5 +130,5 @@ export class ResourceHistory {
 }
 
 function sizeOf({ spec }: Revision): number {
-  return REVISION_BYTES + (spec?.length ?? 0);
+  return REVISION_BYTES + utf8Length(spec ?? "");
 }

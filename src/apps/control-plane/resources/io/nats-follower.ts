@@ -11,6 +11,9 @@ import type { BucketState, NatsBucket } from "./nats-bucket.ts";
 /** Reading the whole stream fails when no entry arrives for this long. */
 const STALL_MS = 10_000;
 
+/** Of a stream that seems to lack something, and changes while it is read. */
+const MAX_READS = 3;
+
 export interface FollowerOptions {
   readonly bucket: string;
   readonly lastGood: LastGoodCopy;
@@ -40,7 +43,7 @@ export class NatsFollower {
   readonly #options: FollowerOptions;
   /** The latest revision that the watch reported. */
   #seenRevision = 0;
-  /** Messages that the stream is expected to hold beyond the revisions of `history`; fewer mean that some were removed. */
+  /** Not above 0: the messages that the stream counted, less those that its watch reported. */
   #surplus = 0;
   #stopWatch: () => void = () => undefined;
   #reading: Promise<void> | undefined;
@@ -59,10 +62,13 @@ export class NatsFollower {
     if (!this.isSuspect && this.#reading === undefined) {
       // As of the question, because this replica can learn of newer revisions before the answer arrives.
       const { found: former, history } = this;
-      const { lastRevision, size } = history;
+      const { lastRevision } = history;
+      const { count } = bucket.usage;
       const found = await bucket.state();
       const isSame =
-        found.identity === former?.identity && found.messageCount >= size + this.#surplus;
+        found.identity === former?.identity &&
+        found.depth === former.depth &&
+        found.messageCount >= count + this.#surplus;
       const isExpected =
         this.alarm === ""
           ? found.lastRevision >= lastRevision
@@ -103,7 +109,7 @@ export class NatsFollower {
     this.isSuspect = true;
   }
 
-  async #readAll(bucket: NatsBucket): Promise<void> {
+  async #readAll(bucket: NatsBucket, attempt = 1): Promise<void> {
     this.#stopWatch();
     this.isSuspect = true;
     const { identity, history } = this;
@@ -112,15 +118,21 @@ export class NatsFollower {
     const found = await bucket.state();
     if (connection !== this.#connection) throw new Error("the connection to NATS ended");
     const read = await this.#follow(bucket, found);
+    const why = whyForked(known, { ...found, history: read });
+    if (why !== "" && attempt < MAX_READS) {
+      // A write during the read may have removed a revision before its turn, and its successor is still to come.
+      const { lastRevision } = await bucket.state();
+      if (connection !== this.#connection) throw new Error("the connection to NATS ended");
+      if (lastRevision !== found.lastRevision) return this.#readAll(bucket, attempt + 1);
+    }
     this.found = found;
     this.isSuspect = false;
-    this.#raise(whyForked(known, { ...found, history: read }));
+    this.#raise(why);
     this.untrusted = this.alarm === "" ? undefined : read;
-    this.#surplus = found.messageCount - history.size;
+    this.#surplus = Math.min(0, found.messageCount - bucket.usage.count);
     if (this.alarm !== "") return this.#stopWatch();
     // Older history, and what this replica wrote during the read.
     for (const own of found.identity === identity ? history.revisions() : []) read.record(own);
-    this.#surplus = Math.min(0, found.messageCount - read.size);
     this.history = read;
     this.identity = found.identity;
     const keys = new Set([...history.list(), ...read.list()].map(({ key }) => key));

@@ -1,21 +1,16 @@
-import type { NatsConnection } from "nats";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { ResourceKey } from "../../../../core/resources/resource.ts";
 import type { SharedBucket } from "../../../../io/cluster-bus.ts";
 import {
-  onForbidden,
   type PolicyTrouble,
   policyTrouble,
   withoutConnection,
 } from "../../../../io/nats/jetstream-trouble.ts";
-import { dialNats } from "../../../../io/nats/nats-dial.ts";
-import { NatsLink } from "../../../../io/nats/nats-link.ts";
-import { parseServers } from "../../../../io/nats/nats-settings.ts";
-import type { BusProblem } from "../../../../ports/bus.ts";
 import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
 import { repairs } from "../core/forks.ts";
 import type { ResourceHistory } from "../core/resource-history.ts";
 import { etagMismatch, isExpected, type NewRevision, type Revision } from "../core/revision.ts";
+import type { BucketStream } from "../ports/bucket-stream.ts";
 import type {
   ResourceChange,
   ResourceStore,
@@ -25,6 +20,8 @@ import type {
 } from "../ports/resource-store.ts";
 import { NatsBucket } from "./nats-bucket.ts";
 import { type FollowerOptions, NatsFollower } from "./nats-follower.ts";
+import { natsStreamLink, type StreamLink } from "./stream-link.ts";
+import { type RoomOptions, StreamRoom } from "./stream-room.ts";
 
 /** How often this replica's copy is compared with the stream. */
 const VERIFY_INTERVAL_MS = 15_000;
@@ -35,26 +32,32 @@ const MAX_ATTEMPTS = 3;
 /** Writes under way at once. More would only queue in NATS, and run into their timeout there. */
 const MAX_WRITING = 16;
 
-export interface NatsStoreOptions extends SharedBucket, FollowerOptions {
+export interface NatsStoreOptions extends SharedBucket, FollowerOptions, RoomOptions {
+  /** Default: to the NATS servers of these options. */
+  readonly link?: StreamLink;
   readonly verifyIntervalMs?: number;
   readonly signer?: ValueSigner | undefined;
+}
+
+/** What belongs to one connection. */
+interface Opened {
+  readonly bucket: NatsBucket;
+  readonly room: StreamRoom;
 }
 
 /** Resources of a cluster in JetStream. Reads come from memory. Writes need NATS' quorum and fail without it. */
 export class NatsStore implements ResourceStore, SharedStore {
   readonly shared: SharedStore = this;
   readonly #options: NatsStoreOptions;
-  readonly #link: NatsLink;
+  readonly #link: ReturnType<StreamLink>;
   readonly #copy: NatsFollower;
   /** The last write of each lane; none rejects. */
   readonly #lanes: Promise<unknown>[] = [];
   #writeCount = 0;
-  #bucket: NatsBucket | undefined;
+  #opened: Opened | undefined;
   #cancelVerify: () => void = () => undefined;
   /** Why resources cannot be changed now, apart from the alarm. */
   #trouble: PolicyTrouble | undefined = withoutConnection({ message: "NATS has not answered yet" });
-  /** Why the last connection could not be used, until `problem` reports its end. */
-  #unusable: PolicyTrouble | undefined;
   /** The last change, if NATS did not store it: the stream can be read then, and nothing else seems wrong. */
   #refused: { readonly change: NewRevision; readonly trouble: PolicyTrouble } | undefined;
   /** The last write that failed: those that waited behind it do not each wait for their own timeouts. */
@@ -63,23 +66,18 @@ export class NatsStore implements ResourceStore, SharedStore {
   /** Connects in the background. @throws MeshError INVALID_ARGUMENT */
   constructor(options: NatsStoreOptions) {
     this.#options = options;
-    const servers = parseServers(options);
+    const { link = natsStreamLink(options) } = options;
     this.#copy = new NatsFollower(options);
-    this.#link = new NatsLink({
-      servers,
-      dial: (server) => dialNats(server, options),
-      clock: options.clock,
-      random: options.random,
-      events: {
-        ready: (connection) => this.#ready(connection),
-        lost: (_connection, problem) => this.#lose(withoutConnection(problem)),
-        replaced: () => undefined,
-        problem: (problem) => this.#problem(problem),
-        // Heard in `#ready` already, because a denial can be why a connection never gets ready.
-        denied: () => undefined,
+    this.#link = link({
+      ready: (stream) => this.#ready(stream),
+      lost: (trouble) => this.#lose(trouble),
+      failed: (trouble) => {
+        if (this.#opened === undefined) this.#trouble = trouble;
+      },
+      forbidden: (trouble) => {
+        this.#trouble = trouble;
       },
     });
-    this.#link.start();
   }
 
   get history(): ResourceHistory {
@@ -97,7 +95,7 @@ export class NatsStore implements ResourceStore, SharedStore {
       const problem = `policies cannot be changed now: ${trouble.message}`;
       return { ...base, problem, problemKind: trouble.kind };
     }
-    const problem = this.#bucket?.unreadable ?? "";
+    const problem = this.#opened?.bucket.unreadable ?? "";
     return { ...base, isWritable: true, problem, ...(problem !== "" && { problemKind: "other" }) };
   }
 
@@ -121,7 +119,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   }
 
   async clear({ etag: _, revision, ...over }: Revision, term: number): Promise<boolean> {
-    const bucket = await this.#verified();
+    const { bucket } = await this.#verified();
     // A revision from a later leader arrived, so this replica does not lead any more.
     if (term < this.history.highestTerm) return false;
     const stored = await bucket.put({ ...over, changeId: "", clearedInTerm: term }, revision, true);
@@ -134,15 +132,15 @@ export class NatsStore implements ResourceStore, SharedStore {
   }
 
   async repair(): Promise<number> {
-    const bucket = this.#bucket;
-    if (bucket === undefined) throw this.#unwritable();
+    if (this.#opened === undefined) throw this.#unwritable();
+    const { bucket, room } = this.#opened;
     try {
       this.markSuspect();
       await this.#copy.check(bucket);
       const { untrusted, history, identity } = this.#copy;
       const changes = untrusted === undefined ? [] : repairs(history, untrusted);
       for (const change of changes) {
-        const stored = await bucket.put(change, (await bucket.head(change.key)).previous);
+        const stored = await room.put(change, (await bucket.head(change.key)).previous);
         if (stored === undefined) throw new Error("another change came between");
       }
       await bucket.markRepaired(identity);
@@ -183,8 +181,8 @@ export class NatsStore implements ResourceStore, SharedStore {
   /** @returns `undefined` when another write came first. */
   async #attempt({ expected, ...decided }: ResourceChange): Promise<Revision | undefined> {
     const { key, changeId } = decided;
-    const bucket = await this.#verified();
-    const { newest, previous } = await bucket.head(key);
+    const opened = await this.#verified();
+    const { newest, previous } = await opened.bucket.head(key);
     if (newest !== undefined) this.#copy.learn(newest);
     // Written by an attempt whose answer was lost, or by the caller's own retry.
     if (newest?.changeId === changeId) return newest;
@@ -192,86 +190,74 @@ export class NatsStore implements ResourceStore, SharedStore {
     if (!isExpected(expected, present)) throw etagMismatch(key, expected, present);
     const change = { ...decided, changedAtMs: this.#options.clock.wallMs() };
     try {
-      const stored = await bucket.put(change, previous);
+      const stored = await opened.room.put(change, previous);
       this.#refused = undefined;
       if (stored !== undefined) this.#copy.learn(stored);
       return stored;
     } catch (error) {
-      if (this.#bucket === bucket) this.#refused = { change, trouble: policyTrouble(error) };
+      if (this.#opened === opened) this.#refused = { change, trouble: policyTrouble(error) };
       throw error;
     }
   }
 
-  /** Finds out whether NATS would accept by now what it refused. */
-  async #rehearse(bucket: NatsBucket): Promise<void> {
+  /** Makes room, and finds out whether NATS would accept by now what it refused. */
+  async #tend(room: StreamRoom): Promise<void> {
+    if (this.#copy.alarm !== "") return;
     const refused = this.#refused;
-    if (refused === undefined || this.#copy.alarm !== "") return;
-    const trouble = await bucket.rehearse(refused.change).then(() => undefined, policyTrouble);
+    const isWanted = refused?.trouble.kind === "storage-full";
+    await room.tend(this.#options.leaseTrouble?.() !== undefined, isWanted);
+    if (refused === undefined) return;
+    const trouble = await room.rehearse(refused.change).then(() => undefined, policyTrouble);
     if (this.#refused === refused) this.#refused = trouble && { ...refused, trouble };
   }
 
   /** The bucket, after a new comparison with the stream. @throws MeshError STORAGE_FAILED */
-  async #verified(): Promise<NatsBucket> {
-    const bucket = this.#bucket;
-    if (bucket !== undefined) await this.#verify(bucket);
-    if (bucket === undefined || this.#copy.alarm !== "") throw this.#unwritable();
-    return bucket;
+  async #verified(): Promise<Opened> {
+    const opened = this.#opened;
+    if (opened !== undefined) await this.#verify(opened);
+    if (opened === undefined || this.#copy.alarm !== "") throw this.#unwritable();
+    return opened;
   }
 
   #unwritable(): MeshError {
     return new MeshError("STORAGE_FAILED", this.state.problem, { retryAfterMs: 2_000 });
   }
 
-  async #verify(bucket: NatsBucket): Promise<void> {
-    await this.#copy.check(bucket);
-    if (this.#bucket === bucket) this.#trouble = undefined;
+  async #verify(opened: Opened): Promise<void> {
+    await this.#copy.check(opened.bucket);
+    if (this.#opened === opened) this.#trouble = undefined;
   }
 
   /** Rejects when this connection cannot be used for resources. */
-  async #ready(connection: NatsConnection): Promise<void> {
-    onForbidden(connection, (trouble) => {
-      this.#trouble = trouble;
-      if (this.#bucket === undefined) this.#unusable = trouble;
-    });
-    try {
-      const bucket = await NatsBucket.open(connection, this.#options);
-      this.#copy.stop();
-      await this.#copy.check(bucket);
-      this.#bucket = bucket;
-      this.#trouble = undefined;
-      this.#unusable = undefined;
-      this.#verifyLater(bucket);
-    } catch (error) {
-      this.#unusable ??= policyTrouble(error);
-      throw error;
-    }
+  async #ready(stream: BucketStream): Promise<void> {
+    const bucket = new NatsBucket(stream, this.#options);
+    this.#copy.stop();
+    await this.#copy.check(bucket);
+    this.#opened = { bucket, room: new StreamRoom(bucket, this.#options) };
+    this.#trouble = undefined;
+    this.#verifyLater(this.#opened);
   }
 
-  #problem(problem: BusProblem): void {
-    if (this.#bucket === undefined) this.#trouble = this.#unusable ?? withoutConnection(problem);
-    this.#unusable = undefined;
-  }
-
-  #verifyLater(bucket: NatsBucket): void {
+  #verifyLater(opened: Opened): void {
     const { clock, verifyIntervalMs = VERIFY_INTERVAL_MS } = this.#options;
     const dueRevision = this.#copy.found?.lastRevision ?? 0;
     this.#cancelVerify();
     this.#cancelVerify = clock.after(verifyIntervalMs, () => {
       this.#copy.expectRevision(dueRevision);
-      this.#verify(bucket)
-        .then(() => this.#rehearse(bucket))
+      this.#verify(opened)
+        .then(() => this.#tend(opened.room))
         .catch((error: unknown) => {
           // A subject that NATS forbids explains more than the answer that is missing because of it.
-          if (this.#bucket === bucket) this.#trouble ??= policyTrouble(error);
+          if (this.#opened === opened) this.#trouble ??= policyTrouble(error);
         })
         .finally(() => {
-          if (this.#bucket === bucket) this.#verifyLater(bucket);
+          if (this.#opened === opened) this.#verifyLater(opened);
         });
     });
   }
 
   #lose(trouble: PolicyTrouble): void {
-    this.#bucket = undefined;
+    this.#opened = undefined;
     this.#refused = undefined;
     this.#copy.stop();
     this.#cancelVerify();

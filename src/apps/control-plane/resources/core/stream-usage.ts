@@ -1,0 +1,100 @@
+/** What a message takes in a stream. */
+export interface Stored {
+  readonly revision: number;
+  readonly bytes: number;
+}
+
+/** The sizes of the messages in a stream that keeps the latest `depth` of each key. */
+export class StreamUsage {
+  readonly depth: number;
+  count = 0;
+  /** Of the latest message of each key. */
+  latestBytes = 0;
+  /** Of all others. */
+  replacedBytes = 0;
+  /** Newest first. */
+  readonly #keys = new Map<string, readonly Stored[]>();
+
+  constructor(depth: number) {
+    this.depth = depth;
+  }
+
+  /** Messages may be added in any order, and twice. @param isAlone it removed the older ones of its key */
+  add(key: string, message: Stored, isAlone: boolean): void {
+    const { revision } = message;
+    const others = (this.#keys.get(key) ?? []).filter(
+      (one) => one.revision > revision || (one.revision < revision && !isAlone),
+    );
+    const all = [...others, message].sort((a, b) => b.revision - a.revision);
+    this.#set(key, all.slice(0, this.depth));
+  }
+
+  latest(key: string): Stored | undefined {
+    return this.#keys.get(key)?.[0];
+  }
+
+  forget(key: string): void {
+    this.#set(key, []);
+  }
+
+  /** The same stream after its depth was changed. */
+  atDepth(depth: number): StreamUsage {
+    const usage = new StreamUsage(depth);
+    for (const [key, messages] of this.#keys) usage.#set(key, messages.slice(0, depth));
+    return usage;
+  }
+
+  /** The greatest depth, up to `limit`, at which the present replaced messages take at most `bytes`. */
+  depthWithin(bytes: number, limit: number): number {
+    return this.#depthWithin(bytes, limit, (messages, age) => messages[age]);
+  }
+
+  /** The same, if each key that is cut short now goes on getting messages like its latest. */
+  depthToGrowWithin(bytes: number, limit: number): number {
+    return this.#depthWithin(bytes, limit, (messages, age) =>
+      messages.length < this.depth ? messages[age] : (messages[age] ?? messages[0]),
+    );
+  }
+
+  /** The revisions that a lower depth would remove. */
+  beyond(depth: number): number[] {
+    return [...this.#keys.values()].flatMap((all) => all.slice(depth).map((one) => one.revision));
+  }
+
+  /** The lowest revision that a depth would keep; 0 for an empty stream. */
+  firstWithin(depth: number): number {
+    let first = 0;
+    for (const messages of this.#keys.values()) {
+      const revision = messages.slice(0, depth).at(-1)?.revision ?? 0;
+      if (first === 0 || revision < first) first = revision;
+    }
+    return first;
+  }
+
+  #depthWithin(
+    bytes: number,
+    limit: number,
+    at: (messages: readonly Stored[], age: number) => Stored | undefined,
+  ): number {
+    let sum = 0;
+    for (let age = 1; age < limit; age++) {
+      for (const messages of this.#keys.values()) sum += at(messages, age)?.bytes ?? 0;
+      if (sum > bytes) return age;
+    }
+    return limit;
+  }
+
+  #set(key: string, messages: readonly Stored[]): void {
+    this.#count(this.#keys.get(key) ?? [], -1);
+    this.#count(messages, 1);
+    if (messages.length === 0) this.#keys.delete(key);
+    else this.#keys.set(key, messages);
+  }
+
+  #count([latest, ...replaced]: readonly Stored[], sign: 1 | -1): void {
+    if (latest === undefined) return;
+    this.count += sign * (1 + replaced.length);
+    this.latestBytes += sign * latest.bytes;
+    for (const { bytes } of replaced) this.replacedBytes += sign * bytes;
+  }
+}

@@ -1,0 +1,108 @@
+import {
+  headers,
+  JsHeaders,
+  type KvEntry,
+  KvWatchInclude,
+  type NatsConnection,
+  type StreamInfo,
+} from "nats";
+import { MAX_TOTAL_BYTES } from "../../../../core/resources/resource.ts";
+import { accountRoom } from "../../../../io/nats/account-room.ts";
+import { ensureBucket, ifFresh, ifPresent, streamOf } from "../../../../io/nats/kv-bucket.ts";
+import { TimedOutError } from "../../../../io/nats/within-time.ts";
+import { MAX_REVISIONS } from "../core/revision.ts";
+import type { BucketStream, StreamFacts, StreamMessage } from "../ports/bucket-stream.ts";
+
+/** A quorum answers within milliseconds. The election of a leader takes a second or two; a retry then succeeds. */
+const ANSWER_WITHIN_MS = 1_500;
+
+/** Before 2.10.4. Source: nats-server, `enforceMsgPerSubjectLimit` in server/filestore.go. */
+const MISCOUNTING_VERSION = /^2\.(\d\.|10\.[0-3]\b)/;
+
+export interface StreamOptions {
+  readonly bucket: string;
+  /** NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
+  readonly replicas: number;
+}
+
+/** The stream of resources in JetStream. */
+export async function openNatsStream(
+  connection: NatsConnection,
+  { bucket, replicas }: StreamOptions,
+): Promise<BucketStream> {
+  const client = connection.jetstream({ timeout: ANSWER_WITHIN_MS });
+  const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS });
+  const kv = await client.views.kv(bucket, { bindOnly: true, allow_direct: false });
+  const { streams } = manager;
+  const version = connection.info?.version ?? "";
+  const withinRoom = await accountRoom(manager, version, replicas);
+  const name = streamOf(bucket);
+  const config = { bucket, replicas, history: MAX_REVISIONS, maxBytes: 2 * MAX_TOTAL_BYTES };
+  return {
+    miscountsTrimming: MISCOUNTING_VERSION.test(version),
+    async facts(description) {
+      const more = { description, deny_delete: false };
+      return factsOf(await ensureBucket(manager, { ...config, more }));
+    },
+    async update({ description, depth, maxBytes }) {
+      await streams.update(name, {
+        ...(description !== undefined && { description }),
+        ...(depth !== undefined && { max_msgs_per_subject: depth }),
+        ...(maxBytes !== undefined && { max_bytes: Number.isFinite(maxBytes) ? maxBytes : -1 }),
+      });
+    },
+    async last(key) {
+      const entry = await kv.get(key);
+      return entry === null ? undefined : messageOf(entry);
+    },
+    async publish(key, value, { previous, isAlone }) {
+      const rollUp = headers();
+      if (isAlone) rollUp.set(JsHeaders.RollupHdr, JsHeaders.RollupValueSubject);
+      const bytes = Buffer.from(value);
+      const expect = previous !== undefined && { expect: { lastSubjectSequence: previous } };
+      const published = withinRoom(bytes.length, () =>
+        client.publish(`$KV.${bucket}.${key}`, bytes, { headers: rollUp, ...expect }),
+      );
+      return (await ifFresh(published))?.seq;
+    },
+    async follow(listener) {
+      const entries = await kv.watch({ include: KvWatchInclude.AllHistory });
+      const read = async (): Promise<void> => {
+        for await (const entry of entries) listener(messageOf(entry), entry.delta === 0);
+      };
+      // NatsStore notices a broken watch by comparing the last revision with `facts`.
+      read().catch(() => undefined);
+      return () => entries.stop();
+    },
+    remove: (revision) => ifPresent(streams.deleteMessage(name, revision, false)),
+    async purge(which) {
+      const request =
+        "key" in which ? { filter: `$KV.${bucket}.${which.key}` } : { seq: which.below };
+      await streams.purge(name, request);
+    },
+  };
+}
+
+function factsOf({ state, config, cluster, created }: StreamInfo): StreamFacts {
+  // Without a leader, a restarted server reports its own copy, which may be old.
+  if (cluster !== undefined && !cluster.leader) throw new TimedOutError("there is no leader");
+  const followers = cluster?.replicas?.filter(({ current, offline }) => current && !offline);
+  const limit = (value: number): number => (value > 0 ? value : Number.POSITIVE_INFINITY);
+  return {
+    description: config.description ?? "",
+    createdMs: Date.parse(created),
+    lastRevision: state.last_seq,
+    messageCount: state.messages,
+    depth: limit(config.max_msgs_per_subject),
+    maxBytes: limit(config.max_bytes),
+    allowsRemoval: !config.deny_delete,
+    // A server without a cluster is its own leader.
+    copies: { wanted: config.num_replicas, current: (followers?.length ?? 0) + 1 },
+  };
+}
+
+function messageOf(entry: KvEntry): StreamMessage {
+  const { key, revision, operation, created } = entry;
+  const value = operation === "PUT" ? entry.string() : undefined;
+  return { key, revision, value, createdMs: created.getTime() };
+}

@@ -1,0 +1,69 @@
+import {
+  onForbidden,
+  type PolicyTrouble,
+  policyTrouble,
+  withoutConnection,
+} from "../../../../io/nats/jetstream-trouble.ts";
+import { dialNats, type NatsDialOptions } from "../../../../io/nats/nats-dial.ts";
+import { NatsLink } from "../../../../io/nats/nats-link.ts";
+import { parseServers } from "../../../../io/nats/nats-settings.ts";
+import type { BucketStream } from "../ports/bucket-stream.ts";
+import { openNatsStream, type StreamOptions } from "./nats-stream.ts";
+
+/** Only making room needs these, and it says itself what is missing. Changes work without them. */
+const FOR_ROOM = /^\$JS\.API\.STREAM\.(UPDATE|PURGE|MSG\.DELETE)\./;
+
+export interface StreamEvents {
+  /** There is a new connection. Rejects when it cannot be used, and another is tried. */
+  ready(stream: BucketStream): Promise<void>;
+  lost(trouble: PolicyTrouble): void;
+  /** An attempt to connect failed. */
+  failed(trouble: PolicyTrouble): void;
+  forbidden(trouble: PolicyTrouble): void;
+}
+
+/** Keeps a connection to the stream until `close`. No event comes before it has returned. */
+export type StreamLink = (events: StreamEvents) => { close(): Promise<void> };
+
+/** @throws MeshError INVALID_ARGUMENT */
+export function natsStreamLink(options: NatsDialOptions & StreamOptions): StreamLink {
+  const servers = parseServers(options);
+  return (events) => {
+    /** Why the last connection could not be used, until `problem` reports its end. */
+    let unusable: PolicyTrouble | undefined;
+    const link = new NatsLink({
+      servers,
+      dial: (server) => dialNats(server, options),
+      clock: options.clock,
+      random: options.random,
+      events: {
+        async ready(connection) {
+          let isReady = false;
+          onForbidden(connection, (trouble, subject) => {
+            if (FOR_ROOM.test(subject)) return;
+            events.forbidden(trouble);
+            if (!isReady) unusable = trouble;
+          });
+          try {
+            await events.ready(await openNatsStream(connection, options));
+            isReady = true;
+            unusable = undefined;
+          } catch (error) {
+            unusable ??= policyTrouble(error);
+            throw error;
+          }
+        },
+        lost: (_connection, problem) => events.lost(withoutConnection(problem)),
+        replaced: () => undefined,
+        problem(problem) {
+          events.failed(unusable ?? withoutConnection(problem));
+          unusable = undefined;
+        },
+        // Heard in `ready` already, because a denial can be why a connection never gets ready.
+        denied: () => undefined,
+      },
+    });
+    link.start();
+    return link;
+  };
+}

@@ -1,0 +1,51 @@
+/** A stream as its leader reports it. */
+export interface StreamFacts {
+  readonly description: string;
+  /** Milliseconds since 1970. */
+  readonly createdMs: number;
+  readonly lastRevision: number;
+  readonly messageCount: number;
+  /** Messages kept per key: one more removes the key's oldest. */
+  readonly depth: number;
+  /** Infinite when only the server or the account has a limit. */
+  readonly maxBytes: number;
+  /** False for a stream that an earlier release created; NATS does not let that be changed. */
+  readonly allowsRemoval: boolean;
+  /** Copies as configured, and those that the stream's leader reports as up to date. */
+  readonly copies: { readonly wanted: number; readonly current: number };
+}
+
+export interface StreamMessage {
+  readonly key: string;
+  readonly revision: number;
+  /** `undefined` for the mark that `nats kv del` or `purge` leaves. */
+  readonly value: string | undefined;
+  /** Milliseconds since 1970. */
+  readonly createdMs: number;
+}
+
+export interface PublishOptions {
+  /** The key's latest revision, 0 for none. Without it, nothing is compared. */
+  readonly previous?: number;
+  /** Also removes all older messages of the key, atomically. */
+  readonly isAlone: boolean;
+}
+
+/** The stream behind a key-value bucket, over one connection. Promises reject with the errors of NATS. */
+export interface BucketStream {
+  /** Whether the server goes on counting as used what a lower `depth` removed, until it restarts. */
+  readonly miscountsTrimming: boolean;
+  /** Creates the stream when it does not exist, with this description. */
+  facts(description: string): Promise<StreamFacts>;
+  /** Rejects a `maxBytes` for which NATS has no room. */
+  update(change: Partial<Pick<StreamFacts, "description" | "depth" | "maxBytes">>): Promise<void>;
+  last(key: string): Promise<StreamMessage | undefined>;
+  /** @returns the revision; `undefined` when `previous` is not the latest any more. */
+  publish(key: string, value: string, options: PublishOptions): Promise<number | undefined>;
+  /** Reports all stored messages, then each new one, in order. @returns a function that ends the watch. */
+  follow(listener: (message: StreamMessage, isLast: boolean) => void): Promise<() => void>;
+  /** Needs `allowsRemoval`. A message that is gone already is no failure. */
+  remove(revision: number): Promise<void>;
+  /** Removes all messages below a revision, or all of a key. */
+  purge(which: { readonly below: number } | { readonly key: string }): Promise<void>;
+}
