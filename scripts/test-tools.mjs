@@ -10,8 +10,12 @@ import { delimiter, join } from "node:path";
  */
 const TOOLS = ["nginx", "wrk", "openssl", "python3", "nats-server", "dig", "haproxy", "etcd"];
 
+/** Partitions between network namespaces, which only root on Linux can make. */
+const NETWORK_TOOLS =
+  process.platform === "linux" && process.getuid() === 0 ? ["ip", "iptables"] : [];
+
 /** Only `npm run test:full` needs these. */
-const FULL_TOOLS = ["pip3", "initdb", "prometheus", "faketime"];
+const FULL_TOOLS = ["pip3", "initdb", "prometheus", "faketime", ...NETWORK_TOOLS];
 
 /** Packages whose names differ from their programs'. */
 const PACKAGES = {
@@ -19,6 +23,7 @@ const PACKAGES = {
   etcd: process.platform === "darwin" ? "etcd" : "etcd-server",
   faketime: process.platform === "darwin" ? "libfaketime" : "faketime",
   initdb: "postgresql",
+  ip: "iproute2",
   pip3: process.platform === "darwin" ? "python3" : "python3-pip",
 };
 

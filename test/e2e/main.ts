@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--seed N] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 
 import { differential } from "../conformance/differential/differential.ts";
@@ -25,6 +25,7 @@ import { identityClients } from "./identity/identity-clients.ts";
 import { rotate } from "./identity/rotate.ts";
 import { library } from "./library/library.ts";
 import { rateLimit } from "./limits/rate-limit.ts";
+import { nemesis } from "./nemesis/nemesis.ts";
 import { leave } from "./programs/leave.ts";
 import { programs } from "./programs/programs.ts";
 import { registryFailover } from "./registries/registry-failover.ts";
@@ -52,6 +53,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     rebalance,
     "nats-outage": natsOutage,
     partition,
+    nemesis,
     tcp,
     xds,
     "xds-deploy": xdsDeploy,
@@ -76,7 +78,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--seed N] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
@@ -84,6 +86,7 @@ async function main(): Promise<number> {
     options: {
       json: { type: "boolean", default: false },
       small: { type: "boolean", default: false },
+      seed: { type: "string", default: "1" },
       only: { type: "string" },
       rps: { type: "string" },
       instances: { type: "string" },
@@ -106,6 +109,7 @@ async function main(): Promise<number> {
     requestsPerSecond: Number(values.rps ?? base.requestsPerSecond),
     instances: Number(values.instances ?? base.instances),
     dashboard: { ...base.dashboard, ...(values.pictures && { pictures: values.pictures }) },
+    nemesis: { ...base.nemesis, seed: Number(values.seed) },
     upgrade: { checkout: values.checkout, agentsFirst: values["agents-first"] },
   };
   const { result, shortfalls } = await run(scale, (line) => process.stderr.write(`${line}\n`));

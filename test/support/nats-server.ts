@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { appendFileSync, existsSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -35,6 +35,8 @@ export interface NatsServerOptions {
   readonly config?: string;
   /** Enables streams and key-value buckets, stored in a folder that survives restarts. */
   readonly hasJetStream?: boolean;
+  /** A file that also gets its log. */
+  readonly logPath?: string;
 }
 
 /** The program's path, or `undefined` when it is not installed (`apt-get install nats-server`). */
@@ -92,6 +94,8 @@ export class NatsServerProcess {
     const child = new RunningProcess(command[0] ?? binary, command.slice(1), {});
     this.#process = child;
     running.add(child);
+    const { logPath } = this.#options;
+    if (logPath) child.child.stderr?.on("data", (text: string) => appendFileSync(logPath, text));
     child.exited.then(
       () => running.delete(child),
       () => undefined,
@@ -116,6 +120,11 @@ export class NatsServerProcess {
   /** SIGKILL, and waits for the end; `start` brings it back. */
   async kill(): Promise<void> {
     await this.#process?.end("SIGKILL");
+  }
+
+  /** Removes its streams while it does not run, as the loss of its disk does. */
+  wipe(): Promise<void> {
+    return rm(join(this.#folder, "streams"), { recursive: true, force: true });
   }
 
   /** Ends it for good, and removes its files. */

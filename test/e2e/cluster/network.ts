@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { networkInterfaces } from "node:os";
 import type { Stage } from "../harness/stage.ts";
 
 /** Of the bridge, and of the namespaces behind it. */
@@ -93,12 +94,21 @@ export class Network {
     run([...to.within, "iptables", "-A", "INPUT", "-s", from.ip, "-j", "DROP"]);
   }
 
+  /** As `cut`, for several senders. @returns what ends this cut, and no other */
+  block(from: readonly Pick<Machine, "ip">[], to: Machine): () => void {
+    const rule = ["INPUT", "-s", from.map(({ ip }) => ip).join(), "-j", "DROP"];
+    run([...to.within, "iptables", "-A", ...rule]);
+    return () => run([...to.within, "iptables", "-D", ...rule]);
+  }
+
   /** Everything passes again. */
   heal(): void {
     for (const { within } of this.machines) run([...within, "iptables", "-F", "INPUT"]);
   }
 
   #build(): void {
+    const taken = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+    if (taken.some(({ address }) => address === this.ip)) throw new Error(`${this.ip} is in use`);
     run(["ip", "link", "add", this.#bridge, "type", "bridge"]);
     run(["ip", "addr", "add", `${this.ip}/24`, "dev", this.#bridge]);
     run(["ip", "link", "set", this.#bridge, "up"]);

@@ -37,6 +37,8 @@ export interface Scale {
   readonly dashboard: DashboardScale;
   /** Small: one fault instead of twelve. */
   readonly alarms: { readonly isSmall: boolean };
+  /** Small: two fixed faults instead of those of the seed. */
+  readonly nemesis: { readonly seed: number; readonly isSmall: boolean };
   /** How many service names come and go in `soak`. */
   readonly soakNames: number;
   /** Of each agent in `deploy`. Default: 1. */
@@ -95,6 +97,7 @@ export const FULL_SCALE: Scale = {
   partition: FULL_PARTITION,
   dashboard: { services: 50, instancesEach: 4 },
   alarms: { isSmall: false },
+  nemesis: { seed: 1, isSmall: false },
   soakNames: 100_000,
 };
 
@@ -116,6 +119,7 @@ export const SMALL_SCALE: Scale = {
   partition: SMALL_PARTITION,
   dashboard: { services: 10, instancesEach: 3 },
   alarms: { isSmall: true },
+  nemesis: { seed: 1, isSmall: true },
   soakNames: 10_000,
 };
 

@@ -1,0 +1,95 @@
+import { join } from "node:path";
+import type { Machine } from "../cluster/network.ts";
+import { describe, httpCall } from "./http-call.ts";
+import { type Mesh, SERVICE_NAMES } from "./mesh.ts";
+import { Supervised } from "./supervised.ts";
+import { PORTS } from "./zones.ts";
+
+/** Of each caller: 32 requests a second in all. */
+const PAUSE_MS = 125;
+
+/** Longer than an agent's own limit, so that its reason is recorded. */
+const REQUEST_TIMEOUT_MS = 20_000;
+
+/** Beside the agent of its zone. */
+const GATEWAY_PORTS = { http: 8080, admin: 15002 };
+
+/** The header that a service's Route adds to responses. */
+export const STAMP_HEADER = "x-stamp";
+
+/** An agent or a gateway that sends requests to all services. */
+export interface Caller {
+  readonly name: string;
+  readonly machine: Machine;
+  readonly process: Supervised;
+  readonly origin: string;
+  readonly adminOrigin: string;
+  /** Follows the name of a service in `Host`. */
+  readonly domain: string;
+}
+
+/** An agent in each zone, and a gateway in the last one. */
+export function startCallers(mesh: Mesh): Promise<Caller[]> {
+  const starts = mesh.zones.flatMap(({ callerMachine: machine }, zone) => {
+    const listen = `${machine.ip}:${PORTS.proxy}`;
+    const settings = {
+      listen,
+      admin: `${machine.ip}:${PORTS.agentAdmin}`,
+      subscribe: SERVICE_NAMES,
+    };
+    const agent = {
+      name: `caller-${zone + 1}`,
+      machine,
+      origin: `http://${listen}`,
+      domain: "weir",
+    };
+    const own = [start(mesh, zone, "agent", agent, settings)];
+    if (zone < mesh.zones.length - 1) return own;
+    const http = `${machine.ip}:${GATEWAY_PORTS.http}`;
+    const gateway = { name: "gateway", machine, origin: `http://${http}`, domain: "weir.test" };
+    const admin = `${machine.ip}:${GATEWAY_PORTS.admin}`;
+    return [...own, start(mesh, zone, "gateway", gateway, { http, admin, route: "edge" })];
+  });
+  return Promise.all(starts);
+}
+
+/** Sends requests at a fixed rate, whether or not the former ones have ended, until the run ends. */
+export function sendLoad({ recorder }: Mesh, { name, origin, domain }: Caller): void {
+  const send = async (service: string) => {
+    const record = await recorder.timed(async () => {
+      const headers = { host: `${service}.${domain}` };
+      const answer = await httpCall(origin, { headers, timeoutMs: REQUEST_TIMEOUT_MS });
+      const isServed = answer.status === 200 && answer.text === service;
+      return isServed
+        ? { stamp: Number(answer.headers[STAMP_HEADER] ?? 0) }
+        : { failure: describe(answer) };
+    });
+    if (!recorder.isOver) recorder.history.requests.push({ caller: name, service, ...record });
+  };
+  let turn = 0;
+  recorder.repeat(PAUSE_MS, () => {
+    recorder.background(send(SERVICE_NAMES[turn++ % SERVICE_NAMES.length] ?? ""));
+    return undefined;
+  });
+}
+
+async function start(
+  mesh: Mesh,
+  zone: number,
+  command: string,
+  caller: Omit<Caller, "process" | "adminOrigin">,
+  settings: { readonly admin: string } & Record<string, unknown>,
+): Promise<Caller> {
+  const { name, machine } = caller;
+  const config = await mesh.file(name, {
+    ...{ id: name, controlPlane: mesh.addresses(zone), join: mesh.tokens.callers },
+    ...{ stateDir: join(mesh.stage.directory, name), insecure: true, accessLog: "errors" },
+    ...settings,
+  });
+  const adminOrigin = `http://${settings.admin}`;
+  const process = new Supervised(mesh.recorder, `${adminOrigin}/ready`, () =>
+    mesh.stage.weir(name, [command, "--config", config], machine.within),
+  );
+  await process.start();
+  return { ...caller, process, adminOrigin };
+}

@@ -1,0 +1,60 @@
+import type { ChangeRecord, Span } from "../history.ts";
+import type { Timeline, Violation } from "./timeline.ts";
+
+interface Reading extends Span {
+  readonly viewer: string;
+  readonly service: string;
+  readonly stamp?: number | undefined;
+}
+
+/** Without a fault, every change is confirmed. */
+export function refusedChanges(timeline: Timeline): Violation[] {
+  return timeline.history.changes.flatMap((change) => {
+    const { failure, service, startMs } = change;
+    if (failure === undefined || !timeline.isCalm(change)) return [];
+    return { law: "change-refused", atMs: startMs, subject: service, detail: failure };
+  });
+}
+
+/** A confirmed change comes into force everywhere, and nobody goes back behind one that it has applied. */
+export function lostChanges(timeline: Timeline): Violation[] {
+  const { requests, last, changes } = timeline.history;
+  const readings: Reading[] = [
+    ...requests.map((one) => ({ ...one, viewer: one.caller })),
+    ...last.stamps,
+  ];
+  const groups = Map.groupBy(readings, ({ service, viewer }) => `${service} at ${viewer}`);
+  return [...groups].flatMap(([subject, group]) => {
+    const own = changes.filter(({ service }) => service === group[0]?.service);
+    return lostAt(timeline, subject, own, group);
+  });
+}
+
+/** @param changes of one service, which are made one after the other */
+function lostAt(
+  timeline: Timeline,
+  subject: string,
+  changes: readonly ChangeRecord[],
+  readings: readonly Reading[],
+): Violation[] {
+  const violations: Violation[] = [];
+  const seen = { index: -1, atMs: 0 };
+  for (const { stamp, startMs, endMs } of readings.toSorted((a, b) => a.endMs - b.endMs)) {
+    if (stamp === undefined) continue;
+    const causes = changes.filter((one) => one.stamp === stamp && one.startMs <= endMs);
+    if (causes.some(({ failure }) => failure !== undefined)) continue;
+    const index = changes.findLastIndex((one) => causes.includes(one));
+    const owed = changes.findLastIndex(
+      (one) => one.failure === undefined && timeline.knownFrom(one.endMs) <= startMs,
+    );
+    const broken = (law: string, later: number) => {
+      const detail = `has stamp ${stamp}, not the later ${changes[later]?.stamp}`;
+      violations.push({ law, atMs: startMs, subject, detail });
+    };
+    if (index < owed) broken("change-lost", owed);
+    else if (index < seen.index && startMs > seen.atMs) broken("change-undone", seen.index);
+    // All deletions look alike, so none proves how far the viewer has come.
+    else if (index > seen.index && stamp !== 0) Object.assign(seen, { index, atMs: endMs });
+  }
+  return violations;
+}

@@ -1,0 +1,32 @@
+import type { History } from "../history.ts";
+import { lostChanges, refusedChanges } from "./change-laws.ts";
+import { neverReady, unaskedExits, wrongEnd } from "./end-laws.ts";
+import { failedRequests } from "./request-laws.ts";
+import { Timeline, type Violation } from "./timeline.ts";
+import { misleadingViews, wrongDenials } from "./view-laws.ts";
+
+const LAWS: readonly ((timeline: Timeline) => Violation[])[] = [
+  failedRequests,
+  misleadingViews,
+  wrongDenials,
+  refusedChanges,
+  lostChanges,
+  wrongEnd,
+  neverReady,
+  unaskedExits,
+];
+
+/** Judges a history by all laws. @returns the earliest first */
+export function checkHistory(history: History): Violation[] {
+  const timeline = new Timeline(history);
+  return LAWS.flatMap((law) => law(timeline)).sort((a, b) => a.atMs - b.atMs);
+}
+
+/** One line for each law and subject. */
+export function summarise(violations: readonly Violation[]): string[] {
+  const groups = Map.groupBy(violations, ({ law, subject }) => `${law}: ${subject}`);
+  return [...groups].map(([title, group]) => {
+    const [from, to] = [group[0], group.at(-1)].map((one) => ((one?.atMs ?? 0) / 1_000).toFixed(1));
+    return `${title}: ${group[0]?.detail} (${group.length} from ${from} s to ${to} s)`;
+  });
+}

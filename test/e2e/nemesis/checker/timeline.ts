@@ -1,0 +1,130 @@
+import {
+  ANY_REPLICA,
+  type Confirmation,
+  type History,
+  type ProcessRecord,
+  type Span,
+} from "../history.ts";
+
+/** After a repair: 15 s until NATS and replicas notice, and 10 s until they agree (docs/faults.md, B1 and B4). */
+export const RECOVERY_MS = 25_000;
+
+/** Without a fault, a change is everywhere in milliseconds; the rest is for a busy machine. */
+export const SPREAD_MS = 8_000;
+
+/** A report that comes later than this share of its lease may have come too late. */
+const LEASE_SHARE = 0.8;
+
+/** A law that a history breaks. */
+export interface Violation {
+  readonly law: string;
+  readonly atMs: number;
+  /** The same for all violations that one cause is likely to explain. */
+  readonly subject: string;
+  readonly detail: string;
+}
+
+/** What the mesh owes at each moment of a history. */
+export class Timeline {
+  readonly history: History;
+  /** The faults with their recovery, by their start. */
+  readonly #troubles: readonly Span[];
+  readonly #stalls: readonly Span[];
+
+  constructor(history: History) {
+    this.history = history;
+    this.#stalls = history.stalls.map(({ startMs, endMs }) => ({
+      startMs,
+      endMs: endMs + SPREAD_MS,
+    }));
+    const faults = history.faults.map(({ startMs, endMs }) => ({
+      startMs,
+      endMs: endMs + RECOVERY_MS,
+    }));
+    this.#troubles = [...faults, ...this.#stalls].sort((a, b) => a.startMs - b.startMs);
+  }
+
+  /** Whether no fault, and no recovery from one, overlaps it. */
+  isCalm(span: Span): boolean {
+    return !this.#troubles.some((trouble) => overlap(trouble, span));
+  }
+
+  /** From when everybody must know what happened at that time. No later fault excuses forgetting it. */
+  knownFrom(atMs: number): number {
+    let fromMs = atMs;
+    for (const trouble of this.#troubles) {
+      if (overlap(trouble, { startMs: fromMs, endMs: fromMs + SPREAD_MS })) fromMs = trouble.endMs;
+    }
+    return fromMs + SPREAD_MS;
+  }
+
+  /** Whether the replica lost its disk before it had to have told the others. */
+  mayBeLost({ replica, startMs, endMs }: Confirmation): boolean {
+    const untold = { startMs, endMs: this.knownFrom(endMs) };
+    return this.history.faults.some(
+      (fault) =>
+        fault.wipes !== undefined &&
+        [fault.wipes, ANY_REPLICA].includes(replica) &&
+        overlap(fault, untold),
+    );
+  }
+
+  /** Those of a service that are ready and report during the whole span, and are the latest of their id. */
+  live(service: string, span: Span): ProcessRecord[] {
+    if (this.#stalls.some((stall) => overlap(stall, span))) return [];
+    return this.history.processes.filter(
+      (one) => one.service === service && this.#liveSince(one, span) !== undefined,
+    );
+  }
+
+  /** The live ones that everybody must know by then. */
+  due(service: string, span: Span): ProcessRecord[] {
+    return this.live(service, span).filter(
+      (one) => this.knownFrom(this.#liveSince(one, span) ?? span.endMs) <= span.startMs,
+    );
+  }
+
+  /** Whether it still runs at that time, and no later process has its id. */
+  holdsItsId(one: ProcessRecord, atMs: number): boolean {
+    if (one.stoppedMs !== undefined && one.stoppedMs <= atMs) return false;
+    return !this.history.processes.some(
+      ({ service, id, startedMs }) =>
+        service === one.service && id === one.id && startedMs > one.startedMs && startedMs <= atMs,
+    );
+  }
+
+  /** Whether its one registration, which its client never repeats, may have been lost with a disk. */
+  mayBeForgotten({ way, reports }: ProcessRecord): boolean {
+    return way === "consul-http" && reports.every((report) => this.mayBeLost(report));
+  }
+
+  #liveSince(one: ProcessRecord, span: Span): number | undefined {
+    if (one.readyMs === undefined || one.readyMs > span.startMs) return undefined;
+    if (!this.holdsItsId(one, span.endMs) || this.mayBeForgotten(one)) return undefined;
+    return one.leaseMs === undefined ? one.readyMs : reportingSince(one, one.leaseMs, span);
+  }
+}
+
+/** The start of the unbroken series of confirmed reports that covers the span. */
+function reportingSince({ reports }: ProcessRecord, leaseMs: number, span: Span) {
+  let sinceMs: number | undefined;
+  let untilMs = Number.NEGATIVE_INFINITY;
+  for (const { startMs, endMs } of reports) {
+    if (untilMs >= span.endMs) break;
+    if (endMs > untilMs) sinceMs = endMs;
+    untilMs = startMs + leaseMs * LEASE_SHARE;
+  }
+  return sinceMs !== undefined && sinceMs <= span.startMs && untilMs >= span.endMs
+    ? sinceMs
+    : undefined;
+}
+
+/** Whether they have a moment in common. */
+export function overlap(a: Span, b: Span): boolean {
+  return a.startMs <= b.endMs && b.startMs <= a.endMs;
+}
+
+/** For people. */
+export function nameOf({ id, port }: ProcessRecord): string {
+  return `${id} (port ${port})`;
+}

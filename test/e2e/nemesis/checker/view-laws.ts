@@ -1,0 +1,59 @@
+import type { ViewRecord } from "../history.ts";
+import { nameOf, SPREAD_MS, type Timeline, type Violation } from "./timeline.ts";
+
+/** A viewer may refuse to answer while it is in trouble, but what it says is true. */
+export function misleadingViews(timeline: Timeline): Violation[] {
+  return timeline.history.views.flatMap((view) =>
+    view.refusal === undefined
+      ? [...omissions(timeline, view), ...returns(timeline, view)]
+      : needlessRefusal(timeline, view),
+  );
+}
+
+/** No replica tells a client that reports in time that its instance is unknown. */
+export function wrongDenials(timeline: Timeline): Violation[] {
+  const { denials, processes } = timeline.history;
+  return denials.flatMap((denial) => {
+    const one = processes.find(({ port }) => port === denial.port);
+    if (one === undefined || !timeline.due(one.service, denial).includes(one)) return [];
+    const detail = `it does not know ${nameOf(one)}`;
+    return { law: "instance-denied", atMs: denial.startMs, subject: denial.replica, detail };
+  });
+}
+
+/** Names the viewer, the registry and the service. */
+export function violationIn(view: ViewRecord, law: string, detail: string): Violation {
+  const subject = `${view.service} in ${view.registry} at ${view.viewer}`;
+  return { law, atMs: view.startMs, subject, detail };
+}
+
+function omissions(timeline: Timeline, view: ViewRecord): Violation[] {
+  const { service, serving, failing, isPartial } = view;
+  const due = timeline.due(service, view);
+  if (serving.length + failing.length === 0 && !isPartial) {
+    const lately = { startMs: view.startMs - SPREAD_MS, endMs: view.endMs };
+    const ready = timeline.live(service, lately).filter(({ way }) => way === "agent");
+    const [one] = [...due, ...ready];
+    return one ? [violationIn(view, "service-denied", `empty, although ${nameOf(one)} lives`)] : [];
+  }
+  return due.flatMap((one) => {
+    if (failing.includes(one.port)) return violationIn(view, "instance-critical", nameOf(one));
+    if (isPartial || serving.includes(one.port)) return [];
+    return violationIn(view, "instance-missing", nameOf(one));
+  });
+}
+
+function returns(timeline: Timeline, view: ViewRecord): Violation[] {
+  const listed = [...view.serving, ...view.failing];
+  return timeline.history.processes.flatMap((one) => {
+    const { deregistered, port } = one;
+    if (deregistered === undefined || !listed.includes(port)) return [];
+    if (timeline.knownFrom(deregistered.endMs) > view.startMs) return [];
+    return timeline.mayBeLost(deregistered) ? [] : violationIn(view, "instance-back", nameOf(one));
+  });
+}
+
+function needlessRefusal(timeline: Timeline, view: ViewRecord): Violation[] {
+  const lately = { startMs: view.startMs - SPREAD_MS, endMs: view.endMs };
+  return timeline.isCalm(lately) ? [violationIn(view, "view-refused", view.refusal ?? "")] : [];
+}

@@ -1,0 +1,198 @@
+import { setTimeout as delay } from "node:timers/promises";
+import type { Machine } from "../cluster/network.ts";
+import type { Caller } from "./callers.ts";
+import type { FaultRecord } from "./history.ts";
+import type { Mesh } from "./mesh.ts";
+import type { FaultKind, PlannedFault } from "./schedule.ts";
+import type { Zone } from "./zones.ts";
+
+/** Far beyond every lease, and within the life of a certificate. */
+const AHEAD_SECONDS = 3_600;
+
+/** Certificates are valid from ten minutes before they were made. */
+const BEHIND_SECONDS = 480;
+
+interface Target {
+  readonly mesh: Mesh;
+  readonly zone: Zone;
+  readonly others: readonly Zone[];
+  readonly callers: readonly Caller[];
+  /** Resolves when the fault is to be repaired. */
+  readonly hold: () => Promise<void>;
+}
+
+/** Causes a fault, holds it, and repairs it. @returns whom it concerned */
+type Fault = (
+  target: Target,
+) => Promise<Omit<FaultRecord, "name" | "startMs" | "endMs"> | undefined>;
+
+/** What the first ones send does not reach the second ones. */
+type Cut = readonly [from: readonly Pick<Machine, "ip">[], to: readonly Machine[]];
+
+const control = ({ replica, natsMachine }: Zone) => [replica.machine, natsMachine];
+const whole = (zone: Zone) => [...control(zone), zone.callerMachine];
+const apart = (a: readonly Machine[], b: readonly Machine[]): Cut[] => [
+  [a, b],
+  [b, a],
+];
+
+const FAULTS: Readonly<Record<FaultKind, Fault>> = {
+  "cut-replica-from-nats": partition(({ mesh, zone }) =>
+    apart(
+      [zone.replica.machine],
+      mesh.zones.map(({ natsMachine }) => natsMachine),
+    ),
+  ),
+  "cut-replica-from-all": partition(({ mesh: { network }, zone: { replica } }) => {
+    const rest = network.machines.filter((machine) => machine !== replica.machine);
+    return [...apart([replica.machine], rest), [[network], [replica.machine]]];
+  }),
+  "split-nats-with-replica": partition(({ zone, others }) =>
+    apart(control(zone), others.flatMap(control)),
+  ),
+  "split-zone": partition(({ zone, others }) => apart(whole(zone), others.flatMap(whole))),
+  "split-all-zones": partition(({ mesh: { zones } }) =>
+    zones.map((zone) => [zones.filter((other) => other !== zone).flatMap(whole), whole(zone)]),
+  ),
+  "zone-hears-nobody": partition(({ zone, others }) => [[others.flatMap(whole), whole(zone)]]),
+  "nobody-hears-zone": partition(({ zone, others }) => [[whole(zone), others.flatMap(whole)]]),
+  "cut-one-nats-route": partition(({ zone, others }) =>
+    apart(
+      [zone.natsMachine],
+      others.slice(0, 1).map(({ natsMachine }) => natsMachine),
+    ),
+  ),
+  "kill-all-nats": async ({ mesh: { zones }, hold }) => {
+    await Promise.all(zones.map(({ nats }) => nats.kill()));
+    await hold();
+    await Promise.all(zones.map(({ nats }) => nats.start()));
+    return undefined;
+  },
+  "kill-nats": async ({ zone: { nats }, hold }) => {
+    await nats.kill();
+    await hold();
+    await nats.start();
+    return undefined;
+  },
+  "wipe-nats": async ({ zone: { nats }, hold }) => {
+    await nats.kill();
+    await nats.wipe();
+    await hold();
+    await nats.start();
+    return undefined;
+  },
+  "pause-nats": async ({ zone: { nats }, hold }) => {
+    nats.signal("SIGSTOP");
+    await hold();
+    nats.signal("SIGCONT");
+    return undefined;
+  },
+  "kill-replica": restart("SIGKILL", ({ zone }) => [zone]),
+  "stop-replica": restart("SIGTERM", ({ zone }) => [zone]),
+  "kill-all-replicas": restart("SIGKILL", ({ mesh }) => mesh.zones),
+  "pause-replica": async ({ zone: { replica }, hold }) => {
+    replica.process.signal("SIGSTOP");
+    await hold();
+    replica.process.signal("SIGCONT");
+    return undefined;
+  },
+  "wipe-replica": async ({ mesh, zone: { replica }, hold }) => {
+    await replica.process.end("SIGKILL");
+    await replica.wipe();
+    await hold();
+    replica.joinToken = mesh.tokens.replica;
+    await replica.process.start(true);
+    replica.joinToken = undefined;
+    return { wipes: replica.name };
+  },
+  "kill-caller": async ({ zone, callers, hold }) => {
+    const victims = callers.filter(({ machine }) => machine === zone.callerMachine);
+    await Promise.all(victims.map(({ process }) => process.end("SIGKILL")));
+    await hold();
+    await Promise.all(victims.map(({ process }) => process.start()));
+    return { stops: victims.map(({ name }) => name) };
+  },
+  "clock-ahead": wrongClock(AHEAD_SECONDS),
+  "clock-behind": wrongClock(-BEHIND_SECONDS),
+};
+
+/** Runs the faults of a schedule, and records them. Resolves when all are repaired. */
+export async function inflict(
+  mesh: Mesh,
+  callers: readonly Caller[],
+  schedule: readonly PlannedFault[],
+): Promise<void> {
+  const { recorder, stage, zones } = mesh;
+  const running: { readonly planned: PlannedFault; readonly repaired: Promise<void> }[] = [];
+  const run = async ({ kind, zone: at, forMs }: PlannedFault) => {
+    const zone = zones[at] as Zone;
+    const name = `${kind} in zone ${at + 1}`;
+    const target = { mesh, zone, callers, others: zones.filter((other) => other !== zone) };
+    stage.note(name);
+    const record = await recorder.timed(async () => ({
+      name,
+      ...(await FAULTS[kind]({ ...target, hold: () => delay(forMs) })),
+    }));
+    recorder.history.faults.push(record);
+    stage.note(`repaired: ${name}`);
+  };
+  const startMs = recorder.nowMs();
+  for (const planned of schedule.toSorted((a, b) => a.atMs - b.atMs)) {
+    await delay(Math.max(0, startMs + planned.atMs - recorder.nowMs()));
+    // The repairs of an earlier episode may take longer than planned, and concern the same process.
+    const isOver = ({ atMs, forMs }: PlannedFault) => atMs + forMs < planned.atMs;
+    const rivals = running.filter(
+      (one) => isOver(one.planned) && victimOf(one.planned) === victimOf(planned),
+    );
+    const repaired = Promise.all(rivals.map((one) => one.repaired)).then(() => run(planned));
+    recorder.background(repaired);
+    running.push({ planned, repaired });
+  }
+  await Promise.all(running.map(({ repaired }) => repaired));
+}
+
+function victimOf({ kind }: PlannedFault): string | undefined {
+  return /^(?:kill|stop|pause|wipe)-(?:all-)?(replica|nats|caller)/.exec(kind)?.[1];
+}
+
+function partition(cutsOf: (target: Target) => readonly Cut[]): Fault {
+  return async (target) => {
+    const { mesh, callers, hold } = target;
+    const cuts = cutsOf(target);
+    const repairs = cuts.flatMap(([from, to]) =>
+      to.map((machine) => mesh.network.block(from, machine)),
+    );
+    await hold();
+    for (const repair of repairs) repair();
+    const isCut = (a: Machine, b: Machine) =>
+      cuts.some(([from, to]) => from.includes(a) && to.includes(b));
+    const cutOff = callers.filter(({ machine }) => {
+      const lost = mesh.replicas.filter(
+        (one) => isCut(machine, one.machine) || isCut(one.machine, machine),
+      );
+      return lost.length > mesh.replicas.length / 2;
+    });
+    return { cutsOff: cutOff.map(({ name }) => name) };
+  };
+}
+
+function restart(
+  signal: "SIGKILL" | "SIGTERM",
+  zonesOf: (target: Target) => readonly Zone[],
+): Fault {
+  return async (target) => {
+    const processes = zonesOf(target).map(({ replica }) => replica.process);
+    await Promise.all([target.hold(), ...processes.map((process) => process.end(signal))]);
+    await Promise.all(processes.map((process) => process.start()));
+    return undefined;
+  };
+}
+
+function wrongClock(seconds: number): Fault {
+  return async ({ zone: { replica }, hold }) => {
+    replica.clock.set(seconds);
+    await hold();
+    replica.clock.set(0);
+    return undefined;
+  };
+}

@@ -1,0 +1,185 @@
+import { readFile, writeFile } from "node:fs/promises";
+import { Agent } from "node:https";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { waitUntil } from "../../support/wait-until.ts";
+import { Network } from "../cluster/network.ts";
+import type { Stage } from "../harness/stage.ts";
+import type { Way } from "./history.ts";
+import { type Answer, type Call, httpCall } from "./http-call.ts";
+import type { Recorder } from "./recorder.ts";
+import { ZONES } from "./schedule.ts";
+import { MACHINES_PER_ZONE, startZones, type Zone, type ZoneReplica } from "./zones.ts";
+
+const SETUP_TIMEOUT_MS = 120_000;
+
+/** The services, and how their instances register. */
+export const SERVICES: Readonly<Record<string, Way>> = {
+  orders: "agent",
+  ledger: "agent",
+  mail: "consul-ttl",
+  search: "consul-http",
+  billing: "eureka",
+  stock: "nacos",
+};
+
+/** Their names. */
+export const SERVICE_NAMES = Object.keys(SERVICES);
+
+/** A strict cluster in three zones, and what its operator has. */
+export class Mesh {
+  readonly stage: Stage;
+  readonly recorder: Recorder;
+  readonly network: Network;
+  readonly zones: readonly Zone[];
+  readonly replicas: readonly ZoneReplica[];
+  /** Made beforehand, since no token can be made without NATS. */
+  readonly tokens = { replica: "", bearer: "", services: "", callers: "" };
+  #nextPort = 10_000;
+  #tls = new Agent();
+
+  private constructor(stage: Stage, recorder: Recorder, network: Network, zones: readonly Zone[]) {
+    this.stage = stage;
+    this.recorder = recorder;
+    this.network = network;
+    this.zones = zones;
+    this.replicas = zones.map(({ replica }) => replica);
+  }
+
+  /** As docs/security.md describes it. */
+  static async start(
+    stage: Stage,
+    recorder: Recorder,
+    serverArgs: readonly string[],
+  ): Promise<Mesh> {
+    const network = Network.create(stage, ZONES.length * MACHINES_PER_ZONE);
+    const mesh = new Mesh(
+      stage,
+      recorder,
+      network,
+      await startZones(stage, recorder, network, serverArgs),
+    );
+    await mesh.#found();
+    await mesh.#admitClients();
+    return mesh;
+  }
+
+  /** Of all replicas, beginning with that zone's. */
+  addresses(zone = 0): string[] {
+    return ZONES.map((at) => this.replica(zone + at).address("grpc"));
+  }
+
+  /** @param zone counts on in a circle */
+  replica(zone: number): ZoneReplica {
+    return this.replicas[zone % ZONES.length] as ZoneReplica;
+  }
+
+  /** On the address of the bridge, which only this run has. */
+  newPort(): number {
+    return this.#nextPort++;
+  }
+
+  /** Runs a command as the operator. */
+  command(args: readonly string[], servers = this.addresses()) {
+    return this.stage.command([...args, "--server", servers.join()]);
+  }
+
+  /** Calls a replica as clients of the other registries do: by TLS, with a token. */
+  call(
+    replica: ZoneReplica,
+    port: "admin" | "consul" | "eureka",
+    path: string,
+    call: Call = {},
+  ): Promise<Answer> {
+    const { bearer } = this.tokens;
+    const authorization =
+      port === "eureka" ? `Basic ${btoa(`weir:${bearer}`)}` : `Bearer ${bearer}`;
+    const headers = { authorization, accept: "application/json" };
+    return httpCall(`https://${replica.address(port)}${path}`, {
+      ...call,
+      headers,
+      agent: this.#tls,
+    });
+  }
+
+  /** Writes JSON, which is YAML. @returns its path */
+  async file(name: string, content: object): Promise<string> {
+    const path = join(this.stage.directory, `${name}.yaml`);
+    await writeFile(path, JSON.stringify(content, undefined, 2));
+    return path;
+  }
+
+  /** Waits until all replicas say that their answers are complete. */
+  async settled(): Promise<void> {
+    for (const replica of this.replicas) {
+      await waitUntil(`${replica.name} is settled`, SETUP_TIMEOUT_MS, async () => {
+        await delay(200);
+        const { text } = await this.call(replica, "admin", "/status");
+        return JSON.parse(text).isSettled === true;
+      });
+    }
+  }
+
+  async #found(): Promise<void> {
+    const { exit, stderr } = await this.stage.command([
+      "init",
+      "--state-dir",
+      this.replica(0).name,
+    ]);
+    if (exit !== 0) throw new Error(stderr);
+    this.#tls = new Agent({
+      ca: await readFile(join(this.stage.directory, ".weir/identity/ca.pem")),
+    });
+    await this.replica(0).process.start();
+    const token = await this.#insist(["token", "create", "--role=replica", "--uses=12"]);
+    const joins = this.replicas.slice(1).map(async (replica) => {
+      replica.joinToken = token;
+      await replica.process.start(true);
+      replica.joinToken = undefined;
+    });
+    await Promise.all(joins);
+  }
+
+  async #admitClients(): Promise<void> {
+    const foreign = SERVICE_NAMES.filter((name) => SERVICES[name] !== "agent");
+    const own = SERVICE_NAMES.filter((name) => SERVICES[name] === "agent");
+    const options = {
+      replica: ["--role=replica", "--uses=12"],
+      bearer: ["--bearer", "--role=reader", "--name=registries"],
+      services: [...own.map((name) => `--service=${name}`), "--uses=500"],
+      callers: ["--service=web", "--uses=10"],
+    };
+    for (const name of Object.keys(options) as (keyof typeof options)[]) {
+      this.tokens[name] = await this.#insist(["token", "create", ...options[name]]);
+    }
+    const grant = {
+      to: ["reader/registries"],
+      verbs: ["register", "deregister"],
+      on: ["default/*"],
+    };
+    const rules = SERVICE_NAMES.map((service) => ({
+      matches: [{ host: `${service}.weir.test` }],
+      backends: [{ service }],
+    }));
+    const resources = [
+      {
+        kind: "Rights",
+        name: "registries",
+        spec: { grants: [grant], ports: { nacos: "reader/registries" } },
+      },
+      { kind: "Route", name: "edge", spec: { rules } },
+      ...foreign.map((name) => ({ kind: "Access", name, spec: { mode: "permissive" } })),
+    ];
+    await this.#insist(["apply", "-f", await this.file("resources", resources)]);
+  }
+
+  /** JetStream refuses changes until it has elected its leaders. */
+  #insist(args: readonly string[]): Promise<string> {
+    return waitUntil(`weir ${args.join(" ")}`, SETUP_TIMEOUT_MS, async () => {
+      const { exit, stdout, stderr } = await this.command(args);
+      if (exit === 0) return stdout.trim();
+      await delay(1_000);
+      throw new Error(stderr);
+    });
+  }
+}

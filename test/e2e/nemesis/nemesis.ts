@@ -1,0 +1,136 @@
+/** `npm run e2e -- nemesis --seed N`: real processes under the faults of a seed, judged by their history. */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { seededRandom } from "../../support/seeded-random.ts";
+import { findLibfaketime } from "../alarms/faked-time.ts";
+import { Network } from "../cluster/network.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { sendLoad, startCallers } from "./callers.ts";
+import { changeRoute, readStamps } from "./changes.ts";
+import { checkHistory, summarise } from "./checker/check-history.ts";
+import { neverReady, wrongEnd } from "./checker/end-laws.ts";
+import { RECOVERY_MS, SPREAD_MS, Timeline } from "./checker/timeline.ts";
+import { Deployment } from "./deploys.ts";
+import { inflict } from "./faults.ts";
+import { Mesh, SERVICE_NAMES } from "./mesh.ts";
+import { Recorder } from "./recorder.ts";
+import { SMALL_SCHEDULE, scheduleOf } from "./schedule.ts";
+import { lookAtAll, observe, type View, viewsOf } from "./views.ts";
+
+/** Between two deploys of a service, and two changes of resources, on average. */
+const PAUSES_MS = { deploy: 16_000, change: 8_000 };
+
+/** After the last repair, for an instance whose replica died to be probed and removed. */
+const END_TIMEOUT_MS = 90_000;
+
+/** The first instances are ready in seconds. */
+const START_TIMEOUT_MS = 120_000;
+
+/** @returns why this machine cannot run it, in words; `undefined` when it can */
+export function whyNoNemesis(): string | undefined {
+  return findLibfaketime() === undefined
+    ? "wrong clocks need the package faketime"
+    : Network.whyNot();
+}
+
+/** The run. */
+export function nemesis(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const { seed, isSmall } = scale.nemesis;
+    if (!Number.isSafeInteger(seed) || seed < 0) throw new Error("--seed must be a whole number");
+    const whyNot = whyNoNemesis();
+    if (whyNot !== undefined) throw new Error(whyNot);
+    const recorder = new Recorder(stage);
+    try {
+      const serverArgs = scale.settleAfter ? [`--settle-after=${scale.settleAfter}`] : [];
+      await exercise(await Mesh.start(stage, recorder, serverArgs), seed, isSmall);
+    } finally {
+      recorder.end();
+    }
+    recorder.assertSound();
+    return verdict(stage, recorder, seed);
+  });
+}
+
+async function exercise(mesh: Mesh, seed: number, isSmall: boolean): Promise<void> {
+  const { stage, recorder } = mesh;
+  // Each activity has its own sequence, which the timing of the others does not change.
+  const randomOf = (activity: number) => seededRandom(seed * 100 + activity);
+  const deployments = SERVICE_NAMES.map(
+    (service, at) => new Deployment(mesh, service, randomOf(at)),
+  );
+  const patience = setTimeout(() => recorder.end(), START_TIMEOUT_MS);
+  for (const deployment of deployments) await deployment.start();
+  clearTimeout(patience);
+  if (recorder.isOver) throw new Error("the first instances did not become ready");
+  const callers = await startCallers(mesh);
+  await Promise.all([mesh.settled(), delay(SPREAD_MS)]);
+  stage.note(`the mesh runs; time 0 was ${recorder.startedAt.toISOString()}`);
+  const views = viewsOf(mesh, callers);
+  for (const view of views) observe(mesh, view);
+  for (const caller of callers) sendLoad(mesh, caller);
+
+  let isBusy = true;
+  const keep = async (activity: number, pauseMs: number, act: () => Promise<void>) => {
+    const random = randomOf(activity);
+    for (let nextMs = recorder.nowMs() + random() * pauseMs; isBusy; await delay(100)) {
+      if (recorder.nowMs() < nextMs) continue;
+      await act();
+      nextMs = recorder.nowMs() + (0.5 + random()) * pauseMs;
+    }
+  };
+  const routes = randomOf(20);
+  const work = Promise.all([
+    ...deployments.map((one, at) => keep(30 + at, PAUSES_MS.deploy, () => one.deploy())),
+    keep(21, PAUSES_MS.change, () => changeRoute(mesh, routes)),
+  ]);
+  recorder.background(work);
+  try {
+    await inflict(mesh, callers, isSmall ? SMALL_SCHEDULE : scheduleOf(seed));
+  } finally {
+    isBusy = false;
+  }
+  await awaitEnd(mesh, views, work);
+}
+
+/** Looks until all is as it must be, or the time for that is over. */
+async function awaitEnd(mesh: Mesh, views: readonly View[], work: Promise<unknown>): Promise<void> {
+  const { recorder } = mesh;
+  const { history } = recorder;
+  const deadlineMs = recorder.nowMs() + END_TIMEOUT_MS;
+  await Promise.race([work, delay(END_TIMEOUT_MS / 2, undefined, { ref: false })]);
+  const timeline = new Timeline(history);
+  const lastMs = Math.max(
+    ...history.changes.map(({ endMs }) => endMs),
+    deadlineMs - END_TIMEOUT_MS + RECOVERY_MS,
+  );
+  await delay(Math.max(0, timeline.knownFrom(lastMs) - recorder.nowMs()));
+  for (;;) {
+    history.last = { stamps: await readStamps(mesh), views: await lookAtAll(mesh, views) };
+    const isRight = wrongEnd(timeline).length + neverReady(timeline).length === 0;
+    if (isRight || recorder.nowMs() > deadlineMs) return;
+    await delay(3_000);
+  }
+}
+
+async function verdict(stage: Stage, { history, startedAt }: Recorder, seed: number): Promise<Run> {
+  const violations = checkHistory(history);
+  if (violations.length > 0) {
+    const report = JSON.stringify({ seed, startedAt, violations, ...history });
+    await writeFile(join(stage.directory, "history.json"), report.replaceAll("},{", "},\n{"));
+  }
+  const figures = {
+    seed,
+    faults: history.faults.length,
+    requests: history.requests.length,
+    violations: violations.length,
+    failed: history.requests.filter(({ failure }) => failure !== undefined).length,
+    views: history.views.filter(({ refusal }) => refusal === undefined).length,
+    processes: history.processes.length,
+    stalls: history.stalls.length,
+    changes: history.changes.filter(({ failure }) => failure === undefined).length,
+  };
+  return runOf("nemesis", figures, summarise(violations));
+}

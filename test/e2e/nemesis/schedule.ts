@@ -1,0 +1,142 @@
+import type { Random } from "../../../src/core/model/random.ts";
+import { seededRandom } from "../../support/seeded-random.ts";
+import { RECOVERY_MS, SPREAD_MS } from "./checker/timeline.ts";
+
+/** Each has a replica, a NATS server and a caller, on three machines. */
+export const ZONES = [0, 1, 2] as const;
+
+const NETWORK_FAULTS = [
+  "cut-replica-from-nats",
+  "cut-replica-from-all",
+  "split-nats-with-replica",
+  "split-zone",
+  "split-all-zones",
+  "zone-hears-nobody",
+  "nobody-hears-zone",
+  "cut-one-nats-route",
+  "kill-all-nats",
+] as const;
+
+const REPLICA_FAULTS = [
+  "kill-replica",
+  "stop-replica",
+  "pause-replica",
+  "wipe-replica",
+  "kill-all-replicas",
+] as const;
+
+const OTHER_FAULTS = [
+  "kill-nats",
+  "pause-nats",
+  "wipe-nats",
+  "kill-caller",
+  "clock-ahead",
+  "clock-behind",
+] as const;
+
+/** Those in which a minority still has NATS, and so takes the others for dead in the end. */
+const LONG_FAULTS = ["split-nats-with-replica", "split-zone", "nobody-hears-zone"] as const;
+
+/** What can be done to the mesh; `faults.ts` does it. */
+export const FAULT_KINDS = [...NETWORK_FAULTS, ...REPLICA_FAULTS, ...OTHER_FAULTS];
+
+/** One of them. */
+export type FaultKind = (typeof FAULT_KINDS)[number];
+
+/** One fault of a run. */
+export interface PlannedFault {
+  readonly kind: FaultKind;
+  readonly zone: number;
+  /** Since the start of the first one. */
+  readonly atMs: number;
+  readonly forMs: number;
+}
+
+/** Shorter than a lease; longer; until a replica counts as dead; until Consul deregisters what is critical. */
+const DURATIONS_MS = [6_000, 20_000, 20_000, 50_000, 100_000];
+
+/** Five minutes until a minority takes the others for dead, and then as long as Consul needs to deregister. */
+const LONG_MS = 400_000;
+
+/** After it, all that came before is owed. */
+const CALM_MS = RECOVERY_MS + SPREAD_MS + 2_000;
+
+/** The next fault meets the recovery from the last one. */
+const HASTY_MS = 4_000;
+
+const GAPS_MS = [CALM_MS, CALM_MS, HASTY_MS, HASTY_MS];
+
+/** A zone is split off, and meanwhile its replica is killed. */
+export const SMALL_SCHEDULE: readonly PlannedFault[] = [
+  { kind: "split-zone", zone: 0, atMs: 0, forMs: 15_000 },
+  { kind: "kill-replica", zone: 0, atMs: 5_000, forMs: 2_000 },
+];
+
+/** The faults of a seed. Every third one, from 2 on, has a partition that outlasts every timeout. */
+export function scheduleOf(seed: number): PlannedFault[] {
+  const random = seededRandom(seed);
+  return seed % 3 === 2 ? longPartition(random) : episodes(random, seed);
+}
+
+/** One of them, by chance. */
+export function pick<T>(random: Random, choices: readonly T[]): T {
+  return choices[Math.floor(random() * choices.length)] as T;
+}
+
+/** In each, the network fails; within that a replica does, and something else. */
+function episodes(random: Random, seed: number): PlannedFault[] {
+  const formerSeeds = seed - Math.floor(seed / 3);
+  const gapsMs = shuffled(random, GAPS_MS);
+  let nextMs = 0;
+  return shuffled(random, DURATIONS_MS).flatMap((forMs, episode) => {
+    const turn = formerSeeds * DURATIONS_MS.length + episode;
+    const outer = {
+      kind: dealt(NETWORK_FAULTS, turn),
+      zone: pick(random, ZONES),
+      atMs: nextMs,
+      forMs,
+    };
+    nextMs += forMs + (gapsMs[episode] ?? 0);
+    return [
+      outer,
+      ...[dealt(REPLICA_FAULTS, turn), dealt(OTHER_FAULTS, turn)]
+        // Two faults of one NATS server would repair each other.
+        .filter((kind) => outer.kind !== "kill-all-nats" || !kind.endsWith("-nats"))
+        .map((kind) => within(random, outer, kind)),
+    ];
+  });
+}
+
+/** As from a deck that is shuffled whenever it is used up: a few seeds in a row have every kind. */
+function dealt<T>(deck: readonly T[], turn: number): T {
+  return shuffled(seededRandom(Math.floor(turn / deck.length)), deck)[turn % deck.length] as T;
+}
+
+function shuffled<T>(random: Random, items: readonly T[]): T[] {
+  const keyed = items.map((item) => ({ item, key: random() }));
+  return keyed.sort((a, b) => a.key - b.key).map(({ item }) => item);
+}
+
+function longPartition(random: Random): PlannedFault[] {
+  const outer = {
+    kind: pick(random, LONG_FAULTS),
+    zone: pick(random, ZONES),
+    atMs: 0,
+    forMs: LONG_MS,
+  };
+  // Early, and in the majority: a restart of the minority would start its five minutes anew.
+  const early = { ...outer, forMs: 50_000 };
+  const zone = (outer.zone + pick(random, [1, 2])) % ZONES.length;
+  return [
+    outer,
+    { ...within(random, early, pick(random, ["kill-replica", "pause-replica"] as const)), zone },
+    within(random, outer, pick(random, ["kill-caller", "clock-ahead", "clock-behind"] as const)),
+  ];
+}
+
+function within(random: Random, outer: PlannedFault, kind: FaultKind): PlannedFault {
+  const afterMs = Math.round(random() * outer.forMs * 0.6);
+  const forMs = Math.round((0.1 + 0.9 * random()) * (outer.forMs - afterMs));
+  const zone = random() < 0.5 ? outer.zone : pick(random, ZONES);
+  return { kind, zone, atMs: outer.atMs + afterMs, forMs };
+}

@@ -1,0 +1,64 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { waitUntil } from "../../support/wait-until.ts";
+import type { Program, ProgramSignal } from "../harness/stage.ts";
+import { httpCall } from "./http-call.ts";
+import type { Recorder } from "./recorder.ts";
+
+/** It only ends a hang: a replica that must join waits for the longest partition of a usual run. */
+const START_TIMEOUT_MS = 200_000;
+
+/** As systemd's RestartSec. */
+const RESTART_MS = 2_000;
+
+/** A program that is started again when it ends by itself, as a service manager does it. */
+export class Supervised {
+  readonly #recorder: Recorder;
+  readonly #launch: () => Program;
+  readonly #probeUrl: string;
+  #program: Program | undefined;
+
+  /** @param probeUrl responds with 200 once it has started */
+  constructor(recorder: Recorder, probeUrl: string, launch: () => Program) {
+    this.#recorder = recorder;
+    this.#probeUrl = probeUrl;
+    this.#launch = launch;
+  }
+
+  /** @param mayFail whether it may end before it has started, as one does that cannot join yet */
+  async start(mayFail = false): Promise<void> {
+    let hasStarted = false;
+    this.#run(() => hasStarted || !mayFail);
+    await waitUntil(`${this.#probeUrl} responds`, START_TIMEOUT_MS, async () => {
+      await delay(200);
+      return this.#recorder.isOver || (await httpCall(this.#probeUrl)).status === 200;
+    });
+    hasStarted = true;
+  }
+
+  /** Waits for its end. */
+  async end(signal: ProgramSignal): Promise<void> {
+    const program = this.#program;
+    this.#program = undefined;
+    program?.signal(signal);
+    await program?.exited;
+  }
+
+  signal(signal: ProgramSignal): void {
+    this.#program?.signal(signal);
+  }
+
+  #run(mustLive: () => boolean): void {
+    if (this.#recorder.isOver) return;
+    const program = this.#launch();
+    this.#program = program;
+    const restart = async (exit: number | string) => {
+      if (this.#program !== program || this.#recorder.isOver) return;
+      const { history } = this.#recorder;
+      if (mustLive())
+        history.exits.push({ atMs: this.#recorder.nowMs(), program: program.name, exit });
+      await delay(RESTART_MS);
+      if (this.#program === program) this.#run(mustLive);
+    };
+    this.#recorder.background(program.exited.then(restart));
+  }
+}

@@ -1,0 +1,147 @@
+import type { Caller } from "./callers.ts";
+import { NacosConnection } from "./clients/nacos-connection.ts";
+import type { ViewRecord } from "./history.ts";
+import { type Answer, describe, httpCall } from "./http-call.ts";
+import { type Mesh, SERVICE_NAMES } from "./mesh.ts";
+import type { ZoneReplica } from "./zones.ts";
+
+/** Each view of each service is read every four seconds. */
+const PAUSE_MS = 650;
+
+/** A busy machine is no refusal. */
+const READ_TIMEOUT_MS = 8_000;
+
+type Listing = Pick<ViewRecord, "serving" | "failing" | "refusal" | "isPartial">;
+
+/** One way to ask one replica or caller for the instances of a service. */
+export interface View {
+  readonly viewer: string;
+  readonly registry: string;
+  read(service: string): Promise<Listing>;
+}
+
+interface WeirList {
+  readonly isComplete?: boolean;
+  readonly endpoints: readonly {
+    readonly state: string;
+    readonly ports: readonly { port: number }[];
+  }[];
+}
+
+type ConsulList = readonly { Service: { Port: number }; Checks: readonly { Status: string }[] }[];
+
+interface EurekaList {
+  readonly application: { readonly instance: readonly { status: string; port: { $: number } }[] };
+}
+
+/** Every registry of every replica, and the lists of the agents. */
+export function viewsOf(mesh: Mesh, callers: readonly Caller[]): View[] {
+  const agents = callers
+    .filter(({ name }) => name !== "gateway")
+    .map(({ name, adminOrigin }) => ({
+      ...{ viewer: name, registry: "agent" },
+      read: (service: string) =>
+        readJson(
+          httpCall(`${adminOrigin}/endpoints?service=default/${service}`, {
+            timeoutMs: READ_TIMEOUT_MS,
+          }),
+          ({ services }: { services: WeirList[] }) => weirListing(services[0] ?? { endpoints: [] }),
+        ),
+    }));
+  return [...mesh.replicas.flatMap((replica) => registriesOf(mesh, replica)), ...agents];
+}
+
+/** Reads one service after the other into the history, until the run ends. */
+export function observe(mesh: Mesh, view: View): void {
+  const { recorder } = mesh;
+  let turn = 0;
+  recorder.repeat(PAUSE_MS, async () => {
+    const record = await look(mesh, view, SERVICE_NAMES[turn++ % SERVICE_NAMES.length] ?? "");
+    if (!recorder.isOver) recorder.history.views.push(record);
+  });
+}
+
+/** Every service in every view. */
+export async function lookAtAll(mesh: Mesh, views: readonly View[]): Promise<ViewRecord[]> {
+  return Promise.all(
+    views.flatMap((view) => SERVICE_NAMES.map((service) => look(mesh, view, service))),
+  );
+}
+
+async function look(
+  { recorder }: Mesh,
+  { viewer, registry, read }: View,
+  service: string,
+): Promise<ViewRecord> {
+  return { viewer, registry, service, ...(await recorder.timed(() => read(service))) };
+}
+
+function registriesOf(mesh: Mesh, replica: ZoneReplica): View[] {
+  const read = <Body>(
+    port: "admin" | "consul" | "eureka",
+    path: string,
+    parse: (body: Body) => Listing,
+  ) => readJson(mesh.call(replica, port, path, { timeoutMs: READ_TIMEOUT_MS }), parse);
+  const readers: Record<string, View["read"]> = {
+    weir: (service) => read("admin", `/endpoints?service=${service}`, weirListing),
+    consul: (service) =>
+      read("consul", `/v1/health/service/${service}`, (list: ConsulList) =>
+        listing(
+          list.map(({ Service, Checks }) => [
+            Service.Port,
+            Checks.every(({ Status }) => Status !== "critical"),
+          ]),
+        ),
+      ),
+    eureka: (service) =>
+      read("eureka", `/eureka/apps/${service.toUpperCase()}`, ({ application }: EurekaList) =>
+        listing(application.instance.map(({ port, status }) => [port.$, status === "UP"])),
+      ),
+    nacos: nacosReader(mesh, replica),
+  };
+  return Object.entries(readers).map(([registry, read]) => ({
+    viewer: replica.name,
+    registry,
+    read,
+  }));
+}
+
+function nacosReader({ stage }: Mesh, replica: ZoneReplica): View["read"] {
+  let connection: NacosConnection | undefined;
+  stage.onClose(() => connection?.close() as undefined);
+  return async (serviceName) => {
+    let answer: Awaited<ReturnType<NacosConnection["ask"]>> | undefined;
+    // Its clients ask three times, and connect again when they must.
+    for (let attempt = 0; attempt < 3 && answer?.resultCode !== 200; attempt++) {
+      if (connection === undefined || connection.isBroken) {
+        connection?.close();
+        connection = new NacosConnection(replica.address("nacos"));
+      }
+      answer = await connection.ask("ServiceQueryRequest", { serviceName });
+    }
+    const hosts = answer?.serviceInfo?.hosts;
+    if (!hosts) return { ...listing([]), refusal: answer?.message ?? "no list" };
+    return listing(hosts.map(({ port, healthy }) => [port, healthy]));
+  };
+}
+
+async function readJson<Body>(
+  call: Promise<Answer>,
+  parse: (body: Body) => Listing,
+): Promise<Listing> {
+  const answer = await call;
+  if (answer.status === 200) return parse(JSON.parse(answer.text));
+  return answer.status === 404 ? listing([]) : { ...listing([]), refusal: describe(answer) };
+}
+
+function weirListing({ endpoints, isComplete }: WeirList): Listing {
+  const serves = (state: string) => state === "healthy" || state === "suspect";
+  const list = listing(endpoints.map(({ ports, state }) => [ports[0]?.port ?? 0, serves(state)]));
+  return { ...list, ...(isComplete === false && { isPartial: true }) };
+}
+
+function listing(entries: readonly (readonly [port: number, serves: boolean])[]): Listing {
+  const ports = (wanted: boolean) =>
+    entries.filter(([, serves]) => serves === wanted).map(([port]) => port);
+  return { serving: ports(true), failing: ports(false) };
+}

@@ -1,0 +1,107 @@
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { NatsServerProcess } from "../../support/nats-server.ts";
+import { FakedTime } from "../alarms/faked-time.ts";
+import type { Machine, Network } from "../cluster/network.ts";
+import type { Stage } from "../harness/stage.ts";
+import type { Recorder } from "./recorder.ts";
+import { ZONES } from "./schedule.ts";
+import { Supervised } from "./supervised.ts";
+
+/** Each program has a machine of its own, and so its usual ports. */
+export const PORTS = {
+  ...{ grpc: 7400, admin: 7401, consul: 8500, eureka: 8761, nacos: 9848 },
+  ...{ nats: 4222, routes: 6222, proxy: 15001, agentAdmin: 15000 },
+};
+
+/** A replica's, a NATS server's and a caller's. */
+export const MACHINES_PER_ZONE = 3;
+
+/** NATS finds an idle dead route by its own pings; its default takes minutes. */
+const NATS_PINGS = 'ping_interval: "2s"\nping_max: 2';
+
+/** A replica on its machine, with a clock and a disk of its own. */
+export class ZoneReplica {
+  readonly name: string;
+  readonly machine: Machine;
+  readonly clock: FakedTime;
+  readonly process: Supervised;
+  /** For its next start. */
+  joinToken: string | undefined;
+  readonly #stateDir: string;
+
+  constructor(
+    stage: Stage,
+    recorder: Recorder,
+    name: string,
+    machine: Machine,
+    more: readonly string[],
+  ) {
+    this.name = name;
+    this.machine = machine;
+    this.clock = new FakedTime(join(stage.directory, `${name}.clock`));
+    this.#stateDir = join(stage.directory, name);
+    const flags = {
+      ...{ "replica-id": name, "state-dir": this.#stateDir },
+      ...{ listen: this.address("grpc"), advertise: this.address("grpc") },
+      ...{ admin: this.address("admin"), consul: this.address("consul") },
+      ...{ eureka: this.address("eureka"), nacos: this.address("nacos") },
+    };
+    // Clients of Nacos speak plaintext.
+    const args = [
+      "server",
+      "--insecure",
+      ...more,
+      ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`),
+    ];
+    this.process = new Supervised(recorder, `http://${this.address("admin")}/healthz`, () => {
+      const joining = this.joinToken === undefined ? [] : ["--join", this.joinToken];
+      return stage.weir(name, [...args, ...joining], [...machine.within, ...this.clock.command]);
+    });
+  }
+
+  address(port: keyof typeof PORTS): string {
+    return `${this.machine.ip}:${PORTS[port]}`;
+  }
+
+  wipe(): Promise<void> {
+    return rm(this.#stateDir, { recursive: true, force: true });
+  }
+}
+
+/** What fails together when a network splits. */
+export interface Zone {
+  readonly replica: ZoneReplica;
+  readonly nats: NatsServerProcess;
+  readonly natsMachine: Machine;
+  readonly callerMachine: Machine;
+}
+
+/** Starts the NATS servers; the replicas wait for their identities. */
+export function startZones(
+  stage: Stage,
+  recorder: Recorder,
+  network: Network,
+  serverArgs: readonly string[],
+): Promise<Zone[]> {
+  const machine = (zone: number, role: number) =>
+    network.machines[zone * MACHINES_PER_ZONE + role] as Machine;
+  const urls = (port: number) => ZONES.map((zone) => `nats://${machine(zone, 1).ip}:${port}`);
+  const starts = ZONES.map(async (zone) => {
+    const natsMachine = machine(zone, 1);
+    const { ip, within } = natsMachine;
+    const name = `nats-${zone + 1}`;
+    const nats = await NatsServerProcess.start({
+      ...{ port: PORTS.nats, host: ip, within, hasJetStream: true },
+      config: `server_name: "${name}"\n${NATS_PINGS}\ncluster { name: "weir", listen: "${ip}:${PORTS.routes}", routes: ${JSON.stringify(urls(PORTS.routes))} }`,
+      logPath: join(stage.directory, `${name}.log`),
+    });
+    stage.onClose(() => nats.stop());
+    const replica = new ZoneReplica(stage, recorder, `replica-${zone + 1}`, machine(zone, 0), [
+      `--nats=${urls(PORTS.nats)}`,
+      ...serverArgs,
+    ]);
+    return { replica, nats, natsMachine, callerMachine: machine(zone, 2) };
+  });
+  return Promise.all(starts);
+}
