@@ -206,3 +206,44 @@ test("an instance added later is registered in the open session", () => {
   expect(registered(source).map(({ id }) => id)).toEqual(["late", "later"]);
   expect(changes).toEqual(["late sent", "late registered", "later sent", "later registered"]);
 });
+
+test("an instance is announced when the server says so, and stays so in an outage", () => {
+  const { clock, source, client } = aRegistrationClient();
+  const isAnnounced = () => client.views()[0]?.isAnnounced;
+  source.last.welcome();
+  source.last.accept("token", 5_000, true);
+  clock.advance(0);
+  source.last.listener.beat(true);
+  clock.advance(200);
+  expect([source.last.beats, isAnnounced()]).toEqual([2, false]);
+  source.last.listener.beat(false);
+  expect(isAnnounced()).toBe(true);
+  source.last.listener.end(streamEnd(14));
+  clock.advance(1_000);
+  source.last.welcome();
+  source.last.accept("token", 5_000, true);
+  expect(isAnnounced()).toBe(true);
+});
+
+test("the response to a beat from before an instance became healthy does not announce it", () => {
+  const { clock, source, client } = aRegistrationClient([local("orders-1", true)]);
+  source.last.welcome();
+  client.healthChanged(KEY, "unhealthy", "starting");
+  source.last.accept();
+  clock.advance(5_000);
+  client.healthChanged(KEY, "healthy", "");
+  source.last.listener.beat(false);
+  expect(client.views()).toMatchObject([{ isAnnounced: false }]);
+  clock.advance(0);
+  source.last.listener.beat(false);
+  expect(client.views()).toMatchObject([{ isAnnounced: true }]);
+});
+
+test("a registration that got no response says how long ago it was first sent", () => {
+  const { clock, source } = aRegistrationClient();
+  source.last.welcome();
+  source.last.listener.end(streamEnd(14));
+  clock.advance(1_000);
+  source.last.welcome();
+  expect(source.last.batches[0]?.registrations).toMatchObject([{ unansweredMs: 1_000 }]);
+});

@@ -127,7 +127,7 @@ export class FakeAttachSession implements AttachSession {
   }
 
   /** Accepts all registrations of the last batch. */
-  accept(token = "token", renewIntervalMs = 5_000): void {
+  accept(token = "token", renewIntervalMs = 5_000, isUnannounced = false): void {
     const batch = this.batches.at(-1);
     if (batch === undefined) throw new Error("nothing was registered");
     this.listener.registered(
@@ -139,6 +139,7 @@ export class FakeAttachSession implements AttachSession {
         leaseToken: Buffer.from(token),
         renewIntervalMs,
       })),
+      isUnannounced,
     );
   }
 

@@ -159,6 +159,7 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
 function othersIn(cluster: () => Cluster | undefined): OtherReplicas {
   return {
     hearsAll: () => cluster()?.contact.hearsAll ?? false,
+    hasClockWitness: () => cluster()?.hasClockWitness ?? false,
     mayLackMs: () => cluster()?.contact.mayLackMs ?? Number.POSITIVE_INFINITY,
   };
 }

@@ -109,3 +109,26 @@ test("after a stop no stream is asked", () => {
   advance(clock, 2 * STREAM_AGE_MS);
   expect(asked(streams)).toEqual([]);
 });
+
+test("a replica that is cut off sends away clients that know no other one, and keeps longer those that come back", () => {
+  const { clock, turnover } = turning(0, seededRandom(1), () => false);
+  turnover.setCutOff(true);
+  const staysMs = Array.from({ length: 10 }, () => {
+    const [stream, openedAtMs] = [new TestStream(clock), clock.nowMs()];
+    turnover.opened(stream, "xds", "client");
+    while (stream.drainedAtMs === undefined) clock.advance(1_000);
+    turnover.closed(stream);
+    return stream.drainedAtMs - openedAtMs;
+  });
+  expect(Math.max(...staysMs.slice(0, 3))).toBeLessThanOrEqual(REBALANCE_WINDOW_MS);
+  expect(staysMs.at(-1)).toBeGreaterThanOrEqual(150_000);
+  expect(staysMs.at(-1)).toBeLessThanOrEqual(300_000);
+});
+
+test("clients stay when the replica is in contact again", () => {
+  const { clock, turnover, streams } = turning(20);
+  turnover.setCutOff(true);
+  turnover.setCutOff(false);
+  advance(clock, 60_000);
+  expect(asked(streams)).toEqual([]);
+});

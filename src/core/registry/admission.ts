@@ -44,6 +44,8 @@ export type RegisterRefusal =
   | { readonly kind: "ended"; readonly message: string }
   /** The attachment ended: the client may register again with a higher generation. */
   | { readonly kind: "stale-generation"; readonly atLeast: number; readonly message: string }
+  /** This replica cannot order the process; another one can. */
+  | { readonly kind: "undated"; readonly message: string }
   | { readonly kind: "limit"; readonly subject: string; readonly message: string };
 
 export type RegisterResult =

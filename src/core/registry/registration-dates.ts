@@ -1,8 +1,15 @@
-import type { RegisterInput } from "./admission.ts";
+import type { RegisterInput, RegisterRefusal } from "./admission.ts";
 import { type HybridClock, hlcAt } from "./hlc.ts";
+import type { ProcessState } from "./instance-state.ts";
 import type { Claim } from "./process-order.ts";
 import type { InstanceRecord } from "./record.ts";
 import type { OtherReplicas, RegistryOptions } from "./registry-options.ts";
+
+const UNDATED: RegisterRefusal = {
+  kind: "undated",
+  message:
+    "the lease token is dated after this replica's clock, and it hears no other replica to tell which is right; try again, or at another replica",
+};
 
 /** Dates registrations, so that every replica orders them alike, whichever it hears of first. */
 export class RegistrationDates {
@@ -29,6 +36,22 @@ export class RegistrationDates {
     // A plain registration does not read the clock.
     const firstHlc = claimed === undefined ? undefined : this.#hlc.accepted(claimed, time.wallMs);
     return { firstHlc, hearsAll: this.#hearsAll };
+  }
+
+  /**
+   * A token from the future is replaced, and the earlier date then counts at every replica. One that hears no other clock
+   * must not do that: its own may be the one that is wrong.
+   */
+  refusalOf(
+    { firstRegisteredHlc: claimed }: RegisterInput,
+    known: ProcessState | undefined,
+    time: { readonly wallMs: number },
+  ): RegisterRefusal | undefined {
+    if (claimed === undefined || known !== undefined || claimed <= hlcAt(time.wallMs))
+      return undefined;
+    const isDated =
+      this.#hlc.isPlausible(claimed, time.wallMs) || (this.#others?.hasClockWitness() ?? true);
+    return isDated ? undefined : UNDATED;
   }
 
   /**

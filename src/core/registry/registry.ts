@@ -144,6 +144,7 @@ export class Registry {
     const firstHlc = known?.firstHlc ?? believed;
     const refusal =
       conflictOf({ key, instance, registrationId, state, firstHlc }) ??
+      this.#dates.refusalOf(input, known, time) ??
       (record === undefined ? limitOf(this.#table, this.#limits, key, service) : undefined);
     if (refusal !== undefined) return refusal;
 

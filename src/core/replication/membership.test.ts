@@ -216,3 +216,29 @@ describe("the adopter of a record", () => {
     expect(all.size).toBe(keys.length);
   });
 });
+
+describe("the witness", () => {
+  test("keeps a minority isolated for as long as the quorum is elsewhere", () => {
+    members.witness = "elsewhere";
+    pass(900);
+    expect(members.isIsolated).toBe(true);
+  });
+
+  test.each([
+    ["here", false],
+    ["unknown", true],
+  ] as const)("%s: half of the replicas are isolated after 25 s: %s", (witness, isIsolated) => {
+    members.witness = witness;
+    pass(25, "b");
+    expect(members.isIsolated).toBe(isIsolated);
+  });
+
+  test("isolates a replica that starts without a quorum, until it has one or hears another replica", () => {
+    members = new Membership(SELF, 0);
+    members.witness = "elsewhere";
+    pass(600);
+    expect(members.isIsolated).toBe(true);
+    pass(1, "b");
+    expect(members.isIsolated).toBe(false);
+  });
+});

@@ -5,13 +5,14 @@ import { systemClock } from "../../../src/io/system-clock.ts";
 import { quietLog } from "../../support/control-plane.ts";
 import { smallJetStream } from "../../support/full-jetstream.ts";
 import { INBOX_PREFIX, natsServer } from "../../support/nats-bus.ts";
+import { natsCluster } from "../../support/nats-cluster.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats-server.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 20_000;
 
-function cellAt(server: NatsServerProcess): NatsLeaseCell {
+function cellAt(server: NatsServerProcess, replicas: 1 | 3 = 1): NatsLeaseCell {
   const cell = natsLeaseCell({
     servers: [server.url],
     name: "test",
@@ -20,7 +21,7 @@ function cellAt(server: NatsServerProcess): NatsLeaseCell {
     random: Math.random,
     bucket: "weir-leaders-test",
     job: "janitor",
-    replicas: 1,
+    replicas,
   });
   onTestFinished(() => cell.close());
   return cell;
@@ -44,6 +45,20 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
     expect(taken.filter((one) => one !== undefined)).toEqual([revision]);
     expect((await first.read())?.revision).toBe(revision);
     expect(await first.write("again", (revision ?? 0) + 1)).toBeUndefined();
+  });
+
+  test("lacks a quorum on a server that is left alone, and not on one without JetStream", async () => {
+    const [first, ...others] = await natsCluster();
+    if (first === undefined) throw new Error("no server");
+    const [cell, plain] = [cellAt(first, 3), cellAt(await natsServer())];
+    const lacksQuorum = async (one: NatsLeaseCell) => {
+      await one.read().catch(() => undefined);
+      return one.lacksQuorum?.();
+    };
+    await waitUntil("there is a quorum", 3 * LIMIT_MS, async () => !(await lacksQuorum(cell)));
+    await waitUntil("JetStream is off", LIMIT_MS, async () => !(await lacksQuorum(plain)));
+    for (const server of others) await server.kill();
+    await waitUntil("there is none", 3 * LIMIT_MS, async () => (await lacksQuorum(cell)) === true);
   });
 
   test("is not written without storage, which each replica knows until one can write again", async () => {

@@ -137,7 +137,7 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
 });
 
 describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
-  test("a replica that starts serves and settles alone, empties no agent's list, and meets its peer later", async () => {
+  test("a replica that starts serves alone, empties no agent's list, and settles when it has met its peer", async () => {
     const port = await freePort();
     const options = { servers: [`nats://127.0.0.1:${port}`], clock: fastClock(FAST) };
     const one = natsReplica("one", options);
@@ -145,10 +145,16 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     const agent = new TestAgent(one.plane, "agent-1").watch();
     one.register("a");
     other.register("b");
-    await waitUntil("it has settled", LIMIT_MS, () => one.plane.discovery.isSettled);
+    await waitUntil(
+      "it waits no longer",
+      LIMIT_MS,
+      () => one.plane.admin.cluster()?.isSynced === true,
+    );
+    expect(one.plane.discovery.isSettled).toBe(false);
     expect(one.view()).toEqual(["a=r-a.1 healthy"]);
     await natsServer({ port });
     await agreed([one, other], ["a=r-a.1 healthy", "b=r-b.1 healthy"]);
+    await waitUntil("it has settled", LIMIT_MS, () => one.plane.discovery.isSettled);
     expect(removalsIn(agent)).toBe(0);
   });
 

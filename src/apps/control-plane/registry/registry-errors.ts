@@ -13,6 +13,8 @@ export function drainingError(): MeshError {
 export function refusalError(result: Exclude<RegisterResult, { kind: "registered" }>): MeshError {
   if (result.kind === "superseded") return new MeshError("SUPERSEDED", result.message);
   if (result.kind === "ended") return new MeshError("EVICTED", result.message);
+  if (result.kind === "undated")
+    return new MeshError("NOT_SYNCED", result.message, { retryAfterMs: 1_000 });
   if (result.kind === "stale-generation") {
     const info = { generationAtLeast: String(result.atLeast) };
     return new MeshError("LEASE_NOT_FOUND", result.message, { info });

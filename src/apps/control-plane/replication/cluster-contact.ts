@@ -1,7 +1,10 @@
 import { LOST_AGENT_MS } from "../../../core/drains/drain-barrier.ts";
 import { parseHostPort } from "../../../core/model/host-port.ts";
 import { isLoopback } from "../../../core/model/loopback.ts";
+import { type KnownReplica, knownReplicas } from "../../../core/replication/hearsay.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
+import { SUSPECT_AFTER_MS } from "../../../core/replication/membership.ts";
+import type { ReceivedPosition } from "../../../core/replication/messages.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
 import type { Contact } from "../contact.ts";
@@ -36,6 +39,7 @@ export interface ClusterContactOptions {
 export class ClusterContact implements Contact {
   readonly #options: ClusterContactOptions;
   readonly #closed: ClosedReplicas;
+  readonly #startedAtMs: number;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #inContactAtMs: number;
   #missedAnyAtMs: number;
@@ -50,6 +54,7 @@ export class ClusterContact implements Contact {
     this.#options = options;
     this.#closed = new ClosedReplicas(options.prober);
     const nowMs = options.clock.nowMs();
+    this.#startedAtMs = nowMs;
     [this.#inContactAtMs, this.#missedAnyAtMs, this.#missedEverAtMs] = [nowMs, nowMs, nowMs];
   }
 
@@ -73,6 +78,13 @@ export class ClusterContact implements Contact {
   /** The age up to which a registration at another replica may be unknown here. */
   get mayLackMs(): number {
     return this.#options.clock.nowMs() - this.#knewAllAtMs + MAX_DELAY_MS;
+  }
+
+  /** Whether another replica is known to have no clients: it has said goodbye, or its port is closed. */
+  isDown(replicaId: string): boolean {
+    return (
+      this.#options.members.membership.stateOf(replicaId) === "left" || this.#closed.has(replicaId)
+    );
   }
 
   isShared(changedAtMs: number): boolean {
@@ -110,13 +122,37 @@ export class ClusterContact implements Contact {
   }
 
   #missesAny(): boolean {
-    const mayServe = (one: MemberView) =>
-      !isGivenUp(one) && !this.#closed.has(one.origin.replicaId);
-    return this.isCutOff || this.#options.members.unheard().some(mayServe);
+    const mayServe = (one: MemberView) => !isGivenUp(one) && !this.isDown(one.origin.replicaId);
+    const isRelayed = this.#onlyOthersHear().some(({ silentMs }) => silentMs < SUSPECT_AFTER_MS);
+    return isRelayed || this.#isOneSided() || this.#options.members.unheard().some(mayServe);
   }
 
   #missesEver(): boolean {
-    return this.isCutOff || this.#options.members.unheard().length > 0;
+    // Hearsay does not say whether a replica has said goodbye.
+    const isMentioned = this.#onlyOthersHear().some((one) => !isGivenUp(one));
+    return isMentioned || this.#isOneSided() || this.#options.members.unheard().length > 0;
+  }
+
+  #onlyOthersHear(): KnownReplica[] {
+    const { clock, members, own } = this.#options;
+    const others = members.membership.members(clock.nowMs());
+    const known = knownReplicas(others, own.log.origin.replicaId);
+    return known.filter(({ state }) => state === "unheard");
+  }
+
+  /** A replica that does not hear this one passes no renewal on to it. */
+  #isOneSided(): boolean {
+    const { clock, members } = this.#options;
+    const isDeaf = (member: MemberView): boolean =>
+      member.state === "alive" &&
+      member.silentMs < SUSPECT_AFTER_MS &&
+      (this.#positionAt(member)?.silentMs ?? Number.POSITIVE_INFINITY) >= SUSPECT_AFTER_MS;
+    return this.isCutOff || members.membership.members(clock.nowMs()).some(isDeaf);
+  }
+
+  #positionAt({ received }: MemberView): ReceivedPosition | undefined {
+    const { replicaId } = this.#options.own.log.origin;
+    return received.find((position) => position.replicaId === replicaId);
   }
 
   #isSure(missedAtMs: number): boolean {
@@ -128,8 +164,9 @@ export class ClusterContact implements Contact {
     const { clock, members, own, isSynced } = this.#options;
     const nowMs = clock.nowMs();
     if (this.isCutOff || !isSynced() || members.membership.isUnheard(nowMs)) return false;
-    const others = members.membership.members(nowMs).filter(({ state }) => state !== "left");
-    const seq = this.#receivedByAll(others);
+    const others = members.membership.members(nowMs);
+    if (nowMs - this.#startedAtMs < LOST_AGENT_MS && this.#mayNotKnowAll(others)) return false;
+    const seq = Math.min(...others.map((member) => this.#receivedBy(member)));
     const isAll = seq >= own.lastSeq;
     if (isAll || seq >= (this.#awaited?.seq ?? Number.POSITIVE_INFINITY)) {
       this.#sharedUntilMs = isAll ? nowMs : (this.#awaited?.atMs ?? this.#sharedUntilMs);
@@ -139,17 +176,18 @@ export class ClusterContact implements Contact {
     return isAll;
   }
 
-  /** Replicas that have long been out of contact with this one do not count: they have sent their clients away. */
-  #receivedByAll(others: readonly MemberView[]): number {
-    const { replicaId, epoch } = this.#options.own.log.origin;
-    const seqs = others.map(({ origin, silentMs, received }) => {
-      const ours = received.find((position) => position.replicaId === replicaId);
-      if (silentMs >= LOST_AGENT_MS || this.#closed.has(origin.replicaId))
-        return Number.POSITIVE_INFINITY;
-      if (ours === undefined) return -1;
-      if (ours.silentMs >= LOST_AGENT_MS) return Number.POSITIVE_INFINITY;
-      return ours.epoch === epoch ? ours.seq : -1;
-    });
-    return Math.min(...seqs);
+  /** Just after a start, a replica that has not been heard yet may still have its clients. */
+  #mayNotKnowAll(others: readonly MemberView[]): boolean {
+    if (others.length === 0) return this.#options.members.membership.witness !== "here";
+    return this.#onlyOthersHear().some(({ silentMs }) => silentMs < LOST_AGENT_MS);
+  }
+
+  /** A replica that has long been out of contact with this one does not count: it has sent its clients away. */
+  #receivedBy(member: MemberView): number {
+    const { origin, silentMs } = member;
+    const ours = this.#positionAt(member);
+    const apartMs = Math.max(silentMs, ours?.silentMs ?? 0);
+    if (this.isDown(origin.replicaId) || apartMs >= LOST_AGENT_MS) return Number.POSITIVE_INFINITY;
+    return ours?.epoch === this.#options.own.log.origin.epoch ? ours.seq : -1;
   }
 }

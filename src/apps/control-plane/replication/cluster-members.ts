@@ -148,7 +148,7 @@ export class ClusterMembers {
   }
 }
 
-export function isGivenUp({ silentMs }: MemberView): boolean {
+export function isGivenUp({ silentMs }: { readonly silentMs: number }): boolean {
   return silentMs > GIVEN_UP_AFTER_MS;
 }
 

@@ -232,6 +232,11 @@ export class Cluster {
     return this.releases.strays.length === 0 || this.#hasAllOfSettledPeer();
   }
 
+  /** Whether the cluster's clock is more than this replica's own, or there is nothing more. */
+  get hasClockWitness(): boolean {
+    return this.members.hearsAny || this.contact.hearsAll;
+  }
+
   #askWitness(): void {
     const { leadership } = this.#options;
     const { membership } = this.members;
@@ -333,6 +338,7 @@ export class Cluster {
       ...{ clock, log, prober, random: this.#options.random, registry: registry.records },
       isAdopter: (key, formerId) => membership.isAdopter(key, formerId),
       stateOf: (replicaId) => membership.stateOf(replicaId),
+      hasNoClients: (replicaId) => this.contact.isDown(replicaId) || this.contact.hearsEveryone,
       mayJudge: () => discovery.isSettled && !membership.isIsolated,
       isOneMachine: () => this.#isOneMachine(),
       publish: () => registry.publish(),

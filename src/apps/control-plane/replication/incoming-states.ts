@@ -1,4 +1,5 @@
 import { withoutGuess } from "../../../core/registry/guesses.ts";
+import { join } from "../../../core/registry/instance-state.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import type { StateEntry } from "../../../core/replication/messages.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -39,18 +40,22 @@ export class IncomingStates {
   merge(entry: StateEntry, from = ""): ReturnType<Registry["merge"]> {
     const { service, id } = entry;
     const time = { nowMs: this.#clock.nowMs(), wallMs: this.#clock.wallMs() };
-    const key = `${service}/${id}`;
     if (!this.#isEarly(entry, time.wallMs)) {
-      if (this.#early.size > 0) this.#early.delete(key);
       return this.#registry.merge(service, id, this.#believed(entry, from), time);
     }
-    if (this.#early.size < MAX_EARLY) this.#early.set(key, entry);
+    const key = `${service}/${id}`;
+    const waiting = this.#early.get(key);
+    if (waiting !== undefined)
+      this.#early.set(key, { ...entry, state: join(waiting.state, entry.state) });
+    else if (this.#early.size < MAX_EARLY) this.#early.set(key, entry);
     return NOTHING;
   }
 
   /** Called each second: time has passed. */
   retry(): void {
-    for (const entry of this.#early.values()) this.merge(entry);
+    const waiting = [...this.#early.values()];
+    this.#early.clear();
+    for (const entry of waiting) this.merge(entry);
   }
 
   /** An owner that is heard says itself whether a guess about its instance is right. */

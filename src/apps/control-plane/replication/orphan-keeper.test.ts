@@ -53,6 +53,7 @@ beforeEach(() => {
     },
     isAdopter: () => isAdopter,
     stateOf: (id) => ownersOf.get(id) ?? ownerState,
+    hasNoClients: () => true,
     mayJudge: () => mayJudge,
     publish: () => undefined,
   });

@@ -49,6 +49,8 @@ export interface OrphanKeeperOptions {
   readonly isAdopter: (key: string, formerId: string) => boolean;
   /** `undefined` for a replica that this one never heard itself. */
   readonly stateOf: (replicaId: string) => ReplicaState | undefined;
+  /** Whether a replica that is not heard can have no clients, or all are heard again. */
+  readonly hasNoClients: (replicaId: string) => boolean;
   /** False before this replica has settled, while it hears too few others, and just after a pause. */
   readonly mayJudge: () => boolean;
   /** Replicas and instances share this machine: loopback addresses can be probed. */
@@ -73,7 +75,8 @@ export class OrphanKeeper {
   readonly #underWay = new Set<InstanceRecord>();
   /** The instances to probe in this round, the first one last. */
   #queue: InstanceRecord[] = [];
-  readonly #adopted = new WeakSet<InstanceRecord>();
+  /** With their former owners. */
+  readonly #adopted = new WeakMap<InstanceRecord, string>();
   #adoptedCount = 0;
   readonly #abort = new AbortController();
   #sureSinceMs: number | undefined;
@@ -214,14 +217,17 @@ export class OrphanKeeper {
     // Its owner would have told of a client that was silent for longer than its lease.
     if (aliveAtMs !== undefined && !record.isSuspect)
       registry.unowned.heardAtMs.set(record, aliveAtMs - DEAD_AFTER_MS - record.instance.leaseMs);
+    this.#adopted.set(record, record.group.ownerId);
     registry.adopt(record, registry.unowned.group, nowMs);
-    this.#adopted.add(record);
     this.#adoptedCount++;
   }
 
+  /** A client that renews at any replica would have come here, unless its former one still confirms its renewals. */
   #hasLapsed(record: InstanceRecord): boolean {
+    const formerId = this.#adopted.get(record);
     return (
-      this.#adopted.has(record) &&
+      formerId !== undefined &&
+      this.#options.hasNoClients(formerId) &&
       record.group === this.#options.registry.unowned.group &&
       renewsAnywhere(record.instance)
     );

@@ -321,7 +321,8 @@ export class Replicator {
     return Array.from(this.peers.values(), (peer) => {
       const { received, heardAtMs } = peer;
       const { replicaId, epoch, sequence } = received.position;
-      const seq = received.isLoaded ? sequence : 0;
+      // Records that wait for their time have arrived, but no client gets them.
+      const seq = received.isLoaded && this.incoming.earlyOf(replicaId) === 0 ? sequence : 0;
       const times = { silentMs: nowMs - heardAtMs, echoMs: peer.echoMs(nowMs) };
       return { replicaId, epoch, seq, heardEpoch: epoch, ...times };
     });

@@ -3,9 +3,17 @@ import { aControlPlane } from "../../../../../test/support/control-plane.ts";
 import { ReplicaPair } from "../../../../../test/support/replica-pair.ts";
 import { eurekaApi } from "./eureka-api.ts";
 
-test("after its replica died, an instance without heartbeats expires although its port is open", async () => {
+test.each([
+  ["has died, an instance without heartbeats expires although its port is open", true],
+  ["may only be cut off, an instance stays while its port is open", false],
+])("when its replica %s", async (_, isDead) => {
   const pair = new ReplicaPair();
-  const prober = { probe: async () => ({ ok: true, detail: "" }) };
+  const prober = {
+    probe: async ({ host }: { host: string }) =>
+      isDead && host === "one"
+        ? { ok: false, detail: "", isRefused: true as const }
+        : { ok: true, detail: "" },
+  };
   const apis = ["one", "two", "three"].map((replicaId) =>
     eurekaApi(
       aControlPlane(pair.clock, { replicaId, cluster: { ...pair.join(replicaId), prober } }).access
@@ -36,5 +44,6 @@ test("after its replica died, an instance without heartbeats expires although it
     await pair.pass(3_000);
   }
   const { application } = JSON.parse(String((await ask(2, "GET", "apps/WEB"))?.body));
-  expect(application.instance).toMatchObject([{ hostName: "10.0.0.2" }, { hostName: "10.0.0.3" }]);
+  const hosts = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].slice(isDead ? 1 : 0);
+  expect(application.instance).toMatchObject(hosts.map((hostName) => ({ hostName })));
 });

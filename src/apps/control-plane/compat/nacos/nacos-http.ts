@@ -1,4 +1,5 @@
 import { limitJson } from "../../../../core/model/json-limits.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { RegistrationId } from "../../../../core/model/names.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { LeaseKey } from "../../../../core/registry/registry.ts";
@@ -77,8 +78,9 @@ function register({ registry, caller, name }: Call, instance: NacosInstance): Ht
 
 async function deregister(call: Call): Promise<HttpAnswer> {
   const lease = leaseOf(call, instanceIn(call));
-  if (call.registry.holderOf(lease.service, lease.instanceId) !== undefined)
-    await call.registry.deregister(call.caller, lease);
+  await call.registry.deregister(call.caller, lease).catch((error: unknown) => {
+    if (!(error instanceof MeshError) || error.code !== "INSTANCE_NOT_FOUND") throw error;
+  });
   return OK;
 }
 

@@ -57,7 +57,7 @@ export class Registrations {
   }
 
   noticed(lease: LeaseKey, kind: NoticeKind): void {
-    if (kind === "reattach") this.#lost.add(lease);
+    if (kind !== "evicted") this.#lost.add(lease);
   }
 
   /** @param hasLeft without it, another connection of the client may take over */
@@ -71,10 +71,15 @@ export class Registrations {
   }
 
   #takeBack(lease: LeaseKey): void {
-    const input = this.#published.get(lease.service)?.get(lease.instanceId);
-    const results = input && this.#session.register([input], (one) => one);
-    const refusal = results?.find((result) => result instanceof MeshError);
-    if (refusal === undefined || FINAL.has(refusal.code)) this.#lost.delete(lease);
+    const known = this.#published.get(lease.service);
+    const input = known?.get(lease.instanceId);
+    const [result] = input === undefined ? [] : this.#session.register([input], (one) => one);
+    if (result instanceof MeshError && result.code !== "EVICTED") return;
+    this.#lost.delete(lease);
+    if (input === undefined || result === undefined || result instanceof MeshError) return;
+    // One that was superseded returns under another id.
+    const { registrationId } = result.instance;
+    known?.set(lease.instanceId, { ...input, instance: { ...input.instance, registrationId } });
   }
 
   async #remove(service: ServiceKey, ids: readonly InstanceId[]): Promise<void> {
@@ -89,6 +94,3 @@ export class Registrations {
     await this.#session.deregister(leases);
   }
 }
-
-/** An operator, or another process with the same address, decided about it. */
-const FINAL: ReadonlySet<string> = new Set(["EVICTED", "SUPERSEDED"]);

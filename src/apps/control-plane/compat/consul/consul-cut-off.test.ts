@@ -1,0 +1,136 @@
+import { beforeEach, expect, test } from "vitest";
+import { TestConsul } from "../../../../../test/support/consul-door.ts";
+import { FakeCluster } from "../../../../../test/support/fake-cluster.ts";
+import { closingWhileCutOff } from "../closing-while-cut-off.ts";
+
+const ACCEPTED = { ok: true, detail: "" };
+const REFUSED = { ok: false, detail: "refused", isRefused: true as const };
+const SILENT = { ok: false, detail: "no answer" };
+
+let cluster: FakeCluster;
+let one: TestConsul;
+let two: TestConsul;
+let three: TestConsul;
+
+beforeEach(async () => {
+  cluster = new FakeCluster();
+  const start = (id: string) => new TestConsul(cluster.replica(id), cluster.clock);
+  [one, two, three] = [start("one"), start("two"), start("three")];
+  await cluster.pass(10_000, 100);
+});
+
+function register(consul: TestConsul, n: number, Check: object = { TTL: "5s" }) {
+  const service = { Name: "orders", ID: `o${n}`, Address: `10.0.0.${n}`, Port: 80 };
+  const more = { Status: "passing", DeregisterCriticalServiceAfter: "1m" };
+  return consul.put("/v1/agent/service/register", { ...service, Check: { ...Check, ...more } });
+}
+
+async function passing(consul: TestConsul): Promise<string[]> {
+  const { body } = await consul.get("/v1/health/service/orders?passing");
+  return Array.isArray(body) ? body.map(({ Service }) => Service.ID).sort() : [];
+}
+
+async function cutOff(): Promise<void> {
+  await cluster.pass(3_000, 100);
+  cluster.network.disconnect("one");
+}
+
+/** The program of `o1` reports each second. @returns the statuses of the responses */
+async function report(consul: TestConsul, seconds: number, word = "pass"): Promise<number[]> {
+  const statuses = new Set<number>();
+  for (let i = 0; i < seconds; i++) {
+    statuses.add((await consul.put(`/v1/agent/check/${word}/service:o1`)).status);
+    await cluster.pass(1_000, 250);
+  }
+  return [...statuses];
+}
+
+function majorityFinds(result: TestConsul["result"]): void {
+  [two.result, three.result] = [result, result];
+}
+
+test("a service that reports to a replica which is cut off stays passing everywhere, however long that lasts", async () => {
+  await register(one, 1);
+  await cutOff();
+  expect(await report(one, 700)).toEqual([200]);
+  expect(await passing(two)).toEqual(["o1"]);
+  cluster.network.connect("one");
+  await report(one, 20);
+  expect([await passing(one), await passing(two)]).toEqual([["o1"], ["o1"]]);
+});
+
+test("what the others gave up comes back from the replica that heard its reports", async () => {
+  await register(one, 1);
+  await cutOff();
+  majorityFinds(REFUSED);
+  await report(one, 150);
+  expect((await two.get("/v1/catalog/service/orders")).body).toEqual([]);
+  cluster.network.connect("one");
+  await report(one, 3);
+  expect([await passing(one), await passing(two)]).toEqual([["o1"], ["o1"]]);
+});
+
+test("a replica that is cut off neither fails nor removes a service whose program has moved to another one", async () => {
+  await register(one, 1);
+  await cutOff();
+  await report(two, 100);
+  expect(await passing(one)).toEqual(["o1"]);
+  cluster.network.connect("one");
+  await cluster.pass(2_000, 100);
+  expect(await passing(two)).toEqual(["o1"]);
+});
+
+test("the port decides about an adopted service, in both directions", async () => {
+  await register(one, 1);
+  await cutOff();
+  majorityFinds(REFUSED);
+  await report(one, 70);
+  expect(await passing(two)).toEqual([]);
+  majorityFinds(ACCEPTED);
+  await report(one, 5);
+  expect(await passing(two)).toEqual(["o1"]);
+});
+
+test("adopted services that are all out of reach stay passing, by self-preservation", async () => {
+  for (const n of [1, 2, 3, 4, 5, 6])
+    await register(one, n, { TCP: `10.0.0.${n}:80`, Interval: "5s" });
+  cluster.network.kill("three");
+  await cluster.pass(30_000, 250);
+  await cutOff();
+  majorityFinds(SILENT);
+  await cluster.pass(450_000, 500);
+  expect(await passing(two)).toHaveLength(6);
+});
+
+test("a replica that is cut off applies a change of status, but does not confirm it", async () => {
+  await register(one, 1);
+  await cutOff();
+  await report(one, 2);
+  expect(await report(one, 2, "fail")).toEqual([503]);
+  expect(await passing(one)).toEqual([]);
+  expect((await one.put("/v1/agent/service/deregister/elsewhere")).status).toBe(503);
+});
+
+test("a service that registers again where its deregistration has not arrived stays", async () => {
+  await register(one, 1);
+  await cutOff();
+  await two.put("/v1/agent/service/deregister/o1");
+  await cluster.pass(100);
+  await register(one, 1);
+  cluster.network.connect("one");
+  expect(await report(one, 10)).toEqual([200]);
+  expect([await passing(one), await passing(two)]).toEqual([["o1"], ["o1"]]);
+});
+
+test.each([
+  [true, { connection: "close" }],
+  [false, undefined],
+])("cut off: %s; a response has the headers %j", async (isCutOff, headers) => {
+  const answer = { status: 200, body: "" };
+  const api = closingWhileCutOff(
+    () => answer,
+    { isCutOff },
+    () => answer,
+  );
+  expect((await api({} as never)).headers).toEqual(headers);
+});

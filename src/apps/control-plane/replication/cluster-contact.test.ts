@@ -1,0 +1,93 @@
+import { expect, test } from "vitest";
+import { aLease } from "../../../../test/support/builders.ts";
+import { anInput } from "../../../../test/support/control-plane.ts";
+import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import { NO_METADATA } from "../../../core/model/instance.ts";
+import { serviceKey } from "../../../core/model/names.ts";
+import type { ControlPlane } from "../start.ts";
+
+const SINK = { notice() {}, drain() {}, end() {} };
+
+async function three() {
+  const cluster = new FakeCluster();
+  const [one, two] = [cluster.replica("one"), cluster.replica("two"), cluster.replica("three")];
+  await cluster.pass(10_000, 100);
+  return { cluster, network: cluster.network, one, two };
+}
+
+function attach({ replica }: ControlPlane) {
+  const session = replica.attach("client", SINK);
+  const record = session.register(anInput({ id: "a" }));
+  session.flush();
+  return () => [session.isShared, replica.isAnnounced(record)];
+}
+
+test("an instance is announced when the other replicas have confirmed it", async () => {
+  const { cluster, one } = await three();
+  const isAnnounced = attach(one);
+  expect(isAnnounced()).toEqual([false, false]);
+  await cluster.pass(2_000);
+  expect(isAnnounced()).toEqual([true, true]);
+});
+
+test("no instance is announced without the bus", async () => {
+  const { cluster, network, one } = await three();
+  network.outage();
+  await cluster.pass(1_000, 100);
+  const isAnnounced = attach(one);
+  await cluster.pass(600_000, 1_000);
+  expect(isAnnounced()).toEqual([false, false]);
+  network.restore();
+  await cluster.pass(5_000, 100);
+  expect(isAnnounced()).toEqual([true, true]);
+});
+
+test.each([
+  ["may be cut off is waited for until it has sent its clients away", false],
+  ["refuses connections is not waited for", true],
+])("a replica that %s", async (_, isClosed) => {
+  const { cluster, network, one } = await three();
+  network.kill("three");
+  if (isClosed) cluster.refused.add("three:7400");
+  const isAnnounced = attach(one);
+  await cluster.pass(20_000, 100);
+  expect(isAnnounced()).toEqual([isClosed, isClosed]);
+  await cluster.pass(12_000, 100);
+  expect(isAnnounced()).toEqual([true, true]);
+});
+
+test("a replica that hears the others and is not heard is cut off", async () => {
+  const { cluster, network, one, two } = await three();
+  network.cut(["one"], ["two", "three"]);
+  await cluster.pass(20_000, 100);
+  expect([one.contact.isCutOff, two.contact.isCutOff]).toEqual([true, false]);
+});
+
+test("a replica that is cut off says of nothing that it does not exist", async () => {
+  const { cluster, network, one, two } = await three();
+  network.disconnect("one");
+  await cluster.pass(20_000, 100);
+  const key = serviceKey("default", "elsewhere");
+  const list = ({ replica }: ControlPlane) =>
+    replica.listInstances(key, NO_METADATA, { size: 1, token: "" });
+  const code = (code: string) => expect.objectContaining({ code });
+  expect(() => list(one)).toThrow(code("NOT_SYNCED"));
+  expect(() => one.replica.resolve(key)).toThrow(code("NOT_SYNCED"));
+  await expect(one.replica.evict(aLease("a"))).rejects.toEqual(code("NOT_SYNCED"));
+  expect(() => list(two)).toThrow(code("SERVICE_NOT_FOUND"));
+});
+
+test.each([
+  ["is believed while a replica is not heard", true],
+  ["gains a minute at most while all are heard", false],
+])("a lease token that says an hour ago %s", async (_, isCut) => {
+  const cluster = new FakeCluster();
+  const one = cluster.replica("one");
+  cluster.replica("two");
+  if (isCut) cluster.network.outage();
+  await cluster.pass(10_000, 100);
+  const claimedMs = Math.floor(cluster.clock.wallMs() - 3_600_000);
+  const input = { ...anInput({ id: "a" }), firstRegisteredHlc: 1_024 * claimedMs };
+  const ageMs = cluster.clock.wallMs() - one.replica.register(input).firstRegisteredHlc / 1_024;
+  expect(Math.round(ageMs / 60_000)).toBe(isCut ? 60 : 1);
+});

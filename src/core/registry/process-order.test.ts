@@ -1,0 +1,127 @@
+import { expect, test } from "vitest";
+import { anInstance } from "../../../test/support/builders.ts";
+import type { InstanceId, RegistrationId } from "../model/names.ts";
+import { serviceKey } from "../model/names.ts";
+import type { RegisterInput } from "./admission.ts";
+import { LeaseGroup } from "./lease.ts";
+import { Registry } from "./registry.ts";
+
+const START_MS = 1_700_000_000_000;
+const KEY = serviceKey("default", "orders");
+const ID = "a" as InstanceId;
+
+const QUIET = { upserted() {}, removed() {}, serviceChanged() {}, written() {}, handedOver() {} };
+
+/** A replica that hears no other one. */
+class Replica {
+  readonly registry: Registry;
+
+  constructor(replicaId: string) {
+    const others = {
+      hearsAll: () => false,
+      hasClockWitness: () => false,
+      mayLackMs: () => Number.POSITIVE_INFINITY,
+    };
+    this.registry = new Registry(QUIET, { self: { replicaId, epoch: 1 }, others });
+  }
+
+  get record() {
+    return this.registry.services.get(KEY)?.records.get(ID);
+  }
+
+  /** The version that it serves. */
+  get version(): number | undefined {
+    return this.record?.instance.ports[0]?.port;
+  }
+
+  register(port: number, second: number, more: Partial<RegisterInput> = {}, id = `v${port}`) {
+    const ports = [{ name: "http", port, protocol: "http1" }] as const;
+    const instance = anInstance({ id: ID, registrationId: id as RegistrationId, ports });
+    const input = { instance, defaults: undefined, ...more };
+    return this.registry.register(input, (ms) => new LeaseGroup(ms, "", 0), at(second)).kind;
+  }
+
+  deregister(second: number): void {
+    if (this.record) this.registry.remove(this.record, "deregistered", at(second).wallMs);
+  }
+
+  hear({ registry }: Replica): void {
+    this.registry.merge(KEY, ID, registry.stateOf(KEY, ID), at(100));
+  }
+}
+
+function at(second: number) {
+  return { nowMs: 1_000 * second, wallMs: START_MS + 1_000 * second };
+}
+
+test.each([
+  ["a lease token", { firstRegisteredHlc: 1_024 * at(1).wallMs }],
+  ["the age of its first attempt", { unansweredMs: 2_000 }],
+])("a process that moves with %s stays older than its successor", (_, claim) => {
+  const [one, two] = [new Replica("one"), new Replica("two")];
+  two.register(2, 2);
+  one.register(1, 3, claim);
+  two.hear(one);
+  expect(two.version).toBe(2);
+});
+
+test("a superseded process that returns stays older than one that started since", () => {
+  const [one, two] = [new Replica("one"), new Replica("two")];
+  one.register(1, 1);
+  one.register(2, 2);
+  two.register(3, 3);
+  one.deregister(4);
+  expect(one.register(1, 5)).toBe("registered");
+  one.hear(two);
+  expect(one.version).toBe(3);
+});
+
+test.each([
+  [1, 2],
+  [2, 1],
+])("of two superseded processes the later one gets the id, when %d asks before %d", (...order) => {
+  const one = new Replica("one");
+  for (const version of [1, 2, 3]) one.register(version, version);
+  one.deregister(4);
+  for (const version of [...order, ...order]) one.register(version, 5);
+  expect(one.version).toBe(2);
+});
+
+test("a process that this replica never knew returns when its successor has ended", () => {
+  const one = new Replica("one");
+  one.register(2, 2);
+  const claim = { firstRegisteredHlc: 1_024 * at(1).wallMs };
+  expect(one.register(1, 3, claim)).toBe("superseded");
+  one.deregister(4);
+  expect(one.register(1, 5, claim)).toBe("registered");
+});
+
+test("a token from the future is refused by a replica that cannot check its clock", () => {
+  const claim = { firstRegisteredHlc: 1_024 * at(3_600).wallMs };
+  expect(new Replica("one").register(1, 1, claim)).toBe("undated");
+});
+
+test("a silent process is not displaced while it may be attached elsewhere", () => {
+  const one = new Replica("one");
+  one.register(1, 1);
+  one.register(2, 2);
+  if (one.record) one.registry.suspect(one.record, 3_000);
+  expect(one.register(1, 4)).toBe("superseded");
+});
+
+test.each([
+  ["after", 3, 1],
+  ["before", 1.5, undefined],
+])(
+  "a manual registration that is repeated %s its deregistration elsewhere",
+  (_, second, version) => {
+    const [one, two] = [new Replica("one"), new Replica("two")];
+    one.register(1, 1, {}, "");
+    two.hear(one);
+    two.deregister(2);
+    one.register(1, second, {}, "");
+    one.hear(two);
+    two.hear(one);
+    expect([one.version, two.version]).toEqual([version, version]);
+  },
+);
