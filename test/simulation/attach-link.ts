@@ -33,6 +33,7 @@ export interface AttachObserver {
   heard(end: AttachServerEnd): void;
   /** @param wanted the id that the client sent: a process that was superseded comes back under another one */
   registered(end: AttachServerEnd, registrationId: string, wanted: string): void;
+  announced(session: OpenSession): void;
   /** Deregistered, and the client is answered so. */
   out(registrationId: string): void;
 }
@@ -98,8 +99,14 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
       }
     });
     session.flush();
-    const { isShared } = session;
+    const isShared = this.isShared(session);
     this.connection.answer(() => this.listener?.registered(requestId, results, !isShared));
+  }
+
+  isShared(session: OpenSession): boolean {
+    const { isShared } = session;
+    if (isShared) this.#observer.announced(session);
+    return isShared;
   }
 
   answerDeregistered(
@@ -191,7 +198,7 @@ function clientEnd(
     beat: () =>
       send((end, session) => {
         session.beat();
-        const { isShared } = session;
+        const isShared = end.isShared(session);
         connection.answer(() => end.listener?.beat(!isShared));
       }),
     health: (reports) =>

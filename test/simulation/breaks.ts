@@ -132,6 +132,17 @@ function plantNackCursor(): () => void {
   };
 }
 
+/** The same for a getter. */
+export function replacedGetter<T extends object, K extends keyof T>(
+  target: T,
+  name: K,
+  get: (this: T) => T[K],
+): () => void {
+  const former = Object.getOwnPropertyDescriptor(target, name) ?? {};
+  Object.defineProperty(target, name, { ...former, get });
+  return () => void Object.defineProperty(target, name, former);
+}
+
 /** Replaces a member of the shipped code. @returns what puts it back */
 export function replaced<T extends object, K extends keyof T>(
   target: T,

@@ -26,6 +26,8 @@ export interface LedgerEntry {
   /** A replica decided that its lease was over, and had reason to. */
   hasExpired: boolean;
   readonly leaseMs: number;
+  /** Shared by all ids that the process has had: when it started, and when a replica first accepted it. */
+  readonly life: { readonly startedAtMs: number; acceptedAtMs: number };
 }
 
 /** What really happened: the checkers compare what replicas and agents believe with it. */
@@ -34,7 +36,7 @@ export class Ledger {
   readonly #byInstance = new Map<string, string[]>();
 
   started(
-    of: Pick<LedgerEntry, "registrationId" | "key" | "instanceId" | "keeps" | "leaseMs">,
+    of: Pick<LedgerEntry, "registrationId" | "key" | "instanceId" | "keeps" | "leaseMs" | "life">,
   ): void {
     const { registrationId, key, instanceId } = of;
     const entry: LedgerEntry = {
@@ -68,6 +70,12 @@ export class Ledger {
   /** True when another process claimed the same id. */
   hasRival({ key, instanceId }: LedgerEntry): boolean {
     return (this.#byInstance.get(`${key}/${instanceId}`)?.length ?? 0) > 1;
+  }
+
+  /** The other processes that claimed the same id. */
+  rivalsOf({ key, instanceId, life }: LedgerEntry): LedgerEntry[] {
+    const ids = this.#byInstance.get(`${key}/${instanceId}`) ?? [];
+    return ids.flatMap((id) => this.#entries.get(id) ?? []).filter((one) => one.life !== life);
   }
 
   /** That replica said, and wrote down, that it is out. */

@@ -6,7 +6,7 @@ import type { InstanceRecord } from "../../src/core/registry/record.ts";
 import type { LeaseKey } from "../../src/core/registry/registry.ts";
 import { isOrdinary } from "./agent-check.ts";
 import type { Step } from "./plan.ts";
-import { UNREADABLE_WEIGHT } from "./services.ts";
+import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
 import type { World } from "./world.ts";
@@ -157,7 +157,8 @@ export function choose(
   if (replica?.plane === undefined) return undefined;
   const records: { key: ServiceKey; record: InstanceRecord }[] = [];
   for (const { key, records: held } of replica.plane.replica.registry.services.values()) {
-    for (const record of held.values()) records.push({ key, record });
+    if (SERVICE_KEYS.includes(key))
+      for (const record of held.values()) records.push({ key, record });
   }
   const chosen = records[what % Math.max(1, records.length)];
   if (chosen === undefined) return undefined;

@@ -158,7 +158,11 @@ export class SimClient {
     const keeps = (id: string): boolean => this.views().some((one) => one.registrationId === id);
     const key = serviceKey(namespace, service);
     const { leaseMs } = local.instance;
-    this.#world.ledger.started({ registrationId, key, instanceId, keeps, leaseMs });
+    const life = {
+      startedAtMs: this.#world.timeline.nowMs,
+      acceptedAtMs: Number.POSITIVE_INFINITY,
+    };
+    this.#world.ledger.started({ registrationId, key, instanceId, keeps, leaseMs, life });
     this.#world.say(`${this.name} starts ${registrationId} as ${local.key}`);
   }
 

@@ -1,4 +1,5 @@
 import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.ts";
+import type { OpenSession } from "../../src/apps/control-plane/registry/attach-sessions.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
 import { LOST_AGENT_MS } from "../../src/core/drains/drain-barrier.ts";
 import type { ServiceKey } from "../../src/core/model/names.ts";
@@ -137,6 +138,11 @@ export class SimReplica {
     });
   }
 
+  /** The open Watch streams, and since when. */
+  get watchers(): ReadonlyMap<WatchServerEnd, number> {
+    return this.#watchers;
+  }
+
   /** Agents that a drain of the service has to wait for, and since when at the latest: connected, or lost a moment ago. */
   countedAgents(key: ServiceKey): ReadonlyMap<string, number> {
     const { nowMs } = this.#world.timeline;
@@ -177,7 +183,13 @@ export class SimReplica {
     registered: (end: AttachServerEnd, registrationId: string, wanted: string): void => {
       const { ledger } = this.#world;
       if (ledger.find(registrationId) === undefined) ledger.renamed(wanted, registrationId);
-      ledger.find(registrationId)?.sessions.set(this.name, end);
+      const entry = ledger.find(registrationId);
+      if (entry === undefined) return;
+      entry.sessions.set(this.name, end);
+      entry.life.acceptedAtMs = Math.min(entry.life.acceptedAtMs, this.#world.timeline.nowMs);
+    },
+    announced: (session: OpenSession): void => {
+      for (const hook of this.#world.hooks) hook.announced?.(this.name, session.records());
     },
     out: (registrationId: string): void =>
       this.#world.ledger.answeredOut(registrationId, this.name),

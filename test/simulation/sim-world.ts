@@ -2,6 +2,7 @@ import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.
 import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import type { Random } from "../../src/core/model/random.ts";
+import type { InstanceRecord } from "../../src/core/registry/record.ts";
 import type { FakeBusNetwork } from "../support/fake-bus-network.ts";
 import type { Break } from "./breaks.ts";
 import type { Ledger } from "./ledger.ts";
@@ -16,6 +17,8 @@ export interface ReplicaHooks {
   /** Changes what the replica starts with. */
   options?(options: ControlPlaneOptions, process: SimProcess): ControlPlaneOptions;
   started?(plane: ControlPlane, process: SimProcess, options: ControlPlaneOptions): void;
+  /** A replica tells a client that the callers at all replicas can learn of these instances. */
+  announced?(replica: string, records: readonly InstanceRecord[]): void;
 }
 
 /** What every part of a world knows of it. */

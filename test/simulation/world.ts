@@ -28,6 +28,8 @@ export class World implements SimWorld {
   readonly ledger = new Ledger();
   readonly resources = memoryStore(clockOf(this.timeline));
   readonly hooks: ReplicaHooks[] = [];
+  /** The ports of the machines that features bring, by their addresses. */
+  readonly programs = new Map<string, (port: number) => ReturnType<Doors["find"]>>();
   readonly replicas: SimReplica[];
   readonly agents: SimAgent[];
   readonly clients: SimClient[];
@@ -72,6 +74,8 @@ export class World implements SimWorld {
     find: (host, port) => {
       const replica = this.replicas.find(({ name }) => name === host);
       if (replica !== undefined) return { name: host, isOpen: replica.plane !== undefined };
+      const program = this.programs.get(host);
+      if (program !== undefined) return program(port);
       const client = this.clients.find((one) => one.host === host);
       if (client === undefined || client.hasVanished) return undefined;
       return { name: client.name, isOpen: client.isListening(port) };
@@ -85,6 +89,14 @@ export class World implements SimWorld {
   violate(what: string): void {
     this.say(`VIOLATION ${what}`);
     this.violation ??= what;
+  }
+
+  /** Calls `task` each second of the run. */
+  eachSecond(task: () => void): void {
+    this.timeline.after(1_000, () => {
+      task();
+      this.eachSecond(task);
+    });
   }
 
   count(fault: string): void {

@@ -2,12 +2,18 @@ import { seededRandom } from "../../support/seeded-random.ts";
 import { BREAKS, type Break } from "../breaks.ts";
 import { FAULTS, isSlow, type Plan, planOf, randomStep } from "../plan.ts";
 import type { Feature } from "./feature.ts";
+import { PROCESS_ORDER } from "./process-order.ts";
+import { READINESS } from "./readiness.ts";
+import { REGISTRIES } from "./registries.ts";
 import { WEIGHTS } from "./weights.ts";
 
 /** A feature joins the simulation by one line here. */
 export const FEATURES: readonly Feature[] = [
   // In the order of their hooks: a later one sees the options that earlier ones made.
   WEIGHTS,
+  PROCESS_ORDER,
+  READINESS,
+  REGISTRIES,
 ];
 
 export const ALL_FAULTS: readonly string[] = [

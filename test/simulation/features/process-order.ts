@@ -1,0 +1,150 @@
+import { ClusterMembers } from "../../../src/apps/control-plane/replication/cluster-members.ts";
+import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
+import { RegistrationDates } from "../../../src/core/registry/registration-dates.ts";
+import { Member } from "../../../src/core/replication/member.ts";
+import { CALM } from "../../support/fake-bus-network.ts";
+import { replaced, replacedGetter } from "../breaks.ts";
+import type { LedgerEntry } from "../ledger.ts";
+import type { Step } from "../plan.ts";
+import { replicaOf } from "../replica-actions.ts";
+import { SimClient } from "../sim-client.ts";
+import type { World } from "../world.ts";
+import type { Feature } from "./feature.ts";
+
+/** Times are whole milliseconds, and a request takes up to two. */
+const RESOLUTION_MS = 10;
+
+/** After these a replica cannot know when a process first registered. */
+const UNDATING_FAULTS = ["clock_step", "lost_disk"];
+
+/** Three machines deploy one instance id in turn. No process yields to one that registered before it started. */
+export const PROCESS_ORDER: Feature<"redeploy" | "slow_bus" | "moved_client"> = {
+  name: "process-order",
+  isIn: (seed) => seed % 5 < 2,
+  steps: { redeploy: 40, slow_bus: 4, moved_client: 30 },
+  faults: ["slow_bus", "moved_client"],
+  breaks: {
+    /** Replicas take the delay of heartbeats for a difference of clocks. */
+    "delay-as-offset": { plant: plantDelayAsOffset },
+    /** A replica that has not heard of a process dates it anew, whatever its lease token says. */
+    "token-date": { plant: () => plantDates((given) => [given, undefined]) },
+    /** A process that was superseded returns as the newest one. */
+    "return-as-newest": { plant: () => plantDates((_, claimed) => [undefined, claimed]) },
+  },
+  open(world) {
+    const machines = [20, 21, 22].map((n) => new SimClient(world, `c${n}`, "c20"));
+    world.clients.push(...machines);
+    const silent = new Set<LedgerEntry["life"]>();
+    return {
+      actions: {
+        redeploy: (step) => redeploy(world, machines, step),
+        slow_bus: (step) => slowBus(world, step),
+        moved_client: ({ who, what }) => world.network.breakOne(`c${20 + (who % 3)}`, what),
+      },
+      started: (plane, { name }) => follow(world, plane, name, silent),
+      whyNotConverged: () => whyOlderServes(world),
+    };
+  },
+};
+
+/** The old process ends a moment before its successor starts, some seconds after, or not at all. */
+function redeploy(world: World, machines: readonly SimClient[], { who, what }: Step): void {
+  const next = machines[who % machines.length];
+  const leave = (): void => {
+    for (const old of machines) if (old !== next && (what % 5 > 0 || who % 2 === 0)) old.leave(0);
+  };
+  world.timeline.after(80, () => next?.process.isRunning && next.want(0, false));
+  if (what % 3 === 0) leave();
+  else if (what % 3 === 1) world.timeline.after(4 * what, leave);
+}
+
+/** All that one replica receives is late by seconds. */
+function slowBus(world: World, { who, what, durationMs }: Step): boolean {
+  const { name } = replicaOf(world, who);
+  const others = world.replicas.filter((one) => one.name !== name);
+  const links = others.map((one) => world.bus.link(one.name, name));
+  world.say(`the bus to ${name} takes ${1_000 + 3 * what} ms for ${durationMs} ms`);
+  for (const link of links) link.delayMs = [1_000 + 3 * what, 1_000 + 3 * what];
+  world.timeline.after(durationMs, () => {
+    for (const link of links) link.delayMs = CALM.delayMs;
+  });
+  return links.length > 0;
+}
+
+function isJudged({ fired, replicas }: World): boolean {
+  return replicas.length > 1 && !UNDATING_FAULTS.some((fault) => fired.has(fault));
+}
+
+function isEarlier(one: LedgerEntry, other: LedgerEntry): boolean {
+  return one.life.acceptedAtMs + RESOLUTION_MS < other.life.startedAtMs;
+}
+
+/** @param silent processes that a replica took for dead: an older one may then have the id for a while */
+function follow(
+  world: World,
+  plane: ControlPlane,
+  name: string,
+  silent: Set<LedgerEntry["life"]>,
+): void {
+  plane.registry.observe({
+    upserted({ instance, isSuspect }) {
+      const entry = world.ledger.find(instance.registrationId);
+      if (entry !== undefined && isSuspect) silent.add(entry.life);
+    },
+    removed({ instance: { registrationId }, isSuspect }, reason) {
+      const entry = world.ledger.find(registrationId);
+      if (entry === undefined) return;
+      if (reason === "expired" || isSuspect) silent.add(entry.life);
+      if (reason !== "superseded" || silent.has(entry.life) || !entry.isRunning()) return;
+      // The ledger learns of a registration when the registry is done with it.
+      queueMicrotask(() => {
+        const rivals = world.ledger.rivalsOf(entry);
+        const accepted = rivals.filter(({ life }) => Number.isFinite(life.acceptedAtMs));
+        if (isJudged(world) && accepted.every((rival) => isEarlier(rival, entry)))
+          world.violate(`${registrationId} was superseded at ${name} by an earlier process`);
+      });
+    },
+  });
+}
+
+function whyOlderServes(world: World): string | undefined {
+  const views = isJudged(world) ? world.clients.flatMap((client) => client.views()) : [];
+  for (const { registrationId, status } of views) {
+    const entry = world.ledger.find(registrationId);
+    if (status !== "superseded" || entry === undefined) continue;
+    const holders = world.ledger.rivalsOf(entry).filter((rival) => {
+      return views.some(
+        (one) => one.registrationId === rival.registrationId && one.status === "registered",
+      );
+    });
+    const older = holders.find((holder) => isEarlier(holder, entry));
+    if (older !== undefined)
+      return `${older.registrationId} holds the id of the later ${registrationId}`;
+  }
+  return undefined;
+}
+
+function plantDelayAsOffset(): () => void {
+  const repairs = [
+    replaced(Member.prototype, "timed", () => undefined),
+    replacedGetter(ClusterMembers.prototype, "clockOffsetsMs", function () {
+      return this.list().map(({ clockOffsetMs }) => clockOffsetMs);
+    }),
+  ];
+  return () => {
+    for (const repair of repairs) repair();
+  };
+}
+
+type Dates = [given: number | undefined, claimed: number | undefined];
+
+function plantDates(changed: (...dates: Dates) => Dates): () => void {
+  const { firstOf } = RegistrationDates.prototype;
+  return replaced(
+    RegistrationDates.prototype,
+    "firstOf",
+    function (this: RegistrationDates, given, claimed, time) {
+      return firstOf.call(this, ...changed(given, claimed), time);
+    },
+  );
+}

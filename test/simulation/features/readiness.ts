@@ -1,0 +1,185 @@
+import { Cluster } from "../../../src/apps/control-plane/replication/cluster.ts";
+import { ClusterContact } from "../../../src/apps/control-plane/replication/cluster-contact.ts";
+import { StreamTurnover } from "../../../src/apps/control-plane/stream-turnover.ts";
+import { NO_METADATA } from "../../../src/core/model/instance.ts";
+import { MeshError } from "../../../src/core/model/mesh-error.ts";
+import { serviceKey } from "../../../src/core/model/names.ts";
+import type { InstanceRecord } from "../../../src/core/registry/record.ts";
+import type { Bus } from "../../../src/ports/bus.ts";
+import { replaced, replacedGetter } from "../breaks.ts";
+import type { Step } from "../plan.ts";
+import { replicaOf } from "../replica-actions.ts";
+import type { SimReplica } from "../sim-replica.ts";
+import type { World } from "../world.ts";
+import type { Feature } from "./feature.ts";
+
+/** A replica notices within 8 s, its clients leave within 10 s, and one that does not is disconnected after 5 s. */
+const FIRST_STAY_MS = 30_000;
+
+/** Of a client that has come back often, since every replica may be cut off. */
+const LONGEST_STAY_MS = 330_000;
+
+/** A replica that has been out of contact for this long has sent its clients away. */
+const APART_MS = 25_000;
+
+/** One run of a replica, as the network sees it. */
+interface Run {
+  readonly bus: Bus;
+  readonly startedAtMs: number;
+  hasConnected: boolean;
+  /** Since when it has been running without the bus. */
+  offSinceMs: number | undefined;
+  /** The streams that each agent has had while it was so. */
+  readonly visits: Map<string, Set<unknown>>;
+}
+
+/** A replica without the bus claims nothing and keeps no client, and no instance is announced that callers cannot learn of. */
+export const READINESS: Feature<"lone_start"> = {
+  name: "readiness",
+  isIn: (seed) => seed % 5 !== 0,
+  steps: { lone_start: 1 },
+  faults: ["lone_start"],
+  breaks: {
+    /** A replica that starts without the bus settles. */
+    "lone-settles": {
+      plant: () =>
+        replacedGetter(Cluster.prototype, "maySettle", function () {
+          return this.isSynced;
+        }),
+    },
+    /** A replica that is cut off keeps its clients. */
+    "lone-keeps-clients": {
+      plant: () => replaced(StreamTurnover.prototype, "setCutOff", () => undefined),
+    },
+    /** An instance is ready for a deploy once one replica has it. */
+    "ready-at-once": { plant: () => replaced(ClusterContact.prototype, "isShared", () => true) },
+  },
+  open(world) {
+    const laws = new ReadinessLaws(world);
+    world.eachSecond(() => laws.look());
+    return {
+      actions: { lone_start: (step) => loneStart(world, step) },
+      started: (_, { name }, { cluster }) => cluster && laws.started(name, cluster.bus),
+      announced: (name, records) => laws.announced(name, records),
+    };
+  },
+};
+
+function loneStart(world: World, { who, durationMs }: Step): boolean {
+  const replica = replicaOf(world, who);
+  if (world.replicas.length === 1 || replica.plane === undefined) return false;
+  world.say(`${replica.name} starts again, without the bus for ${durationMs} ms`);
+  replica.kill();
+  replica.start();
+  world.bus.disconnect(replica.name);
+  world.timeline.after(durationMs, () => world.bus.connect(replica.name));
+  return true;
+}
+
+class ReadinessLaws {
+  readonly #world: World;
+  readonly #runs = new Map<string, Run>();
+  /** By `FROM TO`: when messages last passed, and when they last had not for long. */
+  readonly #ways = new Map<string, { passedAtMs: number; apartAtMs: number }>();
+  readonly #announced = new Set<string>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  started(name: string, bus: Bus): void {
+    const startedAtMs = this.#world.timeline.nowMs;
+    const run = { bus, startedAtMs, hasConnected: false, offSinceMs: undefined, visits: new Map() };
+    bus.onState(({ kind }) => {
+      run.hasConnected ||= kind === "connected";
+      run.offSinceMs = undefined;
+    });
+    this.#runs.set(name, run);
+  }
+
+  look(): void {
+    for (const replica of this.#world.replicas) {
+      const run = this.#runs.get(replica.name);
+      if (run === undefined) continue;
+      for (const other of this.#world.replicas) this.#noteWay(replica, other);
+      if (!replica.process.isRunning || run.bus.state.isConnected) {
+        run.offSinceMs = undefined;
+        continue;
+      }
+      run.offSinceMs ??= this.#world.timeline.nowMs;
+      this.#checkClaims(replica, run);
+      this.#checkStays(replica, run, run.offSinceMs);
+    }
+  }
+
+  /** Only the first time counts: a later outage does not take it back. */
+  announced(name: string, records: readonly InstanceRecord[]): void {
+    const { replicas, timeline } = this.#world;
+    for (const { service, id, instance } of records) {
+      const { registrationId } = instance;
+      if (this.#announced.has(registrationId)) continue;
+      this.#announced.add(registrationId);
+      for (const other of replicas) {
+        const run = this.#runs.get(other.name);
+        const state = other.plane?.registry.records.stateOf(service.key, id);
+        if (run === undefined || state === undefined || this.#cannotKnow(name, other.name))
+          continue;
+        if (state.some((process) => process.registrationId === registrationId)) continue;
+        const isNew = timeline.nowMs - run.startedAtMs < APART_MS;
+        const hasNoClients = isNew || this.#wereApart(name, other.name);
+        if (!hasNoClients || this.#runs.get(name)?.bus.state.isConnected !== true)
+          this.#world.violate(`${name} announced ${registrationId}, which ${other.name} lacks`);
+      }
+    }
+  }
+
+  /** It has just started, and neither has heard that replica nor has anything to tell it that there is one. */
+  #cannotKnow(name: string, other: string): boolean {
+    const { replicas, timeline } = this.#world;
+    const members = replicas.find((one) => one.name === name)?.plane?.admin.cluster()?.members;
+    const isNew = timeline.nowMs - (this.#runs.get(name)?.startedAtMs ?? 0) < FIRST_STAY_MS;
+    return isNew && (members?.length ?? 0) > 1 && members?.some(({ id }) => id === other) === false;
+  }
+
+  #checkClaims({ name, plane }: SimReplica, { hasConnected }: Run): void {
+    if (!hasConnected && plane?.discovery.isSettled)
+      this.#world.violate(`${name} has settled without the bus`);
+    try {
+      plane?.replica.listInstances(serviceKey("default", "elsewhere"), NO_METADATA, PAGE);
+    } catch (error) {
+      if (error instanceof MeshError && error.code === "NOT_SYNCED") return;
+    }
+    this.#world.violate(`${name} says without the bus that a service does not exist`);
+  }
+
+  #checkStays({ name, watchers }: SimReplica, { visits }: Run, offSinceMs: number): void {
+    for (const [stream, openedAtMs] of watchers) {
+      const seen = (visits.get(stream.agentId) ?? new Set()).add(stream);
+      visits.set(stream.agentId, seen);
+      const stayMs = this.#world.timeline.nowMs - Math.max(openedAtMs, offSinceMs);
+      if (stream.subscribed.size > 0 && stayMs > (seen.size > 1 ? LONGEST_STAY_MS : FIRST_STAY_MS))
+        this.#world.violate(`${name} keeps ${stream.agentId} without the bus`);
+    }
+  }
+
+  #noteWay(from: SimReplica, to: SimReplica): void {
+    const { bus, timeline } = this.#world;
+    const { nowMs } = timeline;
+    const isUp = ({ name, process }: SimReplica) =>
+      process.isRunning && this.#runs.get(name)?.bus.state.isConnected === true;
+    const key = `${from.name} ${to.name}`;
+    const way = this.#ways.get(key) ?? { passedAtMs: Number.NEGATIVE_INFINITY, apartAtMs: 0 };
+    this.#ways.set(key, way);
+    if (nowMs - way.passedAtMs >= APART_MS) way.apartAtMs = nowMs;
+    if (isUp(from) && isUp(to) && !bus.link(from.name, to.name).isCut) way.passedAtMs = nowMs;
+  }
+
+  /** Until a moment ago: a replica that returns has no clients yet. */
+  #wereApart(one: string, other: string): boolean {
+    return [`${one} ${other}`, `${other} ${one}`].some(
+      (key) => this.#world.timeline.nowMs - (this.#ways.get(key)?.apartAtMs ?? 0) < 10_000,
+    );
+  }
+}
+
+const PAGE = { size: 1, token: "" };

@@ -1,0 +1,135 @@
+import { ALONE } from "../../../src/apps/control-plane/contact.ts";
+import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
+import { serviceKey } from "../../../src/core/model/names.ts";
+import type { InstanceRecord } from "../../../src/core/registry/record.ts";
+import type { Break } from "../breaks.ts";
+import type { Step } from "../plan.ts";
+import type { World } from "../world.ts";
+import type { Feature } from "./feature.ts";
+import { type Life, mayHaveLostDisk, RegistryProgram } from "./registry-program.ts";
+import { openPorts, type Ports, PROTOCOLS, REPORT_MS } from "./registry-protocols.ts";
+
+/** A replica takes its own silence about a Consul service for a fact, whichever others it hears. */
+const SILENCE_IS_FACT: Break = { plant: () => () => undefined };
+
+type Kind = "restart_program" | "crash_program" | "program_partition";
+
+/** Programs register by Consul, Eureka, Nacos and unary calls. One that is well and whose reports are confirmed stays passing. */
+export const REGISTRIES: Feature<Kind> = {
+  name: "registries",
+  isIn: (seed) => seed % 7 < 3,
+  steps: { restart_program: 12, crash_program: 3, program_partition: 3 },
+  faults: ["crash_program", "program_partition"],
+  breaks: { "silence-is-fact": SILENCE_IS_FACT },
+  open(world) {
+    const ports = new Map<string, Ports>();
+    // Consul's TTL twice: a service's last instance is kept anyway.
+    const programs = [...PROTOCOLS, ...PROTOCOLS.slice(0, 1)].map(
+      (protocol, i) => new RegistryProgram(world, ports, i, protocol),
+    );
+    const chosen = (action: (program: RegistryProgram, step: Step) => unknown) => (step: Step) => {
+      const program = programs[step.who % programs.length];
+      return program !== undefined && action(program, step);
+    };
+    world.timeline.after(3_000, () => {
+      for (const program of programs) if (program.life === undefined) program.start("nothing");
+    });
+    return {
+      actions: {
+        restart_program: chosen((program, step) => restart(world, program, step)),
+        crash_program: chosen((program) => crash(world, program)),
+        program_partition: chosen((program, step) => cut(world, program, step)),
+      },
+      started(plane, process, options) {
+        const contact = world.planted === SILENCE_IS_FACT ? ALONE : plane.contact;
+        ports.set(process.name, openPorts(world, plane, process, options, contact));
+        follow(world, programs, plane, process.name);
+      },
+      whyNotConverged: () => programs.map((program) => whyWrong(world, program)).find(Boolean),
+    };
+  },
+};
+
+function restart(world: World, program: RegistryProgram, { what }: Step): void {
+  const { life } = program;
+  const reuse = (["nothing", "id", "place"] as const)[what % 3] ?? "nothing";
+  const start = (): void => {
+    world.timeline.after(80, () => program.life === undefined && program.start(reuse));
+  };
+  if (life === undefined) start();
+  else if (life.state === "running") program.stop(life, start);
+}
+
+function crash(world: World, { life, name }: RegistryProgram): boolean {
+  if (life?.state !== "running") return false;
+  world.say(`${name} crashes`);
+  life.state = "over";
+  return true;
+}
+
+/** From one replica or several, in both directions. */
+function cut(world: World, program: RegistryProgram, { what, durationMs }: Step): boolean {
+  if (program.isCutOff) return false;
+  const mask = 1 + (what % (2 ** world.replicas.length - 1));
+  const far = world.replicas.filter((_, i) => (mask >> i) % 2 === 1).map(({ name }) => name);
+  world.say(`${program.name} is cut off from ${far} for ${durationMs} ms`);
+  const set = (isCut: boolean): void => {
+    program.isCutOff = isCut;
+    for (const name of far) {
+      world.network.setCut(program.name, name, isCut);
+      world.network.setCut(name, program.name, isCut);
+    }
+  };
+  set(true);
+  if (program.life !== undefined) program.life.isSteady = false;
+  world.timeline.after(durationMs, () => set(false));
+  return true;
+}
+
+function isAt({ instance }: InstanceRecord, { host, port }: Life): boolean {
+  return instance.address.value === host && instance.ports[0]?.port === port;
+}
+
+/** A replica may hear late of a process before it at the same place, so only the first one there is judged at every moment. */
+function follow(
+  world: World,
+  programs: readonly RegistryProgram[],
+  plane: ControlPlane,
+  name: string,
+): void {
+  const judge = (record: InstanceRecord, what: string): void => {
+    const program = programs.find(({ host }) => host === record.instance.address.value);
+    if (program === undefined) return;
+    world.say(`${name}: ${record.id} (${record.instance.registrationId}) is ${what}`);
+    const life = program.lives.find((one) => isAt(record, one));
+    if (life?.state !== "running" || !life.isSteady) return;
+    const isReporting = world.timeline.nowMs - life.confirmedAtMs <= 2 * REPORT_MS;
+    const isFirst = program.lives.find(({ id }) => id === life.id) === life;
+    if (isFirst && (isReporting || program.protocol.report === undefined))
+      world.violate(`${life.service} of ${program.name} is well, and ${what} at ${name}`);
+  };
+  plane.registry.observe({
+    upserted: (record) => record.instance.health === "unhealthy" && judge(record, "critical"),
+    removed: (record, reason) => judge(record, reason),
+  });
+}
+
+function whyWrong(world: World, program: RegistryProgram): string | undefined {
+  const { life, lives, protocol } = program;
+  const key = serviceKey("default", protocol.service);
+  // Such a program never learns that its registration was lost, or was given up while its port was out of reach.
+  const mayBeLost = protocol.report === undefined && (mayHaveLostDisk(world) || !life?.isSteady);
+  // With a wrong clock, a replica may have dated a process before the one whose id it took.
+  const isTwin = lives.some((one) => one.id === life?.id && one.port !== life.port);
+  if (isTwin && world.fired.has("clock_step")) return undefined;
+  for (const { name, plane } of world.replicas) {
+    const records = plane?.registry.records.services.get(key)?.records.values() ?? [];
+    const healthy = records.filter(({ endpoint }) => endpoint.state === "healthy");
+    const isListed = (one: Life): boolean => healthy.some((record) => isAt(record, one));
+    if (life !== undefined && !mayBeLost && !isListed(life))
+      return `${protocol.service} of ${program.name} is well, and not passing at ${name}`;
+    if (lives.some((one) => one.port !== life?.port && isListed(one)))
+      return `${protocol.service} of ${program.name} has ended, and is passing at ${name}`;
+  }
+  return undefined;
+}

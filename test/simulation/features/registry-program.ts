@@ -1,0 +1,146 @@
+import type { World } from "../world.ts";
+import {
+  type Outcome,
+  type Place,
+  type Ports,
+  type Protocol,
+  REPORT_MS,
+  type Request,
+} from "./registry-protocols.ts";
+
+const REQUEST_TIMEOUT_MS = 2_500;
+
+/** Which replica gets a request: always the same, the first that confirms, or any, as behind a load balancer. */
+const CHOICES = ["fixed", "first", "any"] as const;
+
+/** One process of a program. */
+export interface Life extends Place {
+  state: "starting" | "running" | "leaving" | "deregistered" | "over";
+  /** When a replica last confirmed its registration or a report. */
+  confirmedAtMs: number;
+  /** Each of its reports was confirmed in time, and every replica could reach its port. */
+  isSteady: boolean;
+}
+
+/** A program that registers by another registry's protocol, on a machine of its own. */
+export class RegistryProgram {
+  readonly name: string;
+  readonly protocol: Protocol;
+  readonly host: string;
+  readonly lives: Life[] = [];
+  isCutOff = false;
+  readonly #world: World;
+  readonly #ports: ReadonlyMap<string, Ports>;
+  readonly #choice: (typeof CHOICES)[number];
+  readonly #home: number;
+
+  constructor(world: World, ports: ReadonlyMap<string, Ports>, index: number, protocol: Protocol) {
+    this.#world = world;
+    this.#ports = ports;
+    this.name = `p${index}`;
+    this.host = `10.0.1.${index + 1}`;
+    this.protocol = protocol;
+    this.#choice = CHOICES[Math.floor(world.random() * CHOICES.length)] ?? "any";
+    this.#home = Math.floor(world.random() * world.replicas.length);
+    world.programs.set(this.host, (port) => ({
+      name: this.name,
+      isOpen: this.lives.some((life) => life.port === port && isListening(life)),
+    }));
+  }
+
+  /** The present process. */
+  get life(): Life | undefined {
+    return this.lives.findLast(isListening);
+  }
+
+  /** @param reuse what it has in common with the last process */
+  start(reuse: "nothing" | "id" | "place"): void {
+    const last = this.lives.at(-1);
+    const { length } = this.lives;
+    const life: Life = {
+      service: this.protocol.service,
+      id: last !== undefined && reuse !== "nothing" ? last.id : `${this.name}-${length}`,
+      host: this.host,
+      port: last !== undefined && reuse === "place" ? last.port : 9_000 + length,
+      ...{ state: "starting", confirmedAtMs: this.#world.timeline.nowMs },
+      isSteady: !this.isCutOff,
+    };
+    this.lives.push(life);
+    this.#world.say(`${this.name} (${this.#choice}) starts ${life.id} at ${life.port}`);
+    this.#guarded(this.#keep(life));
+  }
+
+  /** Deregisters once, as programs do when they end, and then calls `ended`. */
+  stop(life: Life, ended: () => void): void {
+    life.state = "leaving";
+    const leave = async (): Promise<void> => {
+      const outcome = await this.#ask(this.protocol.deregister, life);
+      life.state = outcome === "confirmed" ? "deregistered" : "over";
+      this.#world.say(`${this.name} has deregistered ${life.id}: ${outcome}`);
+      ended();
+    };
+    this.#guarded(leave());
+  }
+
+  async #keep(life: Life): Promise<void> {
+    const { timeline } = this.#world;
+    const { register, report } = this.protocol;
+    let isKnown = false;
+    while (life.state === "starting" || life.state === "running") {
+      const request: Request | undefined = isKnown ? report : register;
+      if (request === undefined) return;
+      const outcome: Outcome = await this.#ask(request, life);
+      if (outcome !== "refused") isKnown = outcome === "confirmed";
+      if (outcome !== "confirmed") this.#world.say(`${this.name} for ${life.id}: ${outcome}`);
+      if (outcome === "confirmed") this.#confirmed(life);
+      if (outcome !== "unknown") await new Promise<void>((done) => timeline.after(REPORT_MS, done));
+    }
+  }
+
+  #confirmed(life: Life): void {
+    const { nowMs } = this.#world.timeline;
+    if (life.state === "starting") life.state = "running";
+    else if (nowMs - life.confirmedAtMs > 2 * REPORT_MS) life.isSteady = false;
+    life.confirmedAtMs = nowMs;
+  }
+
+  async #ask(request: Request, life: Life): Promise<Outcome> {
+    const { replicas, random } = this.#world;
+    const first = this.#choice === "any" ? Math.floor(random() * replicas.length) : this.#home;
+    for (let i = 0; i < (this.#choice === "fixed" ? 1 : replicas.length); i++) {
+      const outcome = await this.#send((first + i) % replicas.length, request, life);
+      if (outcome !== "refused") return outcome;
+    }
+    return "refused";
+  }
+
+  /** A request that a frozen replica never read is dropped with its connection. */
+  #send(index: number, request: Request, life: Life): Promise<Outcome> {
+    const { replicas, network, timeline } = this.#world;
+    const { name = "", process } = replicas[index] ?? {};
+    const ports = this.#ports.get(name);
+    return new Promise((resolve, reject) => {
+      const isReached =
+        ports !== undefined && process?.isRunning && !network.link(this.name, name).isCut;
+      const cancel = timeline.after(isReached ? REQUEST_TIMEOUT_MS : 1, () => resolve("refused"));
+      if (!isReached) return;
+      request(ports, life).then((outcome) => {
+        cancel();
+        timeline.after(1, () => resolve(outcome));
+      }, reject);
+    });
+  }
+
+  #guarded(work: Promise<void>): void {
+    work.catch((error: unknown) => this.#world.violate(`${this.name} failed: ${error}`));
+  }
+}
+
+function isListening({ state }: Life): boolean {
+  return state !== "deregistered" && state !== "over";
+}
+
+/** Whether a replica may have lost what it had confirmed, and not yet sent. */
+export function mayHaveLostDisk({ fired }: World): boolean {
+  return fired.has("lost_disk") || fired.has("full_disk");
+}

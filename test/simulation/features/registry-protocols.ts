@@ -1,0 +1,183 @@
+import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
+import { openConsulDoor } from "../../../src/apps/control-plane/compat/consul/consul-door.ts";
+import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-api.ts";
+import { nacosHttpApi } from "../../../src/apps/control-plane/compat/nacos/nacos-http.ts";
+import type { Contact } from "../../../src/apps/control-plane/contact.ts";
+import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
+import { linearRegExp } from "../../../src/config/linear-regexp.ts";
+import type { InstanceId, RegistrationId } from "../../../src/core/model/names.ts";
+import { serviceKey } from "../../../src/core/model/names.ts";
+import { failed } from "../../../src/io/http/http-caller.ts";
+import type { Principal } from "../../../src/ports/authorizer.ts";
+import type { RegistryApi } from "../../../src/ports/registry-http.ts";
+import { anInput, quietLog } from "../../support/control-plane.ts";
+import { simProber } from "../sim-prober.ts";
+import type { SimProcess } from "../sim-process.ts";
+import type { World } from "../world.ts";
+
+/** The ports of one run of a replica. */
+export interface Ports {
+  readonly plane: ControlPlane;
+  readonly consul: RegistryApi;
+  readonly eureka: RegistryApi;
+  readonly nacos: RegistryApi;
+}
+
+/** One process of a program. */
+export interface Place {
+  readonly service: string;
+  readonly id: string;
+  readonly host: string;
+  readonly port: number;
+}
+
+/** `unknown`: the program has to register again. */
+export type Outcome = "confirmed" | "unknown" | "refused";
+
+export type Request = (ports: Ports, place: Place) => Promise<Outcome>;
+
+/** A way to register without a session. */
+export interface Protocol {
+  readonly service: string;
+  readonly register: Request;
+  /** Left out by programs that register once, and are probed. */
+  readonly report?: Request;
+  readonly deregister: Request;
+}
+
+/** The TTL and the leases last five reports. */
+export const REPORT_MS = 3_000;
+
+export function openPorts(
+  world: World,
+  plane: ControlPlane,
+  process: SimProcess,
+  { cluster }: ControlPlaneOptions,
+  contact: Contact,
+): Ports {
+  const { clock } = process;
+  const { registry } = plane.access;
+  const tcp = simProber(world.network, world.doors, process);
+  const { api: consul } = openConsulDoor({
+    ...{ registry, clock, contact, linearRegExp, random: world.random, log: quietLog },
+    prober: { probe: ({ host, port }, ...rest) => tcp.probe({ kind: "tcp", host, port }, ...rest) },
+    ...{
+      records: plane.registry,
+      peers: cluster,
+      softwareVersion: "simulated",
+      replicas: () => [],
+    },
+  });
+  return { plane, consul, eureka: eurekaApi(registry), nacos: nacosHttpApi(registry, clock) };
+}
+
+function callerAt({ host }: Place): Principal {
+  return { name: "anonymous", peer: `${host}:40000` };
+}
+
+async function send(api: RegistryApi, place: Place, line: string, body?: object): Promise<Outcome> {
+  const [method = "", target = ""] = line.split(" ");
+  const [path = "", query = ""] = target.split("?");
+  const request = {
+    ...{ method, path: path.split("/"), query: new URLSearchParams(query) },
+    ...{ accept: "", acceptsGzip: false, caller: callerAt(place), signal: NEVER },
+    body: body === undefined ? "" : JSON.stringify(body),
+  };
+  const answer = await Promise.resolve(request).then(api).catch(failed);
+  if (answer.status === 404 || String(answer.body).includes("20404")) return "unknown";
+  if (answer.status === 400 || answer.status === 500) throw new Error(`${line}: ${answer.body}`);
+  return answer.status < 300 ? "confirmed" : "refused";
+}
+
+const NEVER = new AbortController().signal;
+
+function consul(service: string, check: (place: Place) => object): Protocol {
+  return {
+    service,
+    register: (ports, place) =>
+      send(ports.consul, place, "PUT v1/agent/service/register", {
+        ...{ ID: place.id, Name: service, Address: place.host, Port: place.port },
+        Check: { Status: "passing", DeregisterCriticalServiceAfter: "1m", ...check(place) },
+      }),
+    deregister: (ports, place) =>
+      send(ports.consul, place, `PUT v1/agent/service/deregister/${place.id}`),
+  };
+}
+
+const EUREKA: Protocol = {
+  service: "by-eureka",
+  register: ({ eureka }, place) =>
+    send(eureka, place, "POST eureka/apps/by-eureka", {
+      instance: {
+        ...{ instanceId: place.id, hostName: place.host, ipAddr: place.host, app: "by-eureka" },
+        port: { $: place.port, "@enabled": "true" },
+        leaseInfo: { durationInSecs: 15 },
+      },
+    }),
+  report: ({ eureka }, place) => send(eureka, place, `PUT eureka/apps/by-eureka/${place.id}`),
+  deregister: ({ eureka }, place) =>
+    send(eureka, place, `DELETE eureka/apps/by-eureka/${place.id}`),
+};
+
+function nacos(line: string): Request {
+  return (ports, place) =>
+    send(ports.nacos, place, `${line}?serviceName=by-nacos&ip=${place.host}&port=${place.port}`);
+}
+
+/** As the mirror and the Kubernetes controller do it: unary calls, without a registration id. */
+function unary(call: (plane: ControlPlane, place: Place) => Promise<boolean>): Request {
+  return ({ plane }, place) =>
+    call(plane, place).then(
+      (isKnown) => (isKnown ? "confirmed" : "unknown"),
+      (error: unknown) => (failed(error).status === 404 ? "unknown" : "refused"),
+    );
+}
+
+function leaseAt({ service, id }: Place) {
+  const instanceId = id as InstanceId;
+  return { service: serviceKey("default", service), instanceId, registrationId: "" } as const;
+}
+
+const COPIED: Protocol = {
+  service: "by-copy",
+  register: unary(async ({ access }, place) => {
+    const { service, id, host, port } = place;
+    const ports = [{ name: "http", port, protocol: "http1" }] as const;
+    const instance = { service, id, address: { kind: "ip", value: host }, ports } as const;
+    const input = anInput({
+      ...instance,
+      registrationId: "" as RegistrationId,
+      generation: 0,
+      leaseMs: 15_000,
+    });
+    return !access.registry.register(callerAt(place), () => input).isGone;
+  }),
+  report: unary(async ({ access }, place) => {
+    const [result] = await access.registry.renew(callerAt(place), [leaseAt(place)]);
+    return result === "renewed";
+  }),
+  deregister: unary(async ({ access }, place) => {
+    return (await access.registry.deregister(callerAt(place), leaseAt(place))) !== "";
+  }),
+};
+
+export const PROTOCOLS: readonly Protocol[] = [
+  {
+    ...consul("by-ttl", () => ({ TTL: "15s" })),
+    report: (ports, place) =>
+      send(ports.consul, place, `PUT v1/agent/check/pass/service:${place.id}`),
+  },
+  consul("by-probe", ({ host, port }) => ({
+    TCP: `${host}:${port}`,
+    Interval: "5s",
+    Timeout: "2s",
+  })),
+  EUREKA,
+  {
+    service: "by-nacos",
+    register: nacos("POST nacos/v1/ns/instance"),
+    report: nacos("PUT nacos/v1/ns/instance/beat"),
+    deregister: nacos("DELETE nacos/v1/ns/instance"),
+  },
+  COPIED,
+];
