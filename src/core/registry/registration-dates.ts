@@ -79,7 +79,8 @@ export class RegistrationDates {
     given: number | undefined,
     time: { readonly wallMs: number },
   ): void {
-    if (this.#others !== undefined) this.#repeatedHlc.set(record, given ?? hlcAt(time.wallMs));
+    if (this.#others !== undefined)
+      this.#repeatedHlc.set(record, given ?? this.#hlc.tick(time.wallMs));
   }
 
   lastRepeated(record: InstanceRecord): number | undefined {

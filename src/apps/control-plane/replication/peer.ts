@@ -72,6 +72,8 @@ export class Peer {
   spoke(epoch: number, seq: number, nowMs: number): boolean {
     // What it sent during a silence is lost.
     if (!this.isHeard(nowMs)) this.want("changes", nowMs);
+    // A third replica may have passed on its changes, but without its guesses about this one's instances.
+    if (!this.isHeard(nowMs) && this.received.isLoaded) this.compare(nowMs);
     this.heardAtMs = nowMs;
     this.#hasSpoken = true;
     const isNew = epoch > this.received.epoch;
