@@ -33,7 +33,7 @@ function twoReplicas() {
     return (agent: object, perSecond: number, limit = "all") =>
       divider.divide(agent, [{ service, limit, key: "", perSecond }])[0]?.share;
   });
-  return { clock, state, a: a as NonNullable<typeof a>, b: b as NonNullable<typeof b> };
+  return { clock, network, state, a: a as NonNullable<typeof a>, b: b as NonNullable<typeof b> };
 }
 
 test("agents at different replicas share a rate by their demand, until one is gone", () => {
@@ -51,6 +51,19 @@ test("a replica that may not know of all demand gives no share, so the last one 
   const { state, a } = twoReplicas();
   state.isComplete = false;
   expect(a({}, 25)).toBeUndefined();
+});
+
+test("a partition raises no share in the seconds before it is noticed", () => {
+  const { clock, network, a, b } = twoReplicas();
+  const [one, other] = [{}, {}];
+  a(one, 100);
+  b(other, 100);
+  clock.advance(600);
+  network.partition(["a"], ["b"]);
+  for (let second = 1; second <= 6; second++) {
+    clock.advance(1_000);
+    expect(a(one, 100) ?? 0.5).toBe(0.5);
+  }
 });
 
 test("a rate that is not shared, and a demand that is no number, get no share", () => {

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { type Demand, shareOf } from "../../../core/limits/division.ts";
 import type { LimitDemand, LimitShare, LimitsSpec } from "../../../core/limits/limit-spec.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
+import { SUSPECT_AFTER_MS } from "../../../core/replication/membership.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -14,6 +15,12 @@ const SHARE_MS = 500;
 
 /** Two reports may be late. */
 const STALE_MS = 3_000;
+
+/** A replica has missed two messages: its agents may be cut off with it, or may have moved and count twice. */
+const OVERDUE_MS = 2.5 * SHARE_MS;
+
+/** By then, a replica that is cut off is known to be. */
+const FORGET_REPLICA_MS = 2 * SUSPECT_AFTER_MS;
 
 /** The busiest sums of a replica: they fit one message of NATS. */
 const MAX_SUMS = 3_000;
@@ -49,6 +56,7 @@ export class LimitDivider {
   readonly #agents = new Map<object, Report<number>>();
   readonly #sums = new Map<string, Demand>();
   readonly #others = new Map<string, Report<Demand>>();
+  #hasSaidSums = false;
 
   constructor(options: LimitDividerOptions) {
     this.#options = options;
@@ -70,6 +78,7 @@ export class LimitDivider {
     const cancel = repeat(clock, SHARE_MS, () => this.#share());
     return () => {
       cancel();
+      this.#publish([]);
       subscription?.close();
     };
   }
@@ -97,7 +106,14 @@ export class LimitDivider {
     });
     if (values.size > 0) this.#agents.set(agent, { atMs: this.#options.clock.nowMs(), values });
     if (!this.#options.isComplete()) return [];
-    return known.map(({ name, id, own }) => ({ ...name, share: shareOf(own, this.#allOf(id)) }));
+    return known
+      .filter(({ id }) => !this.#isInDoubt(id))
+      .map(({ name, id, own }) => ({ ...name, share: shareOf(own, this.#allOf(id)) }));
+  }
+
+  #isInDoubt(id: string): boolean {
+    const overdueMs = this.#options.clock.nowMs() - OVERDUE_MS;
+    return this.#others.values().some(({ atMs, values }) => atMs < overdueMs && values.has(id));
   }
 
   #allOf(id: string): Demand {
@@ -122,14 +138,22 @@ export class LimitDivider {
   }
 
   #share(): void {
-    const { clock, peers, replicaId: replica } = this.#options;
-    const staleMs = clock.nowMs() - STALE_MS;
-    for (const [agent, { atMs }] of this.#agents) if (atMs < staleMs) this.#forget(agent);
-    for (const [id, { atMs }] of this.#others) if (atMs < staleMs) this.#others.delete(id);
-    if (peers === undefined || this.#sums.size === 0) return;
+    const nowMs = this.#options.clock.nowMs();
+    for (const [agent, { atMs }] of this.#agents) if (nowMs - atMs > STALE_MS) this.#forget(agent);
+    for (const [id, { atMs }] of this.#others)
+      if (nowMs - atMs > FORGET_REPLICA_MS) this.#others.delete(id);
+    if (this.#options.peers === undefined) return;
     const sums = Array.from(this.#sums, ([id, one]) => [id, one.total, one.agentCount] as const)
       .sort((a, b) => b[1] - a[1])
       .slice(0, MAX_SUMS);
+    this.#publish(sums);
+  }
+
+  /** The end of all demand is said once, so that silence means a fault. */
+  #publish(sums: readonly (readonly [string, number, number])[]): void {
+    const { peers, replicaId: replica } = this.#options;
+    if (peers === undefined || (sums.length === 0 && !this.#hasSaidSums)) return;
+    this.#hasSaidSums = sums.length > 0;
     const payload = new TextEncoder().encode(JSON.stringify({ format: 1, replica, sums }));
     peers.bus.publish(peers.subjects.of("limits", replica), payload);
   }
