@@ -48,6 +48,7 @@ export class AgentCheck {
       },
       update: (update) => this.#update(this.#asRead(update), listener, order),
       heartbeat: () => listener.heartbeat(),
+      limits: (limits) => listener.limits?.(limits),
       drain: (...drain) => listener.drain(...drain),
       end: (end) => listener.end(end),
     };

@@ -93,7 +93,7 @@ export class SimClient {
         weight: isUnreadable ? UNREADABLE_WEIGHT : DEFAULT_WEIGHT,
         priority: 0,
         locality: NO_LOCALITY,
-        metadata: new Map(),
+        metadata: new Map([["version", `v${(what % MAX_INSTANCES) % 3}`]]),
         leaseMs: LEASES_MS[what % LEASES_MS.length] ?? 15_000,
       },
       defaults: undefined,

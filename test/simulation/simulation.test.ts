@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { ALL_BREAKS, ALL_FAULTS, wholePlanOf } from "./features/all.ts";
+import { ALL_BREAKS, ALL_FAULTS, FEATURES, wholePlanOf } from "./features/all.ts";
 import { KEPT_SEEDS } from "./kept-seeds.ts";
 import { planOf } from "./plan.ts";
 import { run } from "./run.ts";
@@ -36,9 +36,11 @@ test.each(KEPT_SEEDS)("seed $seed, which found that $found, is well", async ({ s
 });
 
 describe("a planted fault is found", () => {
-  test.each(Object.entries(ALL_BREAKS))("%s", async (_name, planted) => {
+  test.each(Object.entries(ALL_BREAKS))("%s", async (name, planted) => {
+    const feature = FEATURES.find(({ breaks = {} }) => name in breaks);
     let found: string | undefined;
     for (let seed = 1; seed <= SEEDS_A_BREAK && found === undefined; seed++) {
+      if (feature?.isIn(seed) === false) continue;
       found = (await run(wholePlanOf(seed), { planted })).violation;
     }
     expect(found).toBeDefined();

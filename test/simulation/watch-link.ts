@@ -1,5 +1,7 @@
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import type { Update } from "../../src/core/discovery/update.ts";
+import type { LimitShares } from "../../src/core/limits/limit-spec.ts";
+import { AGENT_CAPABILITIES } from "../../src/core/model/capabilities.ts";
 import { MeshError } from "../../src/core/model/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../src/core/model/names.ts";
 import { WatchResponse } from "../../src/gen/weir/v1/discovery.ts";
@@ -38,7 +40,10 @@ export class WatchServerEnd implements ServerEnd, WatchSink {
     this.agentId = hello.agentId;
     const { watches } = this.#plane;
     try {
-      this.session = watches.open({ ...hello, peer: hello.agentId }, this);
+      this.session = watches.open(
+        { ...hello, peer: hello.agentId, capabilities: AGENT_CAPABILITIES },
+        this,
+      );
     } catch (error) {
       if (!(error instanceof MeshError)) throw error;
       this.end(error);
@@ -55,6 +60,10 @@ export class WatchServerEnd implements ServerEnd, WatchSink {
 
   heartbeat(): void {
     this.connection.answer(() => this.listener?.heartbeat());
+  }
+
+  limits(limits: LimitShares): void {
+    this.connection.answer(() => this.listener?.limits?.(limits));
   }
 
   drain(retryAfterMs: number, reason: string, moveTo: string): void {
@@ -139,6 +148,7 @@ function clientEnd(connection: Connection): WatchStream {
     acknowledge: (acks) => send((_, session) => session.acknowledge(acks)),
     reportInFlight: (reports) => send((_, session) => session.reportInFlight(reports)),
     reportTraffic: (traffic) => send((_, session) => session.reportTraffic(traffic)),
+    reportDemand: (demands) => send((_, session) => session.reportDemand(demands)),
     heartbeat: () => send(() => undefined),
     goodbye: () => connection.send((end) => end.halfClosed()),
     close: () => connection.closeClient(),

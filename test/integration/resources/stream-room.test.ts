@@ -132,6 +132,14 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
     });
   });
 
+  test("are all that a change displaces when an account refuses it", async () => {
+    const { replica } = await stage(LIMITS["an account"]());
+    const store = await replica({ historyBytes: 0 });
+    for (let n = 0; n < 60; n++) await store.write({ ...change(n % 30), spec: `{"a":${n}}` });
+    for (let n = 0; await store.write(change(n, 0)).catch(() => undefined); ) n++;
+    expect((await replica()).history.digest()).toBe(store.history.digest());
+  });
+
   test("give way to the leader's lease, without a change that asks for it", async () => {
     const { replica, fillAsBefore, info } = await stage(LIMITS["a server"]());
     await fillAsBefore();

@@ -2,9 +2,13 @@ import { seededRandom } from "../../support/seeded-random.ts";
 import { BREAKS, type Break } from "../breaks.ts";
 import { FAULTS, isSlow, type Plan, planOf, randomStep } from "../plan.ts";
 import type { Feature } from "./feature.ts";
+import { LIMITS } from "./limits.ts";
 import { PROCESS_ORDER } from "./process-order.ts";
 import { READINESS } from "./readiness.ts";
 import { REGISTRIES } from "./registries.ts";
+import { RESTORES } from "./restores.ts";
+import { ROLLOUTS } from "./rollouts.ts";
+import { STORE } from "./store.ts";
 import { WEIGHTS } from "./weights.ts";
 
 /** A feature joins the simulation by one line here. */
@@ -14,6 +18,10 @@ export const FEATURES: readonly Feature[] = [
   PROCESS_ORDER,
   READINESS,
   REGISTRIES,
+  STORE,
+  RESTORES,
+  ROLLOUTS,
+  LIMITS,
 ];
 
 export const ALL_FAULTS: readonly string[] = [

@@ -1,0 +1,32 @@
+import { expect, test } from "vitest";
+import { quietLog } from "../../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { policyChange } from "../../../../../test/support/policy-changes.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import { numbered, type Revision } from "../core/revision.ts";
+import { StreamUsage } from "../core/stream-usage.ts";
+import type { BucketEntry, NatsBucket } from "./nats-bucket.ts";
+import { NatsFollower } from "./nats-follower.ts";
+
+const stored = (name: string, revision: number): Revision =>
+  numbered({ ...policyChange(serviceKey("default", name), "random"), changedAtMs: 0 }, revision, 1);
+
+test("a revision that is replaced and removed while the stream is read is not taken for lost", async () => {
+  const [orders, carts, newer] = [stored("orders", 1), stored("carts", 2), stored("orders", 3)];
+  let held = [orders, carts];
+  const bucket = {
+    usage: new StreamUsage(1),
+    state: async () => ({ identity: 1, lastRevision: held.at(-1)?.revision, messageCount: 2 }),
+    async follow(listener: (entry: BucketEntry) => void) {
+      const isFirst = held.includes(orders);
+      held = [carts, newer];
+      for (const content of isFirst ? [carts] : held)
+        listener({ content, revision: content.revision, isLast: content === newer });
+      return () => undefined;
+    },
+  };
+  const lastGood = { load: () => ({ identity: 1, revisions: held }), save: async () => undefined };
+  const copy = new NatsFollower({ bucket: "b", lastGood, clock: new FakeClock(), log: quietLog });
+  await copy.check(bucket as unknown as NatsBucket);
+  expect([copy.alarm, copy.history.lastRevision]).toEqual(["", 3]);
+});

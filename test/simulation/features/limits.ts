@@ -1,0 +1,119 @@
+import { LimitDivider } from "../../../src/apps/control-plane/limits/limit-divider.ts";
+import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
+import { serviceKey } from "../../../src/core/model/names.ts";
+import { resourceKey } from "../../../src/core/resources/resource.ts";
+import { replaced } from "../breaks.ts";
+import { NAMESPACE, SERVICES } from "../services.ts";
+import type { SimAgent } from "../sim-agent.ts";
+import type { World } from "../world.ts";
+import type { Feature } from "./feature.ts";
+
+const SERVICE = serviceKey(NAMESPACE, SERVICES[1]);
+const RATE = 100;
+const SPEC = JSON.stringify({ rates: [{ name: "all", perSecond: RATE, shared: true }] });
+
+/** A share that rose wrongly may stay for this long, because messages are late or lost. */
+const EXCESS_MS = 6_000;
+
+/** After this time with the same demand and reports without a gap, every replica knows an agent's demand. */
+const STEADY_MS = 8_000;
+
+/** One agent's requests. Two agents always want more than the rate. */
+interface Caller {
+  readonly agent: SimAgent;
+  perSecond: number;
+  reportedAtMs: number;
+  steadySinceMs: number;
+  share: number;
+  roseAtMs: number;
+}
+
+/** Agents share one rate, and their demand shifts. */
+export const LIMITS: Feature<"shift_demand"> = {
+  name: "limits",
+  isIn: (seed) => seed % 12 === 2 || seed % 12 === 5,
+  steps: { shift_demand: 5 },
+  breaks: {
+    /** Each replica divides the whole rate between its own agents. */
+    "limit-sums": { plant: () => replaced(LimitDivider.prototype, "start", () => () => undefined) },
+  },
+  open(world) {
+    const by = { expected: "", changedBy: "operator", changeId: "limits" };
+    void world.resources.write({ key: resourceKey("Limits", SERVICE), spec: SPEC, ...by });
+    const callers = world.agents.map(
+      (agent): Caller => ({
+        agent,
+        perSecond: 70,
+        share: 1,
+        reportedAtMs: 0,
+        steadySinceMs: 0,
+        roseAtMs: 0,
+      }),
+    );
+    world.timeline.after(1_000, function send() {
+      for (const caller of callers) sendRequests(caller, world.timeline.nowMs);
+      checkExcess(world, callers);
+      world.timeline.after(1_000, send);
+    });
+    return {
+      started: (plane) => noteReports(world, plane, callers),
+      actions: {
+        shift_demand({ who, what }) {
+          const caller = callers[who % callers.length];
+          if (caller === undefined) return;
+          caller.perSecond = 55 + (what % 45);
+          caller.steadySinceMs = world.timeline.nowMs;
+        },
+      },
+      whyNotConverged() {
+        const unfair = callers.find((one) => Math.abs(one.share - fairShare(one, callers)) > 0.02);
+        return unfair && `${unfair.agent.name} has an unfair share of a rate`;
+      },
+    };
+  },
+};
+
+function fairShare({ perSecond }: Caller, all: readonly Caller[]): number {
+  return perSecond / all.reduce((sum, one) => sum + one.perSecond, 0);
+}
+
+function sendRequests(caller: Caller, nowMs: number): void {
+  const { plane, process } = caller.agent;
+  const allowance = plane?.limitsOf(SERVICE)?.rates[0]?.limiter.allowanceOf("");
+  if (allowance === undefined || !process.isRunning) return;
+  allowance.count += caller.perSecond;
+  if (allowance.share > 1.1 * caller.share) caller.roseAtMs = nowMs;
+  caller.share = allowance.share;
+}
+
+function noteReports(world: World, { watches }: ControlPlane, callers: readonly Caller[]): void {
+  const open = watches.open.bind(watches);
+  watches.open = (hello, sink) => {
+    const session = open(hello, sink);
+    const report = session.reportDemand.bind(session);
+    const caller = callers.find(({ agent }) => agent.name === hello.agentId);
+    let reportedAtMs = Number.NEGATIVE_INFINITY;
+    session.reportDemand = (demands) => {
+      const { nowMs } = world.timeline;
+      const isSteady = Math.abs(nowMs - reportedAtMs - 1_000) < 500;
+      reportedAtMs = nowMs;
+      if (caller !== undefined) caller.reportedAtMs = nowMs;
+      if (caller !== undefined && !isSteady) caller.steadySinceMs = nowMs;
+      report(demands);
+    };
+    return session;
+  };
+}
+
+/** No agent is given the part of another one that reports all the time, whatever divides their replicas. */
+function checkExcess(world: World, callers: readonly Caller[]): void {
+  const { nowMs } = world.timeline;
+  for (const caller of callers) {
+    if (nowMs - caller.roseAtMs < EXCESS_MS) continue;
+    const steady = callers.filter(
+      (one) => one.steadySinceMs < caller.roseAtMs - STEADY_MS && nowMs - one.reportedAtMs < 1_500,
+    );
+    if (steady.includes(caller) && caller.share > 1.25 * fairShare(caller, steady))
+      world.violate(`${caller.agent.name} was given the share of a rate that another agent uses`);
+  }
+}

@@ -1,0 +1,95 @@
+import { ResourceHistory } from "../../../src/apps/control-plane/resources/core/resource-history.ts";
+import { NatsFollower } from "../../../src/apps/control-plane/resources/io/nats-follower.ts";
+import { replaced } from "../breaks.ts";
+import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
+import type { StreamContent } from "../jetstream/sim-stream.ts";
+import { storeLawsOf } from "../jetstream/store-laws.ts";
+import { call } from "../operator.ts";
+import type { SimProcess } from "../sim-process.ts";
+import type { World } from "../world.ts";
+import type { Feature } from "./feature.ts";
+
+/** An operator who has repaired waits for the replicas to follow. */
+const REPAIR_EVERY_MS = 20_000;
+
+/** JetStream is wiped or restored from a backup, and operators repair it. Only in seeds of `store`. */
+export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"> = {
+  name: "restores",
+  isIn: (seed) => seed % 12 === 7 || seed % 12 === 10,
+  steps: { store_backup: 3, store_restore: 2, store_repair: 8 },
+  faults: ["store_restore"],
+  breaks: {
+    /** A replica takes whatever the stream holds. */
+    "store-fork": { plant: plantTrust },
+  },
+  open(world) {
+    const jetStream = jetStreamOf(world);
+    let backup: StreamContent | undefined;
+    /** The process that repairs now. */
+    let repairing: SimProcess | undefined;
+    const repair = (): void => {
+      if (repairing?.isAlive) return;
+      repairing = repairAtAlarm(world, () => {
+        repairing = undefined;
+      });
+    };
+    return {
+      actions: {
+        store_backup() {
+          backup = jetStream.stream;
+        },
+        store_restore({ what }) {
+          if (repairing?.isAlive) return false;
+          const stream = what % 3 === 0 ? undefined : backup;
+          world.say(`JetStream is restored to revision ${stream?.lastRevision ?? "none"}`);
+          jetStream.replace(stream, what % 2 === 0);
+          storeLawsOf(world).forgetPromises();
+          return true;
+        },
+        store_repair: repair,
+      },
+      heal() {
+        world.timeline.after(REPAIR_EVERY_MS, function again() {
+          repair();
+          world.timeline.after(REPAIR_EVERY_MS, again);
+        });
+      },
+    };
+  },
+};
+
+/** What the replica knows must be in force afterwards. @returns its process, if one asks for a repair */
+function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined {
+  const laws = storeLawsOf(world);
+  const replica = world.replicas.find(
+    ({ plane, process }) =>
+      process.isRunning && plane?.admin.policyStore.problemKind === "replaced",
+  );
+  const store = replica?.plane?.resources.store;
+  if (replica === undefined || store === undefined) return undefined;
+  world.say(
+    `operator repairs at ${replica.name}: ${replica.plane?.admin.policyStore.problem.slice(0, 150)}`,
+  );
+  const [known, order] = [store.history.latest(), laws.count];
+  laws.hasRepair = true;
+  laws.forgetPromises();
+  call(replica, async () => {
+    await store.shared?.repair().finally(() => {
+      laws.forgetPromises();
+      ended();
+    });
+    world.say(`${replica.name} has repaired`);
+    for (const revision of known) laws.promise(revision, order);
+  });
+  return replica.process;
+}
+
+function plantTrust(): () => void {
+  const { check } = NatsFollower.prototype;
+  return replaced(NatsFollower.prototype, "check", async function (this: NatsFollower, bucket) {
+    await check.call(this, bucket);
+    if (this.alarm === "") return;
+    [this.history, this.isSuspect] = [new ResourceHistory(), true];
+    await check.call(this, bucket);
+  });
+}

@@ -1,0 +1,148 @@
+import {
+  DEFAULT_PLAN,
+  isOver,
+  type RolloutSpec,
+} from "../../../src/apps/control-plane/rollouts/core/rollout.ts";
+import { FollowedRollout } from "../../../src/apps/control-plane/rollouts/followed-rollout.ts";
+import { serviceKey } from "../../../src/core/model/names.ts";
+import { trafficCodec } from "../../../src/io/wire/traffic.ts";
+import { isOrdinary } from "../agent-check.ts";
+import { replaced } from "../breaks.ts";
+import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
+import { call } from "../operator.ts";
+import { replicaOf } from "../replica-actions.ts";
+import { NAMESPACE, SERVICES } from "../services.ts";
+import type { SimAgent } from "../sim-agent.ts";
+import type { World } from "../world.ts";
+import type { Feature } from "./feature.ts";
+import { OPERATOR } from "./store.ts";
+
+const SERVICE = serviceKey(NAMESPACE, SERVICES[0]);
+const PLAN = { ...DEFAULT_PLAN, steps: [20, 100], stepTimeMs: 4_000 };
+const [OLD, GOOD, SLOW] = ["v0", "v1", "v2"];
+const ACTIONS = ["pause", "resume", "resume", "abort"] as const;
+
+/** Of each version, at each agent. */
+const REQUESTS_A_SECOND = 15;
+
+/** Operators roll out a good and a slow version, and agents report their requests. Only in seeds of `store`. */
+export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
+  name: "rollouts",
+  isIn: (seed) => seed % 12 === 1 || seed % 12 === 4,
+  steps: { start_rollout: 20, change_rollout: 6 },
+  breaks: {
+    /** A step's time counts from the start of the rollout. */
+    "rollout-step-time": { plant: plantOneClock },
+  },
+  open(world) {
+    let stored: Stored | undefined;
+    jetStreamOf(world).onStored.add(({ key, value = "" }) => {
+      if (key.endsWith(".Rollout")) stored = judged(world, stored, JSON.parse(value));
+    });
+    world.timeline.after(1_000, function send() {
+      for (const agent of world.agents) sendRequests(agent);
+      world.timeline.after(1_000, send);
+    });
+    const ask = (who: number, action: (typeof ACTIONS)[number] | { version: string }): void => {
+      const replica = replicaOf(world, who);
+      const { rollouts } = replica.plane?.access ?? {};
+      const id = world.newId("rollout");
+      call(replica, async () => {
+        if (typeof action === "string") await rollouts?.change(OPERATOR, SERVICE, action, id);
+        else await rollouts?.start(OPERATOR, SERVICE, { ...PLAN, to: action }, id);
+      });
+    };
+    return {
+      options: ({ cluster, ...options }) => ({
+        ...options,
+        ...(cluster && { cluster: { ...cluster, trafficCodec } }),
+      }),
+      actions: {
+        start_rollout: ({ who, what }) => ask(who, { version: what % 3 === 0 ? SLOW : GOOD }),
+        change_rollout: ({ who, what }) => ask(who, ACTIONS[what % ACTIONS.length] ?? "resume"),
+      },
+      whyNotConverged() {
+        const { spec } = stored ?? {};
+        if (spec === undefined || isOver(spec) || spec.state === "paused") return undefined;
+        // It waits for an agent that refuses an update, and names it.
+        if (world.agents.some(({ isOld }) => isOld)) return undefined;
+        const hasTraffic = world.agents.some((agent) =>
+          [OLD, spec.to["version"]].every((version) => loadOf(agent, version) !== undefined),
+        );
+        return hasTraffic ? `a rollout stays ${spec.state} at step ${spec.step}` : undefined;
+      },
+    };
+  },
+};
+
+interface Stored {
+  readonly spec: RolloutSpec;
+  readonly stepSinceMs: number;
+}
+
+/** Each state that JetStream stores, against the one before. */
+function judged(
+  world: World,
+  former: Stored | undefined,
+  { spec, changedBy }: { readonly spec: RolloutSpec; readonly changedBy: string },
+): Stored {
+  const { nowMs } = world.timeline;
+  world.say(`${changedBy} stores: ${spec.to["version"]} ${spec.state} at step ${spec.step}`);
+  const isSame = former?.spec.startedAtMs === spec.startedAtMs;
+  if (!isSame && former !== undefined && !isOver(former.spec))
+    world.violate("a rollout replaces one that is under way");
+  if (!isSame) return { spec, stepSinceMs: nowMs };
+  const why = whyWrong(former, spec, changedBy === OPERATOR.name, nowMs);
+  if (why !== undefined) world.violate(`a rollout ${why}`);
+  return { spec, stepSinceMs: spec.step === former.spec.step ? former.stepSinceMs : nowMs };
+}
+
+function whyWrong(
+  { spec: former, stepSinceMs }: Stored,
+  spec: RolloutSpec,
+  isByOperator: boolean,
+  nowMs: number,
+): string | undefined {
+  if (isOver(former)) return `that was ${former.state} becomes ${spec.state}`;
+  if (spec.step < former.step) return "goes back a step";
+  if (isByOperator) return undefined;
+  const isSlow = spec.to["version"] === SLOW;
+  if (spec.state === "rolled-back")
+    return isSlow || /no healthy/.test(spec.reason ?? "") ? undefined : "of the good version fails";
+  if (former.state === "paused") return "goes on while it is paused";
+  if (spec.step === former.step && spec.state !== "promoted") return undefined;
+  if (isSlow) return "of the slow version passes a step";
+  return nowMs - stepSinceMs < PLAN.stepTimeMs ? "passes a step before its time" : undefined;
+}
+
+/** One second of requests, by the state of the rollout that this agent has. */
+function sendRequests(agent: SimAgent): void {
+  const entry = agent.plane?.table.entry(SERVICE);
+  const json = entry?.resources?.find(({ kind }) => kind === "Rollout")?.spec;
+  if (entry === undefined || json === undefined || !agent.process.isRunning) return;
+  const { percent, to } = JSON.parse(json) as RolloutSpec;
+  if (percent === undefined) return;
+  const nowMs = agent.process.clock.nowMs();
+  for (const version of percent === 100 ? [to["version"]] : [OLD, to["version"]]) {
+    const load = loadOf(agent, version);
+    const startedMs = nowMs - (version === SLOW ? 100 : 10);
+    for (let n = 0; load !== undefined && n < REQUESTS_A_SECOND; n++) {
+      entry.upstream.begin(load, startedMs);
+      entry.upstream.end(load, "success", startedMs, nowMs);
+    }
+  }
+}
+
+function loadOf({ plane }: SimAgent, version: string | undefined) {
+  return plane?.table
+    .entry(SERVICE)
+    ?.upstream.candidates.find(
+      ({ endpoint }) => isOrdinary(endpoint) && endpoint.metadata.get("version") === version,
+    );
+}
+
+function plantOneClock(): () => void {
+  return replaced(FollowedRollout.prototype, "update", function (this: FollowedRollout, spec) {
+    this.spec = spec;
+  });
+}

@@ -1,0 +1,155 @@
+import { StreamUsage } from "../../../src/apps/control-plane/resources/core/stream-usage.ts";
+import { NatsBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
+import { MeshError } from "../../../src/core/model/mesh-error.ts";
+import type { Leadership } from "../../../src/ports/leadership.ts";
+import { replaced } from "../breaks.ts";
+import { jetStreamOf, type SimJetStream } from "../jetstream/sim-jetstream.ts";
+import { withJetStream } from "../jetstream/sim-store.ts";
+import { bytesOf, lastOf } from "../jetstream/sim-stream.ts";
+import { storeLawsOf } from "../jetstream/store-laws.ts";
+import { call } from "../operator.ts";
+import type { Step } from "../plan.ts";
+import { replicaOf } from "../replica-actions.ts";
+import { NAMESPACE, SERVICES } from "../services.ts";
+import type { SimProcess } from "../sim-process.ts";
+import type { SimReplica } from "../sim-replica.ts";
+import type { World } from "../world.ts";
+import type { Feature } from "./feature.ts";
+
+/** Of the storage, for one large Route. */
+const LARGE_SHARE = 0.03;
+
+/** A replica tries again to make room at its next check. */
+const CALM_AFTER_MS = 20_000;
+
+export const OPERATOR = { name: "operator", peer: "" };
+
+const FAULTS = ["store_election", "store_loses_answers", "store_fills"] as const;
+
+/** Replicas keep resources and their lease in a JetStream that fails and is small. */
+export const STORE: Feature<(typeof FAULTS)[number] | "change_route" | "release" | "flood"> = {
+  name: "store",
+  isIn: (seed) => seed % 3 === 1,
+  steps: {
+    change_route: 30,
+    release: 25,
+    flood: 2,
+    store_election: 2,
+    store_loses_answers: 2,
+    store_fills: 1,
+  },
+  faults: FAULTS,
+  breaks: {
+    /** Only replicas forget old revisions; NATS keeps 20 of each resource. */
+    "old-revisions": { plant: () => replaced(StreamUsage.prototype, "beyond", () => []) },
+    /** Nothing is set aside for a deletion in a full store. */
+    "store-reserve": {
+      plant: () => replaced(NatsBucket.prototype, "reserve", async () => undefined),
+    },
+  },
+  open(world) {
+    const jetStream = jetStreamOf(world);
+    const laws = storeLawsOf(world);
+    const leases = new Map<SimProcess, Leadership>();
+    const leaderCount = (): number =>
+      [...leases].filter(([{ isAlive }, lease]) => isAlive && lease.term() !== undefined).length;
+    const fail = (fault: keyof SimJetStream["faultsUntilMs"]) => (step: Step) => {
+      if (leaderCount() > 1) world.violate("two replicas lead");
+      world.say(`JetStream has a fault of its ${fault} for ${step.durationMs} ms`);
+      jetStream.faultsUntilMs[fault] = world.timeline.nowMs + step.durationMs;
+    };
+    const largeBytes = LARGE_SHARE * jetStream.capacityBytes;
+    return {
+      options: (options, process) => withJetStream(world, options, process),
+      started(plane, process, { cluster }) {
+        laws.follow(process.name, plane.resources.store);
+        if (cluster?.leadership !== undefined) leases.set(process, cluster.leadership);
+      },
+      actions: {
+        change_route({ who, what }) {
+          const name = SERVICES[what % SERVICES.length] ?? "";
+          void change(world, replicaOf(world, who), name, what % 5 === 0 ? undefined : 0);
+        },
+        release({ who }) {
+          for (const n of [0, 1, 2])
+            void change(world, replicaOf(world, who), `large-${n}`, largeBytes);
+        },
+        flood: ({ who }) => void flood(world, replicaOf(world, who), largeBytes),
+        store_election: fail("election"),
+        store_loses_answers: fail("answers"),
+        store_fills: fail("storage"),
+      },
+      heal: () => Object.assign(jetStream.faultsUntilMs, { election: 0, answers: 0, storage: 0 }),
+      whyNotConverged() {
+        if (leases.size > 0 && leaderCount() !== 1) return `${leaderCount()} replicas lead`;
+        return laws.whyNotConverged();
+      },
+    };
+  },
+};
+
+/** Fills the store with resources in force, and deletes them again. */
+async function flood(world: World, replica: SimReplica, bytes: number): Promise<void> {
+  const names = Array.from({ length: 1.2 / LARGE_SHARE }, (_, n) => `flood-${n}`);
+  for (const name of names) if (!(await change(world, replica, name, bytes))) break;
+  for (const name of names) await change(world, replica, name, undefined);
+}
+
+/** @param bytes about the size of the Route; `undefined` deletes it. @returns whether it was confirmed */
+function change(
+  world: World,
+  replica: SimReplica,
+  name: string,
+  bytes: number | undefined,
+): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const { resources } = replica.plane?.access ?? {};
+  if (resources === undefined) return Promise.resolve(false);
+  const jetStream = jetStreamOf(world);
+  const route = { kind: "Route", namespace: NAMESPACE, name, etag: "", source: "" };
+  const request = { etag: "", requestId: world.newId("change"), isValidateOnly: false };
+  const { replacedCount } = jetStream;
+  const calmFromMs = world.timeline.nowMs - CALM_AFTER_MS;
+  call(replica, async () => {
+    try {
+      const [changed] =
+        bytes === undefined
+          ? [await resources.delete(OPERATOR, route, request)]
+          : await resources.apply(
+              OPERATOR,
+              [{ ...route, spec: routeOf(request.requestId, bytes) }],
+              request,
+            );
+      world.say(`${replica.name} confirms revision ${changed?.revision.revision} of ${name}`);
+      if (changed && replacedCount === jetStream.replacedCount)
+        storeLawsOf(world).promise(changed.revision);
+      resolve(true);
+    } catch (error) {
+      if (!(error instanceof MeshError) || error.code === "INVALID_ARGUMENT")
+        world.violate(`${error}`);
+      world.say(`${replica.name} does not change ${name}: ${String(error).slice(0, 120)}`);
+      if (/storage is used up/.test(String(error)) && jetStream.disturbedAtMs < calmFromMs)
+        judgeRefusal(world, bytes === undefined);
+      resolve(false);
+    }
+  });
+  return promise;
+}
+
+/** Of a change for lack of storage, while NATS works and holds only Weir's data. */
+function judgeRefusal(world: World, isDeletion: boolean): void {
+  const { stream, capacityBytes } = jetStreamOf(world);
+  if (isDeletion) world.violate("a deletion is refused for lack of storage");
+  const replaced = stream?.messages.filter((one) => one !== lastOf(stream, one.key)) ?? [];
+  if (bytesOf(replaced) > capacityBytes / 4) world.violate("old revisions fill the store");
+}
+
+function routeOf(id: string, bytes: number): string {
+  const count = Math.max(1, Math.ceil(bytes / 4_000));
+  const set = { "x-release": id.padEnd(bytes / count, "a") };
+  const rule = (_: unknown, n: number) => ({
+    matches: [{ path: { prefix: `/${n}` } }],
+    requestHeaders: { set },
+  });
+  return JSON.stringify({ rules: Array.from({ length: count }, rule) });
+}

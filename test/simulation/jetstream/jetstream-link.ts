@@ -1,0 +1,232 @@
+import type {
+  StreamEvents,
+  StreamLink,
+} from "../../../src/apps/control-plane/resources/io/stream-link.ts";
+import type { BucketStream } from "../../../src/apps/control-plane/resources/ports/bucket-stream.ts";
+import {
+  isStorageFull,
+  noRoom,
+  type PolicyTrouble,
+  policyTrouble,
+  withoutConnection,
+} from "../../../src/io/nats/jetstream-trouble.ts";
+import { TimedOutError } from "../../../src/io/nats/within-time.ts";
+import type { Bus } from "../../../src/ports/bus.ts";
+import type { LeaseCell } from "../../../src/ports/leadership.ts";
+import type { SimProcess } from "../sim-process.ts";
+import type { World } from "../world.ts";
+import { jetStreamOf, type SimJetStream } from "./sim-jetstream.ts";
+import {
+  emptyStream,
+  factsOf,
+  lastOf,
+  limited,
+  published,
+  type StreamContent,
+  without,
+} from "./sim-stream.ts";
+
+const ANSWER_WITHIN_MS = 1_500;
+const RETRY_MS = 2_000;
+
+/** Few, so that writes come between those of one read. */
+const MESSAGES_AT_ONCE = 4;
+
+/** The way of one process to JetStream. It is connected while its bus is. */
+export class JetStreamLink {
+  /** Set while the leader's cell is refused for lack of storage. */
+  leaseTrouble: PolicyTrouble | undefined;
+  readonly #world: World;
+  readonly #jetStream: SimJetStream;
+  readonly #process: SimProcess;
+  readonly #bus: Bus | undefined;
+  /** Counts connections and their ends. */
+  #session = 0;
+
+  constructor(world: World, process: SimProcess, bus: Bus | undefined) {
+    this.#world = world;
+    this.#jetStream = jetStreamOf(world);
+    this.#process = process;
+    this.#bus = bus;
+  }
+
+  readonly link: StreamLink = (events) => {
+    const lose = (): void => {
+      this.#session++;
+      this.#process.run(() => events.lost(withoutConnection({ message: "NATS is gone" })));
+      this.#connectIn(this.#world.random() * RETRY_MS, events);
+    };
+    const stop = this.#bus?.onState(({ kind }) => {
+      if (kind === "disconnected") lose();
+      if (kind === "connected") this.#connectIn(0, events);
+    });
+    this.#jetStream.onRestart.add(lose);
+    this.#connectIn(0, events);
+    return {
+      close: async () => {
+        this.#session++;
+        stop?.();
+        this.#jetStream.onRestart.delete(lose);
+      },
+    };
+  };
+
+  readonly cell: LeaseCell = {
+    read: async () => {
+      const cell = await this.#ask(() => this.#jetStream.cell);
+      if (cell?.revision !== this.#refusedAt) this.leaseTrouble = undefined;
+      return cell;
+    },
+    write: async (value, previous) => {
+      const jetStream = this.#jetStream;
+      try {
+        const revision = await this.#ask(() => {
+          if (jetStream.isFull) throw noRoom("insufficient resources");
+          if ((jetStream.cell?.revision ?? 0) !== previous) return undefined;
+          jetStream.cell = { revision: previous + 1, value };
+          return previous + 1;
+        });
+        this.leaseTrouble = undefined;
+        return revision;
+      } catch (error) {
+        if (isStorageFull(error))
+          [this.leaseTrouble, this.#refusedAt] = [policyTrouble(error), previous];
+        throw error;
+      }
+    },
+    close: async () => undefined,
+  };
+  #refusedAt = 0;
+
+  get #isConnected(): boolean {
+    return this.#bus?.state.isConnected ?? true;
+  }
+
+  #connectIn(delayMs: number, events: StreamEvents): void {
+    const session = this.#session;
+    this.#process.clock.after(delayMs, () => {
+      if (session !== this.#session || !this.#isConnected) return;
+      const opened = ++this.#session;
+      events.ready(this.#streamOf(opened)).catch((error: unknown) => {
+        if (opened !== this.#session) return;
+        this.#session++;
+        events.failed(policyTrouble(error));
+        this.#connectIn(RETRY_MS, events);
+      });
+    });
+  }
+
+  /** A request takes effect before its answer arrives, and also when that never does. */
+  #ask<T>(serve: () => T, session = this.#session): Promise<T> {
+    const { timeline, random } = this.#world;
+    const jetStream = this.#jetStream;
+    const { clock, name } = this.#process;
+    return new Promise((resolve, reject) => {
+      const fail = (afterMs: number, error: Error): void => {
+        jetStream.disturbedAtMs = timeline.nowMs + afterMs;
+        clock.after(afterMs, () => reject(error));
+      };
+      const isOpen = (): boolean => session === this.#session && this.#isConnected;
+      const answer = (settle: () => void): void => {
+        if (jetStream.has("answers") && random() < 0.3)
+          fail(ANSWER_WITHIN_MS, new TimedOutError(""));
+        else clock.after(3 * random(), () => (isOpen() ? settle() : fail(0, new Error("closed"))));
+      };
+      timeline.after(3 * random(), () => {
+        if (!isOpen()) return fail(0, new Error("closed"));
+        if (!jetStream.answers(name)) return fail(ANSWER_WITHIN_MS, new TimedOutError(""));
+        try {
+          const result = serve();
+          answer(() => resolve(result));
+        } catch (error) {
+          answer(() => reject(error));
+        }
+      });
+    });
+  }
+
+  #streamOf(session: number): BucketStream {
+    const jetStream = this.#jetStream;
+    const use = <T>(serve: (stream: StreamContent) => T): Promise<T> =>
+      this.#ask(() => {
+        if (jetStream.stream === undefined) throw new Error("stream not found");
+        return serve(jetStream.stream);
+      }, session);
+    const change = (next: (stream: StreamContent) => StreamContent): Promise<void> =>
+      use((stream) => {
+        jetStream.stream = next(stream);
+      });
+    return {
+      miscountsTrimming: jetStream.miscountsTrimming,
+      facts: (description) =>
+        this.#ask(() => {
+          jetStream.stream ??= emptyStream(description);
+          return factsOf(jetStream.stream, jetStream.allowsRemoval);
+        }, session),
+      // NATS takes only a whole configuration, so the client reads it first.
+      update: async (wanted) => {
+        const config = await use(({ description, depth, maxBytes }) => ({
+          description,
+          depth,
+          maxBytes,
+          ...wanted,
+        }));
+        await change((stream) => {
+          if (Number.isFinite(config.maxBytes) && config.maxBytes > jetStream.capacityBytes)
+            throw noRoom("insufficient storage resources available");
+          return limited({ ...stream, ...config });
+        });
+      },
+      last: (key) => use((stream) => lastOf(stream, key)),
+      publish: (key, value, options) =>
+        use((stream) => {
+          if (jetStream.isFull) throw noRoom("insufficient resources");
+          const next = published(stream, { key, value }, options);
+          const message = next?.messages.at(-1);
+          if (message === undefined) return undefined;
+          jetStream.stream = next;
+          for (const listener of [...jetStream.onStored]) listener(message);
+          return message.revision;
+        }),
+      follow: (listener) => use(() => this.#follow(session, listener)),
+      remove: (revision) => change((all) => without(all, (one) => one.revision === revision)),
+      purge: (which) =>
+        change((all) =>
+          without(all, (one) =>
+            "key" in which ? one.key === which.key : one.revision < which.below,
+          ),
+        ),
+    };
+  }
+
+  /** A message that is removed before its turn is never reported. */
+  #follow(session: number, listener: Parameters<BucketStream["follow"]>[0]): () => void {
+    const jetStream = this.#jetStream;
+    const { replacedCount } = jetStream;
+    const { clock, name } = this.#process;
+    let revision = 0;
+    let cancel: (() => void) | undefined;
+    const stop = (): void => {
+      cancel?.();
+      jetStream.onStored.delete(wake);
+    };
+    const deliver = (): void => {
+      if (session !== this.#session || replacedCount !== jetStream.replacedCount) stop();
+      else if (!jetStream.answers(name)) cancel = clock.after(RETRY_MS, deliver);
+      else {
+        const due = jetStream.stream?.messages.filter((one) => one.revision > revision) ?? [];
+        cancel = due.length > MESSAGES_AT_ONCE ? clock.after(3, deliver) : undefined;
+        for (const one of due.slice(0, MESSAGES_AT_ONCE)) {
+          revision = one.revision;
+          listener(one, one === due.at(-1));
+        }
+      }
+    };
+    const wake = (): void => {
+      cancel ??= clock.after(3, deliver);
+    };
+    jetStream.onStored.add(wake);
+    wake();
+    return stop;
+  }
+}

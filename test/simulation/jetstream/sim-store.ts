@@ -1,0 +1,52 @@
+import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
+import { LeaderLease } from "../../../src/apps/control-plane/leader/leader-lease.ts";
+import { KEEP_HISTORY_MS } from "../../../src/apps/control-plane/resources/core/clearable.ts";
+import { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
+import { Janitor } from "../../../src/apps/control-plane/resources/janitor.ts";
+import type {
+  LastGoodCopy,
+  SavedResources,
+} from "../../../src/apps/control-plane/resources/ports/resource-store.ts";
+import type { ReplicaDisk } from "../disks.ts";
+import type { SimProcess } from "../sim-process.ts";
+import type { World } from "../world.ts";
+import { JetStreamLink } from "./jetstream-link.ts";
+
+const COPIES = new WeakMap<ReplicaDisk, { machine: number; saved: SavedResources }>();
+
+/** The options of a replica with the shipped store and lease, over the simulated JetStream. */
+export function withJetStream(
+  world: World,
+  options: ControlPlaneOptions,
+  process: SimProcess,
+): ControlPlaneOptions {
+  const { clock, log, replicaId, cluster } = options;
+  const way = new JetStreamLink(world, process, cluster?.bus);
+  const disk = world.replicas.find(({ name }) => name === replicaId)?.disk;
+  if (disk === undefined) throw new Error(`${replicaId} has no disk`);
+  const store = new NatsStore({
+    ...{ clock, log, random: world.random, link: way.link, lastGood: lastGoodOn(disk, process) },
+    ...{ servers: [], name: replicaId, inboxPrefix: "", bucket: "simulated", replicas: 1 },
+    leaseTrouble: () => way.leaseTrouble,
+  });
+  if (cluster === undefined) return { ...options, resourceStore: store };
+  const leadership = new LeaderLease({ replicaId, clock, log, cell: way.cell });
+  // Beside the replica's own, for which no run is long enough.
+  const monthLater = { ...clock, wallMs: () => clock.wallMs() + KEEP_HISTORY_MS };
+  new Janitor({ leadership, store, log, clock: monthLater, intervalMs: 20_000 });
+  return { ...options, resourceStore: store, cluster: { ...cluster, leadership } };
+}
+
+function lastGoodOn(disk: ReplicaDisk, { clock }: SimProcess): LastGoodCopy {
+  const { machine } = disk;
+  return {
+    load: () => (COPIES.get(disk)?.machine === machine ? COPIES.get(disk)?.saved : undefined),
+    save: (content) =>
+      new Promise((resolve) => {
+        clock.after(disk.latencyMs[1], () => {
+          if (!disk.isFull) COPIES.set(disk, { machine, saved: content() });
+          resolve();
+        });
+      }),
+  };
+}

@@ -1,0 +1,113 @@
+import type { Revision } from "../../../src/apps/control-plane/resources/core/revision.ts";
+import type { ResourceStore } from "../../../src/apps/control-plane/resources/ports/resource-store.ts";
+import type { ServiceKey } from "../../../src/core/model/names.ts";
+import { type ResourceKey, resourceKey } from "../../../src/core/resources/resource.ts";
+import { SERVICE_KEYS } from "../services.ts";
+import type { World } from "../world.ts";
+import { jetStreamOf } from "./sim-jetstream.ts";
+
+const OF_WORLD = new WeakMap<World, StoreLaws>();
+
+export function storeLawsOf(world: World): StoreLaws {
+  const laws = OF_WORLD.get(world) ?? new StoreLaws(world);
+  OF_WORLD.set(world, laws);
+  return laws;
+}
+
+/** The kinds that features of the simulation deliver to agents. */
+const FOR_AGENTS = ["Route", "Rollout", "Limits"];
+
+/** The true order of all changes, and what must hold of it. */
+export class StoreLaws {
+  /** From then on, a replica may take another side's resources. */
+  hasRepair = false;
+  readonly #world: World;
+  /** By change and revision number, because a restored stream gives its numbers again. */
+  readonly #orders = new Map<string, number>();
+  /** What must be in force at the end, unless something was stored later. */
+  readonly #promised = new Map<ResourceKey, { order: number; spec: string | undefined }>();
+  #count = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+    jetStreamOf(world).onStored.add(({ revision, value = "" }) => {
+      const changeId = /"changeId":"(.*?)"/.exec(value.slice(-200))?.[1];
+      this.#orders.set(`${changeId} ${revision}`, ++this.#count);
+    });
+  }
+
+  /** Changes stored so far. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** @param order as of which it holds */
+  promise(revision: Revision, order = this.#orderOf(revision)): void {
+    const { key, spec } = revision;
+    if (order >= (this.#promised.get(key)?.order ?? 0)) this.#promised.set(key, { order, spec });
+  }
+
+  /** An operator has decided for other content. */
+  forgetPromises(): void {
+    this.#promised.clear();
+  }
+
+  /** No running replica goes back to an earlier state of a resource, unless an operator's repair says so. */
+  follow(name: string, store: ResourceStore): void {
+    const held = new Map(store.history.latest().map((one) => [one.key, one]));
+    store.watch((key) => {
+      const [former, now] = [held.get(key), store.history.newest(key)];
+      if (now !== undefined) held.set(key, now);
+      if (former === undefined || now?.spec === former.spec) return;
+      const isRepaired = this.hasRepair && now?.etag.split("-")[0] !== former.etag.split("-")[0];
+      if (!isRepaired && this.#orderOf(now) < this.#orderOf(former))
+        this.#world.violate(
+          `${name} rolls back ${key} from ${former.revision} to ${now?.revision}`,
+        );
+    });
+  }
+
+  whyNotConverged(): string | undefined {
+    const stores = this.#world.replicas.flatMap(({ name, plane }) =>
+      plane === undefined ? [] : { name, plane, store: plane.resources.store },
+    );
+    const [first] = stores;
+    if (first === undefined) return "no replica runs";
+    const digest = first.store.history.digest();
+    for (const { name, store } of stores) {
+      if (store.state.problem !== "") return `${name} says: ${store.state.problem}`;
+      if (store.history.digest() !== digest)
+        return `${name} has other resources than ${first.name}`;
+    }
+    for (const [key, { order, spec }] of this.#promised) {
+      const now = first.store.history.newest(key);
+      if (now?.spec !== spec && this.#orderOf(now) <= order) return `a change of ${key} is lost`;
+    }
+    // A service that does not exist has no record to carry resources.
+    const existing = SERVICE_KEYS.filter((key) => first.plane.discovery.find(key)?.exists);
+    return this.#whyAgentDiffers(first.store, existing);
+  }
+
+  #whyAgentDiffers(
+    { history }: ResourceStore,
+    services: readonly ServiceKey[],
+  ): string | undefined {
+    for (const { name, plane } of this.#world.agents) {
+      for (const service of services) {
+        const held = plane?.table.entry(service)?.resources ?? [];
+        const kind = FOR_AGENTS.find(
+          (one) =>
+            held.find(({ kind }) => kind === one)?.spec !==
+            history.get(resourceKey(one, service))?.spec,
+        );
+        if (kind !== undefined)
+          return `${name} has another ${kind} of ${service} than the replicas`;
+      }
+    }
+    return undefined;
+  }
+
+  #orderOf(revision: Revision | undefined): number {
+    return (revision && this.#orders.get(`${revision.changeId} ${revision.revision}`)) ?? 0;
+  }
+}
