@@ -113,7 +113,9 @@ export class LimitDivider {
 
   #isInDoubt(id: string): boolean {
     const overdueMs = this.#options.clock.nowMs() - OVERDUE_MS;
-    return this.#others.values().some(({ atMs, values }) => atMs < overdueMs && values.has(id));
+    for (const { atMs, values } of this.#others.values())
+      if (atMs < overdueMs && values.has(id)) return true;
+    return false;
   }
 
   #allOf(id: string): Demand {
