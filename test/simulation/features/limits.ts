@@ -50,10 +50,9 @@ export const LIMITS: Feature<"shift_demand"> = {
         roseAtMs: 0,
       }),
     );
-    world.timeline.after(1_000, function send() {
+    world.eachSecond(() => {
       for (const caller of callers) sendRequests(caller, world.timeline.nowMs);
       checkExcess(world, callers);
-      world.timeline.after(1_000, send);
     });
     return {
       started: (plane) => noteReports(world, plane, callers),

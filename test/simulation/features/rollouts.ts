@@ -39,9 +39,8 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
     jetStreamOf(world).onStored.add(({ key, value = "" }) => {
       if (key.endsWith(".Rollout")) stored = judged(world, stored, JSON.parse(value));
     });
-    world.timeline.after(1_000, function send() {
+    world.eachSecond(() => {
       for (const agent of world.agents) sendRequests(agent);
-      world.timeline.after(1_000, send);
     });
     const ask = (who: number, action: (typeof ACTIONS)[number] | { version: string }): void => {
       const replica = replicaOf(world, who);
