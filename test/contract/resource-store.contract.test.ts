@@ -96,6 +96,13 @@ for (const { name, start, isHere } of POLICY_STORE_WORLDS)
       expect(policiesIn(store, orders)).toHaveLength(1);
     });
 
+    test("a retry does not undo a change that came after its first attempt", async () => {
+      const first = await write("random", { changeId: "same" });
+      await write("peak_ewma");
+      expect(await write("random", { changeId: "same" })).toEqual(first);
+      expect(policiesIn(store, orders)).toHaveLength(2);
+    });
+
     test("a deletion stays in the history, and revisions grow on", async () => {
       const first = await write("random");
       const second = await write(undefined);

@@ -30,8 +30,14 @@ export class StoreLaws {
 
   constructor(world: World) {
     this.#world = world;
-    jetStreamOf(world).onStored.add(({ revision, value = "" }) => {
+    const jetStream = jetStreamOf(world);
+    const seen = new Map<string, number>();
+    jetStream.onStored.add(({ key, revision, value = "" }) => {
       const changeId = /"changeId":"(.*?)"/.exec(value.slice(-200))?.[1];
+      const change = `${key} ${changeId}`;
+      if (changeId && !this.hasRepair && seen.get(change) === jetStream.replacedCount)
+        world.violate(`a change of ${key} is stored twice`);
+      seen.set(change, jetStream.replacedCount);
       this.#orders.set(`${changeId} ${revision}`, ++this.#count);
     });
   }

@@ -65,6 +65,16 @@ test("the same spec in another order makes no revision, and a repeated request h
   expect(resources.store.history.lastRevision).toBe(1);
 });
 
+test("a repeated update is not applied again after another change", async () => {
+  const resources = open();
+  const set = (count: number, requestId: string) =>
+    resources.update(NOTE, orders, () => ({ count }), { ...ANY, requestId });
+  const first = await set(1, "one");
+  await set(2, "two");
+  expect(await set(1, "one")).toEqual(first);
+  expect(resources.store.history.lastRevision).toBe(2);
+});
+
 test("concurrent updates of one resource all count", async () => {
   const resources = open();
   const add = () =>

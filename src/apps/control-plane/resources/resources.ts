@@ -220,8 +220,10 @@ export class Resources {
 
   /** The result of the first attempt, when this request repeats one. */
   #repeated(key: ResourceKey, { requestId }: Request): Changed | undefined {
-    const [revision, former] = this.store.history.of(key);
-    if (requestId === "" || revision?.changeId !== requestId) return undefined;
+    const { history } = this.store;
+    const revision = history.madeBy({ key, changeId: requestId });
+    if (revision === undefined) return undefined;
+    const former = history.of(key).find((one) => one.revision < revision.revision);
     return { revision, formerSpec: former?.spec };
   }
 }

@@ -62,6 +62,11 @@ export class ResourceHistory {
     return kept.filter(({ clearedInTerm }) => clearedInTerm === undefined);
   }
 
+  /** What an earlier attempt of a change stored, also if others have changed the resource since. */
+  madeBy({ key, changeId }: Pick<Revision, "key" | "changeId">): Revision | undefined {
+    return changeId === "" ? undefined : this.of(key).find((one) => one.changeId === changeId);
+  }
+
   /** Every kept revision, oldest first: replayed in this order, terms are judged as they were at first. */
   revisions(): Revision[] {
     return [...this.#histories.values()].flat().sort((a, b) => a.revision - b.revision);

@@ -76,11 +76,11 @@ export class LocalStore implements ResourceStore {
   #nextBatch(): Map<ResourceKey, Write> {
     const batch = new Map<ResourceKey, Write>();
     for (const write of this.#waiting.splice(0)) {
-      const { key, expected, changeId } = write.change;
-      const newest = this.history.newest(key);
+      const { key, expected } = write.change;
+      const made = this.history.madeBy(write.change);
       const present = this.history.get(key);
       if (batch.has(key)) this.#waiting.push(write);
-      else if (newest?.changeId === changeId) write.resolve(newest);
+      else if (made !== undefined) write.resolve(made);
       else if (isExpected(expected, present)) batch.set(key, write);
       else write.reject(etagMismatch(key, expected, present));
     }

@@ -2,6 +2,7 @@ import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { ResourceKey } from "../../../../core/resources/resource.ts";
 import type { SharedBucket } from "../../../../io/cluster-bus.ts";
 import {
+  isStorageFull,
   type PolicyTrouble,
   policyTrouble,
   withoutConnection,
@@ -43,6 +44,11 @@ export interface NatsStoreOptions extends SharedBucket, FollowerOptions, RoomOpt
 interface Opened {
   readonly bucket: NatsBucket;
   readonly room: StreamRoom;
+}
+
+/** Set after an attempt that may have been stored: the revision that it was to follow. */
+interface Doubt {
+  previous?: number;
 }
 
 /** Resources of a cluster in JetStream. Reads come from memory. Writes need NATS' quorum and fail without it. */
@@ -161,9 +167,10 @@ export class NatsStore implements ResourceStore, SharedStore {
 
   async #write(change: ResourceChange): Promise<Revision> {
     let cause: unknown;
+    const doubt: Doubt = {};
     for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
       try {
-        const stored = await this.#attempt(change);
+        const stored = await this.#attempt(change, doubt);
         if (stored !== undefined) return stored;
       } catch (error) {
         if (error instanceof MeshError) throw error;
@@ -179,13 +186,19 @@ export class NatsStore implements ResourceStore, SharedStore {
   }
 
   /** @returns `undefined` when another write came first. */
-  async #attempt({ expected, ...decided }: ResourceChange): Promise<Revision | undefined> {
-    const { key, changeId } = decided;
+  async #attempt(
+    { expected, ...decided }: ResourceChange,
+    doubt: Doubt,
+  ): Promise<Revision | undefined> {
+    const { key } = decided;
     const opened = await this.#verified();
     const { newest, previous } = await opened.bucket.head(key);
     if (newest !== undefined) this.#copy.learn(newest);
     // Written by an attempt whose answer was lost, or by the caller's own retry.
-    if (newest?.changeId === changeId) return newest;
+    const made = this.history.madeBy(decided);
+    if (made !== undefined) return made;
+    // Writing it again could undo the change that came after it.
+    if ((doubt.previous ?? previous) !== previous) return undefined;
     const present = this.history.get(key);
     if (!isExpected(expected, present)) throw etagMismatch(key, expected, present);
     const change = { ...decided, changedAtMs: this.#options.clock.wallMs() };
@@ -195,6 +208,7 @@ export class NatsStore implements ResourceStore, SharedStore {
       if (stored !== undefined) this.#copy.learn(stored);
       return stored;
     } catch (error) {
+      if (!isStorageFull(error)) doubt.previous = previous;
       if (this.#opened === opened) this.#refused = { change, trouble: policyTrouble(error) };
       throw error;
     }
