@@ -1,3 +1,4 @@
+import { idlePatterns } from "../../../core/identity/idle-patterns.ts";
 import { LIMITS_KIND, type LimitsSpec } from "../../../core/limits/limit-spec.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
@@ -16,10 +17,11 @@ export async function idleGuards(
   for (const { name, spec } of resources) {
     if (name === undefined || spec === "" || !GUARDS.includes(name.kind)) continue;
     const { kind, namespace, name: service } = name;
+    const subject = `${kind} ${namespace}/${service}`;
+    warnings.push(...(await idleInAccess(api, kind, spec)).map((why) => `${subject}: ${why}`));
     const listed = await api.listInstances(namespace, service, new Map()).catch(unlisted);
     if (listed === undefined) continue;
     const unmarked = listed.filter(({ instance }) => !speaksMeshTls(instance)).length;
-    const subject = `${kind} ${namespace}/${service}`;
     if (listed.length === 0)
       warnings.push(`${subject} has no effect yet: that service has no instances`);
     else if (unmarked > 0 && kind === "Access")
@@ -32,6 +34,14 @@ export async function idleGuards(
       );
   }
   return warnings;
+}
+
+async function idleInAccess(api: ControlPlaneApi, kind: string, spec: string): Promise<string[]> {
+  if (kind !== "Access") return [];
+  const authority = spec.includes("spiffe://")
+    ? await api.identity.getAuthority({}).catch((error) => void unlisted(error))
+    : undefined;
+  return idlePatterns(JSON.parse(spec), authority?.trust?.trustDomain);
 }
 
 /** The change is stored, so a list that fails, as for a lack of rights, is no failure of the command. */

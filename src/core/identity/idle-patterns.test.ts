@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { idlePatterns } from "./idle-patterns.ts";
+
+test.each([
+  ["/users/{id}", 1],
+  ["/users/:id", 1],
+  ["/users/.*", 1],
+  ["/users/*", 0],
+  ["/v1/users:search", 0],
+])("the path %s gets %i warnings", (path, count) => {
+  expect(idlePatterns({ allow: [{ anonymous: true, paths: [path] }] }, "weir")).toHaveLength(count);
+});
+
+test("a caller of another trust domain is named, if the mesh's is known", () => {
+  const callers = ["web", "spiffe://weir/reader/ann", "spiffe://prod/ns/shop/svc/cart"];
+  expect(idlePatterns({ allow: [{ callers }] }, "weir")).toEqual([
+    expect.stringContaining("spiffe://prod/ns/shop/svc/cart never matches"),
+  ]);
+  expect([idlePatterns({ allow: [{ callers }] }, undefined), idlePatterns({}, "weir")]).toEqual([
+    [],
+    [],
+  ]);
+});
