@@ -42,6 +42,9 @@ test("init, token and join make a mesh that a backup brings back, and no output 
   expect((await run("services --identity none")).code).toBe(5);
   expect((await run("token create --service orders --identity .weir/agent/identity")).code).toBe(5);
 
+  writeFileSync(join(cwd, "identity"), "damaged");
+  expect((await run("check --identity .")).out).toMatch(/cannot be used.*credentials-unusable/);
+
   const [, , secret = ""] = token.split(".");
   const settings = await run(`config agent --join ${token}`);
   expect(settings.out).toContain("weir-join-1.");

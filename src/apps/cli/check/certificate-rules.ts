@@ -30,6 +30,9 @@ const day = (ms: number): string => new Date(ms).toISOString().slice(0, 16).repl
 const RENEW =
   "systemctl reload weir-server    # or kill -HUP its process, after replacing the files of --tls-cert and --tls-key; no restart is needed";
 
+const COMPARE_CLOCKS =
+  "date -u    # here and on the replica, which renews its certificate by itself: most likely one of the two clocks is wrong";
+
 export const CERTIFICATE_RULES: readonly Rule[] = [
   {
     id: "certificate-expired",
@@ -38,9 +41,9 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
     why: "Agents and clients that verify it cannot reconnect once their connection breaks.",
     find: ofCertificate(
       ({ validUntilMs }, { wallMs }) => validUntilMs <= wallMs,
-      ({ subject, validUntilMs }, { wallMs }) => ({
+      ({ subject, validUntilMs, names }, { wallMs }) => ({
         what: `The certificate of ${subject} expired ${formatDuration(wallMs - validUntilMs)} ago, at ${day(validUntilMs)} UTC.`,
-        fix: RENEW,
+        fix: names.includes(CONTROL_PLANE_NAME) ? COMPARE_CLOCKS : RENEW,
       }),
     ),
   },

@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { whyAway } from "../../../client/failover.ts";
 import { CONTROL_PLANE_NAME } from "../../../core/identity/trust.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
 import { pause } from "../../../timing/pause.ts";
 import { DEFAULT_AGENT } from "../ask-agent.ts";
 import {
@@ -142,7 +143,14 @@ async function replicaToCheck(context: CliContext, options: CheckOptions): Promi
 
 async function questionOf(context: CliContext, options: CheckOptions): Promise<CheckQuestion> {
   const address = await replicaToCheck(context, options);
-  const access = await context.withIdentity([address], accessOf(context, options));
+  const given = accessOf(context, options);
+  let isIdentityUnusable = false;
+  // The failure comes again with the connection, where the rules report it.
+  const access = await context.withIdentity([address], given).catch((error: unknown) => {
+    if (!(error instanceof MeshError)) throw error;
+    isIdentityUnusable = true;
+    return given;
+  });
   const member = access.member && {
     ca: `${access.identity}/ca.pem`,
     serverName: CONTROL_PLANE_NAME,
@@ -150,6 +158,7 @@ async function questionOf(context: CliContext, options: CheckOptions): Promise<C
   const { ca, cert, token, tokenFile, serverName } = { ...access, ...member };
   const target = {
     address,
+    isIdentityUnusable,
     usesTls: ca !== undefined || cert !== undefined,
     hasToken: token !== undefined || tokenFile !== undefined,
     flags: flagsOf(address, options),

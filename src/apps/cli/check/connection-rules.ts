@@ -193,13 +193,12 @@ export const CONNECTION_RULES: readonly Rule[] = [
     severity: "error",
     title: "The CA, certificate, key or token of this command cannot be used",
     why: "No call was sent, because the credentials could not be loaded.",
-    find: whenCode(
-      "INVALID_ARGUMENT",
-      () => true,
-      ({ failure }) => ({
+    find: whenFailed(({ address, failure, isIdentityUnusable }) =>
+      onlyIf(failure?.code === "INVALID_ARGUMENT" || isIdentityUnusable === true, () => ({
+        subject: address,
         what: `${failure?.message}.`,
-        fix: "ls -l FILE && openssl x509 -noout -text -in FILE    # repair the file, or name another one with --ca, --cert, --key or --token-file",
-      }),
+        fix: "ls -l FILE && openssl x509 -noout -text -in FILE    # repair the file, or name another one with --identity, --ca, --cert, --key or --token-file",
+      })),
     ),
   },
   {
@@ -234,7 +233,7 @@ export const CONNECTION_RULES: readonly Rule[] = [
 /** True when a more specific rule reports this failure. */
 function isExplained(target: TargetFacts, wallMs: number): boolean {
   const { failure, port } = target;
-  if (failure === undefined) return true;
+  if (failure === undefined || target.isIdentityUnusable === true) return true;
   const byCode = EXPLAINED_CODES.includes(failure.code);
   const byPort = port !== undefined && !["tls", "http2"].includes(port.kind);
   const isTlsMismatch = target.usesTls ? portIs(target, "http2") : portIs(target, "tls");

@@ -70,6 +70,8 @@ export interface TargetFacts {
   readonly flags: string;
   readonly usesTls: boolean;
   readonly hasToken: boolean;
+  /** The command's own identity could not be loaded, which is then the failure. */
+  readonly isIdentityUnusable?: boolean;
   readonly failure: { readonly code: MeshErrorCode; readonly message: string } | undefined;
   /** What answers on the port; checked only after a failure. */
   readonly port: PortAnswer | undefined;

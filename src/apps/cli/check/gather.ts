@@ -40,7 +40,10 @@ const DEFAULT_PORTS = {
 
 /** What to check, and how to reach it. */
 export interface CheckQuestion {
-  readonly target: Pick<TargetFacts, "address" | "flags" | "usesTls" | "hasToken"> & {
+  readonly target: Pick<
+    TargetFacts,
+    "address" | "flags" | "usesTls" | "hasToken" | "isIdentityUnusable"
+  > & {
     readonly trust: ProbeTrust;
   };
   /** Connects with the credentials of the command. */
@@ -210,12 +213,14 @@ async function gatherTarget(
   const { address, usesTls } = known;
   const port = failure === undefined ? undefined : await probe.port(address);
   const page = port?.kind === "http1" ? await probe.page(address, "/version") : undefined;
-  const isTls = usesTls ? port === undefined || port.kind === "tls" : port?.kind === "tls";
+  // The ports of an initialised cluster answer in plaintext too.
+  const mayBeTls = port === undefined || port.kind === "tls" || port.kind === "http2";
+  const isTls = usesTls ? mayBeTls : port?.kind === "tls";
   const shown = isTls ? await probe.certificate(address, trust) : undefined;
   return {
     ...known,
     failure: failure && { code: failure.code, message: failure.message },
-    port,
+    port: port && shown ? { ...port, kind: "tls" } : port,
     httpVersionPage: page?.status === 200 ? page.body : "",
     // Without TLS flags no CA was named either, so an unknown CA is no finding.
     certificate: shown && (usesTls ? shown : { ...shown, trustProblem: "" }),
