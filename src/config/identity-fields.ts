@@ -37,7 +37,7 @@ export const controlPlaneAccessShape = {
 };
 
 export interface ControlPlaneOrigin {
-  /** No setting and no token names it, so a saved identity does. */
+  /** No setting names it, so the addresses that a saved identity knows count too. */
   readonly isControlPlaneDefault?: boolean;
 }
 
@@ -47,7 +47,6 @@ export function withTokenAddresses<
 >(settings: Settings, isDefault: boolean): Settings & ControlPlaneOrigin {
   if (!isDefault) return settings;
   const { addresses = [] } = parseJoinToken(settings.join ?? "") ?? {};
-  return addresses.length > 0
-    ? { ...settings, controlPlane: [...addresses] }
-    : { ...settings, isControlPlaneDefault: true };
+  const controlPlane = addresses.length > 0 ? [...addresses] : settings.controlPlane;
+  return { ...settings, controlPlane, isControlPlaneDefault: true };
 }

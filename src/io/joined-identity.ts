@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { join as joinPath } from "node:path";
+import { parseJoinToken } from "../core/identity/token-text.ts";
 import { NO_IDENTITY } from "../core/identity/trust.ts";
 import { MeshError } from "../core/model/mesh-error.ts";
 import type { Log } from "../ports/log.ts";
@@ -43,7 +44,10 @@ export async function joinedIdentity(
     return undefined;
   const { openIdentity, savedReplicas } = await import("./member/open-identity.ts");
   const saved = isControlPlaneDefault ? savedReplicas(folder) : [];
-  const addresses = [...(saved.length > 0 ? saved : controlPlane)];
+  const isOfToken = (parseJoinToken(settings.join ?? "")?.addresses.length ?? 0) > 0;
+  const addresses = [
+    ...new Set([...saved, ...(isOfToken || saved.length === 0 ? controlPlane : [])]),
+  ];
   const opened = await openIdentity({ ...settings, folder, addresses, clock, log, patienceMs });
   return { ...opened, controlPlane: addresses };
 }

@@ -17,6 +17,8 @@ export interface MeshIdentity {
   /** One for each identity that it joined for. It calls others with the first. */
   svids(): readonly [Svid, ...Svid[]];
   trust(): Trust;
+  /** Why its peers refuse it, where it can know that. */
+  whyUnusable?(): string | undefined;
   /** Calls `listener` after either was replaced. @returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }

@@ -141,6 +141,7 @@ export class FakeCli {
       }),
       network: async () => fakeNetwork,
       localIdentity: async () => ({ isInitialised: () => false }) as unknown as LocalIdentity,
+      joinedServers: () => [],
       withIdentity: async (_addresses, access) => access,
       kubernetes: async () => this.kubernetes ?? Promise.reject(new Error("no cluster here")),
       checkProbe: async () => this.probe,

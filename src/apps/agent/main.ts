@@ -141,7 +141,7 @@ async function assembled(config: AgentConfig, start: Start) {
     ...clientDependencies(accessOf(config, member), softwareVersion, log),
     ...sending,
     prober: proberByKind(PROBERS),
-    lastKnownGood: lastKnownGoodIn(config.stateDir, "--state-dir", systemClock, log),
+    lastKnownGood: lastKnownGoodIn(config.stateDir, "--state-dir", systemClock, log, member),
     openUplink: workers?.openUplink,
   });
   return { agent, pools, workers };

@@ -93,7 +93,11 @@ export function assembleAgent(
   const entrances = inbound.flatMap((ports) => ports.entrances);
   const pages = adminPages({
     ...figuresOf(plane, world),
-    whyNotReady: () => [...plane.whyNotReady(), ...whyNoRoute(plane, config.gateway)],
+    whyNotReady: () => [
+      ...plane.whyNotReady(),
+      ...whyNoRoute(plane, config.gateway),
+      ...whyShutOut(world),
+    ],
     agentId: () => agentId,
     config: () => config.sources,
     tap,
@@ -234,4 +238,9 @@ function tracingOf({ traceRate: rate }: AgentConfig, { spans, clock, random }: A
 function routeHostsOf({ tls, routeHosts, listen }: AgentConfig): readonly string[] {
   // Browsers read nothing from a port whose certificate is for another name than the page's.
   return tls.cert === undefined ? [...routeHosts, withoutPort(listen)] : [ANY_HOST];
+}
+
+function whyShutOut({ identity }: AgentWorld): string[] {
+  const why = identity?.whyUnusable?.();
+  return why === undefined ? [] : [why];
 }

@@ -95,11 +95,14 @@ export async function withApi<T>(
   }
 }
 
-/** The addresses of the control plane, from flag, variable or default. @throws UsageError */
-export function serversOf({ env }: CliContext, { server }: AccessOptions): readonly string[] {
-  if (server !== undefined) return server;
-  const fromEnv = env["WEIR_SERVER"];
-  if (fromEnv === undefined || fromEnv === "") return [DEFAULT_SERVER];
+/** The addresses of the control plane, from flag, variable, identity or default. @throws UsageError */
+export function serversOf(context: CliContext, options: AccessOptions): readonly string[] {
+  if (options.server !== undefined) return options.server;
+  const fromEnv = context.env["WEIR_SERVER"];
+  if (fromEnv === undefined || fromEnv === "") {
+    const joined = context.joinedServers(accessOf(context, options));
+    return joined.length > 0 ? joined : [DEFAULT_SERVER];
+  }
   try {
     return parseServers(fromEnv);
   } catch {

@@ -50,6 +50,8 @@ export interface CliContext {
     addresses: readonly string[],
     access: ControlPlaneAccessSettings,
   ): Promise<ControlPlaneAccessSettings>;
+  /** The control plane of the identity that the settings name, if `weir join` made it. */
+  joinedServers(access: ControlPlaneAccessSettings): readonly string[];
   /** A unique id. */
   newId(): string;
   /** Sends a test message over each channel of an alarms file, by name. @throws MeshError INVALID_ARGUMENT */

@@ -16,6 +16,7 @@ import type { ControlPlaneAccessSettings } from "../../ports/control-plane-acces
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import type { MethodCaller } from "./call/ports/method-caller.ts";
 import type { CliContext } from "./context.ts";
+import { joinedServers } from "./identity/io/joined-servers.ts";
 import { loadablePrograms } from "./programs/loadable-programs.ts";
 import { runCli } from "./programs/program.ts";
 
@@ -170,6 +171,7 @@ const context: CliContext = {
   client,
   openMethods,
   withIdentity,
+  joinedServers,
   localIdentity: async () =>
     (await import("./identity/io/local-identity.ts")).localIdentity(systemClock, await log()),
   checkProbe: async () => (await import("../../io/probe/check-probe.ts")).socketCheckProbe,

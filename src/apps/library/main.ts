@@ -122,7 +122,7 @@ function meshWorld(
     lastKnownGood:
       config.stateDir === ""
         ? NOTHING_KEPT
-        : lastKnownGoodIn(config.stateDir, "stateDir", systemClock, log),
+        : lastKnownGoodIn(config.stateDir, "stateDir", systemClock, log, member),
     signer: sessionSigner(config.sessionKeyFile),
     retirePool: (key) => pools.retire(key),
     cutPool: (key, why, graceMs) => pools.cut(key, why, graceMs),

@@ -54,3 +54,17 @@ export const ACCOUNT_HOLDER = "k8s-";
 export function isAccountHolder(holder: string): boolean {
   return holder.startsWith(ACCOUNT_HOLDER);
 }
+
+const IS_FOR_ANOTHER = "the token is for another identity";
+
+/** The refusal of a join that would replace one identity by another. */
+export function forAnotherIdentity(tokenFor: string, present: string): MeshError {
+  const remedy =
+    "give each program a folder of its own with --state-dir or --identity, or remove the present identity's folder";
+  const message = `${IS_FOR_ANOTHER}: ${tokenFor} would replace ${present}; ${remedy}`;
+  return new MeshError("INVALID_ARGUMENT", message);
+}
+
+export function isForAnotherIdentity({ message }: Error): boolean {
+  return message.includes(IS_FOR_ANOTHER);
+}

@@ -1,4 +1,4 @@
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { storageFailed } from "./storage-error.ts";
 
@@ -23,6 +23,25 @@ export async function replaceFile(
     await rm(temporary, { force: true }).catch(() => undefined);
     throw storageFailed("write", path, error);
   }
+}
+
+/**
+ * Gives a new file the owner and mode of the one that it replaces, or else the owner of its folder: a command that root runs
+ * must not lock out the program whose files it writes.
+ */
+export async function inheritAccess(file: FileHandle, path: string): Promise<void> {
+  const former = await stat(path).catch(() => undefined);
+  if (former === undefined && process.getuid?.() !== 0) return;
+  const { uid, gid } = former ?? (await stat(dirname(path)));
+  const own = await file.stat();
+  try {
+    if (own.uid !== uid || own.gid !== gid) await file.chown(uid, gid);
+  } catch {
+    // Under another group, the former mode would open the file to others.
+    if (own.uid === uid || former === undefined) return;
+    throw new Error(`it belongs to the user ${uid}, who would lose it; run this as that user`);
+  }
+  if (former !== undefined) await file.chmod(former.mode & 0o777);
 }
 
 async function writeSynced(

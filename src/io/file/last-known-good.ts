@@ -13,6 +13,7 @@ import type {
   SavedService,
 } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
+import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import { decodeService, encodeService } from "../wire/saved-service.ts";
 import {
   type ChecksummedContent,
@@ -35,6 +36,7 @@ const FILE_NAME = "last-known-good";
  * The file in a state directory. Creates the directory when it is missing.
  *
  * @param option the setting for the directory, for messages.
+ * @param member while its certificate is valid, the file has no greatest age: it holds the access rules, and the certificate limits an outage.
  * @throws MeshError STORAGE_FAILED when it cannot be created.
  */
 export function lastKnownGoodIn(
@@ -42,6 +44,7 @@ export function lastKnownGoodIn(
   option: string,
   clock: Clock,
   log: Log,
+  member?: MeshIdentity,
 ): LastKnownGood {
   try {
     mkdirSync(stateDir, { recursive: true, mode: 0o700 });
@@ -49,8 +52,12 @@ export function lastKnownGoodIn(
     const message = `cannot create the state directory ${stateDir}: ${String(error)}; name another one with ${option}`;
     throw new MeshError("STORAGE_FAILED", message, { cause: error });
   }
-  return lastKnownGoodFile(join(stateDir, FILE_NAME), clock, (problem) =>
-    log.warn({ problem }, "the last-known-good file was not used"),
+  const isCertified = member !== undefined && member.svids()[0].expiresAtMs > clock.wallMs();
+  return lastKnownGoodFile(
+    join(stateDir, FILE_NAME),
+    clock,
+    (problem) => log.warn({ problem }, "the last-known-good file was not used"),
+    isCertified ? Number.POSITIVE_INFINITY : MAX_AGE_MS,
   );
 }
 
@@ -65,11 +72,12 @@ export function lastKnownGoodFile(
   path: string,
   clock: Clock,
   problem: (reason: string) => void,
+  maxAgeMs = MAX_AGE_MS,
 ): LastKnownGood {
   /** Orders the saves; never rejects. */
   let writing: Promise<void> = Promise.resolve();
   return {
-    load: () => load(path, clock.wallMs(), problem),
+    load: () => load(path, { wallMs: clock.wallMs(), maxAgeMs }, problem),
     save(known) {
       const written = writing.then(() => save(path, known, clock.wallMs()));
       writing = written.catch(() => undefined);
@@ -115,7 +123,7 @@ function* encode({ services, positions }: Knowledge, wallMs: number): Generator<
 
 function load(
   path: string,
-  wallMs: number,
+  { wallMs, maxAgeMs }: { readonly wallMs: number; readonly maxAgeMs: number },
   problem: (reason: string) => void,
 ): SavedKnowledge | undefined {
   let file: ChecksummedContent;
@@ -134,9 +142,9 @@ function load(
     return undefined;
   }
   const ageMs = wallMs - saved.savedAtWallMs;
-  if (ageMs <= MAX_AGE_MS) return saved;
+  if (ageMs <= maxAgeMs) return saved;
   const hours = Math.floor(ageMs / 3_600_000);
-  problem(`${path} is ${hours} hours old, more than ${MAX_AGE_MS / 3_600_000}; it was not used`);
+  problem(`${path} is ${hours} hours old, more than ${maxAgeMs / 3_600_000}; it was not used`);
   return undefined;
 }
 

@@ -17,7 +17,9 @@ const FIXES: Readonly<Record<string, string>> = {
 /** An error for operators, such as `cannot write /a/b: the disk is full; free some space`. */
 export function storageFailed(action: string, path: string, cause: unknown): MeshError {
   const code = errorCode(cause);
-  const reason = FIXES[code] ?? (cause instanceof Error ? cause.message : String(cause));
+  const isUnreadable = action === "read" && code === "EACCES";
+  const known = isUnreadable ? "permission denied; run this as the file's owner" : FIXES[code];
+  const reason = known ?? (cause instanceof Error ? cause.message : String(cause));
   return new MeshError("STORAGE_FAILED", `cannot ${action} ${path}: ${reason}`, {
     cause,
     info: { path, ...(code === "" ? {} : { errno: code }) },

@@ -1,3 +1,4 @@
+import { forAnotherIdentity, isForAnotherIdentity } from "../../core/identity/token-text.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { allFailed, isTransient } from "../../core/model/transient-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
@@ -12,7 +13,7 @@ import {
   trustFromWire,
 } from "../grpc/client/identity-client.ts";
 import { newKey, publicKeyOf, signText } from "../identity/keys.ts";
-import type { SavedIdentity } from "./identity-folder.ts";
+import { namesOf, type SavedIdentity } from "./identity-folder.ts";
 import type { JoinCredential } from "./join-credential.ts";
 
 /** A fleet that starts at once waits in the signer's queue. */
@@ -41,20 +42,28 @@ async function atAny<T>(
       failures.push(error);
     }
   }
-  throw failures.find(({ code }) => code === "UNAUTHENTICATED") ?? allFailed(failures);
+  const refusal = failures.find(({ code }) => code === "UNAUTHENTICATED");
+  throw failures.find(isForAnotherIdentity) ?? refusal ?? allFailed(failures);
 }
 
-/** The secret goes only to a server that the pin proves. @param replicaId `""` unless a replica joins. @throws MeshError */
+interface Joiner {
+  readonly key: string;
+  /** `""` unless a replica joins. */
+  readonly replicaId: string;
+  readonly presentId?: string;
+}
+
+/** The secret goes only to a server that the pin proves. @throws MeshError */
 export async function redeem(
   token: JoinCredential,
-  { key, replicaId }: { readonly key: string; readonly replicaId: string },
+  { key, replicaId, presentId = "" }: Joiner,
   { addresses, clock, log, patienceMs = 0 }: Enrolling,
 ): Promise<JoinResponse> {
   const publicKey = publicKeyOf(key);
   const backoff = new Backoff(Math.random, { baseMs: 200, capMs: 3_000 });
   const untilMs = clock.nowMs() + patienceMs;
   for (;;) {
-    const request = { ...token.shown(), publicKey, replicaId };
+    const request = { ...token.shown(), publicKey, replicaId, presentId };
     const join = (api: IdentityApi) => api.join(request, ISSUE_TIMEOUT_MS);
     try {
       return await atAny(addresses, async (address) =>
@@ -71,11 +80,20 @@ export async function redeem(
   }
 }
 
-/** @throws MeshError */
-export async function joined(token: JoinCredential, enrolling: Enrolling): Promise<SavedIdentity> {
+/** @param present the identity that it is to replace, which must have the same name. @throws MeshError */
+export async function joined(
+  token: JoinCredential,
+  enrolling: Enrolling,
+  present?: SavedIdentity,
+): Promise<SavedIdentity> {
   const key = newKey();
-  const response = await redeem(token, { key, replicaId: "" }, enrolling);
-  return savedOf(response, key, enrolling.addresses, enrolling.clock);
+  const presentId = present === undefined ? "" : namesOf(present).id;
+  const response = await redeem(token, { key, replicaId: "", presentId }, enrolling);
+  const saved = savedOf(response, key, enrolling.addresses, enrolling.clock);
+  // Replicas of an earlier release do not compare the two.
+  const { id } = namesOf(saved);
+  if (presentId !== "" && id !== presentId) throw forAnotherIdentity(id, presentId);
+  return saved;
 }
 
 /** With a new key. Works after the certificate has expired, and after roots changed meanwhile. @throws MeshError */

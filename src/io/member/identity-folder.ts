@@ -1,12 +1,15 @@
+import { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
+import { forAnotherIdentity } from "../../core/identity/token-text.ts";
 import { type MemberTrust, SECURITY_MODES } from "../../core/identity/trust.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import { replaceFile } from "../file/atomic-file.ts";
+import { inheritAccess, replaceFile } from "../file/atomic-file.ts";
 import { checksummedBytes, readChecksummed } from "../file/checksummed.ts";
 import { IDENTITY_FILE } from "../file/formats.ts";
 import { storageFailed } from "../file/storage-error.ts";
+import { identityIn } from "../identity/peer-identity.ts";
 
 /** What a member keeps. One file holds all of it, so that key and certificates are replaced together. */
 export interface SavedIdentity {
@@ -20,6 +23,8 @@ export interface SavedIdentity {
   readonly trust: MemberTrust;
   /** Where replicas were last known to be. */
   readonly replicas: readonly string[];
+  /** Where `weir join` reached the control plane. */
+  readonly joinedAt?: readonly string[] | undefined;
 }
 
 const schema: z.ZodType<SavedIdentity> = z.object({
@@ -37,6 +42,7 @@ const schema: z.ZodType<SavedIdentity> = z.object({
     generation: z.number(),
   }),
   replicas: z.array(z.string()),
+  joinedAt: z.array(z.string()).optional(),
 });
 
 const FILE = "identity";
@@ -75,21 +81,44 @@ export function prepareFolder(folder: string): void {
   }
 }
 
-/** Also writes `ca.pem`, `cert.pem` and `key.pem`, for curl and grpcurl. @throws MeshError STORAGE_FAILED */
-export async function saveIdentity(folder: string, saved: SavedIdentity): Promise<void> {
+/** The SPIFFE ID that it calls others as, and its holder. */
+export function namesOf({ certificates: [first = ""] }: SavedIdentity) {
+  const { id = "", holder = "" } = identityIn(new X509Certificate(first)) ?? {};
+  return { id, holder };
+}
+
+/**
+ * Also writes `ca.pem`, `cert.pem` and `key.pem`, for curl and grpcurl.
+ * @param mayReplace another identity that the folder holds
+ * @throws MeshError STORAGE_FAILED, or INVALID_ARGUMENT when it holds one
+ */
+export async function saveIdentity(
+  folder: string,
+  saved: SavedIdentity,
+  mayReplace = false,
+): Promise<void> {
   const files = {
     [FILE]: await checksummedBytes(IDENTITY_FILE, [Buffer.from(JSON.stringify(saved))]),
     "ca.pem": saved.trust.roots,
     "key.pem": saved.key,
     "cert.pem": saved.certificates[0] ?? "",
   };
+  if (!mayReplace) checkSameIdentity(folder, saved);
   for (const [name, content] of Object.entries(files)) {
     const path = join(folder, name);
     // Several commands may renew one identity at the same time.
     await replaceFile(
       path,
-      (file) => file.writeFile(content),
+      (file) => inheritAccess(file, path).then(() => file.writeFile(content)),
       `${path}.${crypto.randomUUID()}.tmp`,
     );
   }
+}
+
+/** A damaged file is nobody's, and is mended by the next save. */
+function checkSameIdentity(folder: string, saved: SavedIdentity): void {
+  const file = readChecksummed(join(folder, FILE), IDENTITY_FILE);
+  const present = file.kind === "ok" ? parsed(file.body.toString()) : undefined;
+  const [id, presentId] = [namesOf(saved).id, namesOf(present ?? saved).id];
+  if (id !== presentId) throw forAnotherIdentity(id, `${presentId} in ${folder}`);
 }

@@ -1,12 +1,13 @@
 import { X509Certificate } from "node:crypto";
+import { isForAnotherIdentity } from "../../core/identity/token-text.ts";
 import type { MemberTrust } from "../../core/identity/trust.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import { repeat } from "../../timing/repeat.ts";
-import { identityIn } from "../identity/peer-identity.ts";
+import { identityIn, whyDistrusted } from "../identity/peer-identity.ts";
 import { type Enrolling, joined, renewed } from "./enrol.ts";
-import { type SavedIdentity, saveIdentity } from "./identity-folder.ts";
+import { namesOf, type SavedIdentity, saveIdentity } from "./identity-folder.ts";
 import type { JoinCredential } from "./join-credential.ts";
 
 /** Renewal goes by the wall clock, which a timer would not follow through a sleep. */
@@ -17,6 +18,9 @@ const SPREAD = { share: 0.1, maxMs: 30_000 };
 
 /** A refusal needs an operator, so it is retried rarely. */
 const REFUSED_RETRY_MS = 60_000;
+
+/** Refusals that say what peers do too, unlike that of a replica of another cluster. */
+const SHUT_OUT = /was revoked|root was withdrawn/;
 
 export interface KeptIdentityOptions extends Enrolling {
   readonly folder: string;
@@ -39,6 +43,7 @@ export class KeptIdentity implements MeshIdentity {
   #isRefused = false;
   #problem = "";
   #unsaved = "";
+  #whyShutOut = "";
 
   constructor(saved: SavedIdentity, options: KeptIdentityOptions) {
     this.#options = options;
@@ -62,6 +67,13 @@ export class KeptIdentity implements MeshIdentity {
   /** Why the last renewal or save failed; `""` when neither did. */
   get problem(): string {
     return this.#problem || this.#unsaved;
+  }
+
+  /** Why its peers refuse it; `undefined` as far as it knows that they do not. */
+  whyUnusable(): string | undefined {
+    const [{ id, expiresAtMs }] = this.#svids;
+    const own = { id, expiresAtMs, holder: namesOf(this.#saved).holder, services: [] };
+    return this.#whyShutOut || whyDistrusted(own, this.trust(), this.#options.clock.wallMs());
   }
 
   /** The configured addresses, then those that replicas named. */
@@ -120,9 +132,12 @@ export class KeptIdentity implements MeshIdentity {
   async #renew(): Promise<void> {
     try {
       const next = await this.#next();
-      const { trust } = this.#saved;
+      const { trust, joinedAt } = this.#saved;
       this.#svids = svidsOf(next);
-      this.#replace({ ...next, trust: next.trust.version > trust.version ? next.trust : trust });
+      const isNewer = next.trust.version > trust.version;
+      // A join may lead to a cluster that was initialised again, whose versions start anew.
+      const isJoin = namesOf(next).holder !== namesOf(this.#saved).holder;
+      this.#replace({ ...next, joinedAt, trust: isNewer || isJoin ? next.trust : trust });
       this.#succeeded();
     } catch (error) {
       this.#failed(error);
@@ -138,9 +153,17 @@ export class KeptIdentity implements MeshIdentity {
       const next = await joined({ ...token, pin: this.#saved.trust.pin }, enrolling);
       return { ...next, replicas: this.#saved.replicas };
     }
-    return renewed(this.#saved, enrolling).catch((error: MeshError) => {
-      if (token === undefined || !error.message.includes("expired more than")) throw error;
-      return joined(token, enrolling);
+    const saved = this.#saved;
+    const renew = () => renewed(saved, enrolling);
+    if (token === undefined) return renew();
+    // A token that did not work at the start gets another try.
+    if (!token.hasMade(namesOf(saved).holder))
+      return joined(token, enrolling, saved).catch((error: Error) =>
+        isForAnotherIdentity(error) ? Promise.reject(error) : renew(),
+      );
+    return renew().catch((error: MeshError) => {
+      if (!error.message.includes("expired more than")) throw error;
+      return joined(token, enrolling, saved);
     });
   }
 
@@ -153,6 +176,7 @@ export class KeptIdentity implements MeshIdentity {
     this.#backoff.reset();
     this.#isRefused = false;
     this.#problem = "";
+    this.#whyShutOut = "";
   }
 
   #failed(error: unknown): void {
@@ -163,6 +187,7 @@ export class KeptIdentity implements MeshIdentity {
     const problem = `cannot renew the certificate, which is valid until ${until}: ${(error as Error).message}`;
     if (problem !== this.#problem) log.warn({}, problem);
     this.#problem = problem;
+    if (SHUT_OUT.test(problem) || isForAnotherIdentity(error as Error)) this.#whyShutOut = problem;
   }
 
   #replace(saved: SavedIdentity): void {

@@ -1,10 +1,10 @@
-import { X509Certificate } from "node:crypto";
 import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
+import { isForAnotherIdentity } from "../../core/identity/token-text.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import { identityIn } from "../identity/peer-identity.ts";
 import { type Enrolling, joined } from "./enrol.ts";
 import { followTrust } from "./follow-trust.ts";
 import {
+  namesOf,
   prepareFolder,
   readIdentity,
   type SavedIdentity,
@@ -22,19 +22,45 @@ export interface IdentitySource extends Enrolling, JoinSettings {
 export async function loadIdentity(source: IdentitySource): Promise<KeptIdentity> {
   const { folder } = source;
   const token = credentialOf(source);
-  let saved = readIdentity(folder);
-  if (token !== undefined && (saved === undefined || !stemsFrom(saved, token))) {
-    prepareFolder(folder);
-    saved = await joined(token, source);
-    await saveIdentity(folder, saved);
+  const saved = readIdentity(folder);
+  const keep = (one: SavedIdentity) => new KeptIdentity(one, { ...source, token });
+  if (saved !== undefined && (token === undefined || stemsFrom(saved, token))) return keep(saved);
+  if (token === undefined) {
+    const message = `${folder} holds no identity; get one with a token of \`weir token create\`: weir join TOKEN --identity ${folder}`;
+    throw new MeshError("INVALID_ARGUMENT", message);
   }
-  if (saved !== undefined) return new KeptIdentity(saved, { ...source, token });
-  const message = `${folder} holds no identity; get one with a token of \`weir token create\`: weir join TOKEN --identity ${folder}`;
-  throw new MeshError("INVALID_ARGUMENT", message);
+  prepareFolder(folder);
+  let next: SavedIdentity;
+  try {
+    next = await joined(token, saved ? { ...source, patienceMs: 0 } : source, saved);
+  } catch (error) {
+    if (saved === undefined || !(error instanceof MeshError) || isForAnotherIdentity(error))
+      throw error;
+    const { id } = namesOf(saved);
+    source.log.warn({ id }, `keeps its identity, as its token does not work: ${error.message}`);
+    const kept = keep(saved);
+    if (error.code !== "UNAUTHENTICATED") kept.refused();
+    return kept;
+  }
+  await saveIdentity(folder, next);
+  return keep(next);
 }
 
-function stemsFrom({ certificates: [first = ""] }: SavedIdentity, token: JoinCredential): boolean {
-  return token.hasMade(identityIn(new X509Certificate(first))?.holder ?? "");
+/** For `weir join`, whose user has agreed to lose what the folder holds. @throws MeshError */
+export async function joinInto(source: IdentitySource): Promise<KeptIdentity> {
+  const { folder, addresses: joinedAt } = source;
+  const token = credentialOf(source);
+  const saved = readIdentity(folder);
+  if (token === undefined || (saved !== undefined && stemsFrom(saved, token)))
+    return loadIdentity(source);
+  prepareFolder(folder);
+  const next = { ...(await joined(token, source)), joinedAt };
+  await saveIdentity(folder, next, true);
+  return new KeptIdentity(next, source);
+}
+
+function stemsFrom(saved: SavedIdentity, token: JoinCredential): boolean {
+  return token.hasMade(namesOf(saved).holder);
 }
 
 /** Where the identity in a folder last knew replicas to be. @throws MeshError */
@@ -53,8 +79,7 @@ export async function openIdentity(source: IdentitySource): Promise<OpenIdentity
   const token = credentialOf(source);
   const saved = token && readIdentity(folder);
   const isOwn = token?.isAccount === true && saved !== undefined && stemsFrom(saved, token);
-  const [first] = saved === undefined || isOwn ? [] : saved.certificates;
-  const name = first && identityIn(new X509Certificate(first))?.id;
+  const name = saved === undefined || isOwn ? undefined : namesOf(saved).id;
   // WEIR_IDENTITY of an operator's shell also reaches the programs that are started there.
   if (name !== undefined && parseSpiffeId(name)?.role !== "service") {
     const message = `${folder} holds ${name}, which a join would replace; choose another folder with --identity or WEIR_IDENTITY`;

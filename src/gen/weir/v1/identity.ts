@@ -72,6 +72,8 @@ export interface JoinRequest {
   replicaId: string;
   /** In place of `token`: that of a Kubernetes service account, with the audience `weir`. Such a holder renews by joining again. */
   serviceAccountToken: string;
+  /** The identity that the caller has already. A token for another one is refused with INVALID_ARGUMENT, and is not used. */
+  presentId: string;
 }
 
 /** See IdentityService.Join. */
@@ -532,7 +534,7 @@ export const GetRootsResponse: MessageFns<GetRootsResponse> = {
 };
 
 function createBaseJoinRequest(): JoinRequest {
-  return { token: "", publicKey: "", replicaId: "", serviceAccountToken: "" };
+  return { token: "", publicKey: "", replicaId: "", serviceAccountToken: "", presentId: "" };
 }
 
 export const JoinRequest: MessageFns<JoinRequest> = {
@@ -548,6 +550,9 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     }
     if (message.serviceAccountToken !== "") {
       writer.uint32(34).string(message.serviceAccountToken);
+    }
+    if (message.presentId !== "") {
+      writer.uint32(42).string(message.presentId);
     }
     return writer;
   },
@@ -595,6 +600,14 @@ export const JoinRequest: MessageFns<JoinRequest> = {
             }
 
             message.serviceAccountToken = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.presentId = reader.string();
             continue;
           }
         }

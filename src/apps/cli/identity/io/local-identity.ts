@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { hasIdentity, prepareFolder } from "../../../../io/member/identity-folder.ts";
-import { loadIdentity } from "../../../../io/member/open-identity.ts";
+import { joinInto } from "../../../../io/member/open-identity.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { isInitialised } from "../../../control-plane/identity/io/signed-authority.ts";
@@ -34,7 +34,7 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
     },
     rotate: async (stateDir, rotation) => (await authorityIn(stateDir)).rotate(rotation),
     async join(credential, folder, addresses) {
-      const identity = await loadIdentity({ ...credential, folder, addresses, clock, log });
+      const identity = await joinInto({ ...credential, folder, addresses, clock, log });
       return identity.svids().map(({ id }) => id);
     },
   };

@@ -1,23 +1,14 @@
-import { DEFAULT_IDENTITY, NO_IDENTITY } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { hasIdentity } from "../../../../io/member/identity-folder.ts";
 import type { KeptIdentity } from "../../../../io/member/kept-identity.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { ControlPlaneAccessSettings } from "../../../../ports/control-plane-access.ts";
 import type { Log } from "../../../../ports/log.ts";
+import { identityFolderOf } from "./joined-servers.ts";
 
 /** A command that ends sooner needs no news. */
 const FOLLOW_AFTER_MS = 2_000;
 
 const loaded = new Map<string, Promise<KeptIdentity>>();
-
-/** The folder of the identity that a command uses; without other credentials, that of `weir init` and `weir join`. */
-function identityFolderOf(settings: ControlPlaneAccessSettings): string | undefined {
-  const { identity, ca, cert, token, tokenFile } = settings;
-  if (identity !== undefined) return identity === NO_IDENTITY ? undefined : identity;
-  const hasOthers = (ca ?? cert ?? token ?? tokenFile) !== undefined;
-  return hasOthers || !hasIdentity(DEFAULT_IDENTITY) ? undefined : DEFAULT_IDENTITY;
-}
 
 /** Loads the identity that the settings name, renewed if that is due, and keeps it fresh while the command runs. @throws MeshError */
 export async function withIdentity(

@@ -1,12 +1,14 @@
 import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
 import {
   ACCOUNT_HOLDER,
+  forAnotherIdentity,
   isAccountHolder,
   readJoinToken,
 } from "../../../../core/identity/token-text.ts";
 import { isRevoked, type MemberTrust } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { isInstanceId } from "../../../../core/model/names.ts";
+import { shortened } from "../../../../core/model/text.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import { certificatesIn, digestOf, isSignedBy } from "../../../../io/identity/keys.ts";
 import type { Clock } from "../../../../ports/clock.ts";
@@ -55,6 +57,15 @@ export async function certify(
   return { holder, ids, certificates, trust: trustOf(open.authority) };
 }
 
+export interface Joining {
+  readonly token: string;
+  readonly publicKey: string;
+  /** `""` unless a replica joins. */
+  readonly replicaId: string;
+  /** `""` for a caller without an identity. */
+  readonly presentId: string;
+}
+
 export interface EnrolmentOptions {
   readonly shared: SharedAuthority;
   readonly members: Members;
@@ -73,14 +84,15 @@ export class Enrolment {
     this.#options = options;
   }
 
-  /** @param replicaId `""` unless a replica joins. @throws MeshError */
-  async join(text: string, publicKey: string, replicaId: string): Promise<Certified> {
+  /** @throws MeshError */
+  async join({ token: text, publicKey, replicaId, presentId }: Joining): Promise<Certified> {
     const { shared, issuer, clock } = this.#options;
     const { id, secret } = readJoinToken(text);
     checkKey(publicKey);
     const shown = { id, secretHash: digestOf(secret), isBearer: false };
     if (!shared.current.authority.tokens.some((one) => one.id === id))
       await pause(clock, TOKEN_DELAY_MS);
+    checkSameIdentity(shared.current.authority, shown, presentId);
     const token = this.#token(shared.current.authority, shown, replicaId);
     const holder = holderOf(id, publicKey);
     const open = await shared.update(({ authority, secrets }) => {
@@ -185,6 +197,17 @@ export class Enrolment {
     const message = `holder ${holder} renewed ${MAX_RENEWALS_A_MINUTE} times in this minute; is its clock right?`;
     throw new MeshError("LIMIT_REACHED", message, { retryAfterMs: 60_000 });
   }
+}
+
+/** Also for a token that is over: its caller would go on as the identity that it has. */
+function checkSameIdentity(
+  { tokens, trustDomain }: Authority,
+  shown: Shown,
+  present: string,
+): void {
+  const token = tokens.find((one) => one.id === shown.id && one.secretHash === shown.secretHash);
+  const [id = present] = token === undefined ? [] : idsOf(trustDomain, token);
+  if (present !== "" && id !== present) throw forAnotherIdentity(id, shortened(present, 400));
 }
 
 function checkKey(publicKey: string): void {

@@ -59,10 +59,10 @@ function memberHandlers(
       }),
     })),
     join: unary(async (request, { principal: { peer } }) => {
-      const { token, serviceAccountToken, publicKey, replicaId } = request;
+      const { serviceAccountToken, publicKey, replicaId } = request;
       const joined =
         serviceAccountToken === ""
-          ? ca().enrolment.join(token, publicKey, replicaId)
+          ? ca().enrolment.join(request)
           : ca().enrolment.joinAccount(serviceAccountToken, publicKey, replicaId);
       const { holder, ids, certificates, trust } = await joined.catch((error: Error) => {
         guard.refusedJoin(peer, error.message);

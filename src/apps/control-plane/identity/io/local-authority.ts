@@ -66,7 +66,8 @@ export class LocalAuthority {
     const certified = await certify(new Issuer(sign), this.#open(), grant, issuedAtMs);
     const { certificates, trust } = certified;
     const { generation } = trust;
-    await saveIdentity(folder, { key, certificates, trust, generation, issuedAtMs, replicas: [] });
+    const saved = { key, certificates, trust, generation, issuedAtMs, replicas: [] };
+    await saveIdentity(folder, saved, true);
     return certified;
   }
 

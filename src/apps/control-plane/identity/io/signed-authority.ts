@@ -2,8 +2,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { replaceFile } from "../../../../io/file/atomic-file.ts";
-import { readChecksummed, writeChecksummed } from "../../../../io/file/checksummed.ts";
+import { inheritAccess, replaceFile } from "../../../../io/file/atomic-file.ts";
+import { checksummedBytes, readChecksummed } from "../../../../io/file/checksummed.ts";
 import { AUTHORITY_FILE } from "../../../../io/file/formats.ts";
 import { storageFailed } from "../../../../io/file/storage-error.ts";
 import { isSignedBy, newKey, publicKeyOf, signText } from "../../../../io/identity/keys.ts";
@@ -102,14 +102,18 @@ export async function newReplicaKey(stateDir: string): Promise<string> {
     throw storageFailed("create", stateDir, error);
   });
   const key = newKey();
-  await replaceFile(join(stateDir, KEY_FILE), (file) => file.writeFile(key));
+  await write(join(stateDir, KEY_FILE), key);
   return key;
 }
 
 /** @throws MeshError STORAGE_FAILED */
-export function saveAuthority(stateDir: string, state: SignedAuthority): Promise<void> {
+export async function saveAuthority(stateDir: string, state: SignedAuthority): Promise<void> {
   const body = Buffer.from(JSON.stringify(state.stored));
-  return writeChecksummed(join(stateDir, FILE), AUTHORITY_FILE, [body]);
+  await write(join(stateDir, FILE), await checksummedBytes(AUTHORITY_FILE, [body]));
+}
+
+function write(path: string, content: string | Buffer): Promise<void> {
+  return replaceFile(path, (file) => inheritAccess(file, path).then(() => file.writeFile(content)));
 }
 
 function unusable(message: string): MeshError {

@@ -1,0 +1,79 @@
+import { chmodSync, chownSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { joinedServers } from "../../../src/apps/cli/identity/io/joined-servers.ts";
+import { withTokenAddresses } from "../../../src/config/identity-fields.ts";
+import { readJoinToken } from "../../../src/core/identity/token-text.ts";
+import { lastKnownGoodIn } from "../../../src/io/file/last-known-good.ts";
+import { joinedIdentity } from "../../../src/io/joined-identity.ts";
+import { namesOf, readIdentity } from "../../../src/io/member/identity-folder.ts";
+import { joinInto } from "../../../src/io/member/open-identity.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import { QUIET, secureCluster } from "../../support/secure-cluster.ts";
+
+const WEB = ["default/web"];
+
+test("a folder keeps its identity against a token for another one, and against one that is over", async () => {
+  const cluster = await secureCluster();
+  const folder = join(cluster.folder, "agent");
+  const web = await cluster.joinWith(await cluster.token("service", WEB), folder);
+  const billing = await cluster.token("service", ["default/billing"]);
+  await expect(cluster.joinWith(billing, folder)).rejects.toThrow(
+    /would replace .*web.*--state-dir/,
+  );
+
+  const over = await cluster.token("service", WEB);
+  await cluster.api().identity.deleteToken({ id: readJoinToken(over).id });
+  expect((await cluster.joinWith(over, folder)).svids()).toEqual(web.svids());
+
+  await cluster.stop();
+  const unsure = await cluster.joinWith(billing, folder);
+  await cluster.start();
+  await expect(unsure.renew()).rejects.toThrow("for another identity");
+  expect(unsure.whyUnusable()).toContain("for another identity");
+
+  await joinInto({ ...cluster.around, folder, join: billing });
+  await web.renew();
+  expect(web.problem).toContain("would replace");
+  const saved = readIdentity(folder);
+  expect(saved && namesOf(saved).id).toContain("billing");
+});
+
+test("renewed files keep their owner and mode, and the address that a command joined", async () => {
+  const cluster = await secureCluster();
+  const folder = join(cluster.folder, "laptop");
+  const token = await cluster.token("reader", ["ann"]);
+  const member = await joinInto({ ...cluster.around, folder, join: token });
+  const paths = readdirSync(folder).map((name) => join(folder, name));
+  const uid = process.getuid?.() || 65_534;
+  for (const path of paths) {
+    chownSync(path, uid, statSync(path).gid);
+    chmodSync(path, 0o640);
+  }
+  await member.renew();
+  for (const path of paths) expect(statSync(path)).toMatchObject({ uid, mode: 0o100640 });
+  expect(joinedServers({ identity: folder })).toEqual([cluster.address]);
+  expect(joinedServers({ identity: cluster.operatorFolder })).toEqual([]);
+});
+
+test("a member tries the addresses that it saved beside its token's, keeps old rules, and knows when it is shut out", async () => {
+  const cluster = await secureCluster();
+  const token = await cluster.token("service", WEB);
+  const stateDir = join(cluster.folder, "agent");
+  const member = await cluster.joinWith(token, join(stateDir, "identity"));
+  const stale = token.replace(cluster.address, "127.0.0.1:1");
+  const settings = withTokenAddresses({ join: stale, controlPlane: [], stateDir }, true);
+  const joined = await joinedIdentity(settings, QUIET, 0);
+  await joined?.stop();
+  expect(joined?.controlPlane).toEqual([cluster.address, "127.0.0.1:1"]);
+
+  const lastWeek = { ...systemClock, wallMs: () => Date.now() - 7 * 86_400_000 };
+  await lastKnownGoodIn(stateDir, "", lastWeek, QUIET).save({ services: [], positions: [] });
+  expect(lastKnownGoodIn(stateDir, "", systemClock, QUIET, member).load()).toBeDefined();
+  expect(lastKnownGoodIn(stateDir, "", systemClock, QUIET).load()).toBeUndefined();
+
+  expect(member.whyUnusable()).toBeUndefined();
+  await cluster.api().identity.revoke({ name: readJoinToken(token).id });
+  await expect(member.renew()).rejects.toThrow("was revoked");
+  expect(member.whyUnusable()).toContain("was revoked");
+});
