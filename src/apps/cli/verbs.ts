@@ -218,6 +218,11 @@ export const VERBS: readonly Verb[] = [
     load: async () => (await import("./identity/token.ts")).defineToken,
   },
   {
+    name: "holders",
+    description: "list who has an identity, since when, and by which token",
+    load: async () => (await import("./identity/holders.ts")).defineHolders,
+  },
+  {
     name: "join",
     description: "trade a token for an identity that commands use",
     load: async () => (await import("./identity/init.ts")).defineJoin,

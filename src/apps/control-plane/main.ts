@@ -41,6 +41,7 @@ import { authorityStore } from "./identity/authority-store.ts";
 import type { ClusterCa } from "./identity/io/cluster-ca.ts";
 import { type IdentityServerOptions, identityService } from "./identity/io/identity-server.ts";
 import { authenticated, openClusterCa } from "./identity/main.ts";
+import { Unjoined } from "./identity/unjoined.ts";
 import { LeaderLease } from "./leader/leader-lease.ts";
 import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
@@ -65,7 +66,7 @@ export interface RunningServer {
   /** Whether its ports speak TLS. */
   readonly isTls: boolean;
   readonly isInitialised: boolean;
-  /** Resolves with the exit code when another process took this replica's id and this one had to end. */
+  /** Resolves with the exit code when it had to end: another process took its id, it was revoked, or it has not joined its strict cluster. */
   readonly ended: Promise<number>;
   /** Reads certificates, tokens and the alarms file again. @throws MeshError when one cannot be used; the last good ones stay. */
   reload(wanted?: ServerConfig): Reloaded;
@@ -110,12 +111,13 @@ function clusterOf(
   config: ServerConfig,
   log: Log,
   ca: ClusterCa | undefined,
+  unjoined: Unjoined | undefined,
 ): ClusterBus | undefined {
   const { nats, replicaId } = config;
   if (nats === undefined) return undefined;
   const around = { clock: systemClock, random: Math.random, log };
   const opened = openClusterBus({ ...config, nats }, replicaId, around);
-  const policies = { ...opened.policies, signer: ca?.valueSigner };
+  const policies = { ...opened.policies, signer: ca?.valueSigner ?? unjoined };
   return { ...opened, policies, bus: authenticated(opened.bus, ca, log) };
 }
 
@@ -166,7 +168,8 @@ function startPlane(
   const finishedCalls = () => calls.list();
   const facts = { finishedCalls, dnsAnswers: dnsAnswers.counts, certificates, ca };
   const host = new NodeServerHost(stateDir, facts);
-  const cluster = clusterOf(config, log, ca);
+  const unjoined = ca === undefined ? new Unjoined() : undefined;
+  const cluster = clusterOf(config, log, ca, unjoined);
   const address = advertise ?? "";
   const around = { replicaId, clock: systemClock, log };
   const lead = cluster && {
@@ -179,7 +182,7 @@ function startPlane(
     xds: { encoder: xdsEncoder, resolver: systemNameResolver },
     settleAfterMs: settleAfter,
     retentionMs: config.retention,
-    fenced,
+    ...{ fenced, ...(unjoined && { authorizer: unjoined }) },
     trust: () => ca?.members.trust,
     peers: () => (address === "" ? [] : [{ replicaId, address }]),
     ...(cluster && {
@@ -194,6 +197,8 @@ function startPlane(
       },
     }),
   });
+  unjoined?.follow(plane.resources.store, log, fenced);
+  ca?.whenRevoked(fenced);
   ca?.start(authorityStore(plane.resources), () => replicasOf(plane));
   const stop = async (): Promise<void> => {
     await plane.stop();

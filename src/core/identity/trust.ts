@@ -32,6 +32,16 @@ export interface MemberTrust extends Trust {
   readonly pin: string;
   /** Certificates of a lower one are renewed at once. */
   readonly generation: number;
+  /** What the cluster refuses, signed, for a replica that loses it. Members do not read it. */
+  readonly receipt?: string | undefined;
+}
+
+/** What a member keeps of the trust that a replica sent. @returns `former` itself when that is no news */
+export function laterTrust(former: MemberTrust, sent: MemberTrust): MemberTrust {
+  const isReceipt = sent.version === former.version && !former.receipt && Boolean(sent.receipt);
+  if (sent.version <= former.version && !isReceipt) return former;
+  // A replica of an earlier release sends none.
+  return { ...sent, receipt: sent.receipt || former.receipt };
 }
 
 /** One root in the succession of a cluster's roots. */

@@ -10,9 +10,8 @@ const TIMEOUT_MS = 1_500;
 export async function catchUp(identity: KeptIdentity): Promise<void> {
   const access = meshAccess(certificateOf(identity));
   const connections = identity.addresses.slice(0, 3).map((one) => connectIdentity(one, access));
-  await Promise.any(
-    connections.map(({ api }) => api.getTrust({ knownVersion: 0n, problem: "" }, TIMEOUT_MS)),
-  ).then(
+  const request = { knownVersion: 0n, problem: "", receipt: identity.trust().receipt ?? "" };
+  await Promise.any(connections.map(({ api }) => api.getTrust(request, TIMEOUT_MS))).then(
     ({ trust, replicas }) => identity.learn(trustFromWire(trust), replicas),
     ({ errors }: AggregateError) => (errors as MeshError[]).some(isDistrust) && identity.refused(),
   );

@@ -1,3 +1,4 @@
+import { hostname } from "node:os";
 import { forAnotherIdentity, isForAnotherIdentity } from "../../core/identity/token-text.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { allFailed, isTransient } from "../../core/model/transient-error.ts";
@@ -63,7 +64,7 @@ export async function redeem(
   const backoff = new Backoff(Math.random, { baseMs: 200, capMs: 3_000 });
   const untilMs = clock.nowMs() + patienceMs;
   for (;;) {
-    const request = { ...token.shown(), publicKey, replicaId, presentId };
+    const request = { ...token.shown(), publicKey, replicaId, presentId, machine: hostname() };
     const join = (api: IdentityApi) => api.join(request, ISSUE_TIMEOUT_MS);
     try {
       return await atAny(addresses, async (address) =>

@@ -33,8 +33,9 @@ export function followTrust(identity: KeptIdentity, clock: Clock): () => void {
     connection = connectIdentity(addresses[turn++ % addresses.length] ?? "", access);
     for (let known = 0; !isStopped; known = identity.trust().version) {
       const timeoutMs = known === 0 ? undefined : POLL_TIMEOUT_MS;
+      const receipt = known === 0 ? (identity.trust().receipt ?? "") : "";
       const response = await connection.api.getTrust(
-        { knownVersion: BigInt(known), problem: identity.problem },
+        { knownVersion: BigInt(known), problem: identity.problem, receipt },
         timeoutMs,
       );
       identity.learn(trustFromWire(response.trust), response.replicas);

@@ -40,6 +40,7 @@ const schema: z.ZodType<SavedIdentity> = z.object({
     revoked: z.array(z.string()),
     pin: z.string(),
     generation: z.number(),
+    receipt: z.string().optional(),
   }),
   replicas: z.array(z.string()),
   joinedAt: z.array(z.string()).optional(),

@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { isForAnotherIdentity } from "../../core/identity/token-text.ts";
-import type { MemberTrust } from "../../core/identity/trust.ts";
+import { laterTrust, type MemberTrust } from "../../core/identity/trust.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
@@ -116,9 +116,10 @@ export class KeptIdentity implements MeshIdentity {
   }
 
   /** Takes what a replica said, unless it is older. */
-  learn(trust: MemberTrust, replicas: readonly string[]): void {
+  learn(sent: MemberTrust, replicas: readonly string[]): void {
     const former = this.#saved;
-    const isNewer = trust.version > former.trust.version;
+    const trust = laterTrust(former.trust, sent);
+    const isNewer = trust !== former.trust;
     if (!isNewer && (replicas.length === 0 || isSameSet(replicas, former.replicas))) return;
     if (isNewer && trust.generation > former.trust.generation) {
       const lifeMs = this.#svids[0].expiresAtMs - former.issuedAtMs;
@@ -126,7 +127,7 @@ export class KeptIdentity implements MeshIdentity {
       this.#notBeforeMs = this.#options.clock.nowMs() + Math.random() * spreadMs;
     }
     const known = replicas.length === 0 ? former.replicas : replicas;
-    this.#replace({ ...former, replicas: known, trust: isNewer ? trust : former.trust });
+    this.#replace({ ...former, replicas: known, trust });
   }
 
   async #renew(): Promise<void> {
@@ -134,10 +135,13 @@ export class KeptIdentity implements MeshIdentity {
       const next = await this.#next();
       const { trust, joinedAt } = this.#saved;
       this.#svids = svidsOf(next);
-      const isNewer = next.trust.version > trust.version;
       // A join may lead to a cluster that was initialised again, whose versions start anew.
       const isJoin = namesOf(next).holder !== namesOf(this.#saved).holder;
-      this.#replace({ ...next, joinedAt, trust: isNewer || isJoin ? next.trust : trust });
+      this.#replace({
+        ...next,
+        joinedAt,
+        trust: isJoin ? next.trust : laterTrust(trust, next.trust),
+      });
       this.#succeeded();
     } catch (error) {
       this.#failed(error);

@@ -101,10 +101,11 @@ test("a renewal keeps the identity, needs the former key, and ends with a revoca
 
   const api = apiAt(cluster.address, { member });
   const waiting = api.identity
-    .getTrust({ knownVersion: 1_000n, problem: "" }, 20_000)
+    .getTrust({ knownVersion: 2n ** 50n, problem: "", receipt: "" }, 20_000)
     .catch(String);
   await api.listServices("default");
-  const revoke = (name: string) => cluster.api().identity.revoke({ name });
+  const revoke = (name: string) =>
+    cluster.api().identity.revoke({ name, all: false, validateOnly: false });
   await expect(revoke(`${holder.slice(0, 10)}.${"0".repeat(16)}`)).rejects.toThrow(holder);
   expect((await revoke("0123456789")).ids).toEqual([]);
   expect((await revoke(holder)).ids).toEqual(["spiffe://weir/ns/default/svc/orders"]);

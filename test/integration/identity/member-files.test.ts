@@ -73,7 +73,9 @@ test("a member tries the addresses that it saved beside its token's, keeps old r
   expect(lastKnownGoodIn(stateDir, "", systemClock, QUIET).load()).toBeUndefined();
 
   expect(member.whyUnusable()).toBeUndefined();
-  await cluster.api().identity.revoke({ name: readJoinToken(token).id });
+  await cluster
+    .api()
+    .identity.revoke({ name: readJoinToken(token).id, all: false, validateOnly: false });
   await expect(member.renew()).rejects.toThrow("was revoked");
   expect(member.whyUnusable()).toContain("was revoked");
 });

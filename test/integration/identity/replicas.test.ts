@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "nats";
 import { expect, onTestFinished, test } from "vitest";
@@ -124,7 +124,9 @@ test("a revoked replica cannot open the next root, and a second init is named", 
   const { nats, cluster, second } = await twoReplicas("strict");
   const { replicas } = await cluster.api().identity.getAuthority({});
   const name = replicas.find(({ replicaId }) => replicaId === "two")?.holder ?? "";
-  expect(await cluster.api().identity.revoke({ name })).toEqual({
+  expect(
+    await cluster.api().identity.revoke({ name, all: false, validateOnly: false }),
+  ).toMatchObject({
     replicaIds: ["two"],
     ids: ["spiffe://weir/replica/two"],
   });
@@ -136,6 +138,11 @@ test("a revoked replica cannot open the next root, and a second init is named", 
     }
   };
   await waitUntil("its files open nothing", PATIENCE_MS, isOut);
+  expect(await second.server().ended).toBe(1);
+  const isAlone = async () =>
+    (await cluster.api().listMembers()).members.some(({ state }) => state !== "alive");
+  await waitUntil("it is missed", PATIENCE_MS, isAlone);
+  await cluster.api().identity.revoke({ name: "0123456789", all: false, validateOnly: false });
 
   const other = await secureCluster({}, { nats: nats.url, replicaId: "other" });
   const problem = async () => (await other.api().identity.getAuthority({})).problem;
@@ -143,4 +150,24 @@ test("a revoked replica cannot open the next root, and a second init is named", 
     (await problem()).includes("another `weir init`"),
   );
   expect((await cluster.api().identity.getAuthority({})).problem).toBe("");
+}, 180_000);
+
+test("a replica without the CA serves nobody, and a copy of another one is named and changes nothing", async () => {
+  const { nats, cluster, second, bucket } = await twoReplicas("strict");
+  const emptied = await replicaIn(join(cluster.folder, "empty"), {
+    nats: nats.url,
+    replicaId: "empty",
+  });
+  expect(await emptied.server().ended).toBe(1);
+  await expect(apiAt(emptied.address).listServices("")).rejects.toThrow(/--join|shutting down/);
+
+  await second.stop();
+  const copy = join(cluster.folder, "copy");
+  for (const name of ["authority", "replica-key.pem"])
+    cpSync(join(cluster.stateDir, name), join(copy, name));
+  const { revision } = (await bucket.get("default.mesh.Authority")) ?? {};
+  await replicaIn(copy, { nats: nats.url, replicaId: "copy" });
+  const clones = async () => (await cluster.api().identity.getAuthority({})).clonedReplicaIds;
+  await waitUntil("the copy is named", PATIENCE_MS, async () => (await clones()).join() === "copy");
+  expect((await bucket.get("default.mesh.Authority"))?.revision).toBe(revision);
 }, 180_000);

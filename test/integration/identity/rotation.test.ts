@@ -59,13 +59,13 @@ async function trustEachOther(one: MeshIdentity, other: MeshIdentity): Promise<b
 }
 
 /** An intermediate CA of OpenSSL below a root, with its chain. */
-function ownCa(constraints = "CA:TRUE,pathlen:1") {
+function ownCa(constraints = "CA:TRUE,pathlen:1", more = "") {
   const folder = scratchFolder();
   const run = (line: string) =>
     execFileSync("openssl", line.split(" "), { cwd: folder, stdio: "pipe" });
   writeFileSync(
     join(folder, "ext"),
-    `basicConstraints=critical,${constraints}\nkeyUsage=keyCertSign\n`,
+    `basicConstraints=critical,${constraints}\nkeyUsage=keyCertSign\n${more}\n`,
   );
   run(
     "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-384 -nodes -keyout root.key -out root.crt -subj /CN=team",
@@ -133,8 +133,20 @@ test("a team's own CA is the root, and is replaced by the next one", async () =>
   expect(await trustEachOther(member, cluster.operator)).toBe(true);
   await expect(rotate(cluster, "root")).rejects.toThrow("--ca-cert");
   await rotate(cluster, "root", ownCa());
+  const joined = await waitUntil("one joins", 30_000, () => cluster.member("service", ORDERS));
+  expect(await trustEachOther(member, joined)).toBe(true);
   await isBack(cluster, member);
+  for (const _ of ["moves the members", "ends the former root"]) await rotate(cluster, "finish");
+  await isBack(cluster, member);
+  expect(member.trust().roots).not.toContain(first.cert.slice(first.alone.length));
   expect(await trustEachOther(member, cluster.operator)).toBe(true);
+}, 120_000);
+
+test("a CA with name constraints and a long chain works with the names that it permits", async () => {
+  const permitted = "nameConstraints=critical,permitted;DNS:weir,permitted;URI:weir";
+  const own = ownCa(undefined, `${permitted}\nnsComment=${"x".repeat(4_000)}`);
+  const cluster = await secureCluster({ own });
+  await isBack(cluster, await cluster.member("service", ORDERS));
 }, 120_000);
 
 test("a CA that cannot be used is refused with the reason", async () => {
@@ -142,6 +154,8 @@ test("a CA that cannot be used is refused with the reason", async () => {
   const good = ownCa();
   const refusals = [
     [ownCa("CA:TRUE,pathlen:0"), "needs pathlen:1"],
+    [ownCa(undefined, "nameConstraints=critical,permitted;DNS:example.com"), "TLS refuses"],
+    [ownCa(undefined, "extendedKeyUsage=serverAuth"), "TLS refuses"],
     [ownCa("CA:FALSE"), "is no CA"],
     [{ ...good, cert: good.alone }, "must follow it in the file"],
     [{ ...good, key: newKey() }, "not that of the first certificate"],

@@ -103,10 +103,14 @@ describe("a pod", () => {
   it("can be revoked alone, or with all pods of its account", async () => {
     const { pod, joinAs, cluster } = await aMesh();
     const [first, second] = [await joinAs(pod("shop/orders")), await joinAs(pod("shop/orders"))];
-    await cluster.api().identity.revoke({ name: holderOf(first) });
+    await cluster.api().identity.revoke({ name: holderOf(first), all: false, validateOnly: false });
     await expect(first.renew()).rejects.toThrow("was revoked");
     await second.renew();
-    await cluster.api().identity.revoke({ name: holderOf(first).split(".")[0] ?? "" });
+    await cluster.api().identity.revoke({
+      name: holderOf(first).split(".")[0] ?? "",
+      all: false,
+      validateOnly: false,
+    });
     await expect(joinAs(pod("shop/orders"))).rejects.toThrow("was revoked");
   });
 

@@ -29,6 +29,12 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
     mends: /--replica-id one-2/,
   },
   {
+    id: "replica-cloned",
+    change: (well) => ({ ...well, clonedReplicaIds: ["two"] }),
+    says: /no key of its own/,
+    mends: /--join/,
+  },
+  {
     id: "cluster-isolated",
     change: member({ isIsolated: true }),
     says: /isolated/,

@@ -11,6 +11,9 @@ import type { Verdict } from "../verdict.ts";
 /** A replica writes a snapshot first, and a repair may write every resource. */
 const LONG_CALL_MS = 600_000;
 
+const REVIVES =
+  "the restored CA accepts the following. What was revoked or deleted since the backup ends again when a replica or a member that knew it connects; compare with `weir holders` and `weir token list`:";
+
 interface RestoreOptions extends ConnectionOptions {
   readonly stateDir?: string;
   readonly replicaId?: string;
@@ -59,17 +62,30 @@ export function defineRestore(command: Command, context: CliContext): void {
       if (toNats || folder === undefined || stateDir === undefined) {
         throw new UsageError("give either FOLDER and --state-dir, or --to-nats");
       }
-      const restored = await (await context.backupFolder(folder)).restore(replicaId, stateDir);
-      if (options.output === "json") printJson(context, restored);
-      else
-        context.terminal.out(
-          `${printable(`restored ${restored.replicaId} into ${stateDir}: ${restored.files.join(", ")}`)}\n`,
-        );
-      if (!restored.files.includes("policies-last-good")) return;
-      context.terminal.say(
-        "if JetStream was lost too, start the replicas, then run: weir restore --to-nats --server ADDRESS",
-      );
+      return restoreFiles(context, options, folder, stateDir);
     });
+}
+
+async function restoreFiles(
+  context: CliContext,
+  { replicaId, output }: RestoreOptions,
+  folder: string,
+  stateDir: string,
+): Promise<void> {
+  const { terminal } = context;
+  const restored = await (await context.backupFolder(folder)).restore(replicaId, stateDir);
+  const hasCa = restored.files.includes("authority");
+  const accepted = hasCa ? await (await context.localIdentity()).accepted(stateDir) : [];
+  if (output === "json") printJson(context, { ...restored, ...(hasCa && { accepted }) });
+  else {
+    const done = `restored ${restored.replicaId} into ${stateDir}: ${restored.files.join(", ")}`;
+    terminal.out(`${printable(done)}\n`);
+    if (hasCa) terminal.say([REVIVES, ...accepted.map(printable)].join("\n  "));
+  }
+  if (!restored.files.includes("policies-last-good")) return;
+  terminal.say(
+    "if JetStream was lost too, start the replicas, then run: weir restore --to-nats --server ADDRESS",
+  );
 }
 
 async function restoreToNats(context: CliContext, options: RestoreOptions): Promise<void> {

@@ -52,6 +52,19 @@ export const CLUSTER_RULES: readonly Rule[] = [
     }),
   },
   {
+    id: "replica-cloned",
+    severity: "error",
+    title: "A replica runs on a copy of another one's state directory",
+    why: "The two share one key, so neither can be revoked without the other.",
+    find: ({ cluster, clonedReplicaIds = [] }) =>
+      cluster &&
+      clonedReplicaIds.map((id) => ({
+        subject: `replica ${id}`,
+        what: "It runs in a strict cluster, and the CA has no key of its own for it: it is a copy, or was just revoked.",
+        fix: "weir token create --role replica    # then stop it, empty its state directory, and start it with --join TOKEN",
+      })),
+  },
+  {
     id: "cluster-isolated",
     severity: "error",
     title: "A replica hears too few of the others to declare any of them dead",

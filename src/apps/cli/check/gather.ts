@@ -89,6 +89,7 @@ export async function gather(
     services: plane.services,
     alarms: plane.alarms,
     callers: plane.callers,
+    clonedReplicaIds: plane.clonedReplicaIds,
     agent,
     takenPorts,
   };
@@ -97,7 +98,14 @@ export async function gather(
 interface PlaneFacts
   extends Pick<
     CheckFacts,
-    "clock" | "server" | "cluster" | "agents" | "services" | "alarms" | "callers"
+    | "clock"
+    | "server"
+    | "cluster"
+    | "agents"
+    | "services"
+    | "alarms"
+    | "callers"
+    | "clonedReplicaIds"
   > {
   readonly failure: MeshError | undefined;
 }
@@ -124,6 +132,7 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
     facts.services = await gatherServices(api, question.namespace);
     facts.alarms = await gatherAlarms(api, question.namespace);
     facts.callers = (await unlessTooOld(api.traffic.callers(question.namespace)))?.services;
+    if (question.target.usesTls) facts.clonedReplicaIds = await gatherClones(api, facts.cluster);
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     facts.failure = error;
@@ -131,6 +140,16 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
     api?.close();
   }
   return facts;
+}
+
+/** A replica without a CA refuses the call. */
+async function gatherClones(api: ControlPlaneApi, cluster: CheckFacts["cluster"]) {
+  if ((cluster?.members.length ?? 0) < 2) return undefined;
+  const authority = await api.identity.getAuthority({}).catch((error: unknown) => {
+    if (error instanceof MeshError) return undefined;
+    throw error;
+  });
+  return authority?.clonedReplicaIds;
 }
 
 /** @param namespace alarms of services in other ones are left out; empty for all */

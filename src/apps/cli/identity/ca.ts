@@ -53,13 +53,19 @@ export function defineCa(command: Command, context: CliContext): void {
 async function rotate(context: CliContext, options: RotateOptions): Promise<void> {
   const step = STEPS.find((one) => options[one] === true) ?? "root";
   const { own, leafLifeMs } = await caFilesOf(context, options);
+  let notes: readonly string[];
   if (options.stateDir === undefined) {
     const certificateTtlSeconds = (leafLifeMs ?? 0) / 1_000;
     const request = { step, caCert: own?.cert ?? "", caKey: own?.key ?? "", certificateTtlSeconds };
-    await withApi(context, options, (api) => api.identity.rotate(request));
-  } else await (await context.localIdentity()).rotate(options.stateDir, { step, own, leafLifeMs });
-  if (options.output === "json") printJson(context, { step });
-  else context.terminal.out(`${DONE[step]}\n`);
+    ({ notes } = await withApi(context, options, (api) => api.identity.rotate(request)));
+  } else {
+    const local = await context.localIdentity();
+    notes = await local.rotate(options.stateDir, { step, own, leafLifeMs });
+  }
+  if (options.output === "json") return printJson(context, { step, notes });
+  // A note on a finish says that it is not complete.
+  const lines = step === "finish" && notes.length > 0 ? notes : [DONE[step] ?? "", ...notes];
+  context.terminal.out(lines.map((line) => `${printable(line)}\n`).join(""));
 }
 
 function asJson({

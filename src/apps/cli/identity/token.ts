@@ -15,6 +15,7 @@ import { UsageError } from "../exit-code.ts";
 import { counted, printJson } from "../output.ts";
 import { type Column, table } from "../table.ts";
 import { parseLife } from "./ca-options.ts";
+import { defineRevoke } from "./revoke.ts";
 
 interface CreateOptions extends ConnectionOptions {
   readonly service?: readonly string[];
@@ -60,11 +61,7 @@ export function defineToken(command: Command, context: CliContext): void {
       if (options.output === "json") printJson(context, { deleted: id });
       else context.terminal.out(`token ${id} is deleted\n`);
     });
-  withConnection(
-    command.command("revoke").description("shut out one holder, or all that joined with a token"),
-  )
-    .argument("<name>", "a holder, or a token's id")
-    .action((name: string, options: ConnectionOptions) => revoke(context, name, options));
+  defineRevoke(command.command("revoke"), context);
 }
 
 function parseUses(text: string): number {
@@ -105,26 +102,6 @@ async function create(context: CliContext, options: CreateOptions): Promise<void
     ? "send it as: Authorization: Bearer TOKEN"
     : `${counted(view.uses, "use")}: ${use}`;
   context.terminal.say(`token ${view.id} is valid for ${leftOf(context, view)}; ${how}`);
-}
-
-async function revoke(
-  context: CliContext,
-  name: string,
-  options: ConnectionOptions,
-): Promise<void> {
-  const { replicaIds, ids } = await withApi(context, options, (api) =>
-    api.identity.revoke({ name }),
-  );
-  if (options.output === "json") printJson(context, { revoked: name, replicaIds, ids });
-  else context.terminal.out(`${name} is revoked${ids.length > 0 ? `: ${ids.join(", ")}` : ""}\n`);
-  if (ids.length === 0)
-    context.terminal.say(
-      `warning: no record shows that ${name} ever joined. A token is forgotten a day after it expires, so compare the name with the audit log, or with \`weir whoami\` on that machine`,
-    );
-  if (replicaIds.length === 0) return;
-  context.terminal.say(
-    `the replica ${replicaIds.join(", ")} knows the root's key; replace that with \`weir ca rotate\`, and add --compromised if it may have been stolen`,
-  );
 }
 
 function leftOf({ clock }: CliContext, { expireTime }: TokenView): string {

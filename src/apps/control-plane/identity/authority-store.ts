@@ -18,7 +18,9 @@ export const AUTHORITY: ResourceKind = {
 };
 
 const NAME = serviceKey("default", "mesh");
-const KEY = resourceKey(AUTHORITY_KIND, NAME);
+
+/** The one resource of that kind. */
+export const AUTHORITY_KEY = resourceKey(AUTHORITY_KIND, NAME);
 
 export function authorityStore(resources: Resources): AuthorityStore {
   const { store } = resources;
@@ -31,20 +33,20 @@ export function authorityStore(resources: Resources): AuthorityStore {
       });
   return {
     read() {
-      const { spec: json = "", etag = ETAG_OF_NONE } = store.history.get(KEY) ?? {};
+      const { spec: json = "", etag = ETAG_OF_NONE } = store.history.get(AUTHORITY_KEY) ?? {};
       return { json, etag };
     },
     write(spec, etag) {
       const request = { etag, requestId: "", changedBy: "weir", isValidateOnly: false };
       return resources.update(AUTHORITY, NAME, () => spec, request);
     },
-    watch: (listener) => store.watch((key) => key === KEY && listener()),
+    watch: (listener) => store.watch((key) => key === AUTHORITY_KEY && listener()),
     async signResources() {
       if (store.shared === undefined) return;
       await Promise.all(
         store.history
           .list()
-          .filter(({ key }) => key !== KEY)
+          .filter(({ key }) => key !== AUTHORITY_KEY)
           .map(rewrite),
       );
     },

@@ -13,6 +13,7 @@ import { AuthenticatedBus } from "./io/authenticated-bus.ts";
 import { ClusterCa, type ClusterCaOptions } from "./io/cluster-ca.ts";
 import {
   newReplicaKey,
+  nextReplicaKey,
   type ReplicaFiles,
   readReplicaFiles,
   saveAuthority,
@@ -61,14 +62,17 @@ function newCa(
   own: Pick<ClusterCaOptions, "files" | "log" | "accounts">,
 ): ClusterCa {
   const { replicaId, insecure, tls } = config;
-  let saving = Promise.resolve();
+  let writing: Promise<unknown> = Promise.resolve();
+  const inTurn = <T>(write: () => Promise<T>): Promise<T> => {
+    const written = writing.then(write);
+    writing = written.catch(() => undefined);
+    return written;
+  };
   return new ClusterCa({
     ...{ ...own, clock, replicaId, hosts: hostsOf(config) },
     allowsStrangers: insecure || tls.cert !== undefined,
-    save(state) {
-      saving = saving.catch(() => undefined).then(() => saveAuthority(stateDir, state));
-      return saving;
-    },
+    newKey: () => inTurn(() => nextReplicaKey(stateDir)),
+    save: (state) => inTurn(() => saveAuthority(stateDir, state)),
   });
 }
 

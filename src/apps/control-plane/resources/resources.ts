@@ -175,7 +175,10 @@ export class Resources {
     const after = { ...history.usage };
     for (const change of changes) {
       const present = history.get(change.key);
-      if (present?.spec !== change.spec && !isPlainPolicy(change))
+      // The CA waited for all replicas when it was first stored; a revocation must not wait for the one that it shuts out.
+      const isOffered = this.kinds.some(({ name }) => name === splitResourceKey(change.key).kind);
+      const mayWait = !isPlainPolicy(change) && (isOffered || present === undefined);
+      if (present?.spec !== change.spec && mayWait)
         this.needAllReplicas(this.#capabilityFor(change));
       // A single write is judged by the store alone, which may know a newer etag than this replica's memory.
       const isJudgedHere = request.isValidateOnly || changes.length > 1;

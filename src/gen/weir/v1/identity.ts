@@ -50,6 +50,8 @@ export interface MeshTrust {
   pin: string;
   /** A member renews certificates of a lower generation at once. */
   generation: number;
+  /** What the cluster refuses, signed by its root. A member keeps the latest one for GetTrust. */
+  receipt: string;
 }
 
 /** See IdentityService.GetRoots. */
@@ -74,6 +76,8 @@ export interface JoinRequest {
   serviceAccountToken: string;
   /** The identity that the caller has already. A token for another one is refused with INVALID_ARGUMENT, and is not used. */
   presentId: string;
+  /** The caller's host name, for ListHolders. It is not verified. */
+  machine: string;
 }
 
 /** See IdentityService.Join. */
@@ -112,6 +116,8 @@ export interface GetTrustRequest {
   knownVersion: bigint;
   /** Why the caller cannot renew or save its certificate, for an alarm; empty when it can. */
   problem: string;
+  /** As in MeshTrust, with the first call of a connection. A replica that was restored from a backup learns from it what it has lost. */
+  receipt: string;
 }
 
 /** See IdentityService.GetTrust. */
@@ -182,8 +188,12 @@ export interface DeleteTokenResponse {
 
 /** See IdentityService.Revoke. */
 export interface RevokeRequest {
-  /** A holder, or the id of a token. */
+  /** A holder, the id of a token, or `operator/NAME`, `reader/NAME`, `replica/ID`, `service/NAMESPACE/NAME` or `machine/HOST`. */
   name: string;
+  /** Also end the tokens and holders that the response lists. */
+  all: boolean;
+  /** Change nothing. */
+  validateOnly: boolean;
 }
 
 /** See IdentityService.Revoke. */
@@ -192,6 +202,40 @@ export interface RevokeResponse {
   replicaIds: string[];
   /** The identities that the name stands for. Empty when no record is left of it, as for a mistyped one. */
   ids: string[];
+  /** Tokens that still work, and that it joined with or has issued, also through others. Only `all` ends them. */
+  tokens: TokenView[];
+  /** Those that joined with a token that it has issued. Only `all` ends them. */
+  holders: HolderView[];
+  /** As in ListHoldersResponse. */
+  unlistedCount: number;
+}
+
+/** One that has joined, and is not revoked. */
+export interface HolderView {
+  /** `TOKEN_ID.KEY_ID`. */
+  holder: string;
+  /** Its SPIFFE IDs. */
+  ids: string[];
+  /** The host name that it gave; empty when it is not known. */
+  machine: string;
+  /** Not set for one that `weir init` made, or that joined at a replica of an earlier release. */
+  joinTime:
+    | Date
+    | undefined;
+  /** The identity that made its token; empty when it is not known. */
+  createdBy: string;
+}
+
+/** See IdentityService.ListHolders. */
+export interface ListHoldersRequest {
+}
+
+/** See IdentityService.ListHolders. */
+export interface ListHoldersResponse {
+  /** Oldest first. Pods that joined by their service account are not recorded. */
+  holders: HolderView[];
+  /** How many were dropped from the list for lack of room, the oldest services first. */
+  unlistedCount: number;
 }
 
 /** See IdentityService.Rotate. */
@@ -211,6 +255,8 @@ export interface RotateRequest {
 
 /** See IdentityService.Rotate. */
 export interface RotateResponse {
+  /** What the operator must know of this rotation, a sentence each. */
+  notes: string[];
 }
 
 /** See IdentityService.SetMode. */
@@ -267,6 +313,8 @@ export interface GetAuthorityResponse {
   tokens: TokenView[];
   /** What keeps this replica from following or changing the authority; empty when nothing does. */
   problem: string;
+  /** Running replicas without an entry in `replicas` of a strict cluster: each is a copy of another one's state directory. */
+  clonedReplicaIds: string[];
 }
 
 function createBaseRootLink(): RootLink {
@@ -338,7 +386,7 @@ export const RootLink: MessageFns<RootLink> = {
 };
 
 function createBaseMeshTrust(): MeshTrust {
-  return { trustDomain: "", version: 0n, roots: "", mode: "", revoked: [], pin: "", generation: 0 };
+  return { trustDomain: "", version: 0n, roots: "", mode: "", revoked: [], pin: "", generation: 0, receipt: "" };
 }
 
 export const MeshTrust: MessageFns<MeshTrust> = {
@@ -366,6 +414,9 @@ export const MeshTrust: MessageFns<MeshTrust> = {
     }
     if (message.generation !== 0) {
       writer.uint32(56).uint32(message.generation);
+    }
+    if (message.receipt !== "") {
+      writer.uint32(66).string(message.receipt);
     }
     return writer;
   },
@@ -437,6 +488,14 @@ export const MeshTrust: MessageFns<MeshTrust> = {
             }
 
             message.generation = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.receipt = reader.string();
             continue;
           }
         }
@@ -534,7 +593,7 @@ export const GetRootsResponse: MessageFns<GetRootsResponse> = {
 };
 
 function createBaseJoinRequest(): JoinRequest {
-  return { token: "", publicKey: "", replicaId: "", serviceAccountToken: "", presentId: "" };
+  return { token: "", publicKey: "", replicaId: "", serviceAccountToken: "", presentId: "", machine: "" };
 }
 
 export const JoinRequest: MessageFns<JoinRequest> = {
@@ -553,6 +612,9 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     }
     if (message.presentId !== "") {
       writer.uint32(42).string(message.presentId);
+    }
+    if (message.machine !== "") {
+      writer.uint32(50).string(message.machine);
     }
     return writer;
   },
@@ -608,6 +670,14 @@ export const JoinRequest: MessageFns<JoinRequest> = {
             }
 
             message.presentId = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.machine = reader.string();
             continue;
           }
         }
@@ -817,7 +887,7 @@ export const RenewCertificatesResponse: MessageFns<RenewCertificatesResponse> = 
 };
 
 function createBaseGetTrustRequest(): GetTrustRequest {
-  return { knownVersion: 0n, problem: "" };
+  return { knownVersion: 0n, problem: "", receipt: "" };
 }
 
 export const GetTrustRequest: MessageFns<GetTrustRequest> = {
@@ -830,6 +900,9 @@ export const GetTrustRequest: MessageFns<GetTrustRequest> = {
     }
     if (message.problem !== "") {
       writer.uint32(18).string(message.problem);
+    }
+    if (message.receipt !== "") {
+      writer.uint32(26).string(message.receipt);
     }
     return writer;
   },
@@ -861,6 +934,14 @@ export const GetTrustRequest: MessageFns<GetTrustRequest> = {
             }
 
             message.problem = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.receipt = reader.string();
             continue;
           }
         }
@@ -1296,13 +1377,19 @@ export const DeleteTokenResponse: MessageFns<DeleteTokenResponse> = {
 };
 
 function createBaseRevokeRequest(): RevokeRequest {
-  return { name: "" };
+  return { name: "", all: false, validateOnly: false };
 }
 
 export const RevokeRequest: MessageFns<RevokeRequest> = {
   encode(message: RevokeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
+    }
+    if (message.all !== false) {
+      writer.uint32(16).bool(message.all);
+    }
+    if (message.validateOnly !== false) {
+      writer.uint32(24).bool(message.validateOnly);
     }
     return writer;
   },
@@ -1328,6 +1415,22 @@ export const RevokeRequest: MessageFns<RevokeRequest> = {
             message.name = reader.string();
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.all = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.validateOnly = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1342,7 +1445,7 @@ export const RevokeRequest: MessageFns<RevokeRequest> = {
 };
 
 function createBaseRevokeResponse(): RevokeResponse {
-  return { replicaIds: [], ids: [] };
+  return { replicaIds: [], ids: [], tokens: [], holders: [], unlistedCount: 0 };
 }
 
 export const RevokeResponse: MessageFns<RevokeResponse> = {
@@ -1352,6 +1455,15 @@ export const RevokeResponse: MessageFns<RevokeResponse> = {
     }
     for (const v of message.ids) {
       writer.uint32(18).string(v!);
+    }
+    for (const v of message.tokens) {
+      TokenView.encode(v!, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.holders) {
+      HolderView.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.unlistedCount !== 0) {
+      writer.uint32(40).uint32(message.unlistedCount);
     }
     return writer;
   },
@@ -1383,6 +1495,212 @@ export const RevokeResponse: MessageFns<RevokeResponse> = {
             }
 
             message.ids.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.tokens.push(TokenView.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.holders.push(HolderView.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.unlistedCount = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHolderView(): HolderView {
+  return { holder: "", ids: [], machine: "", joinTime: undefined, createdBy: "" };
+}
+
+export const HolderView: MessageFns<HolderView> = {
+  encode(message: HolderView, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.holder !== "") {
+      writer.uint32(10).string(message.holder);
+    }
+    for (const v of message.ids) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.machine !== "") {
+      writer.uint32(26).string(message.machine);
+    }
+    if (message.joinTime !== undefined) {
+      Timestamp.encode(toTimestamp(message.joinTime), writer.uint32(34).fork()).join();
+    }
+    if (message.createdBy !== "") {
+      writer.uint32(42).string(message.createdBy);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HolderView {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHolderView();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.holder = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.ids.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.machine = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.joinTime = fromTimestamp(Timestamp.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.createdBy = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListHoldersRequest(): ListHoldersRequest {
+  return {};
+}
+
+export const ListHoldersRequest: MessageFns<ListHoldersRequest> = {
+  encode(_: ListHoldersRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListHoldersRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListHoldersRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListHoldersResponse(): ListHoldersResponse {
+  return { holders: [], unlistedCount: 0 };
+}
+
+export const ListHoldersResponse: MessageFns<ListHoldersResponse> = {
+  encode(message: ListHoldersResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.holders) {
+      HolderView.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.unlistedCount !== 0) {
+      writer.uint32(16).uint32(message.unlistedCount);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListHoldersResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListHoldersResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.holders.push(HolderView.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.unlistedCount = reader.uint32();
             continue;
           }
         }
@@ -1478,11 +1796,14 @@ export const RotateRequest: MessageFns<RotateRequest> = {
 };
 
 function createBaseRotateResponse(): RotateResponse {
-  return {};
+  return { notes: [] };
 }
 
 export const RotateResponse: MessageFns<RotateResponse> = {
-  encode(_: RotateResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RotateResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.notes) {
+      writer.uint32(10).string(v!);
+    }
     return writer;
   },
 
@@ -1499,6 +1820,14 @@ export const RotateResponse: MessageFns<RotateResponse> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.notes.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1776,7 +2105,15 @@ export const AuthorityReplica: MessageFns<AuthorityReplica> = {
 };
 
 function createBaseGetAuthorityResponse(): GetAuthorityResponse {
-  return { trust: undefined, certificateTtlSeconds: 0, roots: [], replicas: [], tokens: [], problem: "" };
+  return {
+    trust: undefined,
+    certificateTtlSeconds: 0,
+    roots: [],
+    replicas: [],
+    tokens: [],
+    problem: "",
+    clonedReplicaIds: [],
+  };
 }
 
 export const GetAuthorityResponse: MessageFns<GetAuthorityResponse> = {
@@ -1798,6 +2135,9 @@ export const GetAuthorityResponse: MessageFns<GetAuthorityResponse> = {
     }
     if (message.problem !== "") {
       writer.uint32(50).string(message.problem);
+    }
+    for (const v of message.clonedReplicaIds) {
+      writer.uint32(58).string(v!);
     }
     return writer;
   },
@@ -1861,6 +2201,14 @@ export const GetAuthorityResponse: MessageFns<GetAuthorityResponse> = {
             }
 
             message.problem = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.clonedReplicaIds.push(reader.string());
             continue;
           }
         }
@@ -1960,6 +2308,16 @@ export const IdentityServiceService = {
     responseSerialize: (value: RevokeResponse): Buffer => Buffer.from(RevokeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RevokeResponse => RevokeResponse.decode(value),
   },
+  /** Those that have joined. Also for readers. */
+  listHolders: {
+    path: "/weir.v1.IdentityService/ListHolders" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListHoldersRequest): Buffer => Buffer.from(ListHoldersRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListHoldersRequest => ListHoldersRequest.decode(value),
+    responseSerialize: (value: ListHoldersResponse): Buffer => Buffer.from(ListHoldersResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListHoldersResponse => ListHoldersResponse.decode(value),
+  },
   /** Replaces the root or the issuers, and has all members renew their certificates. */
   rotate: {
     path: "/weir.v1.IdentityService/Rotate" as const,
@@ -2014,6 +2372,8 @@ export interface IdentityServiceServer extends UntypedServiceImplementation {
   deleteToken: handleUnaryCall<DeleteTokenRequest, DeleteTokenResponse>;
   /** Refuses a holder's certificates from now on, or those of all that joined with a token. */
   revoke: handleUnaryCall<RevokeRequest, RevokeResponse>;
+  /** Those that have joined. Also for readers. */
+  listHolders: handleUnaryCall<ListHoldersRequest, ListHoldersResponse>;
   /** Replaces the root or the issuers, and has all members renew their certificates. */
   rotate: handleUnaryCall<RotateRequest, RotateResponse>;
   /** Sets what happens to callers without an identity. */
@@ -2137,6 +2497,22 @@ export interface IdentityServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RevokeResponse) => void,
+  ): ClientUnaryCall;
+  /** Those that have joined. Also for readers. */
+  listHolders(
+    request: ListHoldersRequest,
+    callback: (error: ServiceError | null, response: ListHoldersResponse) => void,
+  ): ClientUnaryCall;
+  listHolders(
+    request: ListHoldersRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListHoldersResponse) => void,
+  ): ClientUnaryCall;
+  listHolders(
+    request: ListHoldersRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListHoldersResponse) => void,
   ): ClientUnaryCall;
   /** Replaces the root or the issuers, and has all members renew their certificates. */
   rotate(

@@ -5,7 +5,11 @@ import { hasIdentity, prepareFolder } from "../../../../io/member/identity-folde
 import { joinInto } from "../../../../io/member/open-identity.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
-import { isInitialised } from "../../../control-plane/identity/io/signed-authority.ts";
+import { acceptedBy } from "../../../control-plane/identity/core/accepted.ts";
+import {
+  isInitialised,
+  readAuthority,
+} from "../../../control-plane/identity/io/signed-authority.ts";
 import type { LocalIdentity } from "../ports/local-identity.ts";
 
 /** Loaded on demand, because it signs. */
@@ -33,6 +37,7 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
       return { isNew, trustDomain, mode, pin, holder, operator: ids[0] ?? "" };
     },
     rotate: async (stateDir, rotation) => (await authorityIn(stateDir)).rotate(rotation),
+    accepted: async (stateDir) => acceptedBy(readAuthority(stateDir), clock.wallMs()),
     async join(credential, folder, addresses) {
       const identity = await joinInto({ ...credential, folder, addresses, clock, log });
       return identity.svids().map(({ id }) => id);

@@ -33,7 +33,10 @@ export interface LocalIdentity {
     wish: CaFiles & { readonly trustDomain: string; readonly mode: SecurityMode },
     operator: { readonly name: string; readonly folder: string },
   ): Promise<Initialised>;
-  rotate(stateDir: string, rotation: CaFiles & { readonly step: string }): Promise<void>;
+  /** @returns what the operator must know of it */
+  rotate(stateDir: string, rotation: CaFiles & { readonly step: string }): Promise<string[]>;
+  /** What the CA in a state directory accepts, a line each; needs no key. */
+  accepted(stateDir: string): Promise<string[]>;
   /** @returns the SPIFFE IDs */
   join(credential: JoinOptions, folder: string, addresses: readonly string[]): Promise<string[]>;
 }

@@ -1,26 +1,29 @@
 import { describe, expect, test } from "vitest";
+import { aToken, BASE, replica, root } from "../../../../../test/support/authorities.ts";
 import {
   type Authority,
   chainOf,
   DAY_MS,
   GRACE_MS,
+  issuingRoot,
   MAX_REPLICAS,
   MAX_REVOKED,
   numbered,
-  type Root,
   type Token,
-  tidied,
+  tidied as tidiedBy,
   trustOf,
-  withNewGeneration,
   withReplica,
   withRevoked,
-  withRoot,
-  withRotationFinished,
 } from "./authority.ts";
+import {
+  withNewGeneration,
+  withRoot,
+  withRootAnnounced,
+  withRotationFinished,
+} from "./rotation.ts";
 import {
   idsOfHolder,
   MAX_TOKENS,
-  newToken,
   type TokenWish,
   validToken,
   withToken,
@@ -29,26 +32,8 @@ import {
 
 const HOUR_MS = 3_600_000;
 
-const root = (name: string): Root => ({
-  ...{ cert: name, anchor: name, pin: name, chain: "", cross: `${name}-cross`, succession: "" },
-  ...{ isOwn: false, expiresAtMs: Infinity, state: "active", untilMs: 0 },
-});
-const replica = (id: string) => ({ replicaId: id, holder: `${id}.k`, publicKey: id, sealed: "" });
-
-const BASE: Authority = {
-  ...{ id: "a", trustDomain: "weir", version: 1, trustVersion: 1, generation: 1, mode: "strict" },
-  ...{ leafLifeMs: DAY_MS, longLeavesUntilMs: 0, tokens: [], revoked: [] },
-  roots: [root("A")],
-  replicas: [replica("one")],
-};
-
-function aToken(wish: Partial<TokenWish> = {}, id = "t") {
-  const usual = { role: "service", names: ["shop/cart"], isBearer: false, uses: 0 };
-  const made = { id, secretHash: "hash", createdBy: "admin" };
-  return newToken({ ...usual, ttlMs: undefined, ...wish }, made, 0);
-}
-
 const holding = (...tokens: Token[]): Authority => ({ ...BASE, tokens });
+const tidied = (authority: Authority, nowMs: number) => tidiedBy(authority, nowMs, nowMs);
 const statesOf = ({ roots }: Authority) => roots.map(({ state }) => state);
 
 describe("roots", () => {
@@ -75,6 +60,26 @@ describe("roots", () => {
     expect(statesOf(next)).toEqual(["retired", "trusted", "active"]);
   });
 
+  test("a root that the former cannot vouch for certifies members once all know it", () => {
+    const waiting = withRootAnnounced(rotated, 0);
+    const pinAt = (authority: Authority, nowMs: number) => issuingRoot(authority, nowMs).pin;
+    expect([pinAt(waiting, DAY_MS - 1), pinAt(waiting, DAY_MS), chainOf(waiting)]).toEqual([
+      "A",
+      "B",
+      "",
+    ]);
+    expect(trustOf(tidied(waiting, 2 * DAY_MS)).roots).toBe("AB");
+    expect(trustOf(tidied(withNewGeneration(waiting, 0, 7 * DAY_MS), 8 * DAY_MS)).roots).toBe("AB");
+    const finished = withRotationFinished(waiting, 0);
+    expect([pinAt(finished, 0), finished.generation, trustOf(finished).roots]).toEqual([
+      "B",
+      2,
+      "AB",
+    ]);
+    expect(trustOf(withRotationFinished(finished, 0)).roots).toBe("B");
+    expect(withRootAnnounced(rotated, Number.POSITIVE_INFINITY)).toBe(rotated);
+  });
+
   test("a compromise voids all roots and tokens at once", () => {
     const next = withRoot(rotated, root("C"), 0, true);
     expect([statesOf(next), next.tokens]).toEqual([["dead", "dead", "active"], []]);
@@ -82,7 +87,8 @@ describe("roots", () => {
 
   test("members hear only of changes to what they trust", () => {
     expect(numbered(holding(aToken()), BASE)).toMatchObject({ version: 2, trustVersion: 1 });
-    expect(numbered(withNewGeneration(BASE, 0), BASE, 5)).toMatchObject({ trustVersion: 6 });
+    expect(numbered(withNewGeneration(BASE, 0), BASE, 5)).toMatchObject({ trustVersion: 5 });
+    expect(numbered(BASE, BASE, 0, 70)).toMatchObject({ version: 71, trustVersion: 71 });
     expect(tidied(BASE, DAY_MS)).toBe(BASE);
   });
 });
@@ -104,6 +110,7 @@ describe("revocations", () => {
   test("revocations and replicas have limits", () => {
     const revoked = Array.from({ length: MAX_REVOKED }, (_, i) => ({ name: `${i}`, untilMs: 1 }));
     expect(() => withRevoked({ ...BASE, revoked }, "t", 0)).toThrow("are the limit");
+    expect(withRevoked({ ...BASE, revoked }, "t", 1).revoked).toHaveLength(MAX_REVOKED);
     const replicas = Array.from({ length: MAX_REPLICAS }, (_, i) => replica(`${i}`));
     expect(() => withReplica({ ...BASE, replicas }, replica("more"))).toThrow("are the limit");
   });

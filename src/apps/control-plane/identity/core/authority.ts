@@ -33,6 +33,8 @@ export interface Root extends RootLink {
   readonly state: "active" | "trusted" | "retired" | "dead";
   /** When `trusted` or `retired` ends. */
   readonly untilMs: number;
+  /** Until then members are certified under the former root, which cannot vouch for this one. */
+  readonly waitsUntilMs?: number;
 }
 
 export interface Replica {
@@ -56,14 +58,30 @@ export interface Token {
   readonly createdAtMs: number;
   readonly expiresAtMs: number;
   readonly createdBy: string;
+  /** The holder that made it, after those that made that one's token. */
+  readonly makers?: readonly string[];
 }
 
-/** All that the replicas of an initialised cluster share about its CA. */
+/** The record of a join. */
+export interface Holder extends Pick<Token, "role" | "names" | "createdBy" | "makers"> {
+  readonly holder: string;
+  readonly machine: string;
+  /** 0 when it is not known. */
+  readonly joinedAtMs: number;
+}
+
+/** A name that is refused, and when nothing of that name is valid any more. */
+export interface Ended {
+  readonly name: string;
+  readonly untilMs: number;
+}
+
+/** All that the replicas of an initialised cluster share about its CA. Earlier releases carry the optional fields along. */
 export interface Authority {
   /** The same for as long as the cluster exists. */
   readonly id: string;
   readonly trustDomain: string;
-  /** Rises with each change. */
+  /** Rises with each change, at least to its time, so that a change after a restore overtakes those that were lost. */
   readonly version: number;
   /** The `version` of the last change that members must know. */
   readonly trustVersion: number;
@@ -77,7 +95,17 @@ export interface Authority {
   readonly roots: readonly Root[];
   readonly replicas: readonly Replica[];
   readonly tokens: readonly Token[];
-  readonly revoked: readonly { readonly name: string; readonly untilMs: number }[];
+  readonly revoked: readonly Ended[];
+  /** Tokens that were deleted, so that no restore brings them back. */
+  readonly deleted?: readonly Ended[];
+  /** When it last turned strict. It stays in permissive mode, where it shows that this turn is not news. */
+  readonly strictSinceMs?: number;
+  /** A time that has surely come; see `RunningTime`. */
+  readonly passedMs?: number;
+  /** Oldest first. */
+  readonly holders?: readonly Holder[];
+  /** Holders that were dropped for lack of room. */
+  readonly unlistedCount?: number;
 }
 
 export function activeRoot({ roots }: Authority): Root {
@@ -100,72 +128,44 @@ export function trustOf(authority: Authority): MemberTrust {
   return { trustDomain, version, roots, mode, revoked, generation, pin: activeRoot(authority).pin };
 }
 
+/** The root that certifies members now. */
+export function issuingRoot(authority: Authority, nowMs: number): Root {
+  const active = activeRoot(authority);
+  return nowMs < (active.waitsUntilMs ?? 0) ? (trustedRoots(authority)[0] ?? active) : active;
+}
+
 /** What follows an issuer in the chain of a leaf. */
-export function chainOf(authority: Authority): string {
-  const { chain, cross } = activeRoot(authority);
+export function chainOf(authority: Authority, { chain, cross } = activeRoot(authority)): string {
   return trustedRoots(authority).length > 1 ? chain + cross : chain;
 }
 
-/** Numbers a changed state. @param step more than 1 for a change that must overtake those it cannot see */
-export function numbered(next: Authority, former: Authority, step = 1): Authority {
-  const version = former.version + step;
-  const isSameTrust = JSON.stringify(trustOf(next)) === JSON.stringify(trustOf(former));
+/**
+ * Numbers a changed state.
+ * @param least the lowest version that it may get
+ * @param knownTrust the highest version of trust that a member is known to have
+ */
+export function numbered(next: Authority, former: Authority, least = 0, knownTrust = 0): Authority {
+  const version = Math.max(former.version + 1, knownTrust + 1, Math.floor(least));
+  const news = (one: Authority) => JSON.stringify([trustOf(one), one.deleted ?? []]);
+  const isSameTrust = news(next) === news(former) && knownTrust <= former.trustVersion;
   return { ...next, version, trustVersion: isSameTrust ? former.trustVersion : version };
 }
 
 /** When the last leaf that was issued until now expires. */
-function leavesEndMs({ leafLifeMs, longLeavesUntilMs }: Authority, nowMs: number): number {
+export function leavesEndMs({ leafLifeMs, longLeavesUntilMs }: Authority, nowMs: number): number {
   return Math.max(nowMs + leafLifeMs, longLeavesUntilMs);
 }
 
-/** Has issuers and leaves replaced. */
-export function withNewGeneration(
-  authority: Authority,
-  nowMs: number,
-  leafLifeMs = authority.leafLifeMs,
-): Authority {
-  const longLeavesUntilMs = leavesEndMs(authority, nowMs);
-  return { ...authority, generation: authority.generation + 1, leafLifeMs, longLeavesUntilMs };
-}
-
-/** @param isCompromised the former roots are worth nothing from now on. @throws MeshError while another rotation runs */
-export function withRoot(
-  authority: Authority,
-  root: Root,
-  nowMs: number,
-  isCompromised: boolean,
-): Authority {
-  if (!isCompromised && trustedRoots(authority).length > 1) {
-    const message =
-      "the last rotation has not ended; wait for the time that `weir ca status` shows, or end it with `weir ca rotate --finish`";
-    throw new MeshError("INVALID_ARGUMENT", message);
-  }
-  // A replica that hears of the change late issues under the former root until then.
-  const untilMs = leavesEndMs(authority, nowMs) + Math.min(authority.leafLifeMs, 60_000);
-  const former = authority.roots.map((one): Root => {
-    if (isCompromised) return { ...one, state: "dead", cross: "" };
-    return one.state === "active" ? { ...one, state: "trusted", untilMs, cross: "" } : one;
-  });
-  const tokens = isCompromised ? [] : authority.tokens;
-  return { ...authority, tokens, roots: [...former, root].slice(-MAX_ROOTS) };
-}
-
-/** Stops trusting the former root. @throws MeshError when no rotation runs */
-export function withRotationFinished(authority: Authority, nowMs: number): Authority {
-  if (trustedRoots(authority).length === 1)
-    throw new MeshError("INVALID_ARGUMENT", "no rotation is under way: only one root is trusted");
-  const roots = authority.roots.map((one) => (one.state === "trusted" ? retired(one, nowMs) : one));
-  return { ...authority, roots };
-}
-
-function retired(root: Root, nowMs: number): Root {
-  return { ...root, state: "retired", untilMs: Math.max(nowMs, root.untilMs) + GRACE_MS };
+/** Its holders may still renew. */
+export function retired(root: Root): Root {
+  return { ...root, state: "retired", untilMs: root.untilMs + GRACE_MS };
 }
 
 /** Also ends the token of that id, and drops the replicas among its holders. @throws MeshError */
 export function withRevoked(authority: Authority, name: string, nowMs: number): Authority {
   const others = authority.revoked.filter((one) => one.name !== name);
-  if (others.length >= MAX_REVOKED) {
+  const over = others.length >= MAX_REVOKED && others.find(({ untilMs }) => untilMs <= nowMs);
+  if (over === undefined) {
     const message = `${MAX_REVOKED} revocations are the limit; revoke a token's id in place of its holders`;
     throw new MeshError("LIMIT_REACHED", message);
   }
@@ -178,7 +178,12 @@ export function withRevoked(authority: Authority, name: string, nowMs: number): 
   }
   const untilMs = leavesEndMs(authority, nowMs) + GRACE_MS + DAY_MS;
   const tokens = authority.tokens.filter(({ id }) => id !== name);
-  return { ...authority, replicas, tokens, revoked: [...others, { name, untilMs }] };
+  return {
+    ...authority,
+    replicas,
+    tokens,
+    revoked: [...others.filter((one) => one !== over), { name, untilMs }],
+  };
 }
 
 /** A replica of the same key is replaced. @throws MeshError LIMIT_REACHED */
@@ -191,22 +196,28 @@ export function withReplica(authority: Authority, replica: Replica): Authority {
   return { ...authority, replicas: [...others, replica] };
 }
 
-/** Drops what has ended. @returns `authority` itself when nothing has */
-export function tidied(authority: Authority, nowMs: number): Authority {
-  const next = {
-    ...authority,
+/**
+ * Drops what has ended. Only the end of a rotation goes by the wall clock, as members recover from that by themselves.
+ * @param passedMs a time that has surely come
+ * @returns `authority` itself when nothing has
+ */
+export function tidied(authority: Authority, nowMs: number, passedMs: number): Authority {
+  const isCurrent = ({ untilMs }: Ended) => untilMs > passedMs;
+  const lists = {
     roots: authority.roots.map((root): Root => {
-      if (root.untilMs > nowMs) return root;
-      if (root.state === "trusted") return retired(root, nowMs);
-      return root.state === "retired" ? { ...root, state: "dead" } : root;
+      if (root.state === "trusted" && root.untilMs <= nowMs) return retired(root);
+      const isOver = root.state === "retired" && root.untilMs <= passedMs;
+      return isOver ? { ...root, state: "dead" } : root;
     }),
     // An expired token stays for a while, so that its refusal can say so.
-    tokens: authority.tokens.filter(({ expiresAtMs }) => expiresAtMs + DAY_MS > nowMs),
-    revoked: authority.revoked.filter(({ untilMs }) => untilMs > nowMs),
+    tokens: authority.tokens.filter(({ expiresAtMs }) => expiresAtMs + DAY_MS > passedMs),
+    revoked: authority.revoked.filter(isCurrent),
+    deleted: (authority.deleted ?? []).filter(isCurrent),
   };
   const isSame =
-    next.roots.every((root, i) => root === authority.roots[i]) &&
-    next.tokens.length === authority.tokens.length &&
-    next.revoked.length === authority.revoked.length;
-  return isSame ? authority : next;
+    lists.roots.every((root, i) => root === authority.roots[i]) &&
+    lists.tokens.length === authority.tokens.length &&
+    lists.revoked.length === authority.revoked.length &&
+    lists.deleted.length === (authority.deleted?.length ?? 0);
+  return isSame ? authority : { ...authority, ...lists };
 }

@@ -27,7 +27,7 @@ export interface TokenWish {
 /** @throws MeshError INVALID_ARGUMENT */
 export function newToken(
   wish: TokenWish,
-  made: Pick<Token, "id" | "secretHash" | "createdBy">,
+  made: Pick<Token, "id" | "secretHash" | "createdBy" | "makers">,
   nowMs: number,
 ): Token {
   const { role, isBearer, ttlMs = isBearer ? 30 * DAY_MS : 3_600_000 } = wish;
@@ -87,7 +87,8 @@ export function withToken(authority: Authority, token: Token, nowMs: number): Au
   return { ...authority, tokens };
 }
 
-function isUsedUp({ isBearer, used, uses }: Token): boolean {
+/** Whether nobody can join with it any more. */
+export function isUsedUp({ isBearer, used, uses }: Token): boolean {
   return !isBearer && used >= uses;
 }
 

@@ -1,62 +1,22 @@
 import { randomBytes } from "node:crypto";
 import { bearerTokenText, joinTokenText } from "../../../../core/identity/token-text.ts";
-import { SECURITY_MODES } from "../../../../core/identity/trust.ts";
+import { isRevoked, SECURITY_MODES } from "../../../../core/identity/trust.ts";
 import { parseHostPort } from "../../../../core/model/host-port.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { echo } from "../../../../core/model/text.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import { digestOf } from "../../../../io/identity/keys.ts";
+import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
-import {
-  type Authority,
-  activeRoot,
-  LEAF_LIFE,
-  type Token,
-  withNewGeneration,
-  withRevoked,
-  withRotationFinished,
-} from "../core/authority.ts";
-import { idsOfHolder, newToken, type TokenWish, withToken } from "../core/tokens.ts";
-import type { Signer, SigningPair } from "../ports/signer.ts";
-import { newTokenId, type OpenAuthority, rotated } from "./roots.ts";
+import { type Authority, activeRoot, type Token, trustOf } from "../core/authority.ts";
+import { makersAfter } from "../core/holders.ts";
+import { withDeleted } from "../core/refusals.ts";
+import { type Revocation, revocationOf, withRevocation } from "../core/revocation.ts";
+import { newToken, type TokenWish, withToken } from "../core/tokens.ts";
+import type { Signer } from "../ports/signer.ts";
+import { newTokenId } from "./names.ts";
+import { afterRotation, notesOn, type Rotation } from "./rotation-steps.ts";
 import type { SharedAuthority } from "./shared-authority.ts";
-
-export interface Rotation {
-  /** `root`, `compromised`, `finish` or `issuers`. */
-  readonly step: string;
-  readonly own: SigningPair | undefined;
-  readonly leafLifeMs: number | undefined;
-}
-
-/** One step of `weir ca rotate`. @throws MeshError INVALID_ARGUMENT */
-export async function afterRotation(
-  open: OpenAuthority,
-  { step, own, leafLifeMs }: Rotation,
-  sign: Signer,
-  nowMs: number,
-): Promise<OpenAuthority> {
-  checkLeafLife(leafLifeMs);
-  const isRoot = step === "root" || step === "compromised";
-  if (!isRoot && step !== "issuers" && step !== "finish")
-    throw wrong("step", `${echo(step)} is none of root, compromised, finish, issuers`);
-  if (!isRoot && own !== undefined) throw wrong("ca_cert", "is for a new root only");
-  if (isRoot && own === undefined && activeRoot(open.authority).isOwn)
-    throw wrong(
-      "ca_cert",
-      "the root is the team's own CA; give the next one with --ca-cert and --ca-key",
-    );
-  let next = open;
-  if (isRoot) next = await rotated(open, { own, sign, nowMs, isCompromised: step !== "root" });
-  if (step === "finish") next = { ...open, authority: withRotationFinished(open.authority, nowMs) };
-  if (step !== "issuers" && leafLifeMs === undefined) return next;
-  return { ...next, authority: withNewGeneration(next.authority, nowMs, leafLifeMs) };
-}
-
-/** @throws MeshError INVALID_ARGUMENT */
-export function checkLeafLife(ms: number = LEAF_LIFE.defaultMs): void {
-  if (ms < LEAF_LIFE.minMs || ms > LEAF_LIFE.maxMs)
-    throw wrong("certificate_ttl", "must be 5 s..30 days");
-}
 
 export interface AdministrationOptions {
   readonly shared: SharedAuthority;
@@ -67,6 +27,13 @@ export interface AdministrationOptions {
     readonly ids: readonly string[];
     readonly addresses: readonly string[];
   };
+}
+
+export interface RevocationWish {
+  readonly name: string;
+  /** Also ends what would be left of it. */
+  readonly all: boolean;
+  readonly validateOnly: boolean;
 }
 
 /** What operators change. Methods throw MeshError. */
@@ -81,12 +48,14 @@ export class Administration {
   async createToken(
     wish: TokenWish,
     given: readonly string[],
-    createdBy: string,
+    { name: createdBy, holder }: Principal,
   ): Promise<{ readonly text: string; readonly token: Token }> {
     if (given.length > 16 || !given.every((one) => parseHostPort(one)?.port))
       throw wrong("addresses", "must be at most 16 of HOST:PORT");
     const [id, secret] = [newTokenId(), randomBytes(24).toString("base64url")];
-    const made = { id, secretHash: digestOf(secret), createdBy };
+    const { authority } = this.#options.shared.current;
+    const makers = holder === undefined ? [] : makersAfter(authority, holder);
+    const made = { id, secretHash: digestOf(secret), createdBy, makers };
     const token = newToken(wish, made, this.#options.clock.wallMs());
     const { pin } = activeRoot(await this.#change((one, nowMs) => withToken(one, token, nowMs)));
     const advertised = this.#options.replicas().addresses;
@@ -96,8 +65,8 @@ export class Administration {
 
   async deleteToken(id: string): Promise<void> {
     await this.#change((authority) => {
-      const tokens = authority.tokens.filter((token) => token.id !== id);
-      if (tokens.length < authority.tokens.length) return { ...authority, tokens };
+      const token = authority.tokens.find((one) => one.id === id);
+      if (token) return withDeleted(authority, [{ name: id, untilMs: token.expiresAtMs }]);
       throw new MeshError(
         "RESOURCE_NOT_FOUND",
         "no token has that id; `weir token list` shows them",
@@ -105,26 +74,37 @@ export class Administration {
     });
   }
 
-  /** @returns the identities of that name, if they are known, and the ids of the replicas that this removed */
-  async revoke(name: string): Promise<{ ids: string[]; replicaIds: string[] }> {
-    if (!/^(k8s-)?[0-9a-f]{10}(\.[0-9a-f]{16})?$/.test(name))
-      throw wrong(
-        "name",
-        "must be a token's id of `weir token list`, or a holder of `weir whoami` or the audit log",
-      );
-    const before = this.#options.shared.current.authority.replicas;
-    let ids: string[] = [];
-    const { replicas } = await this.#change((one, nowMs) => {
-      ids = idsOfHolder(one, name);
-      return withRevoked(one, name, nowMs);
-    });
-    const gone = before.filter(({ holder }) => !replicas.some((one) => one.holder === holder));
-    return { ids, replicaIds: gone.map(({ replicaId }) => replicaId) };
+  /** @returns also the ids of the replicas that this removes */
+  async revoke(
+    { name, all, validateOnly }: RevocationWish,
+    { holder = "" }: Principal,
+  ): Promise<Revocation & { readonly replicaIds: string[] }> {
+    const { shared, clock } = this.#options;
+    const planned = (before: Authority, nowMs: number) => {
+      const revocation = revocationOf(before, name, nowMs);
+      const after = withRevocation(before, revocation, all, nowMs);
+      if (isRevoked(trustOf(after), holder) && !isRevoked({ revoked: [name] }, holder))
+        throw wrong("name", `that would revoke your own holder ${holder}; ${AS_ANOTHER}`);
+      const gone = before.replicas.filter((one) => !after.replicas.includes(one));
+      return { after, ...revocation, replicaIds: gone.map(({ replicaId }) => replicaId) };
+    };
+    let plan: ReturnType<typeof planned> | undefined;
+    if (!validateOnly)
+      await this.#change((one, nowMs) => {
+        plan = planned(one, nowMs);
+        return plan.after;
+      });
+    return plan ?? planned(shared.current.authority, clock.wallMs());
   }
 
-  async rotate(rotation: Rotation): Promise<void> {
+  /** @returns what the operator must know of it */
+  async rotate(rotation: Rotation): Promise<string[]> {
     const { shared, sign, clock } = this.#options;
-    await shared.update((open) => afterRotation(open, rotation, sign, clock.wallMs()));
+    const nextKey = () => shared.nextKey();
+    const { authority } = await shared.update((open) =>
+      afterRotation(open, rotation, { sign, nowMs: clock.wallMs(), nextKey }),
+    );
+    return notesOn(rotation.step, authority, clock.wallMs());
   }
 
   async setMode(text: string): Promise<void> {
@@ -140,7 +120,11 @@ export class Administration {
         throw wrong("mode", `strict would cut off the replicas ${others.join(", ")}; ${remedy}`);
       await shared.signResources();
     }
-    await this.#change((one) => (one.mode === mode ? one : { ...one, mode }));
+    await this.#change((one, nowMs) => {
+      if (one.mode === mode) return one;
+      const strictSinceMs = Math.max(nowMs, (one.strictSinceMs ?? 0) + 1);
+      return { ...one, mode, ...(mode === "strict" && { strictSinceMs }) };
+    });
   }
 
   async #change(change: (authority: Authority, nowMs: number) => Authority): Promise<Authority> {
@@ -152,6 +136,9 @@ export class Administration {
     return after.authority;
   }
 }
+
+const AS_ANOTHER =
+  "use another identity, such as one of `weir init --name NAME` on a replica's machine";
 
 function wrong(field: string, description: string): MeshError {
   return invalidArgument([{ field, description }]);

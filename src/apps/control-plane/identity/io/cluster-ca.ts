@@ -1,12 +1,22 @@
+import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
+import { isAccountHolder } from "../../../../core/identity/token-text.ts";
 import type { CaFacts } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { publicKeyOf } from "../../../../io/identity/keys.ts";
+import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { MeshCallers } from "../../../../ports/mesh-callers.ts";
 import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
 import { repeat } from "../../../../timing/repeat.ts";
-import { type Authority, activeRoot, tidied, trustedRoots } from "../core/authority.ts";
+import {
+  type Authority,
+  activeRoot,
+  DAY_MS,
+  type Holder,
+  tidied,
+  trustedRoots,
+} from "../core/authority.ts";
+import { UNKNOWN_JOIN, withHolder } from "../core/holders.ts";
 import type { Accounts } from "../ports/accounts.ts";
 import type { AuthorityStore } from "../ports/authority-store.ts";
 import { Administration, type AdministrationOptions } from "./administration.ts";
@@ -15,7 +25,7 @@ import { Enrolment } from "./enrolment.ts";
 import { Issuer } from "./issuer.ts";
 import { Members } from "./members.ts";
 import { ReplicaCertificate, type ReplicaName } from "./replica-certificate.ts";
-import type { OpenAuthority } from "./roots.ts";
+import type { OpenAuthority } from "./sealed-secrets.ts";
 import { SharedAuthority, type SharedAuthorityOptions } from "./shared-authority.ts";
 import { ThreadSigner } from "./thread-signer.ts";
 import { valueSigner } from "./value-signer.ts";
@@ -26,6 +36,12 @@ const TICK_MS = 1_000;
 /** Members repeat a problem with each poll, so one that is not repeated went with its member. */
 const REPORT_LIFE_MS = 60_000;
 const MAX_UNRENEWED = 100;
+
+/** Holders that wait for their record; the others come again with their next poll. */
+const MAX_UNRECORDED = 100;
+
+/** A replica that starts has heard the heartbeats of the others by then. */
+const RENAME_AFTER_MS = 5_000;
 
 export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaName {
   readonly allowsStrangers: boolean;
@@ -45,12 +61,14 @@ export class ClusterCa {
   readonly #log: Log;
   readonly #signer = new ThreadSigner();
   readonly #certificate: ReplicaCertificate;
-  readonly #publicKey: string;
   readonly #stops: (() => void)[] = [];
   readonly #failures = { certificate: "", store: "" };
   readonly #unrenewed = new Map<string, { readonly problem: string; readonly atMs: number }>();
+  readonly #unrecorded = new Map<string, Holder>();
   readonly #running = new Set<string>();
   #replicas: AdministrationOptions["replicas"] = () => ({ ids: [], addresses: [] });
+  /** When this replica may take its entry from another id; never again once it has had it. */
+  #renamesAtMs = 0;
   #busKeys: { readonly of: OpenAuthority; readonly keys: BusKeys } | undefined;
 
   constructor(options: ClusterCaOptions) {
@@ -62,8 +80,7 @@ export class ClusterCa {
     this.#options = options;
     this.#clock = clock;
     this.#log = options.log;
-    this.#publicKey = publicKeyOf(options.files.key);
-    this.#certificate = new ReplicaCertificate(options, issuer, clock);
+    this.#certificate = new ReplicaCertificate(options, new Issuer(sign), clock);
     this.shared = shared;
     this.members = members;
     this.enrolment = new Enrolment({ shared, members, issuer, clock, accounts });
@@ -91,6 +108,28 @@ export class ClusterCa {
     return this.shared.problem || this.#failures.certificate;
   }
 
+  /** Running replicas that share the key of another one. In permissive mode they cannot be told from those that have not joined. */
+  get clonedIds(): string[] {
+    const { mode, replicas } = this.shared.current.authority;
+    const running = [this.#options.replicaId, ...this.#replicas().ids];
+    const isJoined = (id: string) => replicas.some(({ replicaId }) => replicaId === id);
+    const own = replicas.find((one) => this.shared.isOwn(one))?.replicaId ?? "";
+    const isRenamed = (id: string) => id === running[0] && !running.includes(own);
+    return mode === "strict" ? running.filter((id) => !isJoined(id) && !isRenamed(id)) : [];
+  }
+
+  /** Records a member that joined without a record: by `weir init`, or before a backup or an upgrade. */
+  noteHolder({ name, holder = "", services = [] }: Principal): void {
+    const { role = "replica", name: own = "" } = parseSpiffeId(name) ?? {};
+    const { authority } = this.shared.current;
+    if (role === "replica" || !holder.includes(".") || isAccountHolder(holder)) return;
+    if (role === "service" && (authority.unlistedCount ?? 0) > 0) return;
+    const record = { ...UNKNOWN_JOIN, holder, role, names: role === "service" ? services : [own] };
+    if (withHolder(authority, record) === authority || this.#unrecorded.size >= MAX_UNRECORDED)
+      return;
+    this.#unrecorded.set(holder, record);
+  }
+
   /** @param problem as a member reports it with each poll; `""` for none */
   noteProblem(member: string, problem: string): void {
     if (problem === "") this.#unrenewed.delete(member);
@@ -102,7 +141,9 @@ export class ClusterCa {
     const { authority } = this.shared.current;
     const { expiresAtMs: rootExpiresAtMs, isOwn: isOwnRoot } = activeRoot(authority);
     const bearerTokens = authority.tokens
-      .filter(({ isBearer }) => isBearer)
+      .filter(
+        ({ isBearer, expiresAtMs }) => isBearer && expiresAtMs + DAY_MS > this.#clock.wallMs(),
+      )
       .map(({ id, names: [name = ""], createdAtMs, expiresAtMs }) => {
         return { id, name, expiresAtMs, lifeMs: expiresAtMs - createdAtMs };
       });
@@ -142,11 +183,24 @@ export class ClusterCa {
 
   start(store: AuthorityStore, replicas: AdministrationOptions["replicas"]): void {
     this.#replicas = replicas;
+    this.#renamesAtMs = this.#clock.nowMs() + RENAME_AFTER_MS;
     this.#stops.push(
       this.shared.follow(store),
+      this.shared.onChange(() => this.#refreshCertificate()),
       repeat(this.#clock, TICK_MS, () => this.#tick()),
     );
     this.#tick();
+  }
+
+  /** Calls `end` when this replica is revoked: it hears no other one from then on, so its answers would mislead. */
+  whenRevoked(end: (reason: string) => void): void {
+    const stop = this.shared.onChange(() => {
+      const { whyRevoked } = this.shared;
+      if (whyRevoked === "") return;
+      stop();
+      this.#log.error({}, whyRevoked);
+      end(whyRevoked);
+    });
   }
 
   onStop(stop: () => void): void {
@@ -161,20 +215,41 @@ export class ClusterCa {
   #tick(): void {
     const { shared } = this;
     if (shared.problem !== "") return;
-    this.#run("certificate", () => this.#certificate.refresh(shared.current));
+    this.#refreshCertificate();
     const { authority } = shared.current;
-    if (!shared.isUnshared && this.#kept(authority) === authority) return;
-    this.#run("store", () =>
-      shared.update((open) => ({ ...open, authority: this.#kept(open.authority) })),
-    );
+    const isDue = shared.isUnshared || this.#unrecorded.size > 0;
+    if (!isDue && this.#kept(authority) === authority) return;
+    this.#run("store", async () => {
+      const records = [...this.#unrecorded.values()];
+      await shared.update((open) => ({
+        ...open,
+        authority: records.reduce(withHolder, this.#kept(open.authority)),
+      }));
+      for (const { holder } of records) this.#unrecorded.delete(holder);
+    });
+  }
+
+  #refreshCertificate(): void {
+    if (this.shared.problem === "") this.#run("certificate", () => this.prepare());
   }
 
   /** Without what has ended, and with this replica under its present id. */
   #kept(former: Authority): Authority {
-    const authority = tidied(former, this.#clock.wallMs());
+    const { passedMs } = this.shared;
+    const authority = this.#named(tidied(former, this.#clock.wallMs(), passedMs));
+    // A restart loses the running time that was not written.
+    return passedMs > (former.passedMs ?? passedMs) + DAY_MS ? { ...authority } : authority;
+  }
+
+  /** Two replicas with one key would take its entry from each other for ever. */
+  #named(authority: Authority): Authority {
     const { replicaId } = this.#options;
-    const own = authority.replicas.find(({ publicKey }) => publicKey === this.#publicKey);
-    if (own === undefined || own.replicaId === replicaId) return authority;
+    const own = authority.replicas.find((one) => this.shared.isOwn(one));
+    if (own?.replicaId === replicaId) this.#renamesAtMs = Number.POSITIVE_INFINITY;
+    if (own === undefined) return authority;
+    const isFree =
+      this.#clock.nowMs() >= this.#renamesAtMs && !this.#replicas().ids.includes(own.replicaId);
+    if (own.replicaId !== "" && !isFree) return authority;
     const replicas = authority.replicas.map((one) => (one === own ? { ...own, replicaId } : one));
     return { ...authority, replicas };
   }

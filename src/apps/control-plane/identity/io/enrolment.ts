@@ -15,12 +15,13 @@ import type { Clock } from "../../../../ports/clock.ts";
 import { pause } from "../../../../timing/pause.ts";
 import { grantOf } from "../core/accounts.ts";
 import { type Authority, GRACE_MS, type Token, trustOf, withReplica } from "../core/authority.ts";
+import { withHolder } from "../core/holders.ts";
 import { idsOf, type Shown, validToken, withTokenUsed } from "../core/tokens.ts";
 import type { Accounts } from "../ports/accounts.ts";
 import type { Issuer } from "./issuer.ts";
 import type { Issued, Members } from "./members.ts";
-import { hexDigestOf, holderOf, type OpenAuthority } from "./roots.ts";
-import { isPublicKey, seal } from "./sealed-secrets.ts";
+import { hexDigestOf, holderOf } from "./names.ts";
+import { isPublicKey, type OpenAuthority, seal } from "./sealed-secrets.ts";
 import type { SharedAuthority } from "./shared-authority.ts";
 
 /** Of one holder, so that none can occupy the signer. */
@@ -31,6 +32,9 @@ const TOKEN_DELAY_MS = 500;
 
 /** A leaf with three CAs of RSA. */
 const MAX_CHAIN_CHARACTERS = 32 * 1024;
+
+/** Source: HOST_NAME_MAX of Linux. */
+const MAX_MACHINE_CHARACTERS = 64;
 
 export interface Certified {
   readonly holder: string;
@@ -64,6 +68,7 @@ export interface Joining {
   readonly replicaId: string;
   /** `""` for a caller without an identity. */
   readonly presentId: string;
+  readonly machine: string;
 }
 
 export interface EnrolmentOptions {
@@ -85,7 +90,13 @@ export class Enrolment {
   }
 
   /** @throws MeshError */
-  async join({ token: text, publicKey, replicaId, presentId }: Joining): Promise<Certified> {
+  async join({
+    token: text,
+    publicKey,
+    replicaId,
+    presentId,
+    machine,
+  }: Joining): Promise<Certified> {
     const { shared, issuer, clock } = this.#options;
     const { id, secret } = readJoinToken(text);
     checkKey(publicKey);
@@ -98,7 +109,12 @@ export class Enrolment {
     const open = await shared.update(({ authority, secrets }) => {
       const now = this.#token(authority, shown, replicaId);
       if (isRevoked(trustOf(authority), holder)) throw refused(`holder ${holder} was revoked`);
-      const used = withTokenUsed(authority, now, holder.slice(id.length + 1));
+      const { role, names, createdBy, makers } = now;
+      const used = withHolder(withTokenUsed(authority, now, holder.slice(id.length + 1)), {
+        ...{ holder, role, names, createdBy, ...(makers && { makers }) },
+        machine: machine.replaceAll(/[^\w.-]/g, "-").slice(0, MAX_MACHINE_CHARACTERS),
+        joinedAtMs: clock.wallMs(),
+      });
       if (replicaId === "") return { authority: used, secrets };
       const replica = { replicaId, holder, publicKey, sealed: seal(secrets, publicKey) };
       return { authority: withReplica(used, replica), secrets };

@@ -1,21 +1,23 @@
 import { textWithoutSecrets } from "../../../../config/without-secrets.ts";
-import type { MemberTrust } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { shortened } from "../../../../core/model/text.ts";
 import {
-  type GetAuthorityResponse,
   type IdentityServiceServer,
   IdentityServiceService,
-  type MeshTrust,
-  type TokenView,
 } from "../../../../gen/weir/v1/identity.ts";
 import { type CallContext, unary } from "../../../../io/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../io/grpc/server/server.ts";
 import type { Log } from "../../../../ports/log.ts";
-import type { Token } from "../core/authority.ts";
 import type { IdentityGuard } from "../ports/identity-guard.ts";
 import type { Administration } from "./administration.ts";
 import type { ClusterCa } from "./cluster-ca.ts";
+import {
+  authorityToWire,
+  holdersToWire,
+  revocationToWire,
+  tokenToWire,
+  trustToWire,
+} from "./identity-wire.ts";
 import { TrustWaits } from "./trust-waits.ts";
 
 export interface IdentityServerOptions {
@@ -43,6 +45,7 @@ type OperatorMethod =
   | "createToken"
   | "deleteToken"
   | "revoke"
+  | "listHolders"
   | "rotate"
   | "setMode"
   | "getAuthority";
@@ -70,13 +73,13 @@ function memberHandlers(
       });
       log.info({ audit: "join", peer, holder, ids, replicaId }, "a machine joined");
       const authority = replicaId === "" ? "" : JSON.stringify(ca().shared.signed.stored);
-      return { certificates, trust: trustToWire(trust), authority };
+      return { certificates, trust: trustToWire(trust, ca().shared.receipt), authority };
     }),
     renewCertificates: unary(async ({ certificate, publicKey, signature }) => {
       const { certificates, trust } = await ca().enrolment.renew(certificate, publicKey, signature);
-      return { certificates, trust: trustToWire(trust) };
+      return { certificates, trust: trustToWire(trust, ca().shared.receipt) };
     }),
-    getTrust: unary(async ({ knownVersion, problem }, context) => {
+    getTrust: unary(async ({ knownVersion, problem, receipt }, context) => {
       const { holder } = context.principal;
       waits ??= new TrustWaits(ca());
       if (holder === undefined)
@@ -85,8 +88,13 @@ function memberHandlers(
           "only members follow the trust; join first: weir join TOKEN",
         );
       ca().noteProblem(`${context.principal.name} (holder ${holder})`, shortened(problem, 400));
+      const { shared, members } = ca();
+      if (receipt !== "") shared.recall(receipt);
+      ca().noteHolder(context.principal);
       await waits.newerThan(Number(knownVersion), holder, context.signal);
-      return { trust: trustToWire(ca().members.trust), replicas: [...ca().addresses] };
+      const isNews = Number(knownVersion) < members.trust.version;
+      const trust = trustToWire(members.trust, isNews ? shared.receipt : "");
+      return { trust, replicas: [...ca().addresses] };
     }),
   };
 }
@@ -106,7 +114,7 @@ function operatorHandlers(
       const wish = { role, names, isBearer: bearer, uses, ttlMs: ttlSeconds * 1_000 || undefined };
       const principal = context.principal.name;
       const administration = allowed(context, `create a token for ${role} ${names.join(",")}`);
-      const { text, token } = await administration.createToken(wish, addresses, principal);
+      const { text, token } = await administration.createToken(wish, addresses, context.principal);
       log.info({ audit: "token", principal, id: token.id, role, names }, "a token was made");
       return { token: text, view: tokenToWire(token) };
     }),
@@ -114,14 +122,23 @@ function operatorHandlers(
       await allowed(context, `delete token ${textWithoutSecrets(id)}`).deleteToken(id);
       return {};
     }),
-    revoke: unary(async ({ name }, context) =>
-      allowed(context, `revoke ${textWithoutSecrets(name)}`).revoke(name),
-    ),
+    revoke: unary(async (wish, context) => {
+      const action = `${wish.validateOnly ? "preview: " : ""}revoke ${textWithoutSecrets(wish.name)}`;
+      const administration = allowed(
+        context,
+        wish.all ? `${action} and all that it issued` : action,
+      );
+      return revocationToWire(ca(), await administration.revoke(wish, context.principal));
+    }),
+    listHolders: unary((_request, { principal }) => {
+      guard.allowAll(principal, "inspect");
+      return holdersToWire(ca());
+    }),
     rotate: unary(async ({ step, caCert: cert, caKey: key, certificateTtlSeconds }, context) => {
       const own = cert === "" && key === "" ? undefined : { cert, key };
       const leafLifeMs = certificateTtlSeconds * 1_000 || undefined;
-      await allowed(context, `rotate the CA: ${step}`).rotate({ step, own, leafLifeMs });
-      return {};
+      const administration = allowed(context, `rotate the CA: ${step}`);
+      return { notes: await administration.rotate({ step, own, leafLifeMs }) };
     }),
     setMode: unary(async ({ mode }, context) => {
       await allowed(context, `set the mode ${mode}`).setMode(mode);
@@ -131,40 +148,5 @@ function operatorHandlers(
       guard.allowAll(principal, "inspect");
       return authorityToWire(ca());
     }),
-  };
-}
-
-function trustToWire(trust: MemberTrust): MeshTrust {
-  return { ...trust, version: BigInt(trust.version), revoked: [...trust.revoked] };
-}
-
-function tokenToWire({
-  id,
-  role,
-  names,
-  isBearer,
-  uses,
-  used,
-  expiresAtMs,
-  createdBy,
-}: Token): TokenView {
-  const expireTime = new Date(expiresAtMs);
-  return { id, role, names: [...names], bearer: isBearer, uses, used, expireTime, createdBy };
-}
-
-function authorityToWire({ shared, members, problem }: ClusterCa): GetAuthorityResponse {
-  const { roots, replicas, tokens, leafLifeMs } = shared.current.authority;
-  return {
-    trust: trustToWire(members.trust),
-    certificateTtlSeconds: Math.round(leafLifeMs / 1_000),
-    roots: roots
-      .filter(({ state }) => state !== "dead")
-      .map(({ pin, state, isOwn: own, expiresAtMs, untilMs }) => ({
-        ...{ pin, state, own, expireTime: new Date(expiresAtMs) },
-        stateEndTime: state === "active" ? undefined : new Date(untilMs),
-      })),
-    replicas: replicas.map(({ replicaId, holder }) => ({ replicaId, holder })),
-    tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs > Date.now()).map(tokenToWire),
-    problem,
   };
 }

@@ -5,12 +5,15 @@ import { newKey, publicKeyOf } from "../../../../io/identity/keys.ts";
 import { prepareFolder, saveIdentity } from "../../../../io/member/identity-folder.ts";
 import { type Authority, LEAF_LIFE, numbered } from "../core/authority.ts";
 import type { SigningPair } from "../ports/signer.ts";
-import { afterRotation, checkLeafLife, type Rotation } from "./administration.ts";
 import { type Certified, certify } from "./enrolment.ts";
 import { Issuer } from "./issuer.ts";
-import { founded, holderOf, newTokenId, type OpenAuthority } from "./roots.ts";
+import { holderOf, newTokenId } from "./names.ts";
+import { founded } from "./roots.ts";
+import { afterRotation, checkLeafLife, notesOn, type Rotation } from "./rotation-steps.ts";
+import type { OpenAuthority } from "./sealed-secrets.ts";
 import {
   newReplicaKey,
+  nextReplicaKey,
   readReplicaFiles,
   saveAuthority,
   secretsFor,
@@ -72,13 +75,23 @@ export class LocalAuthority {
   }
 
   /** For a root that has expired, when no client can connect. The replica must be stopped; it shares the change when it starts. */
-  async rotate(rotation: Rotation): Promise<void> {
+  async rotate(rotation: Rotation): Promise<string[]> {
     const former = this.#open();
     const unlock = lockFolder(this.#stateDir);
     try {
-      const { authority, secrets } = await afterRotation(former, rotation, sign, Date.now());
-      const next = numbered(authority, former.authority, OVERTAKE);
-      await saveAuthority(this.#stateDir, signed(next, secrets));
+      const nowMs = Date.now();
+      const nextKey = async () => publicKeyOf(await nextReplicaKey(this.#stateDir));
+      const { authority, secrets } = await afterRotation(former, rotation, {
+        sign,
+        nowMs,
+        nextKey,
+      });
+      const least = Math.max(nowMs, former.authority.version + OVERTAKE);
+      await saveAuthority(
+        this.#stateDir,
+        signed(numbered(authority, former.authority, least), secrets),
+      );
+      return notesOn(rotation.step, authority, nowMs);
     } finally {
       unlock();
     }

@@ -42,7 +42,10 @@ export class Members {
   /** The same object until it changes. */
   get trust(): MemberTrust {
     const of = this.#authority();
-    if (this.#trust?.of.trustVersion !== of.trustVersion) this.#trust = { of, trust: trustOf(of) };
+    if (this.#trust?.of === of) return this.#trust.trust;
+    const [former, trust] = [this.#trust?.trust, trustOf(of)];
+    const isSame = former !== undefined && JSON.stringify(former) === JSON.stringify(trust);
+    this.#trust = { of, trust: isSame ? former : trust };
     return this.#trust.trust;
   }
 

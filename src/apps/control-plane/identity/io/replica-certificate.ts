@@ -4,9 +4,10 @@ import { CONTROL_PLANE_NAME } from "../../../../core/identity/trust.ts";
 import { newKey, publicKeyOf } from "../../../../io/identity/keys.ts";
 import type { ServerCertificate, ServerCertificates } from "../../../../ports/certificates.ts";
 import type { Clock } from "../../../../ports/clock.ts";
-import { chainOf, trustOf } from "../core/authority.ts";
-import type { Issuer } from "./issuer.ts";
-import type { OpenAuthority } from "./roots.ts";
+import { activeRoot, chainOf, trustOf } from "../core/authority.ts";
+import { whyRejected } from "./handshake-trial.ts";
+import { type Issuer, isConstrained, type Leaf } from "./issuer.ts";
+import type { OpenAuthority } from "./sealed-secrets.ts";
 
 export interface ReplicaName {
   readonly replicaId: string;
@@ -53,10 +54,23 @@ export class ReplicaCertificate implements ServerCertificates {
       hosts: [...new Set([CONTROL_PLANE_NAME, ...this.#name.hosts])],
       ...{ holder: "replica", services: [], publicKey: publicKeyOf(key) },
     };
-    const cert = await this.#issuer.issue(open, leaf, nowMs);
+    const hosts = isConstrained(authority) ? await this.#permitted(open, leaf, key) : leaf.hosts;
+    const cert = await this.#issuer.issue(open, { ...leaf, hosts }, nowMs);
     const expiresAtMs = Date.parse(new X509Certificate(cert).validTo);
     this.#current = { cert, key, clientCa: roots, expiresAtMs };
     this.#made = { of, atMs: nowMs };
     for (const listener of this.#listeners) listener();
+  }
+
+  /** One name that a CA may not issue would void the certificate for all others. */
+  async #permitted(open: OpenAuthority, leaf: Leaf, key: string): Promise<string[]> {
+    const hosts = [CONTROL_PLANE_NAME];
+    for (const host of leaf.hosts.slice(1)) {
+      const tried = { ...leaf, hosts: [CONTROL_PLANE_NAME, host] };
+      const pair = { key, cert: await this.#issuer.issue(open, tried, this.#clock.wallMs()) };
+      if ((await whyRejected(pair, pair, activeRoot(open.authority).anchor)) === "")
+        hosts.push(host);
+    }
+    return hosts;
   }
 }

@@ -1,35 +1,25 @@
 import { createPrivateKey, randomBytes, type X509Certificate } from "node:crypto";
-import { BACKDATE_MS, type SecurityMode } from "../../../../core/identity/trust.ts";
+import { spiffeId } from "../../../../core/identity/spiffe-id.ts";
+import {
+  BACKDATE_MS,
+  CONTROL_PLANE_NAME,
+  type SecurityMode,
+} from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import {
-  certificatesIn,
-  digestOf,
-  newKey,
-  publicKeyOf,
-  signText,
-} from "../../../../io/identity/keys.ts";
+import { certificatesIn, newKey, publicKeyOf, signText } from "../../../../io/identity/keys.ts";
 import { pinOf, SUCCESSION } from "../../../../io/identity/root-succession.ts";
-import {
-  type Authority,
-  activeRoot,
-  DAY_MS,
-  type Root,
-  withNewGeneration,
-  withRoot,
-} from "../core/authority.ts";
+import { activeRoot, DAY_MS, type Root } from "../core/authority.ts";
+import { withNewGeneration, withRoot, withRootAnnounced } from "../core/rotation.ts";
 import type { Signer, SigningPair } from "../ports/signer.ts";
-import { type Secrets, seal } from "./sealed-secrets.ts";
+import { whyRejected } from "./handshake-trial.ts";
+import { Issuer } from "./issuer.ts";
+import { holderOf, newTokenId } from "./names.ts";
+import { type OpenAuthority, seal } from "./sealed-secrets.ts";
 
 const ROOT_LIFE_MS = 3_650 * DAY_MS;
 
-/** A CA with its chain, as PEM. Its size is limited because six of them must fit into one resource. */
-const MAX_OWN_CA_CHARACTERS = 6_000;
-
-/** The state of the authority with its secrets. */
-export interface OpenAuthority {
-  readonly authority: Authority;
-  readonly secrets: Secrets;
-}
+/** A CA with its chain, as PEM: four tiers of RSA 4096. Six such CAs must fit into one resource, and peers follow no longer chain. */
+const MAX_OWN_CA = { characters: 12_000, certificates: 5 };
 
 export interface RootWish {
   /** A CA of the team's own, with its chain. Default: Weir makes one. */
@@ -45,19 +35,6 @@ export interface Founding extends RootWish {
   readonly replicaKey: string;
 }
 
-/** The holder that a key gets when it joins with a token. */
-export function holderOf(tokenId: string, publicKey: string): string {
-  return `${tokenId}.${hexDigestOf(publicKey, 8)}`;
-}
-
-export function hexDigestOf(text: string, bytes: number): string {
-  return Buffer.from(digestOf(text), "base64url").toString("hex", 0, bytes);
-}
-
-export function newTokenId(): string {
-  return randomBytes(5).toString("hex");
-}
-
 /** @throws MeshError INVALID_ARGUMENT for a CA that cannot be used */
 export async function founded(wish: Founding): Promise<OpenAuthority> {
   const { trustDomain, mode, leafLifeMs } = wish;
@@ -66,17 +43,29 @@ export async function founded(wish: Founding): Promise<OpenAuthority> {
   const publicKey = publicKeyOf(wish.replicaKey);
   const holder = holderOf(newTokenId(), publicKey);
   const authority = {
-    ...{ id: crypto.randomUUID(), trustDomain, mode, leafLifeMs, longLeavesUntilMs: 0 },
+    ...{
+      id: crypto.randomUUID(),
+      trustDomain,
+      mode,
+      leafLifeMs,
+      longLeavesUntilMs: 0,
+      passedMs: wish.nowMs,
+    },
     ...{ version: 1, trustVersion: 1, generation: 1, roots: [root], tokens: [], revoked: [] },
     replicas: [{ replicaId: "", holder, publicKey, sealed: seal(secrets, publicKey) }],
   };
+  if (wish.own !== undefined) await checkWorks({ authority, secrets }, wish);
   return { authority, secrets };
 }
 
 /** With a new root, whose key only the present replicas can open. @throws MeshError INVALID_ARGUMENT */
 export async function rotated(
   { authority, secrets: former }: OpenAuthority,
-  wish: RootWish & { readonly isCompromised: boolean },
+  wish: RootWish & {
+    readonly isCompromised: boolean;
+    /** The public key that replaces that of the only replica. */
+    readonly replicaKey?: string | undefined;
+  },
 ): Promise<OpenAuthority> {
   const { sign, nowMs, isCompromised } = wish;
   const old = activeRoot(authority);
@@ -89,9 +78,47 @@ export async function rotated(
   const succession = signText(former.rootKey, SUCCESSION, root.pin);
   const next = withRoot(authority, { ...root, cross, succession }, nowMs, isCompromised);
   const busKeys = { [old.pin]: former.busKeys[old.pin] ?? "", [root.pin]: newMacKey() };
-  const secrets = { ...former, rootKey: key, busKeys };
-  const replicas = next.replicas.map((one) => ({ ...one, sealed: seal(secrets, one.publicKey) }));
-  return { authority: withNewGeneration({ ...next, replicas }, nowMs), secrets };
+  const open = {
+    authority: next,
+    secrets: { ...former, rootKey: key, formerKey: undefined, busKeys },
+  };
+  await checkWorks(open, wish);
+  const isVouchedFor = isCompromised || (await whyNotTrusted(open, old.anchor, wish)) === "";
+  const announced = isVouchedFor ? next : withRootAnnounced(next, nowMs);
+  const secrets =
+    announced === next ? open.secrets : { ...open.secrets, formerKey: former.rootKey };
+  const replicas = next.replicas.map((one) => {
+    const { replicaKey: publicKey = one.publicKey } = wish;
+    const holder = publicKey === one.publicKey ? one.holder : holderOf(newTokenId(), publicKey);
+    return { ...one, holder, publicKey, sealed: seal(secrets, publicKey) };
+  });
+  return { authority: withNewGeneration({ ...announced, replicas }, nowMs), secrets };
+}
+
+/** @throws MeshError INVALID_ARGUMENT unless a replica and a member can connect under the active root */
+async function checkWorks(open: OpenAuthority, wish: RootWish): Promise<void> {
+  const why = await whyNotTrusted(open, activeRoot(open.authority).anchor, wish);
+  if (why === "") return;
+  const needs = `name constraints must permit DNS:weir and URI:${open.authority.trustDomain}, and extended key usages serverAuth and clientAuth`;
+  throw unusable(`TLS refuses the certificates that it would issue (${why}); its ${needs}`);
+}
+
+/** Whether peers that trust only `roots` accept a replica's and a member's new certificate. @returns `""` when they do */
+async function whyNotTrusted(
+  open: OpenAuthority,
+  roots: string,
+  { sign, nowMs }: RootWish,
+): Promise<string> {
+  const [issuer, key] = [new Issuer(sign), newKey()];
+  const publicKey = publicKeyOf(key);
+  const issue = async (role: "replica" | "operator", hosts: string[]) => {
+    const id = spiffeId({ trustDomain: open.authority.trustDomain, role, name: "trial" });
+    const leaf = { id, holder: holderOf(newTokenId(), publicKey), services: [], hosts, publicKey };
+    return { key, cert: await issuer.issue(open, leaf, nowMs) };
+  };
+  const replica = await issue("replica", [CONTROL_PLANE_NAME]);
+  const member = await issue("operator", []);
+  return (await whyRejected(replica, member, roots)) || whyRejected(member, replica, roots);
 }
 
 function newMacKey(): string {
@@ -157,8 +184,11 @@ function readPath(pem: string): X509Certificate[] {
     throw unusable("one of its certificates is damaged");
   }
   if (path.length === 0) throw unusable("its file holds no certificate in PEM");
-  if (path.join("").length > MAX_OWN_CA_CHARACTERS)
-    throw unusable(`its chain is longer than ${MAX_OWN_CA_CHARACTERS} characters`);
+  const { characters, certificates } = MAX_OWN_CA;
+  if (path.join("").length > characters || path.length > certificates)
+    throw unusable(
+      `its chain is longer than ${certificates} certificates or ${characters} characters`,
+    );
   return path;
 }
 

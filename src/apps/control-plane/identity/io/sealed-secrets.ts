@@ -8,15 +8,24 @@ import {
   type KeyObject,
 } from "node:crypto";
 import { newKey, publicKeyOf } from "../../../../io/identity/keys.ts";
+import type { Authority } from "../core/authority.ts";
 
 /** What only replicas know. */
 export interface Secrets {
   /** Of the active root, as PEM. */
   readonly rootKey: string;
+  /** Of the former root, when that goes on certifying members for a while. */
+  readonly formerKey?: string | undefined;
   /** For resources in JetStream, which outlive any root. */
   readonly storeKey: string;
   /** For messages on the bus, by the pin of the root that each came with. */
   readonly busKeys: Readonly<Record<string, string>>;
+}
+
+/** The state of the authority with its secrets. */
+export interface OpenAuthority {
+  readonly authority: Authority;
+  readonly secrets: Secrets;
 }
 
 const TAG_BYTES = 16;

@@ -1,11 +1,11 @@
 import { existsSync, readFileSync } from "node:fs";
-import { mkdir } from "node:fs/promises";
+import { mkdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import { inheritAccess, replaceFile } from "../../../../io/file/atomic-file.ts";
+import { inheritAccess, replaceFile, syncFolder } from "../../../../io/file/atomic-file.ts";
 import { checksummedBytes, readChecksummed } from "../../../../io/file/checksummed.ts";
 import { AUTHORITY_FILE } from "../../../../io/file/formats.ts";
-import { storageFailed } from "../../../../io/file/storage-error.ts";
+import { errorCode, storageFailed } from "../../../../io/file/storage-error.ts";
 import { isSignedBy, newKey, publicKeyOf, signText } from "../../../../io/identity/keys.ts";
 import { rootsSince } from "../../../../io/identity/root-succession.ts";
 import { type Authority, activeRoot } from "../core/authority.ts";
@@ -20,6 +20,8 @@ export interface SignedAuthority {
 
 const PURPOSE = "authority";
 const KEY_FILE = "replica-key.pem";
+/** A key that is to replace the former, which it does once the saved authority is sealed for it. */
+const NEXT_KEY_FILE = "replica-key.next.pem";
 const FILE = "authority";
 
 export function signed(authority: Authority, { rootKey }: Secrets): SignedAuthority {
@@ -54,11 +56,22 @@ export function secretsFor(authority: Authority, key: string): Secrets | undefin
 /** What a replica keeps in its state directory. The key is in no backup. */
 export interface ReplicaFiles {
   readonly key: string;
+  /** Of a replacement that was interrupted: the shared state may be sealed for it. */
+  readonly nextKey?: string | undefined;
   readonly state: SignedAuthority;
 }
 
 export function isInitialised(stateDir: string): boolean {
   return existsSync(join(stateDir, FILE));
+}
+
+/** Without its secrets, so without a key. @throws MeshError */
+export function readAuthority(stateDir: string): Authority {
+  const path = join(stateDir, FILE);
+  const file = readChecksummed(path, AUTHORITY_FILE);
+  const state = file.kind === "ok" ? verified(file.body.toString()) : undefined;
+  if (state === undefined) throw unusable(`${path} is missing or damaged`);
+  return state.authority;
 }
 
 /** Never starts unprotected because of a damaged file. @returns `undefined` when it was never initialised. @throws MeshError */
@@ -75,7 +88,8 @@ export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
     );
   }
   const keyPath = join(stateDir, KEY_FILE);
-  const key = readKey(keyPath);
+  const nextKey = readKey(join(stateDir, NEXT_KEY_FILE));
+  const key = nextKey && secretsFor(state.authority, nextKey) ? nextKey : readKey(keyPath);
   if (key === undefined)
     throw unusable(
       `${keyPath} is missing or damaged, and no backup holds it; put your copy there, ${rejoin}`,
@@ -84,16 +98,35 @@ export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
     throw unusable(
       `${keyPath} is not the key of a replica of this cluster, or was revoked; put the right one there, ${rejoin}`,
     );
-  return { key, state };
+  return { key, nextKey, state };
 }
 
 function readKey(path: string): string | undefined {
   try {
     const key = readFileSync(path, "utf8");
     return key.includes("PRIVATE KEY") && publicKeyOf(key) ? key : undefined;
-  } catch {
+  } catch (error) {
+    if (errorCode(error) === "EACCES") throw storageFailed("read", path, error);
     return undefined;
   }
+}
+
+/** A key to replace this replica's. @throws MeshError STORAGE_FAILED */
+export async function nextReplicaKey(stateDir: string): Promise<string> {
+  const files = readReplicaFiles(stateDir);
+  if (files !== undefined) await adoptNextKey(stateDir, files.state);
+  const key = newKey();
+  await write(join(stateDir, NEXT_KEY_FILE), key, join(stateDir, KEY_FILE));
+  return key;
+}
+
+async function adoptNextKey(stateDir: string, { authority }: SignedAuthority): Promise<void> {
+  const [from, to] = [join(stateDir, NEXT_KEY_FILE), join(stateDir, KEY_FILE)];
+  const key = readKey(from);
+  if (key === undefined || secretsFor(authority, key) === undefined) return;
+  await rename(from, to)
+    .then(() => syncFolder(stateDir))
+    .catch((error: unknown) => Promise.reject(storageFailed("write", to, error)));
 }
 
 /** Written before the key is used, so that no token is spent on a key that cannot be kept. @throws MeshError STORAGE_FAILED */
@@ -110,10 +143,11 @@ export async function newReplicaKey(stateDir: string): Promise<string> {
 export async function saveAuthority(stateDir: string, state: SignedAuthority): Promise<void> {
   const body = Buffer.from(JSON.stringify(state.stored));
   await write(join(stateDir, FILE), await checksummedBytes(AUTHORITY_FILE, [body]));
+  await adoptNextKey(stateDir, state);
 }
 
-function write(path: string, content: string | Buffer): Promise<void> {
-  return replaceFile(path, (file) => inheritAccess(file, path).then(() => file.writeFile(content)));
+function write(path: string, content: string | Buffer, like = path): Promise<void> {
+  return replaceFile(path, (file) => inheritAccess(file, like).then(() => file.writeFile(content)));
 }
 
 function unusable(message: string): MeshError {

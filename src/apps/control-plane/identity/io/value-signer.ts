@@ -4,7 +4,7 @@ import { digestOf } from "../../../../io/identity/keys.ts";
 import type { NewRevision } from "../../resources/core/revision.ts";
 import type { ValueSigner } from "../../resources/ports/resource-store.ts";
 import { AUTHORITY_KIND } from "../core/authority.ts";
-import type { OpenAuthority } from "./roots.ts";
+import type { OpenAuthority } from "./sealed-secrets.ts";
 
 /** In strict mode a client of NATS cannot write a resource, such as rights for itself. It can still delete one, or put a former value back. */
 export function valueSigner(current: () => OpenAuthority): ValueSigner {

@@ -51,7 +51,7 @@ export interface SharedStore {
 
 /** Proves that a value in a shared store was written by a replica. */
 export interface ValueSigner {
-  sign(revision: NewRevision): string;
+  sign(revision: NewRevision): string | undefined;
   /** @param mac `undefined` for a value without one */
   accepts(revision: NewRevision, mac: string | undefined): boolean;
 }

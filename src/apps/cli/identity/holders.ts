@@ -1,0 +1,40 @@
+import type { Command } from "commander";
+import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
+import type { HolderView } from "../../../gen/weir/v1/identity.ts";
+import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { counted, printJson } from "../output.ts";
+import { type Column, table } from "../table.ts";
+
+/** `weir holders`. */
+export function defineHolders(command: Command, context: CliContext): void {
+  withConnection(command).action(async (options: ConnectionOptions) => {
+    const { terminal } = context;
+    const listed = await withApi(context, options, (api) => api.identity.listHolders({}));
+    if (options.output === "json") return printJson(context, listed);
+    terminal.out(table(COLUMNS, listed.holders, terminal.hasColours));
+    if (listed.unlistedCount > 0) terminal.say(unlistedText(listed.unlistedCount));
+  });
+}
+
+/** For every answer that rests on the list of holders. */
+export function unlistedText(count: number): string {
+  return `warning: the list of holders lacks room for the oldest ${counted(count, "join")}; the audit log has them`;
+}
+
+/** As `weir token revoke` takes it. */
+function nameOf(id: string): string {
+  const name = parseSpiffeId(id);
+  return name === undefined ? id : `${name.role}/${name.name}`;
+}
+
+const COLUMNS: Column<HolderView>[] = [
+  { title: "NAME", text: ({ ids }) => ids.map(nameOf).join(",") },
+  { title: "MACHINE", text: ({ machine }) => machine || "-" },
+  {
+    title: "SINCE",
+    text: ({ joinTime }) => joinTime?.toISOString().replace(/\.\d+Z$/, "Z") ?? "-",
+  },
+  { title: "HOLDER (TOKEN.KEY)", text: ({ holder }) => holder },
+  { title: "TOKEN MADE BY", text: ({ createdBy }) => nameOf(createdBy) || "-" },
+];

@@ -1,0 +1,69 @@
+import type { Command } from "commander";
+import type { RevokeResponse } from "../../../gen/weir/v1/identity.ts";
+import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { printJson } from "../output.ts";
+import { printable } from "../table.ts";
+import { unlistedText } from "./holders.ts";
+
+interface RevokeOptions extends ConnectionOptions {
+  readonly all?: boolean;
+  readonly dryRun?: boolean;
+}
+
+/** `weir token revoke NAME`. */
+export function defineRevoke(command: Command, context: CliContext): void {
+  withConnection(command.description("shut out a holder, a token's holders, a person or a machine"))
+    .argument(
+      "<name>",
+      "a holder, a token's id, operator/NAME, reader/NAME, replica/ID, service/NAMESPACE/NAME or machine/HOST",
+    )
+    .option(
+      "--all",
+      "also end the tokens that it joined with or made, and those who used the latter",
+    )
+    .option("--dry-run", "show what would end, and change nothing")
+    .action((name: string, options: RevokeOptions) => revoke(context, name, options));
+}
+
+async function revoke(context: CliContext, name: string, options: RevokeOptions): Promise<void> {
+  const { all = false, dryRun = false } = options;
+  const response = await withApi(context, options, async ({ identity }) => {
+    // A replica of an earlier release would ignore both options, and revoke. It does not know this call.
+    if (all || dryRun) await identity.listHolders({});
+    return identity.revoke({ name, all, validateOnly: dryRun });
+  });
+  const { ids } = response;
+  const done = `${name} ${dryRun ? "would be" : "is"} revoked${ids.length > 0 ? `: ${ids.join(", ")}` : ""}`;
+  if (options.output === "json") printJson(context, { revoked: name, ...response, all, dryRun });
+  else context.terminal.out(`${printable(done)}\n`);
+  for (const line of [...restLines(name, response, options), ...warnings(name, response)])
+    context.terminal.say(printable(line));
+}
+
+function restLines(name: string, { tokens, holders }: RevokeResponse, options: RevokeOptions) {
+  const lines = [
+    ...tokens.map(({ id, role, names, bearer, uses, used, createdBy }) => {
+      const left = bearer ? "bearer" : `${uses - used} of ${uses} uses left`;
+      return `  token ${id} for ${[role, ...names].join(" ")}, ${left}, made by ${createdBy}`;
+    }),
+    ...holders.map(({ holder, ids }) => `  holder ${holder}: ${ids.join(", ")}`),
+  ];
+  if (lines.length === 0) return [];
+  if (options.all) return [options.dryRun ? "and with it:" : "ended with it:", ...lines];
+  return [
+    "warning: it joined with or has issued these, and they still work:",
+    ...lines,
+    `end a token with \`weir token delete ID\`, or all of them with \`weir token revoke ${name} --all\``,
+  ];
+}
+
+function warnings(name: string, { ids, replicaIds, unlistedCount }: RevokeResponse): string[] {
+  const unknown = `warning: no record shows that ${name} ever joined; compare the name with \`weir holders\`, the audit log, or \`weir whoami\` on that machine`;
+  const replica = `the replica ${replicaIds.join(", ")} knows the root's key; replace that with \`weir ca rotate\`, and add --compromised if it may have been stolen`;
+  return [
+    ...(ids.length === 0 ? [unknown] : []),
+    ...(unlistedCount > 0 ? [unlistedText(unlistedCount)] : []),
+    ...(replicaIds.length > 0 ? [replica] : []),
+  ];
+}

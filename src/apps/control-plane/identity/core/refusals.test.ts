@@ -1,0 +1,63 @@
+import { expect, test } from "vitest";
+import { aToken, BASE, replica } from "../../../../../test/support/authorities.ts";
+import { acceptedBy } from "./accepted.ts";
+import { type Authority, DAY_MS, tidied, withRevoked } from "./authority.ts";
+import { refusalsOf, withDeleted, withRefusals } from "./refusals.ts";
+import { RunningTime } from "./running-time.ts";
+
+const BACKUP: Authority = {
+  ...{ ...BASE, mode: "permissive", replicas: [replica("one"), replica("two")] },
+  tokens: [aToken({}, "kept"), aToken({}, "deleted"), aToken({}, "revoked")],
+};
+
+const LOST: Authority = {
+  ...withDeleted(withRevoked(withRevoked(BACKUP, "revoked", 0), "two", 0), [
+    { name: "deleted", untilMs: DAY_MS },
+  ]),
+  ...{ mode: "strict", strictSinceMs: 5, generation: 3 },
+};
+
+test("a restored state refuses again all that the lost one did, once", () => {
+  const healed = withRefusals(BACKUP, refusalsOf(LOST), 0);
+  expect(healed).toEqual(LOST);
+  expect(withRefusals(healed, refusalsOf(LOST), 0)).toBe(healed);
+  expect(withRefusals(healed, refusalsOf(BACKUP), 0)).toBe(healed);
+  expect(withRefusals(BACKUP, { ...refusalsOf(LOST), id: "another" }, 0)).toBe(BACKUP);
+  expect(withRefusals(BASE, refusalsOf(withRevoked(BACKUP, "one", 0)), 0).replicas).toHaveLength(1);
+});
+
+test("an old receipt undoes no return to permissive, and brings back nothing that is over", () => {
+  const later = tidied({ ...LOST, mode: "permissive" }, 99 * DAY_MS, 99 * DAY_MS);
+  expect(withRefusals(later, refusalsOf(LOST), 99 * DAY_MS)).toBe(later);
+  const seenByAClockBehind = { ...later, passedMs: 99 * DAY_MS };
+  expect(withRefusals(seenByAClockBehind, refusalsOf(LOST), 0)).toBe(seenByAClockBehind);
+});
+
+test("a full list of deleted tokens comes to rest, and still ends a token that is back", () => {
+  const many = Array.from({ length: 300 }, (_, i) => ({ name: `${i}`, untilMs: 2 * DAY_MS }));
+  const healed = withRefusals(withDeleted(BACKUP, many), refusalsOf(LOST), 0);
+  expect([healed.tokens.length, healed.deleted?.length]).toEqual([1, 200]);
+  expect(withRefusals(healed, refusalsOf(LOST), 0)).toBe(healed);
+});
+
+test("a restore lists what it lets in", () => {
+  expect(acceptedBy(BACKUP, 0).join()).toMatch(
+    /permissive.*token deleted for service shop\/cart.*replica\/two/,
+  );
+  expect(acceptedBy(LOST, DAY_MS).join()).not.toMatch(/permissive|token|two/);
+});
+
+test.each([
+  ["this release", { ...LOST, passedMs: 0 }],
+  ["an earlier release", LOST],
+])(
+  "a clock that is months ahead forgets nothing in a state of %s, and running time does",
+  (_, state) => {
+    const [time, wallMs] = [new RunningTime(), 90 * DAY_MS];
+    const after = (ms: number) => tidied(state, wallMs, time.passedMs(state, 1_000 + ms, wallMs));
+    expect([after(0), after(60_000)]).toEqual([state, state]);
+    expect(after(40 * DAY_MS)).toMatchObject({ tokens: [], revoked: [], deleted: [] });
+    expect(time.passedMs(state, 999 * DAY_MS, wallMs)).toBe(wallMs);
+    expect(new RunningTime().passedMs(BASE, 0, wallMs)).toBe(wallMs);
+  },
+);

@@ -1,0 +1,83 @@
+import { expect, test } from "vitest";
+import { aToken, BASE, replica } from "../../../../../test/support/authorities.ts";
+import type { Authority, Holder } from "./authority.ts";
+import { fitted, holdersOf, makersAfter, UNKNOWN_JOIN, withHolder } from "./holders.ts";
+import { revocationOf, withRevocation } from "./revocation.ts";
+import type { TokenWish } from "./tokens.ts";
+
+/** Names of the right form, from one letter. */
+const id = (letter: string) => letter.repeat(10);
+const holder = (letter: string, key = "0") => `${id(letter)}.${key.repeat(16)}`;
+
+const ANN = "spiffe://weir/operator/ann";
+
+function issued(
+  authority: Authority,
+  letter: string,
+  by: string,
+  wish: Partial<TokenWish>,
+  joins = 0,
+) {
+  const createdBy = by === holder("a") ? ANN : "other";
+  const made = { createdBy, makers: makersAfter(authority, by), used: joins };
+  const token = { ...aToken(wish, id(letter)), ...made };
+  const records = Array.from({ length: joins }, (_, i): Holder => {
+    return { ...token, holder: holder(letter, `${i}`), machine: `${letter}${i}`, joinedAtMs: 1 };
+  });
+  return records.reduce(withHolder, { ...authority, tokens: [...authority.tokens, token] });
+}
+
+/** Ann made the bearer token b, which made the token c of an operator and is gone. The fleet d is not hers. */
+function mesh(): Authority {
+  let next: Authority = { ...BASE, replicas: [replica("one"), replica("two")] };
+  next = issued(next, "a", holder("0"), { role: "operator", names: ["ann"] }, 1);
+  next = issued(next, "b", holder("a"), { role: "operator", names: ["ci"], isBearer: true });
+  next = issued(next, "c", id("b"), { role: "operator", names: ["eve"], uses: 2 }, 1);
+  next = issued(next, "d", holder("0"), { uses: 500 }, 2);
+  return { ...next, tokens: next.tokens.filter((token) => token.id !== id("b")) };
+}
+
+test.each([
+  ["operator/ann", [id("a")], [id("c")], [holder("c")]],
+  [holder("a"), [holder("a")], [id("c")], [holder("c")]],
+  ["machine/d1", [holder("d", "1")], [id("d")], []],
+  ["service/shop/cart", [id("d")], [], []],
+  ["replica/two", ["two.k"], [], []],
+])("%s stands for its holders, and leaves what it joined with or issued", (name, ...expected) => {
+  const { names, tokens, holders } = revocationOf(mesh(), name, 0);
+  expect([names, tokens.map((one) => one.id), holders.map((one) => one.holder)]).toEqual(expected);
+});
+
+test("on request all of that ends, and nobody else", () => {
+  const left = (name: string, isAll: boolean) => {
+    const after = withRevocation(mesh(), revocationOf(mesh(), name, 0), isAll, 0);
+    const machines = holdersOf(fitted(after)).flatMap(({ machine }) => machine || []);
+    return `${machines} ${after.tokens.map((one) => one.id[0])}`;
+  };
+  expect(left("operator/ann", false)).toBe("c0,d0,d1 c,d");
+  expect(left("operator/ann", true)).toBe("d0,d1 d");
+  expect(left("machine/d1", true)).toBe("a0,c0,d0 a,c");
+});
+
+test("a token of an earlier release counts by its maker's name", () => {
+  const old = { ...mesh(), tokens: [{ ...aToken(), createdBy: ANN }] };
+  expect(revocationOf(old, holder("a"), 0).tokens).toEqual(old.tokens);
+});
+
+test("a name that is malformed or not on record is refused", () => {
+  expect(() => revocationOf(mesh(), "ann", 0)).toThrow("operator/NAME");
+  expect(() => revocationOf(mesh(), "reader/ann", 0)).toThrow("is on record");
+});
+
+test("the oldest services make room, and are counted", () => {
+  const fleet = Array.from({ length: 2_000 }, (_, i): Holder => {
+    return { ...UNKNOWN_JOIN, holder: `f.${i}`, role: "service", names: ["shop/cart"] };
+  });
+  const { holders = [], unlistedCount = 0 } = fitted({
+    ...BASE,
+    holders: [...(mesh().holders ?? []), ...fleet],
+  });
+  expect([holders[0]?.machine, holders.at(-1)?.holder]).toEqual(["a0", "f.1999"]);
+  expect([unlistedCount > 0, holders.length + unlistedCount]).toEqual([true, 2_004]);
+  expect(fitted(BASE)).toBe(BASE);
+});

@@ -1,0 +1,86 @@
+import { isRevoked } from "../../../../core/identity/trust.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { echo } from "../../../../core/model/text.ts";
+import { invalidArgument } from "../../../../core/model/violations.ts";
+import { type Authority, type Holder, type Token, withRevoked } from "./authority.ts";
+import { holdersOf } from "./holders.ts";
+import { withDeleted } from "./refusals.ts";
+import { idsOf, idsOfHolder, isUsedUp } from "./tokens.ts";
+
+const HOLDER = /^(k8s-)?[0-9a-f]{10}(\.[0-9a-f]{16})?$/;
+const NAMED = /^(operator|reader|replica|service|machine)\/([\w./-]{1,255})$/;
+
+/** What a name stands for, and what is left of it after its revocation. */
+export interface Revocation {
+  /** Holders, and ids of tokens. */
+  readonly names: readonly string[];
+  /** Their SPIFFE IDs, as far as they are known. */
+  readonly ids: readonly string[];
+  /** Tokens that still work: those that it joined with, and those that it has issued. */
+  readonly tokens: readonly Token[];
+  /** Those that joined with a token that it has issued. */
+  readonly holders: readonly Holder[];
+  /** The ids of all tokens that it has issued, and by which anybody came in. */
+  readonly issued: readonly string[];
+}
+
+/** @throws MeshError INVALID_ARGUMENT, RESOURCE_NOT_FOUND */
+export function revocationOf(authority: Authority, name: string, nowMs: number): Revocation {
+  const [, kind, rest = ""] = NAMED.exec(name) ?? [];
+  if (kind === undefined && !HOLDER.test(name)) {
+    const description =
+      "must be a token's id of `weir token list`, a holder of `weir holders`, or operator/NAME, reader/NAME, replica/ID, service/NAMESPACE/NAME or machine/HOST";
+    throw invalidArgument([{ field: "name", description }]);
+  }
+  const all = holdersOf(authority);
+  const revoked = kind === undefined ? [name] : namesFor(authority, kind, rest);
+  const isMeant = (holder: string): boolean => isRevoked({ revoked }, holder);
+  const recorded = all.filter(({ holder }) => isMeant(holder));
+  const known = [...recorded, ...authority.tokens.filter(({ id }) => isMeant(id))];
+  const found = known.flatMap((one) => idsOf(authority.trustDomain, one));
+  const ids = [...new Set(found.length > 0 ? found : idsOfHolder(authority, name))];
+  // Several holders may share a name, so that counts only where it is meant, or where no maker is recorded.
+  const isIssued = ({ createdBy, makers }: Token | Holder): boolean =>
+    makers?.some(isMeant) === true ||
+    ((makers === undefined || kind === "operator") && ids.includes(createdBy));
+  const others = authority.tokens.filter(({ id }) => !isMeant(id));
+  const holders = all.filter((one) => !isMeant(one.holder) && isIssued(one));
+  const used = others.filter((one) => isIssued(one) && one.used > 0).map(({ id }) => id);
+  const tokens = others
+    .filter((one) => one.expiresAtMs > nowMs && !isUsedUp(one))
+    .filter((one) => isIssued(one) || revoked.map(tokenIdOf).includes(one.id));
+  const issued = [...new Set([...used, ...holders.map(({ holder }) => tokenIdOf(holder))])];
+  return { names: revoked, ids, tokens, holders, issued };
+}
+
+function namesFor(authority: Authority, kind: string, name: string): string[] {
+  const isIt = ({ role, names }: Token | Holder): boolean => role === kind && names.includes(name);
+  const holders = holdersOf(authority)
+    .filter((one) => (kind === "machine" ? one.machine === name : isIt(one)))
+    .map(({ holder }) => holder);
+  // All holders of a token have its names, also those without a record. Replicas name themselves.
+  const names =
+    kind === "machine" || kind === "replica"
+      ? holders
+      : [...holders.map(tokenIdOf), ...authority.tokens.filter(isIt).map(({ id }) => id)];
+  if (names.length > 0) return [...new Set(names)];
+  const message = `no holder or token of ${echo(`${kind}/${name}`)} is on record; \`weir holders\` lists those that are`;
+  throw new MeshError("RESOURCE_NOT_FOUND", message);
+}
+
+function tokenIdOf(holder: string): string {
+  return holder.split(".")[0] ?? "";
+}
+
+/** @param isAll also ends what would be left of it. @throws MeshError */
+export function withRevocation(
+  authority: Authority,
+  { names, issued, tokens }: Revocation,
+  isAll: boolean,
+  nowMs: number,
+): Authority {
+  let next = authority;
+  for (const name of isAll ? [...names, ...issued] : names) next = withRevoked(next, name, nowMs);
+  const ended = tokens.map(({ id: name, expiresAtMs: untilMs }) => ({ name, untilMs }));
+  return isAll ? withDeleted(next, ended) : next;
+}

@@ -1,0 +1,46 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { Authorizer } from "../../../ports/authorizer.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { ResourceStore, ValueSigner } from "../resources/ports/resource-store.ts";
+import { AUTHORITY_KEY } from "./authority-store.ts";
+
+const NOT_JOINED =
+  "this replica has no CA in its --state-dir, but its cluster is strict, so it serves nobody; start it with --join and a token of `weir token create --role replica`, or put back its `authority` and `replica-key.pem`";
+
+/** Stands in for the CA at a replica that has none, as after a lost disk: once its store shows a strict cluster, it refuses all, and ends. */
+export class Unjoined implements Authorizer, ValueSigner {
+  #isStrict = false;
+
+  follow(store: ResourceStore, log: Log, end: (reason: string) => void): void {
+    const look = (): void => {
+      if (this.#isStrict || !saysStrict(store.history.get(AUTHORITY_KEY)?.spec)) return;
+      this.#isStrict = true;
+      log.error({}, NOT_JOINED);
+      end(NOT_JOINED);
+    };
+    store.watch((key) => key === AUTHORITY_KEY && look());
+    look();
+  }
+
+  refusal(): string | undefined {
+    return this.#isStrict ? NOT_JOINED : undefined;
+  }
+
+  /** Fails a write that was allowed before the store was read, which every write does first. */
+  sign(): undefined {
+    if (this.#isStrict) throw new MeshError("PERMISSION_DENIED", NOT_JOINED);
+  }
+
+  accepts(): boolean {
+    return true;
+  }
+}
+
+/** No signature can be checked without a root; a client of NATS that forges this could do anything in an unprotected cluster. */
+function saysStrict(spec = "{}"): boolean {
+  try {
+    return JSON.parse(JSON.parse(spec).body).mode === "strict";
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,107 @@
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { ClusterCa } from "../../../src/apps/control-plane/identity/io/cluster-ca.ts";
+import {
+  type ReplicaFiles,
+  readReplicaFiles,
+} from "../../../src/apps/control-plane/identity/io/signed-authority.ts";
+import { readJoinToken } from "../../../src/core/identity/token-text.ts";
+import { catchUp } from "../../../src/io/member/catch-up.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import { apiAt, QUIET, secureCluster } from "../../support/secure-cluster.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+const ONLY = { all: false, validateOnly: false };
+
+test("after a restore, a member brings back what was refused, and hears of later changes", async () => {
+  const cluster = await secureCluster({ mode: "permissive" });
+  const agent = await cluster.member("service", "default/orders");
+  const departed = await cluster.member("operator", "departed");
+  const token = await cluster.token("service", ["default/web"]);
+  const backup = join(cluster.folder, "backup");
+  cpSync(cluster.stateDir, backup, { recursive: true, filter: (path) => !path.endsWith("lock") });
+  await cluster.api().identity.revoke({ name: "operator/departed", ...ONLY });
+  await cluster.api().identity.deleteToken({ id: readJoinToken(token).id });
+  await cluster.api().identity.setMode({ mode: "strict" });
+  await catchUp(agent);
+
+  await cluster.stop();
+  rmSync(cluster.stateDir, { recursive: true });
+  renameSync(backup, cluster.stateDir);
+  await cluster.start();
+  const api = apiAt(cluster.address, { member: agent });
+  const receipt = agent.trust().receipt?.replace('"generation":1', '"generation":9') ?? "";
+  const { trust } = await api.identity.getTrust({ knownVersion: 0n, problem: "", receipt });
+  expect(trust).toMatchObject({ mode: "permissive", generation: 1 });
+
+  await catchUp(agent);
+  await expect(apiAt(cluster.address, { member: departed }).listServices("")).rejects.toThrow(
+    "was revoked",
+  );
+  await expect(cluster.joinWith(token)).rejects.toThrow("not known");
+  await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
+  await catchUp(agent);
+  expect(agent.trust()).toMatchObject({
+    mode: "strict",
+    revoked: [expect.any(String), "0123456789"],
+  });
+});
+
+test("after a compromise the only replica has a new key, also when it ended half-way", async () => {
+  const cluster = await secureCluster();
+  const [path, nextPath] = ["replica-key.pem", "replica-key.next.pem"].map((name) =>
+    join(cluster.stateDir, name),
+  ) as [string, string];
+  const stolen = readFileSync(path);
+  const request = { step: "compromised", caCert: "", caKey: "", certificateTtlSeconds: 0 };
+  expect((await cluster.api().identity.rotate(request)).notes.join()).toContain(
+    "new replica-key.pem",
+  );
+  await cluster.stop();
+  renameSync(path, `${path}.new`);
+  writeFileSync(path, stolen);
+  expect(() => cluster.local.read()).toThrow("is not the key of a replica");
+  renameSync(`${path}.new`, nextPath);
+  await cluster.local.rotate({ step: "compromised", own: undefined, leafLifeMs: undefined });
+  expect([existsSync(nextPath), cluster.local.read()?.authority.roots.length]).toEqual([false, 3]);
+});
+
+test("holders are listed, also those of init, and no operator shuts itself out by a name", async () => {
+  const cluster = await secureCluster();
+  await cluster.member("reader", "ann");
+  await catchUp(cluster.operator);
+  const { identity } = cluster.api();
+  const names = async () => (await identity.listHolders({})).holders.map(({ ids }) => ids).join();
+  await waitUntil("init's operator is listed", 30_000, async () =>
+    /admin.*ann/.test(await names()),
+  );
+  await expect(identity.revoke({ name: "operator/admin", ...ONLY })).rejects.toThrow("your own");
+  await identity.revoke({ name: "reader/ann", all: true, validateOnly: true });
+  expect(await names()).toContain("reader/ann");
+  await identity.revoke({ name: "reader/ann", ...ONLY });
+  expect(await names()).not.toContain("reader/ann");
+});
+
+test("a replica whose clock is months ahead shares a state that still has all tokens and revocations", async () => {
+  const cluster = await secureCluster();
+  await cluster.token("reader", ["prometheus"], { bearer: true });
+  await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
+  const ca = new ClusterCa({
+    ...{ files: readReplicaFiles(cluster.stateDir) as ReplicaFiles, log: QUIET },
+    ...{ replicaId: "ahead", hosts: [], allowsStrangers: false },
+    clock: { ...systemClock, wallMs: () => Date.now() + 60 * 86_400_000 },
+    save: async () => undefined,
+    newKey: async () => "",
+  });
+  const written = await new Promise<object>((resolve) => {
+    const read = () => ({ json: "", etag: "" });
+    const [write, signResources] = [async (spec: object) => resolve(spec), async () => undefined];
+    ca.start({ read, write, signResources, watch: () => () => undefined }, () => ({
+      ids: [],
+      addresses: [],
+    }));
+  });
+  ca.stop();
+  expect(JSON.stringify(written)).toMatch(/prometheus.*0123456789/);
+});
