@@ -15,6 +15,7 @@ const FULL = [
   "test/integration/server/full-ports.test.ts",
   "test/integration/kubernetes/founding.test.ts",
   "test/e2e/identity/rotate.test.ts",
+  "test/integration/identity/runbooks.test.ts",
   "test/simulation/balancing/balancing.test.ts",
 ];
 

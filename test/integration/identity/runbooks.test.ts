@@ -1,0 +1,123 @@
+import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { signCertificate } from "../../../src/apps/control-plane/identity/io/x509-signer.ts";
+import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
+import { freePort } from "../../support/free-port.ts";
+import { NatsServerProcess } from "../../support/nats-server.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { fencesIn } from "../../support/text-fences.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+const RUNBOOKS = fencesIn("docs/security.md", "runbook");
+const PATIENCE_MS = 60_000;
+
+/** Runs the page's commands in one folder, with its paths and addresses replaced by local ones. */
+class Site {
+  readonly cwd = scratchFolder();
+  readonly #nats: string;
+  readonly #address: string;
+  #token = "";
+  /** The last server or agent that was started. */
+  program: WeirProcess | undefined;
+
+  constructor(nats: string, address: string) {
+    this.#nats = nats;
+    this.#address = address;
+  }
+
+  /** @param machine the replica whose machine it is */
+  async follow(name: string, machine = "cp-1"): Promise<string> {
+    const lines = (RUNBOOKS.get(name) ?? "missing").trim().split("\n");
+    let said = "";
+    for (const line of lines) said += await this.run(line, machine);
+    return said;
+  }
+
+  async run(line: string, machine = "cp-1"): Promise<string> {
+    const [command, ...args] = line
+      .replace(/ +#.*/, "")
+      .replace("TOKEN", this.#token)
+      .replace("nats://10.0.0.1:4222", this.#nats)
+      .replace("/var/lib/weir", machine)
+      .replace(/ \/(backup|safe)/, " $1")
+      .split(" ");
+    if (command === "cp") {
+      const [from = "", to = ""] = args;
+      cpSync(join(this.cwd, from), join(this.cwd, to, "replica-key.pem"));
+      return "";
+    }
+    if (args[0] === "server" || args[0] === "agent") return this.#serve(args, machine);
+    // A replica that has just started may not have reached NATS yet. Two commands exit with 1 for what they find.
+    const weir = await waitUntil(line, PATIENCE_MS, async () => {
+      const one = this.#start(args);
+      if ((await one.exited) > Number(/^(check|backup)$/.test(args[0] ?? "")))
+        throw new Error(one.stderr);
+      return one;
+    });
+    if (weir.stdout.startsWith("weir-")) this.#token = weir.stdout.trim();
+    return weir.stdout + weir.stderr;
+  }
+
+  async #serve(args: string[], machine: string): Promise<string> {
+    const isFirst = args[0] === "server" && machine === "cp-1";
+    const listen = isFirst ? this.#address : "127.0.0.1:0";
+    this.program = this.#start([...args, "--listen", listen, "--admin", "127.0.0.1:0"]);
+    await this.program.line(/127\.0\.0\.1/);
+    return "";
+  }
+
+  #start(args: string[]): WeirProcess {
+    const weir = new WeirProcess(args, { cwd: this.cwd, env: { WEIR_SERVER: this.#address } });
+    onTestFinished(async () => void (await weir.end()));
+    return weir;
+  }
+}
+
+async function writeCa(folder: string): Promise<void> {
+  const key = newKey();
+  const cert = await signCertificate({
+    ...{ type: "root", trustDomain: "weir", commonName: "company", publicKey: publicKeyOf(key) },
+    ...{ by: { cert: "", key }, notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 1e10 },
+  });
+  writeFileSync(join(folder, "mesh-ca.pem"), cert);
+  writeFileSync(join(folder, "mesh-ca.key"), key);
+}
+
+test("the commands of every runbook do what the page says", async () => {
+  const nats = await NatsServerProcess.start({ hasJetStream: true });
+  onTestFinished(() => nats.stop());
+  const site = new Site(nats.url, `127.0.0.1:${await freePort()}`);
+  const server = "weir server --state-dir /var/lib/weir --nats nats://10.0.0.1:4222 --replica-id";
+  await site.run("weir init --state-dir /var/lib/weir");
+  await site.run(`${server} cp-1`);
+  const first = site.program;
+  await site.run("weir token create --role operator --name ann");
+  await site.run("weir join TOKEN --identity ann");
+  await site.run("weir token create --role reader --name hers --bearer --identity ann");
+  await site.run("weir backup /backup/last-night");
+  cpSync(join(site.cwd, "cp-1/replica-key.pem"), join(site.cwd, "safe/replica-key.pem"));
+  expect(await site.follow("holder")).toMatch(/would be revoked.*is revoked.*reader hers/s);
+
+  await first?.end();
+  rmSync(join(site.cwd, "cp-1"), { recursive: true });
+  expect(await site.follow("restore")).toMatch(/accepts the following.*operator\/ann/s);
+  const isGone = async () => !/ann|hers/.test(await site.run("weir token list"));
+  await waitUntil("the revocation holds", PATIENCE_MS, isGone);
+
+  await site.run("weir token create --role replica");
+  await site.run(`${server} cp-2 --join TOKEN`, "cp-2");
+  await site.program?.end();
+  rmSync(join(site.cwd, "cp-2"), { recursive: true });
+  expect(await site.follow("replica", "cp-2")).toContain("replica/cp-2 is revoked");
+  expect(await site.follow("clock")).toContain("cp-1");
+  await site.follow("folder");
+  expect(await site.run("weir holders")).toContain("service/default/billing");
+  await site.program?.end();
+
+  expect(await site.follow("theft")).toContain("cp-1 has a new replica-key.pem");
+  await writeCa(site.cwd);
+  expect(await site.follow("own-ca")).toContain("is active, your own");
+  expect(RUNBOOKS.size).toBe(7);
+}, 600_000);
