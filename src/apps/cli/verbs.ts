@@ -219,7 +219,7 @@ export const VERBS: readonly Verb[] = [
   },
   {
     name: "holders",
-    description: "list who has an identity, since when, and by which token",
+    description: "list the people and machines with an identity, since when, and by which token",
     load: async () => (await import("./identity/holders.ts")).defineHolders,
   },
   {

@@ -39,7 +39,7 @@ export async function inheritAccess(file: FileHandle, path: string): Promise<voi
   } catch {
     // Under another group, the former mode would open the file to others.
     if (own.uid === uid || former === undefined) return;
-    throw new Error(`it belongs to the user ${uid}, who would lose it; run this as that user`);
+    throw new Error(`it belongs to the user ${uid}; run this as that user`);
   }
   if (former !== undefined) await file.chmod(former.mode & 0o777);
 }

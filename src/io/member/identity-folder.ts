@@ -116,7 +116,7 @@ export async function saveIdentity(
   }
 }
 
-/** A damaged file is nobody's, and is mended by the next save. */
+/** A damaged file holds no identity, and is mended by the next save. */
 function checkSameIdentity(folder: string, saved: SavedIdentity): void {
   const file = readChecksummed(join(folder, FILE), IDENTITY_FILE);
   const present = file.kind === "ok" ? parsed(file.body.toString()) : undefined;

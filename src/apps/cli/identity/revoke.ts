@@ -20,7 +20,7 @@ export function defineRevoke(command: Command, context: CliContext): void {
     )
     .option(
       "--all",
-      "also end the tokens that it joined with or made, and those who used the latter",
+      "also end the tokens that it joined with or made, and the holders of the latter",
     )
     .option("--dry-run", "show what would end, and change nothing")
     .action((name: string, options: RevokeOptions) => revoke(context, name, options));

@@ -5,7 +5,7 @@ import type { ResourceStore, ValueSigner } from "../resources/ports/resource-sto
 import { AUTHORITY_KEY } from "./authority-store.ts";
 
 const NOT_JOINED =
-  "this replica has no CA in its --state-dir, but its cluster is strict, so it serves nobody; start it with --join and a token of `weir token create --role replica`, or put back its `authority` and `replica-key.pem`";
+  "this replica has no CA in its --state-dir, but its cluster is strict, so it serves no caller; start it with --join and a token of `weir token create --role replica`, or put back its `authority` and `replica-key.pem`";
 
 /** Stands in for the CA at a replica that has none, as after a lost disk: once its store shows a strict cluster, it refuses all, and ends. */
 export class Unjoined implements Authorizer, ValueSigner {

@@ -68,6 +68,8 @@ export interface Holder extends Pick<Token, "role" | "names" | "createdBy" | "ma
   readonly machine: string;
   /** 0 when it is not known. */
   readonly joinedAtMs: number;
+  /** The record stays as long as the revocation, so that what it has issued can still be ended by its name. */
+  readonly wasRevoked?: boolean;
 }
 
 /** A name that is refused, and when nothing of that name is valid any more. */

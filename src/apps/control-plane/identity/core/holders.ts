@@ -9,14 +9,20 @@ const MAX_MAKERS = 8;
 
 /** Those that are not revoked, oldest first. */
 export function holdersOf(authority: Authority): Holder[] {
-  const trust = trustOf(authority);
-  const recorded = (authority.holders ?? []).filter(({ holder }) => !isRevoked(trust, holder));
+  const revoked = new Set(revokedHoldersOf(authority));
+  const recorded = (authority.holders ?? []).filter((one) => !revoked.has(one));
   const replicas = authority.replicas.map(({ holder, replicaId }): Holder => {
     const record = recorded.find((one) => one.holder === holder);
     return { ...UNKNOWN_JOIN, ...record, holder, role: "replica", names: [replicaId] };
   });
   const all = [...replicas, ...recorded.filter(({ role }) => role !== "replica")];
   return all.sort((a, b) => a.joinedAtMs - b.joinedAtMs);
+}
+
+/** Those that are revoked, while their records last. */
+export function revokedHoldersOf(authority: Authority): Holder[] {
+  const trust = trustOf(authority);
+  return (authority.holders ?? []).filter((one) => one.wasRevoked || isRevoked(trust, one.holder));
 }
 
 /** Of a holder that is first seen after its join. */
@@ -36,21 +42,27 @@ export function makersAfter({ holders = [], tokens }: Authority, holder: string)
   return [...makers.slice(0, MAX_MAKERS - 1), holder];
 }
 
-/** Drops the records of revoked holders, and then the oldest, services first, until the rest fit: no change fails for their sake. */
+/** Drops the oldest records, first of the revoked and then of services, until the rest fit: no change fails for their sake. */
 export function fitted(authority: Authority): Authority {
   if (authority.holders === undefined) return authority;
   const trust = trustOf(authority);
-  const kept = new Set(authority.holders.filter(({ holder }) => !isRevoked(trust, holder)));
+  const kept = new Set(
+    authority.holders.flatMap((one): Holder[] => {
+      if (isRevoked(trust, one.holder)) return [{ ...one, wasRevoked: true }];
+      return one.wasRevoked ? [] : [one];
+    }),
+  );
   const sizeOf = (value: object): number => JSON.stringify(value).length;
   const room = MAX_CHARACTERS.state - sizeOf({ ...authority, holders: [] });
   let excess = sizeOf([...kept]) - Math.min(MAX_CHARACTERS.holders, room);
   let { unlistedCount = 0 } = authority;
-  const rank = ({ role }: Holder): number => Number(role !== "service");
+  const rank = ({ role, wasRevoked }: Holder): number =>
+    wasRevoked ? -1 : Number(role !== "service");
   for (const one of [...kept].sort((a, b) => rank(a) - rank(b))) {
     if (excess <= 0) break;
     kept.delete(one);
     excess -= sizeOf(one);
-    unlistedCount++;
+    if (!one.wasRevoked) unlistedCount++;
   }
   return { ...authority, holders: [...kept], unlistedCount };
 }

@@ -56,7 +56,7 @@ function withLostRevocations(authority: Authority, lost: readonly Ended[]): Auth
     ...authority,
     revoked: [...authority.revoked, ...lost],
     tokens: authority.tokens.filter(({ id }) => !names.revoked.includes(id)),
-    // Without a replica, nobody could open the root's key again.
+    // Without a replica, the root's key would be lost.
     replicas: replicas.length > 0 ? replicas : authority.replicas,
   };
 }

@@ -48,7 +48,7 @@ test.each([
   expect([names, tokens.map((one) => one.id), holders.map((one) => one.holder)]).toEqual(expected);
 });
 
-test("on request all of that ends, and nobody else", () => {
+test("on request all of that ends, and nothing else", () => {
   const left = (name: string, isAll: boolean) => {
     const after = withRevocation(mesh(), revocationOf(mesh(), name, 0), isAll, 0);
     const machines = holdersOf(fitted(after)).flatMap(({ machine }) => machine || []);
@@ -57,6 +57,12 @@ test("on request all of that ends, and nobody else", () => {
   expect(left("operator/ann", false)).toBe("c0,d0,d1 c,d");
   expect(left("operator/ann", true)).toBe("d0,d1 d");
   expect(left("machine/d1", true)).toBe("a0,c0,d0 a,c");
+});
+
+test("what a revocation has left can be ended later, and its record goes with it", () => {
+  const first = fitted(withRevocation(mesh(), revocationOf(mesh(), "operator/ann", 0), false, 0));
+  expect(revocationOf(first, "operator/ann", 0).issued).toEqual([id("c")]);
+  expect(fitted({ ...first, revoked: [] }).holders).toHaveLength(3);
 });
 
 test("a token of an earlier release counts by its maker's name", () => {

@@ -3,7 +3,7 @@ import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { echo } from "../../../../core/model/text.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import { type Authority, type Holder, type Token, withRevoked } from "./authority.ts";
-import { holdersOf } from "./holders.ts";
+import { holdersOf, revokedHoldersOf } from "./holders.ts";
 import { withDeleted } from "./refusals.ts";
 import { idsOf, idsOfHolder, isUsedUp } from "./tokens.ts";
 
@@ -20,7 +20,7 @@ export interface Revocation {
   readonly tokens: readonly Token[];
   /** Those that joined with a token that it has issued. */
   readonly holders: readonly Holder[];
-  /** The ids of all tokens that it has issued, and by which anybody came in. */
+  /** The ids of all tokens that it has issued, and that were used. */
   readonly issued: readonly string[];
 }
 
@@ -35,7 +35,7 @@ export function revocationOf(authority: Authority, name: string, nowMs: number):
   const all = holdersOf(authority);
   const revoked = kind === undefined ? [name] : namesFor(authority, kind, rest);
   const isMeant = (holder: string): boolean => isRevoked({ revoked }, holder);
-  const recorded = all.filter(({ holder }) => isMeant(holder));
+  const recorded = [...all, ...revokedHoldersOf(authority)].filter(({ holder }) => isMeant(holder));
   const known = [...recorded, ...authority.tokens.filter(({ id }) => isMeant(id))];
   const found = known.flatMap((one) => idsOf(authority.trustDomain, one));
   const ids = [...new Set(found.length > 0 ? found : idsOfHolder(authority, name))];
@@ -55,7 +55,7 @@ export function revocationOf(authority: Authority, name: string, nowMs: number):
 
 function namesFor(authority: Authority, kind: string, name: string): string[] {
   const isIt = ({ role, names }: Token | Holder): boolean => role === kind && names.includes(name);
-  const holders = holdersOf(authority)
+  const holders = [...holdersOf(authority), ...revokedHoldersOf(authority)]
     .filter((one) => (kind === "machine" ? one.machine === name : isIt(one)))
     .map(({ holder }) => holder);
   // All holders of a token have its names, also those without a record. Replicas name themselves.

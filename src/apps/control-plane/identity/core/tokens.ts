@@ -87,7 +87,7 @@ export function withToken(authority: Authority, token: Token, nowMs: number): Au
   return { ...authority, tokens };
 }
 
-/** Whether nobody can join with it any more. */
+/** Whether all of its joins have happened. */
 export function isUsedUp({ isBearer, used, uses }: Token): boolean {
   return !isBearer && used >= uses;
 }

@@ -109,7 +109,8 @@ export class Enrolment {
     const open = await shared.update(({ authority, secrets }) => {
       const now = this.#token(authority, shown, replicaId);
       if (isRevoked(trustOf(authority), holder)) throw refused(`holder ${holder} was revoked`);
-      const { role, names, createdBy, makers } = now;
+      const { role, createdBy, makers } = now;
+      const names = role === "replica" ? [replicaId] : now.names;
       const used = withHolder(withTokenUsed(authority, now, holder.slice(id.length + 1)), {
         ...{ holder, role, names, createdBy, ...(makers && { makers }) },
         machine: machine.replaceAll(/[^\w.-]/g, "-").slice(0, MAX_MACHINE_CHARACTERS),

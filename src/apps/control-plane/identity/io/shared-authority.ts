@@ -265,7 +265,7 @@ export class SharedAuthority {
       secrets: secrets ?? { ...this.#open.secrets, rootKey: "", busKeys: {} },
     };
     const saving = save(state).catch((error: Error) => log.warn({}, error.message));
-    // Listeners end the calls of those who are shut out, so they wait as long as the change's own response does.
+    // Listeners end the calls of holders that are shut out, so they wait as long as the change's own response does.
     if (this.#isWriting) this.#saved = this.#atMostPatience(saving).then(() => this.#notify());
     else this.#notify();
   }
