@@ -52,7 +52,8 @@ class Site {
     // A replica that has just started may not have reached NATS yet. Two commands exit with 1 for what they find.
     const weir = await waitUntil(line, PATIENCE_MS, async () => {
       const one = this.#start(args);
-      if ((await one.exited) > Number(/^(check|backup)$/.test(args[0] ?? "")))
+      const code = await one.exited;
+      if (code !== 0 && !(code === 1 && /^(check|backup)$/.test(args[0] ?? "")))
         throw new Error(one.stderr);
       return one;
     });
