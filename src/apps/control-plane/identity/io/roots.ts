@@ -82,8 +82,10 @@ export async function rotated(
     authority: next,
     secrets: { ...former, rootKey: key, formerKey: undefined, busKeys },
   };
-  await checkWorks(open, wish);
-  const isVouchedFor = isCompromised || (await whyNotTrusted(open, old.anchor, wish)) === "";
+  if (root.isOwn) await checkWorks(open, wish);
+  // Weir's own roots restrict nothing below them.
+  const isVouchedFor =
+    isCompromised || !old.isOwn || (await whyNotTrusted(open, old.anchor, wish)) === "";
   const announced = isVouchedFor ? next : withRootAnnounced(next, nowMs);
   const secrets =
     announced === next ? open.secrets : { ...open.secrets, formerKey: former.rootKey };
