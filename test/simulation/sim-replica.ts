@@ -138,6 +138,11 @@ export class SimReplica {
     });
   }
 
+  /** It has been told to stop, and has sent its clients away. */
+  get isStopping(): boolean {
+    return this.#isStopping;
+  }
+
   /** The open Watch streams, and since when. */
   get watchers(): ReadonlyMap<WatchServerEnd, number> {
     return this.#watchers;

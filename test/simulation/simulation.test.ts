@@ -1,14 +1,11 @@
-import { describe, expect, test } from "vitest";
-import { ALL_BREAKS, ALL_FAULTS, FEATURES, wholePlanOf } from "./features/all.ts";
+import { expect, test } from "vitest";
+import { ALL_FAULTS, wholePlanOf } from "./features/all.ts";
 import { KEPT_SEEDS } from "./kept-seeds.ts";
 import { planOf } from "./plan.ts";
 import { run } from "./run.ts";
 
 /** A few seconds; `npm run simulate` runs as many as one has time for. */
 const SEEDS = 10;
-
-/** Planted faults are found by most seeds, so that few are enough here. */
-const SEEDS_A_BREAK = 60;
 
 test("the same seed gives the same run", async () => {
   const [once, again] = [
@@ -33,16 +30,4 @@ test("no seed breaks an invariant, and every kind of fault happens", async () =>
 test.each(KEPT_SEEDS)("seed $seed, which found that $found, is well", async ({ seed }) => {
   const plan = planOf(seed, 0, false);
   expect((await run(plan)).violation).toBeUndefined();
-});
-
-describe("a planted fault is found", () => {
-  test.each(Object.entries(ALL_BREAKS))("%s", async (name, planted) => {
-    const feature = FEATURES.find(({ breaks = {} }) => name in breaks);
-    let found: string | undefined;
-    for (let seed = 1; seed <= SEEDS_A_BREAK && found === undefined; seed++) {
-      if (feature?.isIn(seed) === false) continue;
-      found = (await run(wholePlanOf(seed), { planted })).violation;
-    }
-    expect(found).toBeDefined();
-  });
 });

@@ -17,6 +17,7 @@ const FULL = [
   "test/e2e/identity/rotate.test.ts",
   "test/integration/identity/runbooks.test.ts",
   "test/simulation/balancing/balancing.test.ts",
+  "test/simulation/breaks.test.ts",
 ];
 
 /** A simulation beside its source. Under the coverage of unit tests it takes many times as long. */

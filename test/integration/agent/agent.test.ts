@@ -252,6 +252,8 @@ test("an agent that knows nothing is not ready, lives, and says what it waits fo
   );
   const live = await ask(agent.admin, { path: "/healthz", headers: { host: "localhost" } });
   expect(live.status).toBe(200);
+  const serving = await ask(agent.admin, { path: "/serving", headers: { host: "localhost" } });
+  expect(serving).toMatchObject({ status: 503, body: expect.stringContaining("nothing is known") });
 });
 
 test("an agent whose port is taken says so and leaves nothing behind", async () => {

@@ -200,14 +200,14 @@ test("an answer that its client does not read ends, and is not the endpoint's fa
 test("a host that no service has is told so, in the form of HTTP", async () => {
   const client = new Http2Client(await proxyTo(echoHttp2));
   const answer = await client.ask({ headers: { ":authority": "nobody.weir" } });
-  expect(answer).toMatchObject({ status: 404, headers: { "x-weir-reason": "NR" } });
+  expect(answer).toMatchObject({ status: 503, headers: { "x-weir-reason": "NR" } });
   expect(answer.body).toContain("Service default/nobody is not known");
 });
 
 test("a refusal of a HEAD has no body", async () => {
   const client = new Http2Client(await proxyTo(echoHttp2));
   const asked = { method: "HEAD", headers: { ":authority": "nobody.weir" } };
-  expect(await client.ask(asked)).toMatchObject({ status: 404, body: "" });
+  expect(await client.ask(asked)).toMatchObject({ status: 503, body: "" });
 });
 
 const run = promisify(execFile);

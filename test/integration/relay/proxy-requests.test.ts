@@ -213,12 +213,12 @@ test("Expect: 100-continue to a service that is not known is refused without the
     proxy.port,
     "POST / HTTP/1.1\r\nHost: nobody.weir\r\nExpect: 100-continue\r\nContent-Length: 5\r\n\r\n",
   );
-  expect(received).toMatch(/^HTTP\/1\.1 404 /);
+  expect(received).toMatch(/^HTTP\/1\.1 503 /);
   expect(received.toLowerCase()).toContain("connection: close");
 });
 
 test.each([
-  { host: "nobody.weir", status: 404, reason: "NR", text: "weir register nobody" },
+  { host: "nobody.weir", status: 503, reason: "NR", text: "weir register nobody" },
   { host: "example.com", status: 404, reason: "NR", text: "pathPrefix" },
   { host: "orders.weir", status: 503, reason: "UH", text: "default/orders has no endpoints" },
 ])("$host without endpoints is answered $status with the way out", async (expected) => {

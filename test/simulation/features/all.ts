@@ -42,12 +42,14 @@ export function wholePlanOf(seed: number, replicaCount = 0): Plan {
   const plan = planOf(seed, replicaCount);
   const features = FEATURES.filter(({ isIn }) => isIn(seed));
   const kinds = features.flatMap(({ steps }) => Object.entries(steps));
+  const excluded: readonly string[] = features.flatMap(({ excludes = [] }) => excludes);
   const random = seededRandom(seed ^ 0xfea7);
   const steps = plan.steps.flatMap((step) => {
     const due = kinds.filter(([, count]) => random() * plan.steps.length < count);
     const waitMs = step.waitMs / (due.length + 1);
     const added = due.map(([kind]) => ({ ...randomStep(kind, random, isSlow(seed)), waitMs }));
-    return [...added, { ...step, waitMs }];
+    const kind = excluded.includes(step.kind) ? "pick" : step.kind;
+    return [...added, { ...step, kind, waitMs }];
   });
   return { ...plan, features: features.map(({ name }) => name), steps };
 }

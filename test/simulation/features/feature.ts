@@ -1,5 +1,5 @@
 import type { Break } from "../breaks.ts";
-import type { Step } from "../plan.ts";
+import type { Fault, Step } from "../plan.ts";
 import type { ReplicaHooks } from "../sim-world.ts";
 import type { World } from "../world.ts";
 
@@ -12,6 +12,8 @@ export interface Feature<Kind extends string = string> {
   readonly steps: Readonly<Record<Kind, number>>;
   /** Those of its steps that are faults, and are counted as such. */
   readonly faults?: readonly NoInfer<Kind>[];
+  /** Faults after which its laws cannot hold: its seeds go without them. */
+  readonly excludes?: readonly Fault[];
   /** Bugs that its laws must find, by the names that `--break` takes. */
   readonly breaks?: Readonly<Record<string, Break>>;
   /** Called before any process starts. */

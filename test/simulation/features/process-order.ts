@@ -14,13 +14,12 @@ import type { Feature } from "./feature.ts";
 /** Times are whole milliseconds, and a request takes up to two. */
 const RESOLUTION_MS = 10;
 
-/** After these a replica cannot know when a process first registered. */
-const UNDATING_FAULTS = ["clock_step", "lost_disk"];
-
 /** Three machines deploy one instance id in turn. No process yields to one that registered before it started. */
 export const PROCESS_ORDER: Feature<"redeploy" | "slow_bus" | "moved_client"> = {
   name: "process-order",
-  isIn: (seed) => seed % 5 < 2,
+  isIn: (seed) => seed % 5 === 1,
+  // After these a replica cannot know when a process first registered.
+  excludes: ["clock_step", "lost_disk"],
   steps: { redeploy: 40, slow_bus: 4, moved_client: 30 },
   faults: ["slow_bus", "moved_client"],
   breaks: {
@@ -71,8 +70,9 @@ function slowBus(world: World, { who, what, durationMs }: Step): boolean {
   return links.length > 0;
 }
 
-function isJudged({ fired, replicas }: World): boolean {
-  return replicas.length > 1 && !UNDATING_FAULTS.some((fault) => fired.has(fault));
+/** A single replica that crashes knows no more than its last snapshot. */
+function isJudged({ replicas }: World): boolean {
+  return replicas.length > 1;
 }
 
 function isEarlier(one: LedgerEntry, other: LedgerEntry): boolean {
@@ -91,16 +91,16 @@ function follow(
       const entry = world.ledger.find(instance.registrationId);
       if (entry !== undefined && isSuspect) silent.add(entry.life);
     },
-    removed({ instance: { registrationId }, isSuspect }, reason) {
+    removed({ instance: { registrationId }, service, id, isSuspect }, reason) {
       const entry = world.ledger.find(registrationId);
       if (entry === undefined) return;
       if (reason === "expired" || isSuspect) silent.add(entry.life);
       if (reason !== "superseded" || silent.has(entry.life) || !entry.isRunning()) return;
       // The ledger learns of a registration when the registry is done with it.
       queueMicrotask(() => {
-        const rivals = world.ledger.rivalsOf(entry);
-        const accepted = rivals.filter(({ life }) => Number.isFinite(life.acceptedAtMs));
-        if (isJudged(world) && accepted.every((rival) => isEarlier(rival, entry)))
+        const [newest] = plane.registry.records.stateOf(service.key, id);
+        const rival = newest && world.ledger.find(newest.registrationId);
+        if (isJudged(world) && rival !== undefined && isEarlier(rival, entry))
           world.violate(`${registrationId} was superseded at ${name} by an earlier process`);
       });
     },

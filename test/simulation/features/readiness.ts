@@ -102,7 +102,7 @@ class ReadinessLaws {
       const run = this.#runs.get(replica.name);
       if (run === undefined) continue;
       for (const other of this.#world.replicas) this.#noteWay(replica, other);
-      if (!replica.process.isRunning || run.bus.state.isConnected) {
+      if (!replica.process.isRunning || replica.isStopping || run.bus.state.isConnected) {
         run.offSinceMs = undefined;
         continue;
       }
@@ -126,7 +126,7 @@ class ReadinessLaws {
           continue;
         if (state.some((process) => process.registrationId === registrationId)) continue;
         const isNew = timeline.nowMs - run.startedAtMs < APART_MS;
-        const hasNoClients = isNew || this.#wereApart(name, other.name);
+        const hasNoClients = isNew || other.isStopping || this.#wereApart(name, other.name);
         if (!hasNoClients || this.#runs.get(name)?.bus.state.isConnected !== true)
           this.#world.violate(`${name} announced ${registrationId}, which ${other.name} lacks`);
       }

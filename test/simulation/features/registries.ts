@@ -119,9 +119,9 @@ function whyWrong(world: World, program: RegistryProgram): string | undefined {
   const key = serviceKey("default", protocol.service);
   // Such a program never learns that its registration was lost, or was given up while its port was out of reach.
   const mayBeLost = protocol.report === undefined && (mayHaveLostDisk(world) || !life?.isSteady);
-  // With a wrong clock, a replica may have dated a process before the one whose id it took.
+  // A replica may have dated a process before the one whose id it took, or forgotten it. Reports name only the id.
   const isTwin = lives.some((one) => one.id === life?.id && one !== life);
-  if (isTwin && world.fired.has("clock_step")) return undefined;
+  if (isTwin && (world.fired.has("clock_step") || mayHaveLostDisk(world))) return undefined;
   for (const { name, plane } of world.replicas) {
     const records = plane?.registry.records.services.get(key)?.records.values() ?? [];
     const healthy = records.filter(({ endpoint }) => endpoint.state === "healthy");

@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import type { Clock } from "../../ports/clock.ts";
+import type { InstanceListing } from "../../ports/control-plane-api.ts";
+import { whenHealthy } from "./when-healthy.ts";
+
+test("an instance that the other replicas lack does not count, and the error says so", async () => {
+  let nowMs = 0;
+  const clock: Clock = {
+    nowMs: () => nowMs,
+    wallMs: () => nowMs,
+    after(delayMs, task) {
+      nowMs += delayMs;
+      queueMicrotask(task);
+      return () => undefined;
+    },
+  };
+  const list = [
+    { state: "healthy" },
+    { state: "healthy", isUnannounced: true },
+  ] as InstanceListing[];
+  await expect(whenHealthy(clock, 1, async () => list)).resolves.toBe(list);
+  await expect(whenHealthy(clock, 2, async () => list)).rejects.toThrow(
+    "1 of 2 instances are healthy after a minute; 1 more have not reached the other replicas",
+  );
+});
