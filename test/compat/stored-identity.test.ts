@@ -2,6 +2,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { LocalAuthority } from "../../src/apps/control-plane/identity/io/local-authority.ts";
+import { refusalsIn } from "../../src/apps/control-plane/identity/io/receipts.ts";
 import { identityIn } from "../../src/io/identity/peer-identity.ts";
 import { readIdentity } from "../../src/io/member/identity-folder.ts";
 
@@ -23,4 +24,15 @@ test("identity 1 opens with its key, certificate and trust", () => {
   expect(identityIn(leaf)?.id).toBe("spiffe://example.test/operator/admin");
   expect(leaf.checkPrivateKey(createPrivateKey(key))).toBe(true);
   expect(trust).toMatchObject({ trustDomain: "example.test", mode: "strict", generation: 2 });
+});
+
+test("their additions open: holders, deleted tokens, the receipt and the joined address", () => {
+  const folder = fileURLToPath(new URL("fixtures/1176d9c0", import.meta.url));
+  const { authority } = new LocalAuthority(folder).read() ?? expect.unreachable();
+  const { trust, joinedAt } = readIdentity(folder) ?? expect.unreachable();
+  const { revoked, deleted, strictSinceMs, holders } = authority;
+  expect([revoked.length, deleted?.length, joinedAt?.length]).toEqual([1, 1, 1]);
+  expect(holders).toContainEqual(expect.objectContaining({ names: ["ann"], wasRevoked: true }));
+  const refusals = refusalsIn(trust.receipt ?? "", authority);
+  expect(refusals).toMatchObject({ revoked, deleted, strictSinceMs });
 });
