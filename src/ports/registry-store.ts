@@ -42,6 +42,8 @@ export interface SnapshotHeader {
   /** Milliseconds since 1970. */
   readonly savedAtWallMs: number;
   readonly tombstones: readonly SavedEnd[];
+  /** The other replicas; left out by one that runs without NATS, or does not know them. */
+  readonly peers?: readonly { readonly replicaId: string; readonly address: string }[] | undefined;
 }
 
 /** A confirmed decision that a restart must not undo. Idempotent. Stored as JSON: its names are part of the format. */

@@ -60,7 +60,9 @@ export class Ledger {
   /** A process that was superseded registered again, under a new id. */
   renamed(former: string, registrationId: string): void {
     const entry = this.#entries.get(former);
-    if (entry !== undefined) this.started({ ...entry, registrationId });
+    if (entry === undefined) return;
+    this.started({ ...entry, registrationId });
+    Object.assign(this.#entries.get(registrationId) ?? {}, { isLeaving: entry.isLeaving });
   }
 
   find(registrationId: string): LedgerEntry | undefined {

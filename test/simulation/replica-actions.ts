@@ -42,7 +42,7 @@ export const REPLICA_ACTIONS = {
   },
   clock_step(world, { who, what }) {
     const replica = replicaOf(world, who);
-    replica.wallStepMs = wallStepMs(what, world.replicas.length);
+    replica.wallStepMs = (what - 500) * 7_200;
     world.say(`the wall clock of ${replica.name} jumps to ${replica.wallStepMs} ms`);
     return true;
   },
@@ -93,15 +93,6 @@ export function replicaOf({ replicas }: World, who: number): SimReplica {
   const replica = replicas[who % replicas.length];
   if (replica === undefined) throw new Error("the world is empty");
   return replica;
-}
-
-/**
- * Up to an hour. Among several only up to 30 s ahead: other replicas do not accept timestamps that are more
- * than 5 s ahead until that time has come, and everything has to agree soon after the last fault.
- */
-function wallStepMs(what: number, replicaCount: number): number {
-  const stepMs = (what - 500) * 7_200;
-  return replicaCount === 1 || stepMs < 0 ? stepMs : stepMs / 120;
 }
 
 /** Between two groups; one of them may be a single replica. */

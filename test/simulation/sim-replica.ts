@@ -30,6 +30,8 @@ export class SimReplica {
   wallStepMs = 0;
   /** Between a graceful stop and the next start. */
   restartAfterMs = 0;
+  /** What its disk said of the other replicas when this process started. */
+  formerPeers: readonly string[] = [];
   process: SimProcess;
   plane: ControlPlane | undefined;
   readonly #world: SimWorld;
@@ -56,6 +58,7 @@ export class SimReplica {
     this.process = process;
     this.#watchers = new Map();
     this.#lost = [];
+    this.formerPeers = this.disk.header?.peers?.map(({ replicaId }) => replicaId) ?? [];
     this.#isStopping = false;
     const restored = this.disk.records.map(({ instance }) => instance.registrationId);
     const check = new RegistryCheck(world, this.name, new Set(restored));

@@ -19,7 +19,7 @@ export class FakeCluster {
   replica(
     replicaId: string,
     node = replicaId,
-    options: { readonly settleAfterMs?: number } = {},
+    options: Parameters<typeof aControlPlane>[1] = {},
   ): ControlPlane {
     return aControlPlane(this.clock, {
       ...options,

@@ -91,8 +91,14 @@ export type ReplicaParts = ReturnType<typeof assemble>;
  * Assembles a replica without state or running work.
  * @param epoch of this run
  * @param settlesAtMs monotonic time at which its view is complete
+ * @param formerPeers the replicas that the last run knew
  */
-export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtMs: number) {
+export function assemble(
+  options: ControlPlaneOptions,
+  epoch: number,
+  settlesAtMs: number,
+  formerPeers: readonly ReplicaAddress[],
+) {
   const { replicaId, clock, log, store, softwareVersion, retentionMs } = options;
   const members = new ClusterMembers({ replicaId, epoch }, clock, log, retentionMs);
   const sharedClock = clusterClock(clock, () => members.clockOffsetsMs);
@@ -102,7 +108,7 @@ export function assemble(options: ControlPlaneOptions, epoch: number, settlesAtM
   const known = options.cluster && { others: othersIn(() => cluster) };
   const registry = new JournaledRegistry({ ...rules, ...known, clock: sharedClock, log, store });
   const discovery = new Discovery(clock, runEpoch(replicaId, epoch));
-  const around = { members, registry, discovery, softwareVersion, clock, log, epoch };
+  const around = { members, registry, discovery, softwareVersion, clock, log, epoch, formerPeers };
   const cluster: Cluster | undefined =
     options.cluster && new Cluster(options.cluster, { ...around, clusterClock: sharedClock });
   // After the cluster, so that changes which it applies at the end of a batch are published with that batch.

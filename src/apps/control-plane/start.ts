@@ -69,13 +69,11 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   for (const problem of loaded.problems) log.warn({}, problem);
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
-  const parts = assemble(options, epoch, settlesAtMs);
-  const { registry, cluster, resources, traffic, weights, rights, limits, rollouts } = parts;
-  const { records } = registry;
+  const parts = assemble(options, epoch, settlesAtMs, loaded.header?.peers ?? []);
+  const { cluster, resources, traffic, weights, rights, limits, rollouts } = parts;
   restoreLastRun(parts, loaded, options, { epoch, settlesAtMs });
 
-  const identity = { epoch, replicaId };
-  const snapshots = new SnapshotKeeper({ clock, log, store, registry: records, identity });
+  const snapshots = keepSnapshots(options, parts, loaded, epoch);
   const preservation = new SelfPreservation();
   const reaper = new LeaseReaper({ clock, log, preservation, ...parts });
   const rebalancer = newRebalancer(parts, clock, log);
@@ -137,7 +135,23 @@ function restoreLastRun(
   const restoredCount = restore(registry.records, loaded, time, settlesAtMs);
   if (restoredCount > 0) log.info({ restoredCount, epoch }, "restored instances of the last run");
   registry.publish();
-  if (restoredCount > 0 && cluster === undefined) discovery.restored();
+  const wasAlone = cluster === undefined || loaded.header?.peers?.length === 0;
+  if (restoredCount > 0 && wasAlone) discovery.restored();
+}
+
+function keepSnapshots(
+  { clock, log, store, replicaId }: ControlPlaneOptions,
+  { registry, cluster, discovery }: ReplicaParts,
+  { header }: LoadedState,
+  epoch: number,
+): SnapshotKeeper {
+  const peers = () => {
+    const known = cluster?.missing.peers();
+    // That there are no others is known only once this replica has settled.
+    return known?.length === 0 && !discovery.isSettled ? header?.peers : known;
+  };
+  const identity = { epoch, replicaId };
+  return new SnapshotKeeper({ clock, log, store, registry: registry.records, identity, peers });
 }
 
 function newRebalancer(

@@ -8,7 +8,7 @@ const TICKS_PER_MS = 1024;
 /** The beginning of 2023, long before the first release. */
 const EARLIEST_HLC = 1_672_531_200_000 * TICKS_PER_MS;
 
-/** A peer's timestamp that lies further ahead than this is rejected: its record would win every conflict. */
+/** A peer's timestamp that lies further ahead than this comes from a wrong clock, which must not spread. */
 const MAX_AHEAD_MS = 5_000;
 
 /** The next timestamp: after `last`, and not before the wall clock. */
@@ -28,6 +28,11 @@ export class HybridClock {
   /** Later timestamps will be higher than this one. */
   advance(hlc: number): void {
     this.#last = Math.max(this.#last, hlc);
+  }
+
+  /** Forgets timestamps of a clock that was wrong. A successor is still dated after the process whose id it takes. */
+  rewind(wallMs: number): void {
+    if (hlcWallMs(this.#last) > wallMs + MAX_AHEAD_MS) this.#last = hlcAt(wallMs);
   }
 
   tick(wallMs: number): number {

@@ -58,19 +58,22 @@ export class RegistrationDates {
    * The first registration of a process that is new here. A client can make up its claim, and would then pass for the
    * oldest of its service: the claim counts only as far back as this replica may have missed a registration.
    * @param given by the registry itself
+   * @param newest of its id, which a wrong clock may have dated in the future
    */
   firstOf(
     given: number | undefined,
     claimed: number | undefined,
     time: { readonly nowMs: number; readonly wallMs: number },
+    newest: ProcessState | undefined,
   ): number {
     if (given !== undefined) {
-      this.#hlc.advance(given);
+      this.#hlc.accepted(given, time.wallMs);
       return given;
     }
     if (claimed !== undefined && time.nowMs < this.#recoversUntilMs) return claimed;
-    if (claimed === undefined || this.#others === undefined) return this.#hlc.tick(time.wallMs);
-    return Math.max(claimed, hlcAt(time.wallMs - this.#others.mayLackMs()));
+    if (claimed !== undefined && this.#others !== undefined)
+      return Math.max(claimed, hlcAt(time.wallMs - this.#others.mayLackMs()));
+    return Math.max(this.#hlc.tick(time.wallMs), (newest?.firstHlc ?? 0) + 1);
   }
 
   /** A manual registration was made, or made again. */

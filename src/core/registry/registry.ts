@@ -157,7 +157,7 @@ export class Registry {
     else {
       const process: ProcessState = {
         registrationId,
-        firstHlc: known?.firstHlc ?? this.#dates.firstOf(returnsAtHlc, believed, time),
+        firstHlc: known?.firstHlc ?? this.#dates.firstOf(returnsAtHlc, believed, time, state[0]),
         attachment: attachmentOf(attached, input, this.#self, known?.attachment),
         decision: known?.decision ?? UNDECIDED,
         end: known?.end,
@@ -300,7 +300,8 @@ export class Registry {
     const isOver = ours.length === 0 && served(theirs) === undefined;
     if (isOver && isForgotten(theirs, time.wallMs, this.retentionMs))
       return { isNews: false, isOutdated: false };
-    for (const { firstHlc, end } of theirs) this.hlc.advance(Math.max(firstHlc, end?.hlc ?? 0));
+    for (const { firstHlc, end } of theirs)
+      this.hlc.accepted(Math.max(firstHlc, end?.hlc ?? 0), time.wallMs);
     const joined = join(ours, theirs);
     if (joined !== ours) this.#apply(service, id, joined, time, group);
     const isOutdated = join(theirs, this.stateOf(service, id).slice(0, 1)) !== theirs;

@@ -23,7 +23,7 @@ const PAUSED_AFTER_MS = 2 * MEMBERSHIP_TICK_MS;
 const MAX_ISOLATION_MS = 5 * 60_000;
 
 /** Replicas that are gone for this long are dropped from the list. */
-const FORGET_AFTER_MS = 24 * 3_600_000;
+export const FORGET_AFTER_MS = 24 * 3_600_000;
 
 /** Another process with our id counts as running until four of its heartbeats are missing. */
 const TWIN_AFTER_MS = 4_000;
@@ -68,6 +68,8 @@ export class Membership {
   #isIsolated = false;
   /** Set before each `tick`. */
   witness: Witness = "unknown";
+  /** Likewise: replicas of the last run that may be serving. They count as silent until any replica is heard. */
+  unmetCount = 0;
   /** Whether this run has heard another replica, or had no reason to think that it misses one. */
   #hasMetCluster = false;
   /** When at least half of the others were last reachable. */
@@ -202,20 +204,26 @@ export class Membership {
     for (const member of this.#members.values()) member.rearm(nowMs);
   }
 
-  #checkIsolation(nowMs: number): MembershipChange[] {
-    const changes: MembershipChange[] = [];
+  #findsIsolated(nowMs: number): boolean {
     const live = [...this.#members.values()].filter(({ isLive }) => isLive);
     const limit = SUSPECT_AFTER_MS * this.health.patience;
     const silent = live.filter((member) => member.silentMs(nowMs) >= limit);
-    const isMostSilent = this.#isBusConnected && silent.length * 2 > live.length;
+    const unmet = this.#members.size === 0 ? this.unmetCount : 0;
+    const [liveCount, silentCount] = [live.length + unmet, silent.length + unmet];
+    const isMostSilent = this.#isBusConnected && silentCount * 2 > liveCount;
     if (!isMostSilent) this.#majorityHeardMs = nowMs;
     // Two halves cannot both have the leader, whose term ends within this time when it loses the quorum.
-    const hasWonTie = this.witness === "here" && silent.length * 2 === live.length + 1;
+    const hasWonTie = this.witness === "here" && silentCount * 2 === liveCount + 1;
     const doubtMs = hasWonTie ? DEAD_AFTER_MS : MAX_ISOLATION_MS;
     const isElsewhere = this.witness === "elsewhere";
     const isMinority = isMostSilent && (isElsewhere || nowMs - this.#majorityHeardMs < doubtMs);
     this.#hasMetCluster ||= this.#isBusConnected && (live.length > 0 || !isElsewhere);
-    const isIsolated = !this.#isBusConnected || isMinority || !this.#hasMetCluster;
+    return !this.#isBusConnected || isMinority || !this.#hasMetCluster;
+  }
+
+  #checkIsolation(nowMs: number): MembershipChange[] {
+    const changes: MembershipChange[] = [];
+    const isIsolated = this.#findsIsolated(nowMs);
     if (isIsolated !== this.#isIsolated) {
       this.#isIsolated = isIsolated;
       changes.push({ kind: isIsolated ? "isolated" : "connected" });

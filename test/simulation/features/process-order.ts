@@ -79,7 +79,7 @@ function isEarlier(one: LedgerEntry, other: LedgerEntry): boolean {
   return one.life.acceptedAtMs + RESOLUTION_MS < other.life.startedAtMs;
 }
 
-/** @param silent processes that a replica took for dead: an older one may then have the id for a while */
+/** @param silent processes that a replica took for dead, or that a later one superseded: an older one may then have the id for a while */
 function follow(
   world: World,
   plane: ControlPlane,
@@ -100,7 +100,8 @@ function follow(
       queueMicrotask(() => {
         const [newest] = plane.registry.records.stateOf(service.key, id);
         const rival = newest && world.ledger.find(newest.registrationId);
-        if (isJudged(world) && rival !== undefined && isEarlier(rival, entry))
+        if (rival === undefined || !isEarlier(rival, entry)) silent.add(entry.life);
+        else if (isJudged(world))
           world.violate(`${registrationId} was superseded at ${name} by an earlier process`);
       });
     },
@@ -143,8 +144,8 @@ function plantDates(changed: (...dates: Dates) => Dates): () => void {
   return replaced(
     RegistrationDates.prototype,
     "firstOf",
-    function (this: RegistrationDates, given, claimed, time) {
-      return firstOf.call(this, ...changed(given, claimed), time);
+    function (this: RegistrationDates, given, claimed, ...rest) {
+      return firstOf.call(this, ...changed(given, claimed), ...rest);
     },
   );
 }

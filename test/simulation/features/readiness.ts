@@ -12,6 +12,7 @@ import { replicaOf } from "../replica-actions.ts";
 import type { SimReplica } from "../sim-replica.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
+import { knows } from "./known-replicas.ts";
 
 /** A replica notices within 8 s, its clients leave within 10 s, and one that does not is disconnected after 5 s. */
 const FIRST_STAY_MS = 30_000;
@@ -29,7 +30,7 @@ interface Run {
   hasConnected: boolean;
   /** Since when it has been running without the bus. */
   offSinceMs: number | undefined;
-  /** The streams that each agent has had while it was so. */
+  /** The streams that each agent has had while it was cut off. */
   readonly visits: Map<string, Set<unknown>>;
 }
 
@@ -102,6 +103,7 @@ class ReadinessLaws {
       const run = this.#runs.get(replica.name);
       if (run === undefined) continue;
       for (const other of this.#world.replicas) this.#noteWay(replica, other);
+      if (replica.plane?.contact.isCutOff) this.#noteVisits(replica, run);
       if (!replica.process.isRunning || replica.isStopping || run.bus.state.isConnected) {
         run.offSinceMs = undefined;
         continue;
@@ -122,7 +124,7 @@ class ReadinessLaws {
       for (const other of replicas) {
         const run = this.#runs.get(other.name);
         const state = other.plane?.registry.records.stateOf(service.key, id);
-        if (run === undefined || state === undefined || this.#cannotKnow(name, other.name))
+        if (run === undefined || state === undefined || !knows(this.#world, name, other.name))
           continue;
         if (state.some((process) => process.registrationId === registrationId)) continue;
         const isNew = timeline.nowMs - run.startedAtMs < APART_MS;
@@ -131,14 +133,6 @@ class ReadinessLaws {
           this.#world.violate(`${name} announced ${registrationId}, which ${other.name} lacks`);
       }
     }
-  }
-
-  /** It has just started, and neither has heard that replica nor has anything to tell it that there is one. */
-  #cannotKnow(name: string, other: string): boolean {
-    const { replicas, timeline } = this.#world;
-    const members = replicas.find((one) => one.name === name)?.plane?.admin.cluster()?.members;
-    const isNew = timeline.nowMs - (this.#runs.get(name)?.startedAtMs ?? 0) < FIRST_STAY_MS;
-    return isNew && (members?.length ?? 0) > 1 && members?.some(({ id }) => id === other) === false;
   }
 
   #checkClaims({ name, plane }: SimReplica, { hasConnected }: Run): void {
@@ -152,12 +146,16 @@ class ReadinessLaws {
     this.#world.violate(`${name} says without the bus that a service does not exist`);
   }
 
+  #noteVisits({ watchers }: SimReplica, { visits }: Run): void {
+    for (const stream of watchers.keys())
+      visits.set(stream.agentId, (visits.get(stream.agentId) ?? new Set()).add(stream));
+  }
+
   #checkStays({ name, watchers }: SimReplica, { visits }: Run, offSinceMs: number): void {
     for (const [stream, openedAtMs] of watchers) {
-      const seen = (visits.get(stream.agentId) ?? new Set()).add(stream);
-      visits.set(stream.agentId, seen);
+      const visitCount = visits.get(stream.agentId)?.size ?? 0;
       const stayMs = this.#world.timeline.nowMs - Math.max(openedAtMs, offSinceMs);
-      if (stream.subscribed.size > 0 && stayMs > (seen.size > 1 ? LONGEST_STAY_MS : FIRST_STAY_MS))
+      if (stream.subscribed.size > 0 && stayMs > (visitCount > 1 ? LONGEST_STAY_MS : FIRST_STAY_MS))
         this.#world.violate(`${name} keeps ${stream.agentId} without the bus`);
     }
   }

@@ -6,6 +6,7 @@ import type { Break } from "../breaks.ts";
 import type { Step } from "../plan.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
+import { knows } from "./known-replicas.ts";
 import { type Life, mayHaveLostDisk, RegistryProgram } from "./registry-program.ts";
 import { openPorts, type Ports, PROTOCOLS, REPORT_MS } from "./registry-protocols.ts";
 
@@ -102,7 +103,9 @@ function follow(
     if (program === undefined) return;
     world.say(`${name}: ${record.id} (${record.instance.registrationId}) is ${what}`);
     const life = program.lives.find((one) => isAt(record, one));
-    if (life?.state !== "running" || !life.isSteady) return;
+    if (life?.state !== "running") return;
+    life.isSteady &&= world.replicas.every((other) => knows(world, name, other.name));
+    if (!life.isSteady) return;
     const isReporting = world.timeline.nowMs - life.confirmedAtMs <= 2 * REPORT_MS;
     const isFirst = program.lives.find(({ id }) => id === life.id) === life;
     if (isFirst && (isReporting || program.protocol.report === undefined))

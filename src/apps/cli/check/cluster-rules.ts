@@ -140,7 +140,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     id: "member-clock",
     severity: "warning",
     title: "The clocks of two replicas differ by more than 1 s (error: 5 s)",
-    why: "Logs show events in the wrong order, and records of a replica whose clock is more than 5 s ahead are refused.",
+    why: "Logs show events in the wrong order, and records of a replica whose clock is more than 5 s ahead are held back for 10 s.",
     find: ofOthers((member) => {
       const { clockOffsetMs } = member;
       const offMs = Math.abs(clockOffsetMs);

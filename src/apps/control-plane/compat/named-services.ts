@@ -1,5 +1,5 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import { isMissingService } from "../../../core/model/missing-service.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
@@ -66,11 +66,6 @@ function versionOf(states: States): number {
     (sum, state) => sum + (state === undefined ? 0 : newestVersion(state.view)),
     0,
   );
-}
-
-/** Whether `resolve` found no such service, be it sure of that or not. */
-export function isMissingService(error: unknown): boolean {
-  return error instanceof MeshError && ["SERVICE_NOT_FOUND", "NOT_SYNCED"].includes(error.code);
 }
 
 function unlessMissing(error: unknown): undefined {

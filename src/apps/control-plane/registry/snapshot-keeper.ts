@@ -1,7 +1,11 @@
 import type { Registry } from "../../../core/registry/registry.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
-import type { RegistryStore, SnapshotRecord } from "../../../ports/registry-store.ts";
+import type {
+  RegistryStore,
+  SnapshotHeader,
+  SnapshotRecord,
+} from "../../../ports/registry-store.ts";
 import { savedEnds, savedRecord } from "./saved-states.ts";
 
 /** A crash loses this much at most; clients whose registrations it loses register again. */
@@ -17,6 +21,8 @@ export class SnapshotKeeper {
   readonly #store: RegistryStore;
   readonly #registry: Registry;
   readonly #identity: { readonly epoch: number; readonly replicaId: string };
+  readonly #peers: () => SnapshotHeader["peers"];
+  #writtenPeers: string | undefined;
   #cancel: () => void;
   #failure = "";
   #writtenCount = -1;
@@ -27,7 +33,9 @@ export class SnapshotKeeper {
     readonly store: RegistryStore;
     readonly registry: Registry;
     readonly identity: { readonly epoch: number; readonly replicaId: string };
+    readonly peers?: () => SnapshotHeader["peers"];
   }) {
+    this.#peers = options.peers ?? (() => undefined);
     this.#clock = options.clock;
     this.#log = options.log;
     this.#store = options.store;
@@ -45,16 +53,19 @@ export class SnapshotKeeper {
   async write(): Promise<void> {
     if (this.#store.keepsNothing) return;
     const { changeCount } = this.#registry;
+    const peers = this.#peers();
     try {
       await this.#store.writeSnapshot(snapshotRecords(this.#registry), {
         ...this.#identity,
         hlc: this.#registry.hlc.last,
         savedAtWallMs: this.#clock.wallMs(),
         tombstones: savedEnds(this.#registry),
+        ...(peers && { peers }),
       });
       if (this.#failure !== "") this.#log.info({}, "snapshots are written again");
       this.#failure = "";
       this.#writtenCount = changeCount;
+      this.#writtenPeers = JSON.stringify(peers);
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause);
       if (this.#failure === "")
@@ -71,7 +82,8 @@ export class SnapshotKeeper {
 
   #schedule(delayMs: number): () => void {
     return this.#clock.after(delayMs, () => {
-      if (this.#registry.changeCount === this.#writtenCount) {
+      const isSame = JSON.stringify(this.#peers()) === this.#writtenPeers;
+      if (isSame && this.#registry.changeCount === this.#writtenCount) {
         this.#cancel = this.#schedule(SNAPSHOT_INTERVAL_MS);
         return;
       }

@@ -3,7 +3,10 @@ import { aLease } from "../../../../test/support/builders.ts";
 import { anInput } from "../../../../test/support/control-plane.ts";
 import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
 import { NO_METADATA } from "../../../core/model/instance.ts";
+import type { RegistrationId } from "../../../core/model/names.ts";
 import { serviceKey } from "../../../core/model/names.ts";
+import { noRegistryStore } from "../../../io/no-registry-store.ts";
+import type { RegistryStore } from "../../../ports/registry-store.ts";
 import type { ControlPlane } from "../start.ts";
 
 const SINK = { notice() {}, drain() {}, end() {} };
@@ -90,4 +93,65 @@ test.each([
   const input = { ...anInput({ id: "a" }), firstRegisteredHlc: 1_024 * claimedMs };
   const ageMs = cluster.clock.wallMs() - one.replica.register(input).firstRegisteredHlc / 1_024;
   expect(Math.round(ageMs / 60_000)).toBe(isCut ? 60 : 1);
+});
+
+/** A disk that keeps the last snapshot. */
+function aDisk(): RegistryStore {
+  let saved = noRegistryStore.load();
+  return {
+    ...{ load: () => saved, appendJournal: async () => undefined, close: async () => undefined },
+    async writeSnapshot(records, header) {
+      saved = { ...saved, header, records: [...records] };
+    },
+  };
+}
+
+test.each([
+  ["knew others is cut off while it hears none of them", ["two", "three"], true],
+  ["was alone goes on", [], false],
+])("a replica that restarts and %s", async (_, others, isCutOff) => {
+  const [cluster, store] = [new FakeCluster(), aDisk()];
+  cluster.replica("one", "one", { store });
+  for (const id of others) cluster.replica(id);
+  await cluster.pass(10_000, 100);
+  cluster.network.kill("one");
+  cluster.network.partition(["again"], others);
+  const again = cluster.replica("one", "again", { store });
+  await cluster.pass(60_000, 250);
+  expect([again.contact.isCutOff, again.discovery.isSettled]).toEqual([isCutOff, !isCutOff]);
+});
+
+test.each([
+  ["stays away is not missed", true, "left"],
+  ["runs again without being heard is missed, and shown as dead", false, "dead"],
+])("a replica that said goodbye and %s", async (_, isClosed, state) => {
+  const { cluster, one, two } = await three();
+  if (isClosed) cluster.refused.add("one:7400");
+  void one.stop();
+  await cluster.pass(30_000, 100);
+  expect(two.contact.hearsAll).toBe(isClosed);
+  expect(two.admin.cluster()?.members).toContainEqual(
+    expect.objectContaining({ id: "one", state }),
+  );
+});
+
+test("an instance that a wrong clock dated reaches the others, and does not outrank its successor", async () => {
+  const { cluster, one, two } = await three();
+  one.replica.registry.hlc.advance(1_024 * Math.floor(cluster.clock.wallMs() + 3_600_000));
+  const isAnnounced = attach(one);
+  await cluster.pass(5_000, 100);
+  expect(isAnnounced()).toEqual([false, false]);
+  await cluster.pass(8_000, 100);
+  expect([isAnnounced(), two.replica.registry.instanceCount]).toEqual([[true, true], 1]);
+  two.replica.register(anInput({ id: "a", registrationId: "next" as RegistrationId }));
+  one.replica.register(anInput({ id: "b" }));
+  await cluster.pass(500);
+  const ids = ({ replica }: ControlPlane) =>
+    ["a", "b"].map(
+      (id) => replica.registry.find({ ...aLease(id), registrationId: "" })?.instance.registrationId,
+    );
+  expect([ids(one), ids(two)]).toEqual([
+    ["next", "r1"],
+    ["next", "r1"],
+  ]);
 });

@@ -1,15 +1,11 @@
 import { LOST_AGENT_MS } from "../../../core/drains/drain-barrier.ts";
-import { parseHostPort } from "../../../core/model/host-port.ts";
-import { isLoopback } from "../../../core/model/loopback.ts";
-import { type KnownReplica, knownReplicas } from "../../../core/replication/hearsay.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
 import { SUSPECT_AFTER_MS } from "../../../core/replication/membership.ts";
 import type { ReceivedPosition } from "../../../core/replication/messages.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
 import type { Contact } from "../contact.ts";
-import { ClosedReplicas } from "./closed-replicas.ts";
-import { type ClusterMembers, isGivenUp } from "./cluster-members.ts";
+import type { ClusterMembers } from "./cluster-members.ts";
+import type { MissingReplicas } from "./missing-replicas.ts";
 import type { OwnChanges } from "./own-changes.ts";
 
 /**
@@ -30,15 +26,12 @@ export interface ClusterContactOptions {
   readonly own: OwnChanges;
   /** Whether this replica has all records of those that it hears. */
   readonly isSynced: () => boolean;
-  readonly prober: Prober<TcpProbeTarget> | undefined;
-  /** All replicas run on this machine: loopback addresses can be probed. */
-  readonly isOneMachine: () => boolean;
+  readonly missing: MissingReplicas;
 }
 
 /** The contact of one replica with the others, by their heartbeats. */
 export class ClusterContact implements Contact {
   readonly #options: ClusterContactOptions;
-  readonly #closed: ClosedReplicas;
   readonly #startedAtMs: number;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #inContactAtMs: number;
@@ -52,7 +45,6 @@ export class ClusterContact implements Contact {
 
   constructor(options: ClusterContactOptions) {
     this.#options = options;
-    this.#closed = new ClosedReplicas(options.prober);
     const nowMs = options.clock.nowMs();
     this.#startedAtMs = nowMs;
     [this.#inContactAtMs, this.#missedAnyAtMs, this.#missedEverAtMs] = [nowMs, nowMs, nowMs];
@@ -80,13 +72,6 @@ export class ClusterContact implements Contact {
     return this.#options.clock.nowMs() - this.#knewAllAtMs + MAX_DELAY_MS;
   }
 
-  /** Whether another replica is known to have no clients: it has said goodbye, or its port is closed. */
-  isDown(replicaId: string): boolean {
-    return (
-      this.#options.members.membership.stateOf(replicaId) === "left" || this.#closed.has(replicaId)
-    );
-  }
-
   isShared(changedAtMs: number): boolean {
     return changedAtMs < this.#sharedUntilMs || this.#share() || changedAtMs < this.#sharedUntilMs;
   }
@@ -98,7 +83,6 @@ export class ClusterContact implements Contact {
     const nowMs = clock.nowMs();
     this.#lookedAtMs = nowMs;
     if (!membership.isIsolated && !membership.isUnheard(nowMs)) this.#inContactAtMs = nowMs;
-    this.#closed.probe(members.unheard().filter((one) => this.#mayProbe(one)));
     if (!isSynced() || this.#missesAny()) this.#missedAnyAtMs = nowMs;
     if (!isSynced() || this.#missesEver()) this.#missedEverAtMs = nowMs;
     if (this.hearsEveryone) this.#knewAllAtMs = nowMs;
@@ -111,33 +95,12 @@ export class ClusterContact implements Contact {
     this.#missedEverAtMs = this.#missedAnyAtMs;
   }
 
-  stop(): void {
-    this.#closed.stop();
-  }
-
-  #mayProbe(member: MemberView): boolean {
-    const { address } = member;
-    if (isGivenUp(member) || parseHostPort(address) === undefined) return false;
-    return !isLoopback(address) || this.#options.isOneMachine();
-  }
-
   #missesAny(): boolean {
-    const mayServe = (one: MemberView) => !isGivenUp(one) && !this.isDown(one.origin.replicaId);
-    const isRelayed = this.#onlyOthersHear().some(({ silentMs }) => silentMs < SUSPECT_AFTER_MS);
-    return isRelayed || this.#isOneSided() || this.#options.members.unheard().some(mayServe);
+    return this.#isOneSided() || this.#options.missing.list().some(({ mayServe }) => mayServe);
   }
 
   #missesEver(): boolean {
-    // Hearsay does not say whether a replica has said goodbye.
-    const isMentioned = this.#onlyOthersHear().some((one) => !isGivenUp(one));
-    return isMentioned || this.#isOneSided() || this.#options.members.unheard().length > 0;
-  }
-
-  #onlyOthersHear(): KnownReplica[] {
-    const { clock, members, own } = this.#options;
-    const others = members.membership.members(clock.nowMs());
-    const known = knownReplicas(others, own.log.origin.replicaId);
-    return known.filter(({ state }) => state === "unheard");
+    return this.#isOneSided() || this.#options.missing.list().length > 0;
   }
 
   /** A replica that does not hear this one passes no renewal on to it. */
@@ -178,8 +141,9 @@ export class ClusterContact implements Contact {
 
   /** Just after a start, a replica that has not been heard yet may still have its clients. */
   #mayNotKnowAll(others: readonly MemberView[]): boolean {
-    if (others.length === 0) return this.#options.members.membership.witness !== "here";
-    return this.#onlyOthersHear().some(({ silentMs }) => silentMs < LOST_AGENT_MS);
+    const { members, missing } = this.#options;
+    if (others.length === 0 && members.membership.witness !== "here") return true;
+    return missing.list().some(({ isUnmet, mayServe }) => isUnmet && mayServe);
   }
 
   /** A replica that has long been out of contact with this one does not count: it has sent its clients away. */
@@ -187,7 +151,8 @@ export class ClusterContact implements Contact {
     const { origin, silentMs } = member;
     const ours = this.#positionAt(member);
     const apartMs = Math.max(silentMs, ours?.silentMs ?? 0);
-    if (this.isDown(origin.replicaId) || apartMs >= LOST_AGENT_MS) return Number.POSITIVE_INFINITY;
+    if (this.#options.missing.isDown(origin.replicaId) || apartMs >= LOST_AGENT_MS)
+      return Number.POSITIVE_INFINITY;
     return ours?.epoch === this.#options.own.log.origin.epoch ? ours.seq : -1;
   }
 }

@@ -82,13 +82,8 @@ export class ClusterMembers {
 
   /** False while clients may be connected to a replica that this one does not hear. */
   get hearsAll(): boolean {
-    return !this.membership.isIsolated && this.unheard().every(isGivenUp);
-  }
-
-  /** Those that are silent, and have not said goodbye. */
-  unheard(): MemberView[] {
-    const all = this.membership.members(this.#clock.nowMs());
-    return all.filter(({ state, silentMs }) => state !== "left" && silentMs > SILENT_AFTER_MS);
+    if (this.membership.isIsolated) return false;
+    return this.list().every((one) => one.state === "left" || !isSilent(one) || isGivenUp(one));
   }
 
   /** Whether any other replica is heard. */
@@ -146,6 +141,10 @@ export class ClusterMembers {
     const [level, text] = NEWS[change.kind];
     this.#log[level](fields, text);
   }
+}
+
+export function isSilent({ silentMs }: MemberView): boolean {
+  return silentMs > SILENT_AFTER_MS;
 }
 
 export function isGivenUp({ silentMs }: { readonly silentMs: number }): boolean {

@@ -5,7 +5,7 @@ import type { OriginPosition } from "../../../core/model/version-vector.ts";
 import { rearmAll } from "../../../core/registry/expiry.ts";
 import type { GateFacts } from "../../../core/replication/feature-gate.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
-import { MEMBERSHIP_TICK_MS } from "../../../core/replication/membership.ts";
+import { DEAD_AFTER_MS, MEMBERSHIP_TICK_MS } from "../../../core/replication/membership.ts";
 import type { Heartbeat } from "../../../core/replication/messages.ts";
 import type { StreamCounts } from "../../../core/replication/stream-shares.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
@@ -24,6 +24,7 @@ import { ClusterContact } from "./cluster-contact.ts";
 import type { ClusterMembers, MemberEvents } from "./cluster-members.ts";
 import { ClusterViews } from "./cluster-views.ts";
 import { LaterLife } from "./later-life.ts";
+import { MissingReplicas } from "./missing-replicas.ts";
 import { MixedReleases } from "./mixed-releases.ts";
 import { MonotonicReads } from "./monotonic-reads.ts";
 import { OrphanKeeper } from "./orphan-keeper.ts";
@@ -70,6 +71,8 @@ export interface ClusterContext {
   readonly clusterClock: Clock;
   readonly log: Log;
   readonly epoch: number;
+  /** The replicas that the last run knew. */
+  readonly formerPeers: readonly ReplicaAddress[];
 }
 
 /** What the program does for the cluster. */
@@ -94,6 +97,7 @@ export class Cluster {
   readonly calls: OwnerCalls;
   readonly releases: MixedReleases;
   readonly contact: ClusterContact;
+  readonly missing: MissingReplicas;
   /** For operators. */
   readonly view: ClusterViews;
   readonly #options: ClusterOptions;
@@ -133,16 +137,19 @@ export class Cluster {
       heardStray: (stray) => this.releases.heardStray(stray),
     });
     const isSynced = () => this.isSynced;
-    this.contact = new ClusterContact({
-      ...{ clock, members, own: this.replicator.own, isSynced, prober: options.prober },
+    this.missing = new MissingReplicas({
+      ...{ clock, members, selfId: self.replicaId, formerPeers: context.formerPeers },
+      ...{ address: options.address, prober: options.prober },
       isOneMachine: () => this.#isOneMachine(),
     });
+    const { missing, replicator } = this;
+    this.contact = new ClusterContact({ clock, members, own: replicator.own, isSynced, missing });
     this.#orphans = options.prober && this.#orphanKeeper(options.prober);
     this.view = new ClusterViews({
       ...options,
       ...{ softwareVersion, flags, replicator: this.replicator, releases: this.releases },
       name: options.subjects.cluster,
-      members: () => this.list(),
+      members: () => this.#shown(),
       isSynced,
       identity: () => members.membership.identity(clock.nowMs()),
       orphans: () => this.#orphans?.counts,
@@ -163,7 +170,7 @@ export class Cluster {
 
   start(duties: ClusterDuties): void {
     const { bus } = this.#options;
-    const { clock } = this.#context;
+    const { clock, clusterClock, registry } = this.#context;
     this.#duties = duties;
     this.#startedAtMs = clock.nowMs();
     this.members.listen(this.#memberEvents(duties));
@@ -182,14 +189,16 @@ export class Cluster {
     this.#orphans?.start();
     this.#ends.push(
       () => this.#orphans?.stop(),
-      () => this.contact.stop(),
+      () => this.missing.stop(),
       repeat(clock, MEMBERSHIP_TICK_MS, () => {
         this.#askWitness();
         this.members.tick();
+        this.missing.probe();
         this.contact.tick();
         duties.sendAway(this.contact.sendsClientsAway);
         this.#tellCompleteness();
         this.#raiseEpoch();
+        if (this.members.hearsAny) registry.records.hlc.rewind(clusterClock.wallMs());
         this.releases.review();
         duties.balance();
       }),
@@ -240,12 +249,21 @@ export class Cluster {
   #askWitness(): void {
     const { leadership } = this.#options;
     const { membership } = this.members;
+    membership.unmetCount = this.missing.list().filter((one) => one.isUnmet && one.mayServe).length;
     const leader = leadership?.leader ?? "";
     const isHere =
       leader === this.#context.registry.replicaId || membership.stateOf(leader) === "alive";
     if (leadership?.lacksQuorum === true) membership.witness = "elsewhere";
     else if (leader === "") membership.witness = "unknown";
     else membership.witness = isHere ? "here" : "elsewhere";
+  }
+
+  /** One that said goodbye, runs again and is not heard needs an operator as much as a dead one. */
+  #shown(): MemberView[] {
+    return this.list().map((one) => {
+      const isBack = one.state === "left" && !this.missing.isDown(one.origin.replicaId);
+      return isBack && one.silentMs >= DEAD_AFTER_MS ? { ...one, state: "dead" } : one;
+    });
   }
 
   #gateFacts(): GateFacts {
@@ -338,7 +356,7 @@ export class Cluster {
       ...{ clock, log, prober, random: this.#options.random, registry: registry.records },
       isAdopter: (key, formerId) => membership.isAdopter(key, formerId),
       stateOf: (replicaId) => membership.stateOf(replicaId),
-      hasNoClients: (replicaId) => this.contact.isDown(replicaId) || this.contact.hearsEveryone,
+      hasNoClients: (replicaId) => this.missing.isDown(replicaId) || this.contact.hearsEveryone,
       mayJudge: () => discovery.isSettled && !membership.isIsolated,
       isOneMachine: () => this.#isOneMachine(),
       publish: () => registry.publish(),

@@ -1,11 +1,15 @@
 import { withoutGuess } from "../../../core/registry/guesses.ts";
-import { join } from "../../../core/registry/instance-state.ts";
+import { hlcWallMs } from "../../../core/registry/hlc.ts";
+import { join, type ProcessState } from "../../../core/registry/instance-state.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import type { StateEntry } from "../../../core/replication/messages.ts";
 import type { Clock } from "../../../ports/clock.ts";
 
-/** With more, a clock is more than a little off; the next comparison brings the others. */
+/** With more, a clock is more than a little off, and waiting does not help. */
 const MAX_EARLY = 10_000;
+
+/** The same after this long. A date matters only between processes of one id, whereas callers miss the instance. */
+const MAX_WAIT_MS = 10_000;
 
 const NOTHING = { isNews: false, isOutdated: false };
 
@@ -15,7 +19,7 @@ export class IncomingStates {
   readonly #clock: Clock;
   readonly #isHeard: (replicaId: string) => boolean;
   /** Instances whose first registration lies too far ahead: they would win over all others. */
-  readonly #early = new Map<string, StateEntry>();
+  readonly #early = new Map<string, StateEntry & { readonly sinceMs: number }>();
 
   /** @param clock its wall time is the cluster's: other replicas' timestamps are checked against it */
   constructor(registry: Registry, clock: Clock, isHeard: (replicaId: string) => boolean) {
@@ -38,24 +42,28 @@ export class IncomingStates {
 
   /** @param from the replica that sent it. @returns see `Registry.merge` */
   merge(entry: StateEntry, from = ""): ReturnType<Registry["merge"]> {
-    const { service, id } = entry;
-    const time = { nowMs: this.#clock.nowMs(), wallMs: this.#clock.wallMs() };
-    if (!this.#isEarly(entry, time.wallMs)) {
-      return this.#registry.merge(service, id, this.#believed(entry, from), time);
-    }
-    const key = `${service}/${id}`;
+    if (!this.#isEarly(entry, this.#clock.wallMs())) return this.#apply(entry, from);
+    const key = `${entry.service}/${entry.id}`;
     const waiting = this.#early.get(key);
-    if (waiting !== undefined)
-      this.#early.set(key, { ...entry, state: join(waiting.state, entry.state) });
-    else if (this.#early.size < MAX_EARLY) this.#early.set(key, entry);
+    if (waiting === undefined && this.#early.size >= MAX_EARLY) return this.#apply(entry, from);
+    const state = join(waiting?.state ?? [], entry.state);
+    this.#early.set(key, { ...entry, state, sinceMs: waiting?.sinceMs ?? this.#clock.nowMs() });
     return NOTHING;
   }
 
   /** Called each second: time has passed. */
   retry(): void {
-    const waiting = [...this.#early.values()];
-    this.#early.clear();
-    for (const entry of waiting) this.merge(entry);
+    const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
+    for (const [key, entry] of this.#early) {
+      if (this.#isEarly(entry, wallMs) && nowMs - entry.sinceMs < MAX_WAIT_MS) continue;
+      this.#early.delete(key);
+      this.#apply(entry, "");
+    }
+  }
+
+  #apply(entry: StateEntry, from: string): ReturnType<Registry["merge"]> {
+    const time = { nowMs: this.#clock.nowMs(), wallMs: this.#clock.wallMs() };
+    return this.#registry.merge(entry.service, entry.id, this.#believed(entry, from), time);
   }
 
   /** An owner that is heard says itself whether a guess about its instance is right. */
@@ -65,11 +73,14 @@ export class IncomingStates {
     return this.#isHeard(record.group.ownerId) ? withoutGuess(record, state) : state;
   }
 
-  /** Timestamps decide between processes; that of a process which is known already is trusted. */
+  /** Timestamps decide between processes; that of a known process is trusted, and so is that of its successor. */
   #isEarly({ service, id, state: [newest] }: StateEntry, wallMs: number): boolean {
     if (newest === undefined || newest.firstHlc === 0) return false;
     if (this.#registry.hlc.isPlausible(newest.firstHlc, wallMs)) return false;
     const known = this.#registry.stateOf(service, id);
-    return !known.some(({ registrationId }) => registrationId === newest.registrationId);
+    const isTrusted = ({ registrationId, firstHlc }: ProcessState) =>
+      registrationId === newest.registrationId ||
+      hlcWallMs(firstHlc) >= hlcWallMs(newest.firstHlc) - 1;
+    return !known.some(isTrusted);
   }
 }

@@ -19,6 +19,9 @@ import {
 import { MIN_REQUESTS, STALE_AFTER_MS } from "./core/request-costs.ts";
 import { LoadController, type LoadControllerOptions } from "./load-controller.ts";
 
+/** Clocks that merely drift differ by less. */
+const MAX_SKEW_MS = 60_000;
+
 /** Load and slow start change the weights of a service at most this often. */
 const UPDATE_MS = 1_000;
 
@@ -119,7 +122,9 @@ export class Weights implements RegistryObserver {
     const { registry, clock } = this.#options;
     const record = registry.services.get(key)?.records.get(id);
     const recoveredAtMs = record && this.#recoveredAtMs.get(record);
-    return clock.wallMs() - (recoveredAtMs ?? hlcWallMs(firstRegistered));
+    const ageMs = clock.wallMs() - (recoveredAtMs ?? hlcWallMs(firstRegistered));
+    // A wrong clock dated it: it would stay at the start of its ramp until that time.
+    return ageMs < -MAX_SKEW_MS ? Number.POSITIVE_INFINITY : ageMs;
   }
 
   #update(): void {

@@ -30,7 +30,7 @@ export const SERVER_RULES: readonly AlarmRule[] = [
     id: "member-clock",
     severity: "warning",
     title: "The clocks of two replicas differ by more than 1 s",
-    why: "Logs show events in the wrong order, and changes of a replica whose clock is more than 5 s ahead are refused.",
+    why: "Logs show events in the wrong order, and changes of a replica whose clock is more than 5 s ahead are held back for 10 s.",
     forMs: 300_000,
     isOwn: false,
     find: ({ replicaId, members }) => {

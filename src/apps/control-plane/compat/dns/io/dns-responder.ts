@@ -4,11 +4,11 @@ import type { ServiceView } from "../../../../../core/discovery/service-view.ts"
 import { hostOf } from "../../../../../core/model/host-port.ts";
 import { DEFAULT_WEIGHT } from "../../../../../core/model/instance.ts";
 import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { isMissingService } from "../../../../../core/model/missing-service.ts";
 import type { ServiceKey } from "../../../../../core/model/names.ts";
 import type { Tally } from "../../../../../core/model/tally.ts";
 import type { ReplicaAddress } from "../../../../../ports/destination.ts";
 import type { RegistryService } from "../../../../../ports/registry-service.ts";
-import { isMissingService } from "../../named-services.ts";
 import { answerTo, type DnsAnswer, type DnsCode } from "../core/dns-answer.ts";
 import { type DnsEndpoint, dnsEndpoints } from "../core/dns-endpoint.ts";
 import { type DnsQuery, readQuery } from "./dns-query.ts";

@@ -1,0 +1,138 @@
+import { parseHostPort } from "../../../core/model/host-port.ts";
+import { isLoopback } from "../../../core/model/loopback.ts";
+import { knownReplicas } from "../../../core/replication/hearsay.ts";
+import type { MemberView } from "../../../core/replication/member.ts";
+import { FORGET_AFTER_MS, SUSPECT_AFTER_MS } from "../../../core/replication/membership.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { ReplicaAddress } from "../../../ports/destination.ts";
+import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
+import { type ClusterMembers, isGivenUp, isSilent } from "./cluster-members.ts";
+import { ReplicaPorts } from "./replica-ports.ts";
+
+export interface MissingReplicasOptions {
+  readonly clock: Clock;
+  readonly members: ClusterMembers;
+  readonly selfId: string;
+  /** Of this replica. */
+  readonly address: string;
+  /** Those that the last run knew. */
+  readonly formerPeers: readonly ReplicaAddress[];
+  readonly prober: Prober<TcpProbeTarget> | undefined;
+  /** All replicas run on this machine: loopback addresses can be probed. */
+  readonly isOneMachine: () => boolean;
+}
+
+/** A replica that this one does not hear. */
+export interface MissingReplica extends ReplicaAddress {
+  readonly silentMs: number;
+  /** This run has never heard it: it is known from the disk, or from other replicas. */
+  readonly isUnmet: boolean;
+  /** False when its port is closed, or it has been silent for so long that no partition explains it. */
+  readonly mayServe: boolean;
+}
+
+/** The replicas that may be running out of this one's reach, from all that it knows of them. */
+export class MissingReplicas {
+  readonly #options: MissingReplicasOptions;
+  readonly #ports: ReplicaPorts;
+  readonly #startedAtMs: number;
+
+  constructor(options: MissingReplicasOptions) {
+    this.#options = options;
+    this.#ports = new ReplicaPorts(options.prober);
+    this.#startedAtMs = options.clock.nowMs();
+  }
+
+  /** One that said goodbye is listed when its port is open: it has started again, and is cut off. */
+  list(): MissingReplica[] {
+    const members = this.#members();
+    const silent = members
+      .filter(
+        (one) => isSilent(one) && (one.state !== "left" || this.#isOpen(one.origin.replicaId)),
+      )
+      .map(({ origin, address, silentMs }) =>
+        this.#missing(origin.replicaId, address, silentMs, false),
+      );
+    return [...silent, ...this.#unmetPeers(), ...this.#mentioned(members)];
+  }
+
+  /** Whether a replica is known to have no clients. */
+  isDown(replicaId: string): boolean {
+    const port = this.#ports.stateOf(replicaId);
+    const hasLeft = this.#options.members.membership.stateOf(replicaId) === "left";
+    return port === "closed" || (hasLeft && port !== "open");
+  }
+
+  /** For the next run, which may start without hearing them. */
+  peers(): ReplicaAddress[] {
+    const members = this.#members().filter((one) => one.state !== "left" && !isGivenUp(one));
+    return [
+      ...members.map(({ origin: { replicaId }, address }) => ({ replicaId, address })),
+      ...this.#unmetPeers()
+        .filter((one) => !isGivenUp(one))
+        .map(({ replicaId, address }) => ({ replicaId, address })),
+    ];
+  }
+
+  /** To be called each second. */
+  probe(): void {
+    const members = this.#members();
+    // Another replica may have the address by now.
+    const taken = new Set(members.filter((one) => !isSilent(one)).map(({ address }) => address));
+    const silent = members
+      .filter(isSilent)
+      .map(({ origin: { replicaId }, address, silentMs }) => ({ replicaId, address, silentMs }));
+    this.#ports.probe(
+      [...silent, ...this.#unmetPeers()].filter(
+        (one) =>
+          (!isGivenUp(one) || this.#isOpen(one.replicaId)) &&
+          !taken.has(one.address) &&
+          this.#canProbe(one.address),
+      ),
+    );
+  }
+
+  stop(): void {
+    this.#ports.stop();
+  }
+
+  #members(): MemberView[] {
+    return this.#options.members.membership.members(this.#options.clock.nowMs());
+  }
+
+  #isOpen(replicaId: string): boolean {
+    return this.#ports.stateOf(replicaId) === "open";
+  }
+
+  #canProbe(address: string): boolean {
+    if (parseHostPort(address) === undefined || address === this.#options.address) return false;
+    return !isLoopback(address) || this.#options.isOneMachine();
+  }
+
+  #missing(replicaId: string, address: string, silentMs: number, isUnmet: boolean): MissingReplica {
+    const port = this.#ports.stateOf(replicaId);
+    const mayServe = port === "open" || (port === undefined && !isGivenUp({ silentMs }));
+    return { replicaId, address, silentMs, isUnmet, mayServe };
+  }
+
+  #unmetPeers(): MissingReplica[] {
+    const { clock, members, formerPeers } = this.#options;
+    const silentMs = clock.nowMs() - this.#startedAtMs;
+    return formerPeers
+      .filter(({ replicaId }) => members.membership.stateOf(replicaId) === undefined)
+      .map(({ replicaId, address }) => this.#missing(replicaId, address, silentMs, true))
+      .filter(
+        ({ mayServe }) => silentMs < FORGET_AFTER_MS && (mayServe || !isGivenUp({ silentMs })),
+      );
+  }
+
+  /** Hearsay does not say whether a replica has said goodbye, so one that no replica hears counts for little. */
+  #mentioned(members: readonly MemberView[]): MissingReplica[] {
+    return knownReplicas(members, this.#options.selfId)
+      .filter((one) => one.state === "unheard" && !isGivenUp(one))
+      .map(({ replicaId, silentMs }) => ({
+        ...{ replicaId, address: "", silentMs, isUnmet: true },
+        mayServe: silentMs < SUSPECT_AFTER_MS,
+      }));
+  }
+}

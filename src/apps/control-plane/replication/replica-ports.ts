@@ -1,0 +1,48 @@
+import { splitHostPort } from "../../../core/model/host-port.ts";
+import type { ReplicaAddress } from "../../../ports/destination.ts";
+import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
+
+/** A port responds within a round trip. */
+const PROBE_TIMEOUT_MS = 1_000;
+
+/** The ports of replicas that are not heard. One that refuses has no clients; one that accepts may have some. */
+export class ReplicaPorts {
+  readonly #prober: Prober<TcpProbeTarget> | undefined;
+  readonly #abort = new AbortController();
+  readonly #states = new Map<string, "open" | "closed">();
+  readonly #underWay = new Set<string>();
+
+  constructor(prober: Prober<TcpProbeTarget> | undefined) {
+    this.#prober = prober;
+  }
+
+  /** `undefined` without a response to the last probe. */
+  stateOf(replicaId: string): "open" | "closed" | undefined {
+    return this.#states.get(replicaId);
+  }
+
+  /** Called each second, because a replica may start again without being heard. */
+  probe(silent: readonly ReplicaAddress[]): void {
+    const ids = new Set(silent.map(({ replicaId }) => replicaId));
+    for (const id of this.#states.keys()) if (!ids.has(id)) this.#states.delete(id);
+    for (const one of silent) void this.#probe(one);
+  }
+
+  stop(): void {
+    this.#abort.abort();
+  }
+
+  async #probe({ replicaId, address }: ReplicaAddress): Promise<void> {
+    if (this.#prober === undefined || this.#underWay.has(replicaId)) return;
+    this.#underWay.add(replicaId);
+    const target = { kind: "tcp", ...splitHostPort(address) } as const;
+    const { ok, isRefused } = await this.#prober.probe(
+      target,
+      PROBE_TIMEOUT_MS,
+      this.#abort.signal,
+    );
+    this.#underWay.delete(replicaId);
+    if (ok || isRefused) this.#states.set(replicaId, ok ? "open" : "closed");
+    else this.#states.delete(replicaId);
+  }
+}
