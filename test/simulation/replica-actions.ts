@@ -42,7 +42,8 @@ export const REPLICA_ACTIONS = {
   },
   clock_step(world, { who, what }) {
     const replica = replicaOf(world, who);
-    replica.wallStepMs = (what - 500) * 7_200;
+    // Two clocks that differ by more than the retention make replicas forget what has ended.
+    replica.wallStepMs = (what - 500) * (world.replicas.length === 1 ? 7_200 : 2_400);
     world.say(`the wall clock of ${replica.name} jumps to ${replica.wallStepMs} ms`);
     return true;
   },

@@ -140,8 +140,9 @@ function restoreLastRun(
 }
 
 function keepSnapshots(
-  { clock, log, store, replicaId }: ControlPlaneOptions,
-  { registry, cluster, discovery }: ReplicaParts,
+  { log, store, replicaId }: ControlPlaneOptions,
+  // The cluster's clock dates the ends, so a restart must measure their age by it.
+  { registry, cluster, discovery, sharedClock: clock }: ReplicaParts,
   { header }: LoadedState,
   epoch: number,
 ): SnapshotKeeper {

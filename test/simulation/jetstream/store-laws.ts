@@ -24,6 +24,8 @@ export class StoreLaws {
   readonly #world: World;
   /** By change and revision number, because a restored stream gives its numbers again. */
   readonly #orders = new Map<string, number>();
+  /** A repair may store a change again under its former number. */
+  readonly #firstOrders = new Map<string, number>();
   /** What must be in force at the end, unless something was stored later. */
   readonly #promised = new Map<ResourceKey, { order: number; spec: string | undefined }>();
   #count = 0;
@@ -38,7 +40,9 @@ export class StoreLaws {
       if (changeId && !this.hasRepair && seen.get(change) === jetStream.replacedCount)
         world.violate(`a change of ${key} is stored twice`);
       seen.set(change, jetStream.replacedCount);
-      this.#orders.set(`${changeId} ${revision}`, ++this.#count);
+      const stored = `${changeId} ${revision}`;
+      this.#orders.set(stored, ++this.#count);
+      if (!this.#firstOrders.has(stored)) this.#firstOrders.set(stored, this.#count);
     });
   }
 
@@ -66,7 +70,8 @@ export class StoreLaws {
       if (now !== undefined) held.set(key, now);
       if (former === undefined || now?.spec === former.spec) return;
       const isRepaired = this.hasRepair && now?.etag.split("-")[0] !== former.etag.split("-")[0];
-      if (!isRepaired && this.#orderOf(now) < this.#orderOf(former))
+      const formerOrder = this.#firstOrders.get(`${former.changeId} ${former.revision}`) ?? 0;
+      if (!isRepaired && this.#orderOf(now) < formerOrder)
         this.#world.violate(
           `${name} rolls back ${key} from ${former.revision} to ${now?.revision}`,
         );
