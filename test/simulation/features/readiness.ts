@@ -127,9 +127,10 @@ class ReadinessLaws {
         if (run === undefined || state === undefined || !knows(this.#world, name, other.name))
           continue;
         if (state.some((process) => process.registrationId === registrationId)) continue;
-        const isNew = timeline.nowMs - run.startedAtMs < APART_MS;
-        const hasNoClients = isNew || other.isStopping || this.#wereApart(name, other.name);
-        if (!hasNoClients || this.#runs.get(name)?.bus.state.isConnected !== true)
+        if (other.isStopping || timeline.nowMs - run.startedAtMs < APART_MS) continue;
+        // A client asks every 5 s, so the response may be about the time before an outage.
+        const offMs = timeline.nowMs - (this.#runs.get(name)?.offSinceMs ?? timeline.nowMs);
+        if (offMs > 10_000 || !this.#wereApart(name, other.name))
           this.#world.violate(`${name} announced ${registrationId}, which ${other.name} lacks`);
       }
     }
