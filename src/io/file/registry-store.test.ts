@@ -39,6 +39,7 @@ const HEADER: SnapshotHeader = {
   hlc: 1_700_000_000_001 * 1024,
   savedAtWallMs: 1_700_000_000_002,
   tombstones: [TOMBSTONE],
+  peers: [{ replicaId: "weir-1", address: "10.0.0.6:7400" }],
 };
 
 function record(number: number): SnapshotRecord {
