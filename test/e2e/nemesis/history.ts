@@ -38,7 +38,7 @@ export interface ProcessRecord {
   readonly startedMs: number;
   /** Set if its client must report within that time. */
   readonly leaseMs?: number;
-  /** Its agent's `/ready`, or its first confirmed registration. */
+  /** Its agent's `/serving`, or its first confirmed registration. */
   readyMs?: number;
   /** Registrations and heartbeats. Those of an agent are not visible. */
   readonly reports: Confirmation[];

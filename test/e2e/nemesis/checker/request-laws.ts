@@ -28,7 +28,7 @@ function ableToServe(timeline: Timeline, request: RequestRecord) {
       cutsOff?.includes(caller) &&
       overlap({ startMs, endMs: endMs + RECOVERY_MS + SPREAD_MS }, request),
   );
-  // Only an agent's /ready promises that callers can learn of an instance.
+  // Only an agent's /serving promises that callers can learn of an instance.
   const ready = isCutOff
     ? []
     : timeline.live(service, request).filter(({ way }) => way === "agent");

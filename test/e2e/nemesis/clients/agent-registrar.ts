@@ -33,7 +33,7 @@ export async function startAgentRegistrar(
   await process.start();
   recorder.repeat(READY_POLL_MS, async () => {
     if (record.stoppedMs !== undefined) return false;
-    if ((await httpCall(`http://${admin}/ready`)).status !== 200) return true;
+    if ((await httpCall(`http://${admin}/serving`)).status !== 200) return true;
     record.readyMs = recorder.nowMs();
     return false;
   });
