@@ -15,7 +15,7 @@ export interface Follower {
   changed(view: ServiceView, before: number): boolean;
   /** `isComplete` became true: from now on a service that is not listed does not exist. */
   completed?(): void;
-  /** Before that, the instances from before this replica's start arrived: lists of all services may be given. */
+  /** Before that, the instances from before this replica's start arrived, or those of its peers: more lists may be given. */
   restored?(): void;
   /** The agents that may send requests to the service. The follower reports changes to `FollowedServices.progressed`. */
   agentsOf(service: ServiceKey): Iterable<ServiceAgent>;

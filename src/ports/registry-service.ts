@@ -118,6 +118,8 @@ export interface RegistryService {
   readonly replicaId: string;
   /** Whether a service that is not found does not exist. */
   readonly isComplete: boolean;
+  /** It has not had the instances of the other replicas since its start, so every list is likely to be short. */
+  readonly awaitsPeers: boolean;
   /** @param read makes the registration ready; what it throws counts as a refusal, too */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
   /** For a protocol that acts on a registration without another of these methods. */

@@ -54,6 +54,10 @@ export class RegistryAccess implements RegistryService {
     return this.#discovery.isComplete;
   }
 
+  get awaitsPeers(): boolean {
+    return this.#discovery.awaitsPeers;
+  }
+
   register(caller: Principal, read: () => RegisterInput): InstanceRecord {
     return this.#guard.admit(caller, read, (input) => this.#replica.register(input));
   }

@@ -21,7 +21,7 @@ export function serviceFor(
 }
 
 export interface NamedViews {
-  /** Of those that exist. */
+  /** Of those that exist; none while the replica awaits its peers, because a short list would replace a client's whole one. */
   readonly views: readonly ServiceView[];
   /** Changes whenever one of them does, or `isComplete`. */
   readonly version: number;
@@ -44,7 +44,8 @@ export async function viewsSince(
     registry.changedSince(caller, key, version, until).catch(unlessMissing);
   const present = (): Promise<States> => Promise.all(keys.map((key) => since(key, -1, signal)));
   let states = await present();
-  const version = (): number => 2 * versionOf(states) + Number(registry.isComplete);
+  const version = (): number =>
+    4 * versionOf(states) + 2 * Number(!registry.awaitsPeers) + Number(registry.isComplete);
   if (version() === known && !signal.aborted) {
     const done = new AbortController();
     const end = (): void => done.abort("the wait is over");
@@ -57,7 +58,7 @@ export async function viewsSince(
     });
     states = await present();
   }
-  const views = states.flatMap((state) => state?.view ?? []);
+  const views = registry.awaitsPeers ? [] : states.flatMap((state) => state?.view ?? []);
   return { views, version: version(), isComplete: registry.isComplete };
 }
 

@@ -48,7 +48,7 @@ export class ChangeWaits implements Follower {
   }
 
   restored(): void {
-    this.#end(ANY);
+    this.completed();
   }
 
   /** A polling client is not known to send requests, so drains do not wait for it. */

@@ -22,6 +22,8 @@ export class Discovery implements RegistryObserver, FollowedServices {
   isSettled = false;
   /** It has the instances from before its start: from a settled peer, or from its disk when it runs alone. */
   isRestored = false;
+  /** In a cluster, until it first has the instances of its peers: its disk holds only those that it owned. */
+  awaitsPeers = false;
   #isCutOff = false;
   readonly #services = new Map<ServiceKey, PublishedService>();
   readonly #staged = new Set<PublishedService>();
@@ -127,6 +129,13 @@ export class Discovery implements RegistryObserver, FollowedServices {
   restored(): void {
     this.commit();
     this.isRestored = true;
+    for (const follower of this.#followers) follower.restored?.();
+  }
+
+  /** Ends `awaitsPeers`, and tells followers. */
+  metPeers(): void {
+    this.commit();
+    this.awaitsPeers = false;
     for (const follower of this.#followers) follower.restored?.();
   }
 

@@ -117,6 +117,7 @@ export class Cluster {
     const { members, registry, discovery, clock, clusterClock, log, softwareVersion } = context;
     const self = { replicaId: registry.replicaId, epoch: context.epoch };
     this.members = members;
+    discovery.awaitsPeers = true;
     this.releases = new MixedReleases(() => this.#gateFacts(), clock, log);
     const flags = () => ({
       isLeaving: this.#isLeaving,
@@ -279,6 +280,7 @@ export class Cluster {
     if (this.contact.isCutOff) discovery.setCutOff(true);
     else if (this.isSynced) {
       discovery.setCutOff(false);
+      if (discovery.awaitsPeers) discovery.metPeers();
       if (!discovery.isRestored && this.#hasAllOfSettledPeer()) discovery.restored();
     }
   }

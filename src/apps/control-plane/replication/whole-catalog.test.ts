@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { TestConsul } from "../../../../test/support/consul-door.ts";
 import { anInput } from "../../../../test/support/control-plane.ts";
 import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import { nacosApi } from "../compat/nacos/nacos-api.ts";
 import type { ControlPlane } from "../start.ts";
 
 const SLOW = { settleAfterMs: 90_000 };
@@ -68,4 +69,27 @@ test("a Consul client that waits with the index of another replica gets its list
   void consul.get("/v1/catalog/services?index=7").then(({ body }) => lists.push(body));
   await cluster.pass(20_000);
   expect(lists).toEqual([{ consul: [], orders: [] }]);
+});
+
+test("a replica gives Consul and Nacos no list of its own instances alone before it has met its peers", async () => {
+  const cluster = await withOrders(SLOW);
+  cluster.network.outage();
+  const fresh = cluster.replica("two", "two", SLOW);
+  fresh.replica.register(anInput({ id: "own", leaseMs: 300_000 }));
+  const consul = new TestConsul(fresh, cluster.clock);
+  const nacos = nacosApi(fresh.access.registry, cluster.clock);
+  const pushed: unknown[] = [];
+  nacos.connect(consul.caller, { send: async ({ body }) => void pushed.push(body), fail() {} });
+  const body = { serviceName: "orders", subscribe: true };
+  await cluster.pass(1_000);
+  await nacos.request(consul.caller, { type: "SubscribeServiceRequest", body });
+  await cluster.pass(10_000);
+  for (const path of ["/v1/health/service/orders", "/v1/catalog/services"])
+    expect(await consul.get(path)).toMatchObject({ status: 503 });
+  expect(pushed).toEqual([]);
+
+  cluster.network.restore();
+  await cluster.pass(10_000);
+  expect((await consul.get("/v1/health/service/orders")).body).toHaveLength(2);
+  expect(pushed).toMatchObject([{ serviceInfo: { hosts: [{}, {}] } }]);
 });

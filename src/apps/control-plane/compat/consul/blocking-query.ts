@@ -3,6 +3,7 @@ import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
+import type { RegistryService } from "../../../../ports/registry-service.ts";
 import type { WaitingQueries } from "../../waiting-queries.ts";
 import { goDurationMs } from "./go-duration.ts";
 import type { SharedAnswer } from "./shared-answer.ts";
@@ -14,17 +15,24 @@ const MAX_WAIT_MS = 600_000;
 /** A client may bring a body that this replica has yet to receive. It waits this long before it gets this replica's. */
 const CATCH_UP_MS = 500;
 
+interface QueryContext {
+  readonly clock: Clock;
+  readonly waiting: WaitingQueries;
+  readonly registry: Pick<RegistryService, "awaitsPeers">;
+}
+
 /**
  * Answers once the body is another one than the caller has, or after `wait`.
  *
  * Until this replica has settled it may lack instances, and Consul's clients take every list for the truth: an empty one ends
  * their traffic, but after an error or without an answer they keep what they have. So a query that can wait waits for that, if it
- * would get an empty list, or has a body that this replica never had; and an empty list is an error.
+ * would get an empty list, or has a body that this replica never had; and an empty list is an error, as is any before it
+ * has met its peers.
  */
 export async function answerQuery(
   answer: SharedAnswer,
   { caller, query, signal }: Pick<RegistryRequest, "caller" | "query" | "signal">,
-  { clock, waiting }: { readonly clock: Clock; readonly waiting: WaitingQueries },
+  { clock, waiting, registry }: QueryContext,
 ): Promise<HttpAnswer> {
   const known = indexIn(query);
   const canWait = query.has("index") || query.has("wait");
@@ -46,7 +54,7 @@ export async function answerQuery(
     cancel();
     signal.removeEventListener("abort", end);
   }
-  if (answer.isEmpty && !answer.isComplete) throw unsettled();
+  if (mayMislead(answer, registry)) throw unsettled();
   return {
     status: 200,
     body: answer.body,
@@ -59,6 +67,10 @@ export async function answerQuery(
   };
 }
 
+function mayMislead(answer: SharedAnswer, { awaitsPeers }: QueryContext["registry"]): boolean {
+  return !answer.isComplete && (answer.isEmpty || awaitsPeers);
+}
+
 function isNewsFor(answer: SharedAnswer, known: number): boolean {
   const isSure = answer.isComplete || (!answer.isEmpty && answer.hasHad(known));
   return isSure && !answer.isAt(known);
@@ -67,7 +79,7 @@ function isNewsFor(answer: SharedAnswer, known: number): boolean {
 function unsettled(): MeshError {
   return new MeshError(
     "NOT_SYNCED",
-    "this server knows of no such instance, but it started a moment ago, or is cut off from its peers, and may not have heard of all: ask again soon",
+    "this server started a moment ago, or is cut off from its peers, and may not have heard of all instances: ask again soon",
   );
 }
 

@@ -34,7 +34,11 @@ export class SharedAnswers {
   /** Answers a query, which may wait. @param variant with the path, the same for the same answer */
   answer(request: RegistryRequest, variant: string, source: AnswerSource): Promise<HttpAnswer> {
     const answer = this.#of(`${request.path.join("/")} ${variant}`, source);
-    return answerQuery(answer, request, { clock: this.#clock, waiting: this.#waiting });
+    return answerQuery(answer, request, {
+      clock: this.#clock,
+      waiting: this.#waiting,
+      registry: this.#registry,
+    });
   }
 
   constant(request: RegistryRequest, body: unknown): Promise<HttpAnswer> {
