@@ -72,8 +72,8 @@ const DOORS: Readonly<Record<DoorName, OpenOne>> = {
       port,
     );
   },
-  nacos(listen, { registry, security: { certificates } }) {
-    const services = nacosServices(nacosApi(registry, systemClock));
+  nacos(listen, { registry, contact, security: { certificates } }) {
+    const services = nacosServices(nacosApi(registry, systemClock, contact));
     return startGrpcServer(listen, services, { certificates }, undefined, "--nacos");
   },
   nacosHttp(listen, { registry, security, contact }, { registryHosts: hostNames }) {

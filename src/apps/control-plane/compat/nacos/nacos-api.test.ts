@@ -125,6 +125,15 @@ test("instances end when their client leaves, and outlive a broken connection", 
   await expect.poll(() => endpoints()).toEqual([]);
 });
 
+test("a closed connection ends no instance while its client may have moved to a replica out of reach", async () => {
+  api = nacosApi(plane.access.registry, clock, { hearsAll: false });
+  connection = connect(CALLER);
+  await ask("InstanceRequest", ofOrders());
+  connection.closed(true);
+  expect(await ask("ServerCheckRequest")).toMatchObject({ resultCode: 200 });
+  expect(endpoints()).toHaveLength(1);
+});
+
 test("a server that stops sends its clients away", () => {
   plane.replica.startDraining(0);
   expect(failures).toMatchObject([{ code: "DRAINING" }]);

@@ -3,6 +3,7 @@ import { MeshError } from "../../../../core/model/mesh-error.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
+import { ALONE, type Contact } from "../../contact.ts";
 import { ANSWERS, type NacosClient } from "./answers.ts";
 import type { NacosApi, NacosConnection, NacosSink } from "./ports/nacos-api.ts";
 import { Registrations } from "./registrations.ts";
@@ -15,7 +16,11 @@ const NOT_CONNECTED = 301;
 const NO_HANDLER = 302;
 
 /** The registry of Nacos' gRPC protocol, so that its clients work without a change. */
-export function nacosApi(registry: RegistryService, clock: Clock): NacosApi {
+export function nacosApi(
+  registry: RegistryService,
+  clock: Clock,
+  contact: Pick<Contact, "hearsAll"> = ALONE,
+): NacosApi {
   /** By their address, which tells to which stream a request belongs. */
   const clients = new Map<string, NacosClient>();
   return {
@@ -47,7 +52,8 @@ export function nacosApi(registry: RegistryService, clock: Clock): NacosApi {
         closed(hasLeft) {
           // The port may have a new owner by now.
           if (clients.get(peer) === client) clients.delete(peer);
-          connection.closed(hasLeft);
+          // A client also closes its connection when it has moved, perhaps to a replica that is not heard.
+          connection.closed(hasLeft && contact.hearsAll);
         },
       };
     },
