@@ -184,7 +184,7 @@ function restart(
     const processes = zonesOf(target).map(({ replica }) => replica.process);
     await Promise.all([target.hold(), ...processes.map((process) => process.end(signal))]);
     await Promise.all(processes.map((process) => process.start()));
-    return undefined;
+    return { isTotal: processes.length === target.mesh.zones.length };
   };
 }
 

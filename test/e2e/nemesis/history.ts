@@ -18,6 +18,8 @@ export interface FaultRecord extends Span {
   readonly stops?: readonly string[];
   /** The replica that loses its disk. */
   readonly wipes?: string;
+  /** All replicas lose their memory: an instance is then on the disk of its owner alone. */
+  readonly isTotal?: boolean;
 }
 
 /** The run does not see which replica an agent talks to. */

@@ -70,6 +70,11 @@ test.each<[string, string, Partial<History>]>([
     { processes: [aProcess(1, 120)], views: [aView(150, [])] },
   ],
   [
+    "service-denied",
+    "a list is empty after all replicas were killed",
+    { faults: [{ ...SPLIT, isTotal: true }], views: [aView(220, [])] },
+  ],
+  [
     "instance-missing",
     "a list lacks one of two",
     { processes: [FIRST, reporting(2)], views: [aView(150, [1])] },
@@ -159,6 +164,14 @@ test.each<[string, Partial<History>]>([
   [
     "an instance is critical after it stalled",
     { stalls: [span(140, 148)], views: [aView(150, [], { failing: [1] })] },
+  ],
+  [
+    "a list is short after all replicas were killed",
+    {
+      faults: [{ ...SPLIT, isTotal: true }],
+      processes: [FIRST, aProcess(2, 0)],
+      views: [aView(220, [1])],
+    },
   ],
   ["a list says that it is incomplete", { views: [aView(150, [], { isPartial: true })] }],
   [

@@ -48,7 +48,7 @@ function wrongView(timeline: Timeline, view: ViewRecord): Violation[] {
     if (!timeline.holdsItsId(one, view.endMs)) {
       return isServed ? violationIn(view, "end-stale", nameOf(one)) : [];
     }
-    return isServed || timeline.mayBeForgotten(one)
+    return isServed || timeline.mayBeForgotten(one, view.endMs)
       ? []
       : violationIn(view, "end-missing", nameOf(one));
   });

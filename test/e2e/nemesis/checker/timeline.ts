@@ -59,8 +59,8 @@ export class Timeline {
   }
 
   /** Whether the replica lost its disk before it had to have told the others. */
-  mayBeLost({ replica, startMs, endMs }: Confirmation): boolean {
-    const untold = { startMs, endMs: this.knownFrom(endMs) };
+  mayBeLost({ replica, ...span }: Confirmation): boolean {
+    const untold = this.#untilKnown(span);
     return this.history.faults.some(
       (fault) =>
         fault.wipes !== undefined &&
@@ -94,13 +94,30 @@ export class Timeline {
   }
 
   /** Whether its one registration, which its client never repeats, may have been lost with a disk. */
-  mayBeForgotten({ way, reports }: ProcessRecord): boolean {
-    return way === "consul-http" && reports.every((report) => this.mayBeLost(report));
+  mayBeForgotten({ way, reports, startedMs }: ProcessRecord, atMs: number): boolean {
+    if (way !== "consul-http") return false;
+    const wipes = this.history.faults
+      .filter(({ wipes }) => wipes !== undefined)
+      .map((wipe) => this.#untilKnown(wipe));
+    const isLastCopyLost = (wipe: Span) =>
+      overlap(wipe, { startMs: startedMs, endMs: atMs }) && this.isRebuilding(wipe);
+    return reports.every((report) => this.mayBeLost(report)) || wipes.some(isLastCopyLost);
+  }
+
+  /** Whether all replicas have restarted, and need not have met since. */
+  isRebuilding(span: Span): boolean {
+    return this.history.faults.some(
+      (fault) => fault.isTotal && overlap(this.#untilKnown(fault), span),
+    );
+  }
+
+  #untilKnown({ startMs, endMs }: Span): Span {
+    return { startMs, endMs: this.knownFrom(endMs) };
   }
 
   #liveSince(one: ProcessRecord, span: Span): number | undefined {
     if (one.readyMs === undefined || one.readyMs > span.startMs) return undefined;
-    if (!this.holdsItsId(one, span.endMs) || this.mayBeForgotten(one)) return undefined;
+    if (!this.holdsItsId(one, span.endMs) || this.mayBeForgotten(one, span.endMs)) return undefined;
     return one.leaseMs === undefined ? one.readyMs : reportingSince(one, one.leaseMs, span);
   }
 }

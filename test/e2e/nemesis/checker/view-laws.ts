@@ -16,6 +16,7 @@ export function wrongDenials(timeline: Timeline): Violation[] {
   return denials.flatMap((denial) => {
     const one = processes.find(({ port }) => port === denial.port);
     if (one === undefined || !timeline.due(one.service, denial).includes(one)) return [];
+    if (timeline.isRebuilding(denial)) return [];
     const detail = `it does not know ${nameOf(one)}`;
     return { law: "instance-denied", atMs: denial.startMs, subject: denial.replica, detail };
   });
@@ -38,7 +39,7 @@ function omissions(timeline: Timeline, view: ViewRecord): Violation[] {
   }
   return due.flatMap((one) => {
     if (failing.includes(one.port)) return violationIn(view, "instance-critical", nameOf(one));
-    if (isPartial || serving.includes(one.port)) return [];
+    if (isPartial || serving.includes(one.port) || timeline.isRebuilding(view)) return [];
     return violationIn(view, "instance-missing", nameOf(one));
   });
 }
