@@ -212,6 +212,7 @@ export class DataPlane {
       this.#watch?.reportTraffic(() => [...sent(), ...served, ...callers]);
       this.#watch?.reportDemand(() => limits.takeDemand());
       this.table.forgetUnused();
+      this.table.applyHeld();
       this.#caller = undefined;
     });
   }

@@ -2,7 +2,7 @@ import type { ResumeToken } from "../core/discovery/update.ts";
 import type { Endpoint } from "../core/model/endpoint.ts";
 import type { ServiceDefaults } from "../core/model/instance.ts";
 import type { OriginPosition } from "../core/model/version-vector.ts";
-import type { DeliveredResource } from "../core/resources/resource.ts";
+import type { DeliveredResource, ResourcesPosition } from "../core/resources/resource.ts";
 
 /** An agent's last known state of a service. */
 export interface SavedService {
@@ -10,6 +10,7 @@ export interface SavedService {
   readonly service: string;
   readonly defaults?: ServiceDefaults;
   readonly resources?: readonly DeliveredResource[];
+  readonly resourcesPosition?: ResourcesPosition;
   readonly endpoints: readonly Endpoint[];
   readonly resume: ResumeToken;
 }

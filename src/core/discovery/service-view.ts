@@ -3,7 +3,7 @@ import type { Endpoint, Removal } from "../model/endpoint.ts";
 import { IdMap } from "../model/id-map.ts";
 import type { ServiceDefaults } from "../model/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../model/names.ts";
-import type { DeliveredResource } from "../resources/resource.ts";
+import type { DeliveredResource, ResourcesPosition } from "../resources/resource.ts";
 import { DigestHistory } from "./digest-history.ts";
 import type { EndpointsUpdate, ServiceUpdate } from "./update.ts";
 
@@ -50,6 +50,7 @@ export class ServiceView {
   defaults: ServiceDefaults | undefined;
   /** Part of the record, like the defaults; most services have none. */
   resources: readonly DeliveredResource[] | undefined;
+  resourcesPosition: ResourcesPosition | undefined;
   /** True from the first registration until the service is forgotten. */
   exists = false;
   readonly #endpoints = new IdMap<Endpoint>();
@@ -244,6 +245,7 @@ export class ServiceView {
       settled,
       defaults,
       ...(resources && { resources }),
+      ...(this.resourcesPosition && { resourcesPosition: this.resourcesPosition }),
     };
   }
 

@@ -2,7 +2,7 @@ import type { Digest } from "../model/digest.ts";
 import type { Endpoint, Removal } from "../model/endpoint.ts";
 import type { ServiceDefaults } from "../model/instance.ts";
 import type { OriginPosition } from "../model/version-vector.ts";
-import type { DeliveredResource } from "../resources/resource.ts";
+import type { DeliveredResource, ResourcesPosition } from "../resources/resource.ts";
 
 /**
  * What travels down a Watch stream about one resource, in core's words. Versions are one
@@ -21,6 +21,7 @@ export interface ServiceUpdate {
   readonly defaults: ServiceDefaults | undefined;
   /** All that the service has; left out when it has none. */
   readonly resources?: readonly DeliveredResource[];
+  readonly resourcesPosition?: ResourcesPosition;
 }
 
 /**

@@ -18,6 +18,14 @@ export interface DeliveredResource {
   readonly revision: number;
 }
 
+/** How new the resources of a service are, in a store that replicas share. */
+export interface ResourcesPosition {
+  /** Revisions of different stores cannot be compared. */
+  readonly store: number;
+  /** Of their last change, which may be a deletion. */
+  readonly revision: number;
+}
+
 export const MAX_RESOURCES = 20_000;
 
 /** Of one spec, as compact JSON. */

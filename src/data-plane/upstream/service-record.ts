@@ -5,7 +5,7 @@ import type { EndpointsUpdate, ServiceUpdate } from "../../core/discovery/update
 import { LIMITS_KIND } from "../../core/limits/limit-spec.ts";
 import type { ServiceDefaults } from "../../core/model/instance.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
-import type { DeliveredResource } from "../../core/resources/resource.ts";
+import type { DeliveredResource, ResourcesPosition } from "../../core/resources/resource.ts";
 import type { Log } from "../../ports/log.ts";
 import { readLimits } from "../limits/service-limits.ts";
 import type { ServiceSettings, UpstreamService } from "./upstream-service.ts";
@@ -18,13 +18,16 @@ export interface ServiceRecord {
   defaults: ServiceDefaults | undefined;
   /** What operators configured for the service, as far as it is in force. */
   resources: readonly DeliveredResource[] | undefined;
+  resourcesPosition?: ResourcesPosition | undefined;
   /** The policy that the service asks for, if this agent does not know it; `""` otherwise. */
   unknownPolicy: string;
   /** Of the replica that sent it; `undefined` for a saved one. */
   recordEpoch?: number;
 }
 
-export type RecordContent = Partial<Pick<ServiceUpdate, "defaults" | "resources">>;
+export type RecordContent = Partial<
+  Pick<ServiceUpdate, "defaults" | "resources" | "resourcesPosition">
+>;
 
 /**
  * A replica sends a record before the endpoints, but none for a service of which it never had one. So settled endpoints

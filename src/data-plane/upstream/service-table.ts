@@ -12,6 +12,8 @@ import type { SavedService } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
 import type { LongConnections } from "./long-connections.ts";
+import { OlderResources } from "./older-resources.ts";
+import { savedService } from "./saved-services.ts";
 import {
   followDefaults,
   followResources,
@@ -81,6 +83,7 @@ export class ServiceTable implements WatchedServices, Requests {
   /** Listeners for changes of a service's endpoints. */
   readonly #followers = new Map<ServiceKey, Set<() => void>>();
   readonly #unused = new UnusedServices();
+  readonly #older = new OlderResources<ServiceEntry>();
   #isFullReported = false;
 
   constructor(options: ServiceTableOptions) {
@@ -205,12 +208,13 @@ export class ServiceTable implements WatchedServices, Requests {
    * @param savedAtMs by this run's monotonic clock, where it may be negative
    */
   restore(services: readonly SavedService[], savedAtMs?: number): void {
-    for (const { namespace, service, defaults, resources, endpoints, resume } of services) {
+    for (const { namespace, service, defaults, endpoints, resume, ...record } of services) {
       const entry =
         this.#entries.get(serviceKey(namespace, service)) ?? this.#add(namespace, service);
       if (entry === undefined || entry.origin !== "waiting") continue;
       entry.set.restore(endpoints, resume);
-      this.#setResources(entry, resources);
+      entry.resourcesPosition = record.resourcesPosition;
+      this.#setResources(entry, record.resources);
       this.#secure(entry);
       if (defaults !== undefined) this.#setDefaults(entry, defaults);
       entry.upstream.update(entry.set.endpoints());
@@ -223,19 +227,8 @@ export class ServiceTable implements WatchedServices, Requests {
 
   /** The services to save for the next run. */
   saved(): SavedService[] {
-    const saved: SavedService[] = [];
-    for (const { key, set, defaults, resources, origin, upstream } of this.#entries.values()) {
-      const resume = set.resumeToken();
-      const isEmpty = set.endpoints().length === 0 && upstream.rules === undefined;
-      if (origin === "waiting" || resume === undefined || isEmpty) continue;
-      const service = { ...splitServiceKey(key), endpoints: set.endpoints(), resume };
-      saved.push({
-        ...service,
-        ...(defaults && { defaults }),
-        ...(resources && { resources }),
-      });
-    }
-    return saved;
+    const answered = [...this.#entries.values()].filter(({ origin }) => origin !== "waiting");
+    return answered.flatMap((entry) => savedService(entry) ?? []);
   }
 
   inFlightOf(key: ServiceKey, { id, registrationId }: Endpoint): number {
@@ -274,9 +267,16 @@ export class ServiceTable implements WatchedServices, Requests {
     return result;
   }
 
+  /** To be called now and then: applies older resources whose replica has not caught up in time. */
+  applyHeld(): void {
+    for (const [entry, { content, epoch }] of this.#older.due(this.#options.clock.nowMs()))
+      this.#applyRecord(entry, content, epoch);
+  }
+
   #applyRecord(entry: ServiceEntry, update: RecordContent, epoch: number): ApplyResult | undefined {
     entry.recordEpoch = epoch;
-    const refusal = this.#setResources(entry, update.resources);
+    const isNewest = this.#older.admit(entry, update, epoch, this.#options.clock.nowMs());
+    const refusal = isNewest ? this.#setResources(entry, update.resources) : "";
     const fault = this.#setDefaults(entry, update.defaults);
     this.#secure(entry);
     if (entry.origin !== "waiting") this.#changed(entry.key);

@@ -92,7 +92,8 @@ export function serviceRecord({
   service,
   defaults,
   resources = [],
-}: Pick<ServiceUpdate, "namespace" | "service" | "resources"> & {
+  resourcesPosition: position,
+}: Pick<ServiceUpdate, "namespace" | "service" | "resources" | "resourcesPosition"> & {
   readonly defaults?: ServiceUpdate["defaults"];
 }): ServiceMessage {
   return {
@@ -104,12 +105,24 @@ export function serviceRecord({
     hasConflictingDefaults: false,
     portProtocols: [],
     resources: resources.map((one) => ({ ...one, revision: BigInt(one.revision) })),
+    resourcesPosition: position && {
+      store: BigInt(position.store),
+      revision: BigInt(position.revision),
+    },
   };
 }
 
-export function resourcesOf(record: ServiceMessage | undefined): Pick<ServiceUpdate, "resources"> {
+export function resourcesOf(
+  record: ServiceMessage | undefined,
+): Pick<ServiceUpdate, "resources" | "resourcesPosition"> {
   const resources = record?.resources.map((one) => ({ ...one, revision: Number(one.revision) }));
-  return resources?.length ? { resources } : {};
+  const { store, revision } = record?.resourcesPosition ?? {};
+  return {
+    ...(resources?.length ? { resources } : {}),
+    ...(revision !== undefined && {
+      resourcesPosition: { store: Number(store), revision: Number(revision) },
+    }),
+  };
 }
 
 /** All fields before the lists and the digest, which follow in the order of their field numbers. */

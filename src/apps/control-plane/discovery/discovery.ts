@@ -7,13 +7,18 @@ import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
 import { type PolicyOverrides, withOverrides } from "../../../core/policies/service-policy.ts";
 import type { InstanceRecord, RegisteredService } from "../../../core/registry/record.ts";
 import type { RegistryObserver } from "../../../core/registry/registry-listener.ts";
-import type { DeliveredResource } from "../../../core/resources/resource.ts";
+import type { DeliveredResource, ResourcesPosition } from "../../../core/resources/resource.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";
 import { Coalescer } from "./coalescer.ts";
 
 /** The weight that clients get for an endpoint as it was registered. */
 type Weigh = (key: ServiceKey, registered: Endpoint) => number;
+
+interface AttachedResources {
+  readonly list: readonly DeliveredResource[] | undefined;
+  readonly position: ResourcesPosition | undefined;
+}
 
 /** Turns the registry's changes into versions of services, and sends each to its followers. */
 export class Discovery implements RegistryObserver, FollowedServices {
@@ -30,7 +35,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
   /** Operators' policies, also of services that no instance has registered. */
   readonly #overrides = new Map<ServiceKey, PolicyOverrides>();
   /** The resources that agents receive, likewise. */
-  readonly #resources = new Map<ServiceKey, readonly DeliveredResource[]>();
+  readonly #resources = new Map<ServiceKey, AttachedResources>();
   /** Services that exist because of their resources, whatever the registry knows. */
   readonly #virtual = new Set<ServiceKey>();
   readonly #followers: Follower[] = [];
@@ -107,9 +112,15 @@ export class Discovery implements RegistryObserver, FollowedServices {
    * Sets the resources in the service's record. `publish` sends the change.
    * @param isVirtual they make the service exist without instances
    */
-  attach(key: ServiceKey, resources: readonly DeliveredResource[], isVirtual = false): void {
-    if (resources.length === 0) this.#resources.delete(key);
-    else this.#resources.set(key, resources);
+  attach(
+    key: ServiceKey,
+    resources: readonly DeliveredResource[],
+    isVirtual = false,
+    position?: ResourcesPosition,
+  ): void {
+    if (resources.length === 0 && position === undefined) this.#resources.delete(key);
+    else
+      this.#resources.set(key, { list: resources.length === 0 ? undefined : resources, position });
     if (isVirtual) this.#virtual.add(this.#stage(key).view.key);
     else if (this.#virtual.delete(key) && !this.#stage(key).isRegistered) this.forgotten(key);
     this.overrule(key, this.#overrides.get(key));
@@ -279,7 +290,7 @@ class PublishedService {
   }
 
   /** Publishes the staged changes as one version; the last of several changes to an id wins. */
-  commit(version: number, weigh: Weigh, resources: readonly DeliveredResource[] | undefined): void {
+  commit(version: number, weigh: Weigh, resources: AttachedResources | undefined): void {
     for (const change of this.#changes) {
       if ("reason" in change) this.view.remove(change, version);
       else this.view.upsert(withWeight(change, weigh(this.view.key, change)), version);
@@ -288,7 +299,8 @@ class PublishedService {
     // The first registration of a service that already has resources, without defaults of its own.
     const isFirst = (this.#overrides ?? resources) !== undefined && this.view.serviceVersion === 0;
     if (this.#hasNewDefaults || isFirst) {
-      this.view.resources = resources;
+      this.view.resources = resources?.list;
+      this.view.resourcesPosition = resources?.position;
       this.view.setDefaults(withOverrides(this.#defaults, this.#overrides), version);
     }
     this.#hasNewDefaults = false;

@@ -3,6 +3,7 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import {
   type DeliveredResource,
   type ResourceKey,
+  type ResourcesPosition,
   resourceKey,
   serviceOfResource,
   splitResourceKey,
@@ -35,7 +36,7 @@ export class Delivery {
     this.#store = store;
     this.#kinds = kinds;
     this.#discovery = discovery;
-    for (const { key } of store.history.list()) this.#attach(serviceOfResource(key));
+    for (const { key } of store.history.latest()) this.#attach(serviceOfResource(key));
     this.stop = store.watch((key) => this.#changed(key));
   }
 
@@ -118,7 +119,18 @@ export class Delivery {
       const { data } = kind?.needsNoInstances ? kind.schema.safeParse(JSON.parse(spec)) : {};
       return data !== undefined && kind?.needsNoInstances?.(data);
     });
-    this.#discovery.attach(service, resources, needsNoInstances);
+    this.#discovery.attach(service, resources, needsNoInstances, this.#positionOf(service));
+  }
+
+  #positionOf(service: ServiceKey): ResourcesPosition | undefined {
+    const { history, shared } = this.#store;
+    const revisions = this.#kinds
+      .filter(({ isForAgents }) => isForAgents)
+      .map(({ name }) => history.newest(resourceKey(name, service))?.revision ?? 0);
+    const revision = Math.max(0, ...revisions);
+    return shared === undefined || revision === 0
+      ? undefined
+      : { store: shared.identity, revision };
   }
 
   #kindOf(key: ResourceKey): ResourceKind | undefined {

@@ -232,6 +232,16 @@ export interface Service {
   portProtocols: Protocol[];
   /** The resources that its agents use, all of them each time. Set in Watch only. */
   resources: ServiceResource[];
+  /** How new `resources` are. Set by replicas of a cluster, once the service has had any. */
+  resourcesPosition: ResourcesPosition | undefined;
+}
+
+/** Lets an agent see that a replica has older resources than its former one. */
+export interface ResourcesPosition {
+  /** Identifies the store; revisions of different stores cannot be compared. */
+  store: bigint;
+  /** Of the last change of any of them, which may be a deletion. */
+  revision: bigint;
 }
 
 /** A resource as agents receive it: see ResourceService. */
@@ -832,6 +842,7 @@ function createBaseService(): Service {
     hasConflictingDefaults: false,
     portProtocols: [],
     resources: [],
+    resourcesPosition: undefined,
   };
 }
 
@@ -864,6 +875,9 @@ export const Service: MessageFns<Service> = {
     }
     for (const v of message.resources) {
       ServiceResource.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.resourcesPosition !== undefined) {
+      ResourcesPosition.encode(message.resourcesPosition, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -953,6 +967,77 @@ export const Service: MessageFns<Service> = {
             }
 
             message.resources.push(ServiceResource.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.resourcesPosition = ResourcesPosition.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseResourcesPosition(): ResourcesPosition {
+  return { store: 0n, revision: 0n };
+}
+
+export const ResourcesPosition: MessageFns<ResourcesPosition> = {
+  encode(message: ResourcesPosition, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.store !== 0n) {
+      if (BigInt.asUintN(64, message.store) !== message.store) {
+        throw new globalThis.Error("value provided for field message.store of type uint64 too large");
+      }
+      writer.uint32(8).uint64(message.store);
+    }
+    if (message.revision !== 0n) {
+      if (BigInt.asUintN(64, message.revision) !== message.revision) {
+        throw new globalThis.Error("value provided for field message.revision of type uint64 too large");
+      }
+      writer.uint32(16).uint64(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ResourcesPosition {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseResourcesPosition();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.store = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.revision = reader.uint64() as bigint;
             continue;
           }
         }

@@ -88,6 +88,7 @@ export function discoveryHandlers(
           hasConflictingDefaults: false,
           portProtocols: [],
           resources: [],
+          resourcesPosition: undefined,
         },
         endpoints: [],
         epoch: BigInt(epoch),

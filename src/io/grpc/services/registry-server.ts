@@ -127,6 +127,7 @@ export function serviceToWire(service: RegisteredService): Service {
     portProtocols: protocols.sort((a, b) => b[1] - a[1]).map(([one]) => protocolToWire(one)),
     hasConflictingDefaults: service.hasConflictingDefaults,
     resources: [],
+    resourcesPosition: undefined,
   };
 }
 

@@ -86,6 +86,10 @@ export class NatsStore implements ResourceStore, SharedStore {
     });
   }
 
+  get identity(): number {
+    return this.#copy.identity;
+  }
+
   get history(): ResourceHistory {
     return this.#copy.history;
   }

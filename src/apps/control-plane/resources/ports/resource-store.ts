@@ -31,6 +31,8 @@ export interface ResourceStore {
 }
 
 export interface SharedStore {
+  /** See `SavedResources`. */
+  readonly identity: number;
   /**
    * Clears the history of a deleted resource; for the leader only. A small marker with the term stays, so that
    * a replica that was offline for months does not take its old copy for current.

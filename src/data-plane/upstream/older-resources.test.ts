@@ -1,0 +1,63 @@
+import { expect, test } from "vitest";
+import { A, EPOCH, snapshot } from "../../../test/support/endpoint-updates.ts";
+import { watching } from "../../../test/support/watching.ts";
+import type { ServiceUpdate } from "../../core/discovery/update.ts";
+import { decodeService, encodeService } from "../../io/wire/saved-service.ts";
+import { HOLD_MS } from "./older-resources.ts";
+
+const OTHER = EPOCH + 1;
+
+function record(revision: number, { store = 1, isDeleted = false } = {}): ServiceUpdate {
+  return {
+    ...{ type: "service", namespace: "default", service: "orders", version: 1, settled: true },
+    defaults: undefined,
+    ...(!isDeleted && { resources: [{ kind: "Access", spec: "{}", revision }] }),
+    resourcesPosition: { store, revision },
+  };
+}
+
+/** It has revision 5. */
+function anAgent() {
+  const { table, clock } = watching();
+  table.apply(record(5), EPOCH);
+  table.apply(snapshot([A]), EPOCH);
+  return { table, clock, revision: () => table.saved()[0]?.resources?.[0]?.revision };
+}
+
+test.each([
+  ["keeps its own when the next replica has an older one", record(4), OTHER, 5],
+  ["keeps its own when the next replica has never had one", snapshot([A]), OTHER, 5],
+  [
+    "keeps its own when the next replica has an older deletion",
+    record(4, { isDeleted: true }),
+    OTHER,
+    5,
+  ],
+  ["takes a later one", record(6), OTHER, 6],
+  ["takes a later deletion", record(6, { isDeleted: true }), OTHER, undefined],
+  ["takes that of a new store", record(1, { store: 2 }), OTHER, 1],
+  ["goes back with its own replica", record(4), EPOCH, 4],
+])("an agent with a resource %s", (_, update, epoch, expected) => {
+  const { table, revision } = anAgent();
+  table.apply(update, epoch);
+  expect(revision()).toBe(expected);
+});
+
+test("an agent follows a replica that does not catch up, after a while", () => {
+  const { table, clock, revision } = anAgent();
+  table.apply(record(3), OTHER);
+  clock.advance(HOLD_MS - 1);
+  table.apply(record(4), OTHER);
+  table.applyHeld();
+  expect(revision()).toBe(5);
+  clock.advance(1);
+  table.applyHeld();
+  expect(revision()).toBe(4);
+});
+
+test("an agent that restarts does not go back either", () => {
+  const { table } = watching();
+  table.restore(anAgent().table.saved().map(encodeService).map(decodeService));
+  table.apply(record(4), OTHER);
+  expect(table.saved()[0]?.resources).toMatchObject([{ revision: 5 }]);
+});
