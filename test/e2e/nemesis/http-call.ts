@@ -1,4 +1,4 @@
-import { request as plainRequest } from "node:http";
+import { Agent as PlainAgent, request as plainRequest } from "node:http";
 import { type Agent, request as secureRequest } from "node:https";
 
 /** As registries' clients are usually set: a replica that takes longer is left for another one. */
@@ -6,6 +6,11 @@ const TIMEOUT_MS = 3_000;
 
 /** Failures before the first byte was sent. */
 const UNSENT = ["ECONNREFUSED", "EHOSTUNREACH"];
+
+/** Unused connections end here first, so that no request meets the server's own end of one. */
+export const KEEP_ALIVE = { keepAlive: true, timeout: 3_000 };
+
+const PLAIN = new PlainAgent(KEEP_ALIVE);
 
 /** A response, or why there is none. */
 export interface Answer {
@@ -28,10 +33,10 @@ export interface Call {
   readonly agent?: Agent;
 }
 
-/** One request on a connection of its own, so that none fails for a connection that an earlier fault broke. */
+/** One request. Never rejects. */
 export function httpCall(url: string, call: Call = {}): Promise<Answer> {
-  const { method = "GET", json, timeoutMs = TIMEOUT_MS, agent = false } = call;
-  const request = agent ? secureRequest : plainRequest;
+  const { method = "GET", json, timeoutMs = TIMEOUT_MS, agent = PLAIN } = call;
+  const request = call.agent ? secureRequest : plainRequest;
   const headers = { ...(json && { "content-type": "application/json" }), ...call.headers };
   return new Promise((resolve) => {
     const fail = (error: NodeJS.ErrnoException) => {

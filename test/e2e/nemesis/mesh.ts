@@ -6,7 +6,7 @@ import { waitUntil } from "../../support/wait-until.ts";
 import { Network } from "../cluster/network.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { Way } from "./history.ts";
-import { type Answer, type Call, httpCall } from "./http-call.ts";
+import { type Answer, type Call, httpCall, KEEP_ALIVE } from "./http-call.ts";
 import type { Recorder } from "./recorder.ts";
 import { ZONES } from "./schedule.ts";
 import { MACHINES_PER_ZONE, startZones, type Zone, type ZoneReplica } from "./zones.ts";
@@ -128,6 +128,7 @@ export class Mesh {
     ]);
     if (exit !== 0) throw new Error(stderr);
     this.#tls = new Agent({
+      ...KEEP_ALIVE,
       ca: await readFile(join(this.stage.directory, ".weir/identity/ca.pem")),
     });
     await this.replica(0).process.start();

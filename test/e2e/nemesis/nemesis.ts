@@ -25,6 +25,9 @@ const PAUSES_MS = { deploy: 16_000, change: 8_000 };
 /** After the last repair, for an instance whose replica died to be probed and removed. */
 const END_TIMEOUT_MS = 90_000;
 
+/** Ends the wait for a look without a stall. */
+const BUSY_TIMEOUT_MS = 300_000;
+
 /** The first instances are ready in seconds. */
 const START_TIMEOUT_MS = 120_000;
 
@@ -95,22 +98,25 @@ async function exercise(mesh: Mesh, seed: number, isSmall: boolean): Promise<voi
   await awaitEnd(mesh, views, work);
 }
 
-/** Looks until all is as it must be, or the time for that is over. */
+/** Looks until all is as it must be, or the time for that is over. A look during a stall does not count. */
 async function awaitEnd(mesh: Mesh, views: readonly View[], work: Promise<unknown>): Promise<void> {
   const { recorder } = mesh;
   const { history } = recorder;
-  const deadlineMs = recorder.nowMs() + END_TIMEOUT_MS;
+  const repairedMs = recorder.nowMs();
   await Promise.race([work, delay(END_TIMEOUT_MS / 2, undefined, { ref: false })]);
-  const timeline = new Timeline(history);
-  const lastMs = Math.max(
-    ...history.changes.map(({ endMs }) => endMs),
-    deadlineMs - END_TIMEOUT_MS + RECOVERY_MS,
-  );
-  await delay(Math.max(0, timeline.knownFrom(lastMs) - recorder.nowMs()));
+  const lastMs = Math.max(repairedMs + RECOVERY_MS, ...history.changes.map(({ endMs }) => endMs));
+  await delay(Math.max(0, lastMs + SPREAD_MS - recorder.nowMs()));
   for (;;) {
-    history.last = { stamps: await readStamps(mesh), views: await lookAtAll(mesh, views) };
-    const isRight = wrongEnd(timeline).length + neverReady(timeline).length === 0;
-    if (isRight || recorder.nowMs() > deadlineMs) return;
+    const stamps = await readStamps(mesh);
+    const { startMs, endMs } = await recorder.timed(async () => {
+      history.last = { stamps, views: await lookAtAll(mesh, views) };
+      return {};
+    });
+    const timeline = new Timeline(history);
+    if (wrongEnd(timeline).length + neverReady(timeline).length === 0) return;
+    if (endMs > repairedMs + END_TIMEOUT_MS && timeline.isCalm({ startMs, endMs })) return;
+    if (endMs > repairedMs + BUSY_TIMEOUT_MS)
+      throw new Error("this machine is too busy to judge the end");
     await delay(3_000);
   }
 }

@@ -63,9 +63,10 @@ export function observe(mesh: Mesh, view: View): void {
 
 /** Every service in every view. */
 export async function lookAtAll(mesh: Mesh, views: readonly View[]): Promise<ViewRecord[]> {
-  return Promise.all(
-    views.flatMap((view) => SERVICE_NAMES.map((service) => look(mesh, view, service))),
-  );
+  const records: ViewRecord[] = [];
+  for (const service of SERVICE_NAMES)
+    records.push(...(await Promise.all(views.map((view) => look(mesh, view, service)))));
+  return records;
 }
 
 async function look(
