@@ -23,9 +23,10 @@ function ableToServe(timeline: Timeline, request: RequestRecord) {
   const { caller, service } = request;
   const { faults } = timeline.history;
   if (faults.some((fault) => fault.stops?.includes(caller) && overlap(fault, request))) return [];
+  // One that restarts serves from its disk until it reaches a replica.
   const isCutOff = faults.some(
-    ({ cutsOff, startMs, endMs }) =>
-      cutsOff?.includes(caller) &&
+    ({ cutsOff = [], stops = [], startMs, endMs }) =>
+      [...cutsOff, ...stops].includes(caller) &&
       overlap({ startMs, endMs: endMs + RECOVERY_MS + SPREAD_MS }, request),
   );
   // Only an agent's /serving promises that callers can learn of an instance.
