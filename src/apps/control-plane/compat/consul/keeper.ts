@@ -264,15 +264,19 @@ export class Keeper {
     const kept = this.#drop(record);
     this.index.remove(record);
     if (kept === undefined || reason === "deregistered" || reason === "evicted") return;
+    const isReplaced = reason === "superseded" && record.instance.health === "unhealthy";
     // The registry is in the middle of its change.
-    queueMicrotask(() => this.#comeBack(kept));
+    queueMicrotask(() => this.#comeBack(kept, isReplaced));
   }
 
-  /** Its lease ran out while this process stalled, or two machines took one ID at different replicas at once. */
-  #comeBack({ registration, place }: KeptService): void {
+  /**
+   * Its lease ran out while this process stalled, or two machines took one ID at different replicas at once.
+   * @param isReplaced it fails its checks and has had a successor, so a free ID means that its program has left
+   */
+  #comeBack({ registration, place }: KeptService, isReplaced: boolean): void {
     const holder = this.#options.records.records.find({ ...place, registrationId: "" });
     const theirs = holder && this.index.registrationOf(holder);
-    if (holder === undefined) this.takeOver(registration, place);
+    if (holder === undefined && !isReplaced) this.takeOver(registration, place);
     else if (theirs !== undefined && isOfAnotherMachine(registration, theirs, true)) {
       this.takeOver(registration, {
         ...place,
