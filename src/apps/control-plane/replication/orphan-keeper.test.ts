@@ -26,6 +26,7 @@ let open: number;
 let mostOpen: number;
 let isAdopter: boolean;
 let mayJudge: boolean;
+let hasNoClients: boolean;
 let ended: string[];
 /** Of the replica that owns the instances. */
 let ownerState: ReplicaState | undefined;
@@ -35,7 +36,7 @@ const ownersOf = new Map<string, ReplicaState>();
 beforeEach(() => {
   clock = new FakeClock();
   [answer, asked, open, mostOpen] = [ALIVE, 0, 0, 0];
-  [isAdopter, mayJudge] = [true, true];
+  [isAdopter, mayJudge, hasNoClients] = [true, true, true];
   ended = [];
   ownerState = "alive";
   registry = aRegistry({ removed: ({ id }) => void ended.push(id) });
@@ -53,7 +54,7 @@ beforeEach(() => {
     },
     isAdopter: () => isAdopter,
     stateOf: (id) => ownersOf.get(id) ?? ownerState,
-    hasNoClients: () => true,
+    hasNoClients: () => hasNoClients,
     mayJudge: () => mayJudge,
     publish: () => undefined,
   });
@@ -253,3 +254,16 @@ test.each([
     expect(ended).toEqual(expected);
   },
 );
+
+test.each([
+  ["is down", true, 45_000],
+  ["may only be cut off", false, 0],
+])("an instance of a replica that %s", async (_, isDown, silentMs) => {
+  hasNoClients = isDown;
+  const record = theirRecord("a", { leaseMs: 30_000 });
+  await pass(15_000);
+  const missedAtMs = clock.nowMs();
+  ownerState = "dead";
+  await pass(70_000);
+  expect(registry.unowned.heardAtMs.get(record)).toBe(missedAtMs - silentMs);
+});

@@ -214,9 +214,11 @@ export class OrphanKeeper {
   #adopt(record: InstanceRecord, nowMs: number): void {
     const { registry } = this.#options;
     const aliveAtMs = this.#aliveAtMs.get(record.group);
-    // Its owner would have told of a client that was silent for longer than its lease.
+    // Its owner would have told of a client that was silent for longer than its lease, and may still be hearing it.
+    const isOwnerDown = this.#options.hasNoClients(record.group.ownerId);
+    const silentMs = isOwnerDown ? DEAD_AFTER_MS + record.instance.leaseMs : 0;
     if (aliveAtMs !== undefined && !record.isSuspect)
-      registry.unowned.heardAtMs.set(record, aliveAtMs - DEAD_AFTER_MS - record.instance.leaseMs);
+      registry.unowned.heardAtMs.set(record, aliveAtMs - silentMs);
     this.#adopted.set(record, record.group.ownerId);
     registry.adopt(record, registry.unowned.group, nowMs);
     this.#adoptedCount++;
