@@ -139,6 +139,8 @@ export interface RegistryService {
   renew(caller: Principal, leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]>;
   /** Journaled before it resolves. @returns whose registration was removed */
   deregister(caller: Principal, lease: LeaseKey): Promise<string>;
+  /** Deregisters what `find` returns once a replica that is not heard now has sent it, if it registered before this call. */
+  deregisterOnArrival(caller: Principal, key: string, find: () => InstanceRecord | undefined): void;
   /** An operator's deregistration, which the client cannot undo. */
   evict(caller: Principal, lease: LeaseKey): Promise<string>;
   /**

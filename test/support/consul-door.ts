@@ -7,6 +7,7 @@ import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import { linearRegExp } from "../../src/config/linear-regexp.ts";
 import { failed } from "../../src/io/http/http-caller.ts";
 import type { Principal } from "../../src/ports/authorizer.ts";
+import type { HttpAnswer } from "../../src/ports/http-answer.ts";
 import type { ProbeResult } from "../../src/ports/prober.ts";
 import type { SavedBody } from "../../src/ports/saved-body.ts";
 import { quietLog } from "./control-plane.ts";
@@ -18,6 +19,7 @@ export interface ConsulAnswer {
   // biome-ignore lint/suspicious/noExplicitAny: tests look into any answer.
   readonly body: any;
   readonly index: number;
+  readonly headers: HttpAnswer["headers"];
 }
 
 /** Consul's API on a clock that is moved by hand. */
@@ -70,6 +72,7 @@ export class TestConsul {
       status: answer.status,
       body: isJson ? JSON.parse(text) : text,
       index: Number(answer.headers?.["x-consul-index"]),
+      headers: answer.headers,
     };
   }
 

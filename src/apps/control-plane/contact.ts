@@ -2,6 +2,8 @@
 export interface Contact {
   /** It hears too few of the others, or none hears it: it may lack their changes, and they may lack its own. */
   readonly isCutOff: boolean;
+  /** For how long it has been cut off; 0 while it is not. */
+  readonly cutOffMs: number;
   /**
    * A client that is silent here is not speaking to another replica instead: all have been heard for some seconds,
    * apart from those whose port is closed, or that have been silent for ten minutes.
@@ -16,6 +18,7 @@ export interface Contact {
 /** Of a replica that runs alone. */
 export const ALONE: Contact = {
   isCutOff: false,
+  cutOffMs: 0,
   hearsAll: true,
   hearsEveryone: true,
   isShared: () => true,

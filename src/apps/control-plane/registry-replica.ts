@@ -15,6 +15,7 @@ import type { Peers } from "./peers.ts";
 import type { AttachSessions, OpenSession } from "./registry/attach-sessions.ts";
 import { findRecord, notSynced } from "./registry/find-record.ts";
 import type { JournaledRegistry } from "./registry/journaled-registry.ts";
+import { LateDeregistrations } from "./registry/late-deregistrations.ts";
 import { instancesOf, servicesOf, unknownService } from "./registry/listing.ts";
 import type { Renewals } from "./registry/renewals.ts";
 
@@ -36,6 +37,7 @@ export class RegistryReplica {
   readonly replicaId: string;
   readonly registry: Registry;
   readonly sessions: AttachSessions;
+  readonly lateDeregistrations: LateDeregistrations;
   readonly #options: RegistryReplicaOptions;
 
   constructor(options: RegistryReplicaOptions) {
@@ -43,6 +45,7 @@ export class RegistryReplica {
     this.replicaId = options.registry.replicaId;
     this.registry = options.registry.records;
     this.sessions = options.sessions;
+    this.lateDeregistrations = new LateDeregistrations(options.clock, options.contact);
   }
 
   /** @throws MeshError when the registration is refused */
@@ -55,10 +58,13 @@ export class RegistryReplica {
     return this.#options.renewals.renew(leases);
   }
 
-  /** Resolves when the removal is on disk. @returns the id of the removed registration. @throws MeshError */
-  async deregister(lease: LeaseKey): Promise<string> {
+  /**
+   * Resolves when the removal is on disk. @param atHlc when it was asked for; by default now
+   * @returns the id of the removed registration. @throws MeshError
+   */
+  async deregister(lease: LeaseKey, atHlc?: number): Promise<string> {
     const known = this.registry.find(lease);
-    await this.#options.registry.deregister([lease]);
+    await this.#options.registry.deregister([lease], atHlc);
     return (known ?? this.#find(lease)).instance.registrationId;
   }
 
@@ -92,7 +98,7 @@ export class RegistryReplica {
 
   /** @throws MeshError SERVICE_NOT_FOUND, or NOT_SYNCED in its place */
   listInstances(key: ServiceKey, metadata: Metadata, page: PageRequest): Page<InstanceRecord> {
-    if (!this.registry.services.get(key)?.records.size && this.#mayLack) throw notSynced(key);
+    if (!this.registry.services.get(key)?.records.size && this.mayLack) throw notSynced(key);
     return instancesOf(this.registry, key, metadata, page);
   }
 
@@ -100,7 +106,7 @@ export class RegistryReplica {
   resolve(key: ServiceKey): ServiceView {
     const view = this.#options.discovery.find(key);
     if (view?.exists === true) return view;
-    throw this.#mayLack ? notSynced(key) : unknownService(key);
+    throw this.mayLack ? notSynced(key) : unknownService(key);
   }
 
   /** Whether the clients of all replicas can learn of its process. One of another replica has left that one. */
@@ -124,15 +130,16 @@ export class RegistryReplica {
   /** From now on registrations are refused, and sessions are asked to move to another replica. */
   startDraining(retryAfterMs: number): void {
     this.#options.registry.close();
+    this.lateDeregistrations.stop();
     this.sessions.drain(retryAfterMs);
   }
 
   /** Whether another replica may have what this one does not find. */
-  get #mayLack(): boolean {
+  get mayLack(): boolean {
     return !this.#options.peers.isSynced || this.#options.contact.isCutOff;
   }
 
   #find(lease: LeaseKey): InstanceRecord {
-    return findRecord(this.registry, lease, !this.#mayLack);
+    return findRecord(this.registry, lease, !this.mayLack);
   }
 }

@@ -262,8 +262,8 @@ export class Registry {
   }
 
   /** Ends a registration: an expired one may return with a higher generation, any other may not. */
-  remove(record: InstanceRecord, reason: RemovalReason, wallMs: number): void {
-    const over = endedAs(record, reason, this.hlc.tick(wallMs));
+  remove(record: InstanceRecord, reason: RemovalReason, wallMs: number, atHlc?: number): void {
+    const over = endedAs(record, reason, atHlc ?? this.hlc.tick(wallMs));
     this.#write(record.service.key, record.id, [over, ...record.former]);
   }
 

@@ -178,7 +178,11 @@ async function gatherClock(
 }
 
 async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<ServiceFacts[]> {
-  const summaries = await api.listServices(namespace);
+  const summaries = await api.listServices(namespace).catch((error: unknown) => {
+    // The cluster's rules name the cause.
+    if (error instanceof MeshError && error.code === "NOT_SYNCED") return [];
+    throw error;
+  });
   const worst = [...summaries].sort((a, b) => suspicion(b) - suspicion(a));
   const listed = new Map<ServiceSummary, ServiceFacts["instances"]>();
   const waiting = worst.slice(0, MAX_LISTED_SERVICES);

@@ -22,6 +22,8 @@ import type {
 import { ChangeLog } from "../discovery/change-log.ts";
 import { ChangeWaits } from "../discovery/change-waits.ts";
 import type { Discovery } from "../discovery/discovery.ts";
+import { leaseOf } from "../registry/attach-sessions.ts";
+import { notSynced } from "../registry/find-record.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Weights } from "../weights/weights.ts";
 import { AttachAccess } from "./attach-access.ts";
@@ -95,7 +97,25 @@ export class RegistryAccess implements RegistryService {
 
   async deregister(caller: Principal, lease: LeaseKey): Promise<string> {
     this.#guard.allowInstance(caller, "deregister", lease);
+    const find = (): InstanceRecord | undefined => this.#replica.registry.find(lease);
+    if (lease.registrationId === "" && (find() !== undefined || !this.#replica.mayLack))
+      this.deregisterOnArrival(caller, `${lease.service}/${lease.instanceId}`, find);
     return this.#replica.deregister(lease);
+  }
+
+  deregisterOnArrival(
+    caller: Principal,
+    key: string,
+    find: () => InstanceRecord | undefined,
+  ): void {
+    const deregister = async (lease: LeaseKey, atHlc: number): Promise<void> => {
+      this.#guard.allowInstance(caller, "deregister", lease);
+      await this.#replica.deregister(lease, atHlc);
+    };
+    // The guard logs a refusal, and the journal a failed write.
+    const end = (record: InstanceRecord, atHlc: number): void =>
+      void deregister(leaseOf(record), atHlc).catch(() => undefined);
+    this.#replica.lateDeregistrations.add(`${caller.name} ${key}`, { find, end });
   }
 
   async evict(caller: Principal, lease: LeaseKey): Promise<string> {
@@ -128,7 +148,10 @@ export class RegistryAccess implements RegistryService {
 
   listServices(caller: Principal, namespace: string, page: PageRequest): Page<RegisteredService> {
     this.#guard.allowAll(caller, "list", namespace);
-    return this.#replica.listServices(namespace, page);
+    const found = this.#replica.listServices(namespace, page);
+    if (found.items.length === 0 && page.token === "" && this.#replica.mayLack)
+      throw notSynced("any service");
+    return found;
   }
 
   listInstances(

@@ -16,7 +16,8 @@ export function policyPage(
     const body = { balancing: policy?.balancing, revision, changedAtMs, changedBy };
     return { status: 200, body };
   } catch (error) {
-    if (error instanceof MeshError && error.code === "POLICY_NOT_FOUND") {
+    // The page shows what is in force at this replica.
+    if (error instanceof MeshError && ["POLICY_NOT_FOUND", "NOT_SYNCED"].includes(error.code)) {
       return { status: 200, body: {} };
     }
     throw error;

@@ -11,11 +11,19 @@ export function closingWhileCutOff(
   contact: Pick<Contact, "isCutOff">,
   failed: (error: unknown) => HttpAnswer,
 ): RegistryApi {
+  const closing = (answer: HttpAnswer): HttpAnswer =>
+    contact.isCutOff ? { ...answer, headers: { ...answer.headers, connection: "close" } } : answer;
+  const failing = (error: unknown): HttpAnswer => {
+    if (contact.isCutOff) return closing(failed(error));
+    throw error;
+  };
   return (request) => {
-    if (!contact.isCutOff) return api(request);
-    return Promise.resolve(request)
-      .then(api)
-      .catch(failed)
-      .then((answer) => ({ ...answer, headers: { ...answer.headers, connection: "close" } }));
+    try {
+      const answer = api(request);
+      // A query that waits may have begun before the replica was cut off.
+      return answer instanceof Promise ? answer.then(closing, failing) : closing(answer);
+    } catch (error) {
+      return failing(error);
+    }
   };
 }

@@ -19,6 +19,10 @@ import { POLICY, type PolicySpec } from "./policy-kind.ts";
 export function policyAccess(guard: Guard, resources: Resources): PolicyService {
   const historyOf = (key: ServiceKey): PolicyRevision[] =>
     resources.store.history.of(resourceKey(POLICY.name, key)).map(asPolicy);
+  const missing = (key: ServiceKey): never => {
+    resources.checkMissing(resourceKey(POLICY.name, key));
+    return noPolicy(key);
+  };
   const set = async (
     caller: Principal,
     key: ServiceKey,
@@ -27,7 +31,7 @@ export function policyAccess(guard: Guard, resources: Resources): PolicyService 
   ): Promise<PolicyRevision> => {
     const edit = ({ balancing: former, ...rest }: PolicySpec = {}): PolicySpec | undefined => {
       if (balancing !== undefined) return { ...rest, balancing };
-      if (former === undefined) noPolicy(key);
+      if (former === undefined) missing(key);
       return Object.keys(rest).length === 0 ? undefined : rest;
     };
     const request = { ...change, changedBy: caller.name };
@@ -50,7 +54,7 @@ export function policyAccess(guard: Guard, resources: Resources): PolicyService 
     get(caller, key) {
       guard.allow(caller, "list", key);
       const [newest] = historyOf(key);
-      return newest?.policy === undefined ? noPolicy(key) : newest;
+      return newest?.policy === undefined ? missing(key) : newest;
     },
     list(caller, namespace, page) {
       guard.allowAll(caller, "list", namespace);
@@ -63,7 +67,7 @@ export function policyAccess(guard: Guard, resources: Resources): PolicyService 
     async history(caller, key) {
       guard.allow(caller, "list", key);
       const history = historyOf(key);
-      return history.length === 0 ? noPolicy(key) : history;
+      return history.length === 0 ? missing(key) : history;
     },
     async rollback(caller, key, revision, change) {
       guard.allow(caller, "policy", key, "roll back Policy");

@@ -89,12 +89,12 @@ export class JournaledRegistry {
   }
 
   /** Ends registrations, also unknown ones that another replica may have. Resolves when that is on disk. */
-  async deregister(leases: readonly LeaseKey[]): Promise<EndResult[]> {
+  async deregister(leases: readonly LeaseKey[], atHlc?: number): Promise<EndResult[]> {
     const written: Promise<void>[] = [];
     const results = leases.map((lease): EndResult => {
       const record = this.records.find(lease);
       if (record !== undefined) {
-        written.push(this.#remove(record, "deregistered"));
+        written.push(this.#remove(record, "deregistered", atHlc));
         return "removed";
       }
       // Another process may hold the id here while this one is newer, at a replica out of reach.
@@ -185,9 +185,13 @@ export class JournaledRegistry {
   }
 
   /** Removes the record at once; the promise resolves when that is on disk. */
-  #remove(record: InstanceRecord, reason: "deregistered" | "evicted"): Promise<void> {
+  #remove(
+    record: InstanceRecord,
+    reason: "deregistered" | "evicted",
+    atHlc?: number,
+  ): Promise<void> {
     const { service, id, instance } = record;
-    this.records.remove(record, reason, this.#clock.wallMs());
+    this.records.remove(record, reason, this.#clock.wallMs(), atHlc);
     const lease = { service: service.key, instanceId: id, registrationId: instance.registrationId };
     return this.#journalEnd(reason === "evicted" ? "evict" : "deregister", lease);
   }

@@ -54,6 +54,10 @@ export class ClusterContact implements Contact {
     return this.#options.members.membership.isIsolated || this.sendsClientsAway;
   }
 
+  get cutOffMs(): number {
+    return this.isCutOff ? Math.ceil(this.#options.clock.nowMs() - this.#inContactAtMs) : 0;
+  }
+
   /** It has not heard the others, or they have not heard it, for longer than a hiccup. */
   get sendsClientsAway(): boolean {
     return this.#lookedAtMs - this.#inContactAtMs >= SENDS_AWAY_AFTER_MS;

@@ -172,3 +172,17 @@ test("docs/resource.schema.json is that of the kinds", async () => {
     ),
   ).toEqual([true, false]);
 });
+
+test("a replica without NATS does not say that a resource does not exist", () => {
+  const store = memoryStore(new FakeClock());
+  const state = { ...store.state, problem: "no connection", problemKind: "disconnected" as const };
+  const cutOff = Object.create(store, {
+    state: { value: state },
+    history: { value: store.history },
+  });
+  const resources = new Resources({ store: cutOff, kinds: [NOTE], waitingFor: () => undefined });
+  const key = resourceKey("Note", orders);
+  expect(() => open().get(key)).toThrow(/does not exist/);
+  expect(() => resources.get(key)).toThrow(/may be out of date/);
+  expect(() => resources.history(key)).toThrow(/may be out of date/);
+});

@@ -118,13 +118,25 @@ export class Resources {
 
   /** @throws MeshError RESOURCE_NOT_FOUND */
   get(key: ResourceKey): Revision {
-    return this.store.history.get(key) ?? notFound(`${described(key)} does not exist`);
+    return this.store.history.get(key) ?? this.#missing(key);
   }
 
   /** Newest first. @throws MeshError RESOURCE_NOT_FOUND */
   history(key: ResourceKey): readonly Revision[] {
     const history = this.store.history.of(key);
-    return history.length > 0 ? history : notFound(`${described(key)} does not exist`);
+    return history.length > 0 ? history : this.#missing(key);
+  }
+
+  /** To be called before a resource is reported as missing. @throws MeshError NOT_SYNCED while it may exist elsewhere */
+  checkMissing(key: ResourceKey): void {
+    if (this.store.state.problemKind !== "disconnected") return;
+    const message = `${described(key)} is not in this replica's copy, which may be out of date because it cannot reach NATS; ask another replica, or try again later`;
+    throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });
+  }
+
+  #missing(key: ResourceKey): never {
+    this.checkMissing(key);
+    return notFound(`${described(key)} does not exist`);
   }
 
   async delete(key: ResourceKey, request: PolicyChangeRequest): Promise<Changed> {

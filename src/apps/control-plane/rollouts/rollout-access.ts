@@ -1,6 +1,7 @@
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
+import { resourceKey } from "../../../core/resources/resource.ts";
 import { hasLabels, labelsText, sharesKey } from "../../../core/routing/label-subset.ts";
 import type { RolloutStatus } from "../../../gen/weir/v1/route.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
@@ -60,14 +61,14 @@ export function rolloutAccess(guard: Guard, parts: Parts): RolloutService {
     async change(caller, service, action, requestId) {
       guard.allow(caller, "policy", service, `${action} a rollout`);
       return write(caller, service, requestId, (spec, wallMs) => {
-        if (spec === undefined) throw noRollout(service);
+        if (spec === undefined) throw noRollout(resources, service);
         return changed(parts, service, { spec, action, by: caller.name, wallMs });
       });
     },
     async get(caller, service) {
       guard.allow(caller, "list", service);
       const rollout = rollouts.followed.get(service);
-      if (rollout === undefined) throw noRollout(service);
+      if (rollout === undefined) throw noRollout(resources, service);
       return statusWithAgents(service, rollout, rollouts);
     },
     list(caller, namespace) {
@@ -144,6 +145,7 @@ function conflict(message: string): MeshError {
   return new MeshError("ROLLOUT_CONFLICT", message);
 }
 
-function noRollout(service: ServiceKey): MeshError {
+function noRollout(resources: Resources, service: ServiceKey): MeshError {
+  resources.checkMissing(resourceKey(ROLLOUT.name, service));
   return new MeshError("RESOURCE_NOT_FOUND", `${service} has no rollout`);
 }

@@ -17,7 +17,8 @@ export async function routesPage(
   service: ServiceKey,
 ): Promise<HttpAnswer<AdminPages["routes?"]>> {
   const rollout = await rollouts.get(caller, service).catch((error: unknown) => {
-    if (error instanceof MeshError && error.code === "RESOURCE_NOT_FOUND") return undefined;
+    if (error instanceof MeshError && ["RESOURCE_NOT_FOUND", "NOT_SYNCED"].includes(error.code))
+      return undefined;
     throw error;
   });
   const all = book.figuresOf(service, clock.nowMs()).sort((a, b) => b.perSecond - a.perSecond);

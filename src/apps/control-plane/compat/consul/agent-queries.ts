@@ -1,8 +1,10 @@
 import { SERVER_PORT } from "../../../../core/consul/names.ts";
+import { echo } from "../../../../core/model/text.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import { jsonObject } from "../../reads/long-text.ts";
 import { Pace } from "../../reads/pace.ts";
+import { notSynced } from "../../registry/find-record.ts";
 import type { CheckStatus } from "./check-definition.ts";
 import { unknownService } from "./consul-agent.ts";
 import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
@@ -37,7 +39,7 @@ export function agentQueries(
   options: ConsulApiOptions,
   answers: SharedAnswers,
 ): Record<string, ConsulRoute> {
-  const { agent, keeper, registry } = options;
+  const { agent, keeper } = options;
   /** Those that this replica keeps, then those of the caller's machine, which take their place where IDs are equal. */
   const listed =
     <Entry extends object>(
@@ -70,10 +72,6 @@ export function agentQueries(
         isOwn: true,
       });
     };
-  const readable = (request: RegistryRequest, all: readonly Found[]): InstanceView[] => {
-    for (const { record } of all) registry.checkRight(request.caller, "watch", record.service.key);
-    return all.map(viewOf);
-  };
   return {
     "GET agent/self": (request) => answers.constant(request, selfOf(options)),
     "GET agent/members": (request) => answers.constant(request, [memberOf(options)]),
@@ -81,7 +79,8 @@ export function agentQueries(
     "GET agent/checks": listed(checksOf, ({ CheckID }) => CheckID),
     "GET agent/service/": (request, id) => {
       const sender = senderOf(request, options);
-      const { name } = (agent.find(sender, id) ?? unknownService(id)).registration.definition;
+      const [found] = confirmed(options, [agent.find(sender, id) ?? []].flat(), id);
+      const { name } = (found ?? unknownService(id)).registration.definition;
       const make = async () =>
         json([agent.find(sender, id) ?? []].flat().map(viewOf).map(serviceEntry)[0] ?? {});
       return answers.answer(request, `${sender.origin.address} ${name}`, {
@@ -89,10 +88,21 @@ export function agentQueries(
         isOwn: true,
       });
     },
+    ...healthQueries(options),
+  };
+}
+
+function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
+  const { agent, registry } = options;
+  const readable = (request: RegistryRequest, all: readonly Found[]): InstanceView[] => {
+    for (const { record } of all) registry.checkRight(request.caller, "watch", record.service.key);
+    return all.map(viewOf);
+  };
+  return {
     "GET agent/health/service/id/": (request, id) => {
       const instances = readable(
         request,
-        [agent.find(senderOf(request, options), id) ?? []].flat(),
+        confirmed(options, [agent.find(senderOf(request, options), id) ?? []].flat(), id),
       );
       return health(
         request,
@@ -104,9 +114,19 @@ export function agentQueries(
       const named = agent
         .ofMachine(senderOf(request, options))
         .filter((one) => one.registration.definition.name === name);
-      return health(request, readable(request, named), (all) => all);
+      return health(request, readable(request, confirmed(options, named, name)), (all) => all);
     },
   };
+}
+
+/** @throws MeshError NOT_SYNCED in place of none, while this replica is cut off */
+function confirmed(
+  { contact }: ConsulApiOptions,
+  all: readonly Found[],
+  name: string,
+): readonly Found[] {
+  if (all.length === 0 && contact.isCutOff) throw notSynced(echo(name));
+  return all;
 }
 
 function health(

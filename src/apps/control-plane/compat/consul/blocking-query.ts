@@ -4,6 +4,7 @@ import type { Clock } from "../../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
+import type { Contact } from "../../contact.ts";
 import type { WaitingQueries } from "../../waiting-queries.ts";
 import { goDurationMs } from "./go-duration.ts";
 import type { SharedAnswer } from "./shared-answer.ts";
@@ -15,10 +16,14 @@ const MAX_WAIT_MS = 600_000;
 /** A client may bring a body that this replica has yet to receive. It waits this long before it gets this replica's. */
 const CATCH_UP_MS = 500;
 
+/** A query waits no longer at a replica that is cut off, so that its client can turn to another one, as streams do. */
+const CUT_OFF_WAIT_MS = 8_000;
+
 interface QueryContext {
   readonly clock: Clock;
   readonly waiting: WaitingQueries;
   readonly registry: Pick<RegistryService, "awaitsPeers">;
+  readonly contact: Pick<Contact, "isCutOff" | "cutOffMs">;
 }
 
 /**
@@ -32,13 +37,14 @@ interface QueryContext {
 export async function answerQuery(
   answer: SharedAnswer,
   { caller, query, signal }: Pick<RegistryRequest, "caller" | "query" | "signal">,
-  { clock, waiting, registry }: QueryContext,
+  { clock, waiting, registry, contact }: QueryContext,
 ): Promise<HttpAnswer> {
   const known = indexIn(query);
   const canWait = query.has("index") || query.has("wait");
   const late = new AbortController();
   const end = (): void => late.abort();
   const cancel = clock.after(waitIn(query), end);
+  const limit = limitWhileCutOff(clock, contact, end);
   if (signal.aborted) end();
   signal.addEventListener("abort", end, { once: true });
   try {
@@ -52,23 +58,52 @@ export async function answerQuery(
     }
   } finally {
     cancel();
+    limit.cancel();
     signal.removeEventListener("abort", end);
   }
-  if (mayMislead(answer, registry)) throw unsettled();
+  if (mayMislead(answer, { registry, contact }, needsCurrent(query, limit))) throw unsettled();
   return {
     status: 200,
     body: answer.body,
     contentType: "application/json",
     headers: {
       "x-consul-index": String(answer.indexAfter(known)),
-      "x-consul-knownleader": "true",
-      "x-consul-lastcontact": "0",
+      "x-consul-knownleader": String(!contact.isCutOff),
+      "x-consul-lastcontact": String(contact.cutOffMs),
     },
   };
 }
 
-function mayMislead(answer: SharedAnswer, { awaitsPeers }: QueryContext["registry"]): boolean {
-  return !answer.isComplete && (answer.isEmpty || awaitsPeers);
+interface WaitLimit {
+  isReached: boolean;
+  cancel(): void;
+}
+
+function limitWhileCutOff(
+  clock: Clock,
+  contact: QueryContext["contact"],
+  end: () => void,
+): WaitLimit {
+  const look = (): void => {
+    limit.isReached = contact.cutOffMs >= CUT_OFF_WAIT_MS;
+    if (limit.isReached) end();
+    else limit.cancel = clock.after(CUT_OFF_WAIT_MS, look);
+  };
+  const limit: WaitLimit = { isReached: false, cancel: clock.after(CUT_OFF_WAIT_MS, look) };
+  return limit;
+}
+
+function needsCurrent(query: URLSearchParams, limit: WaitLimit): boolean {
+  return query.has("consistent") || (limit.isReached && !query.has("stale"));
+}
+
+function mayMislead(
+  answer: SharedAnswer,
+  { registry, contact }: Pick<QueryContext, "registry" | "contact">,
+  mustBeCurrent: boolean,
+): boolean {
+  if (answer.isComplete) return false;
+  return answer.isEmpty || registry.awaitsPeers || (mustBeCurrent && contact.isCutOff);
 }
 
 function isNewsFor(answer: SharedAnswer, known: number): boolean {

@@ -118,7 +118,16 @@ export class ConsulAgent {
 
   /** Ends a service, wherever and whichever way it was registered. */
   async deregister(sender: Sender, id: string): Promise<void> {
-    await this.#options.registry.deregister(sender.caller, this.#leaseOf(sender, id));
+    const { registry, contact } = this.#options;
+    const { caller, origin } = sender;
+    const found = this.find(sender, id);
+    const machine = found?.registration.machine ?? origin.address;
+    const own = (): InstanceRecord | undefined =>
+      this.#keeper.index.find("id", id).find(({ registration }) => registration.machine === machine)
+        ?.record;
+    if (found !== undefined || !contact.isCutOff)
+      registry.deregisterOnArrival(caller, `consul ${machine} ${id}`, own);
+    await registry.deregister(caller, this.#leaseOf(sender, id));
   }
 
   /** Drains a service, or ends that. Does not wait until no agent uses it. @param reason `undefined` ends it */
@@ -132,6 +141,7 @@ export class ConsulAgent {
   async setNodeMaintenance(sender: Sender, reason: string | undefined): Promise<void> {
     const all = this.ofMachine(sender);
     if (all.length === 0 && reason !== undefined) {
+      if (this.#options.contact.isCutOff) throw notSynced(`a service of ${sender.origin.address}`);
       const message = `no service is registered from ${sender.origin.address}; name another machine with ?node=ADDRESS`;
       throw new MeshError("INSTANCE_NOT_FOUND", message);
     }

@@ -26,7 +26,7 @@ export function consulApi(options: ConsulApiOptions): RegistryApi {
 }
 
 export function consulRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
-  const answers = new SharedAnswers(options.registry, options.clock);
+  const answers = new SharedAnswers(options.registry, options.clock, options.contact);
   return {
     ...agentRoutes(options),
     ...catalogRoutes(options),

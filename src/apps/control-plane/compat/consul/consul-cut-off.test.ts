@@ -123,6 +123,66 @@ test("a service that registers again where its deregistration has not arrived st
 });
 
 test.each([
+  ["knows no such service", false],
+  ["knows its predecessor", true],
+])(
+  "a deregistration at a replica that %s applies when the registration arrives",
+  async (_, isKnown) => {
+    const service = { Name: "orders", ID: "o1", Address: "10.0.0.1" };
+    if (isKnown) await two.put("/v1/agent/service/register", { ...service, Port: 79 });
+    await cutOff();
+    await cluster.pass(15_000, 250);
+    await one.put("/v1/agent/service/register", { ...service, Port: 80 });
+    await cluster.pass(1_000, 250);
+    expect((await two.put("/v1/agent/service/deregister/o1")).status).toBe(isKnown ? 200 : 404);
+    cluster.network.connect("one");
+    await cluster.pass(10_000, 250);
+    expect([await passing(one), await passing(two)]).toEqual([[], []]);
+  },
+);
+
+test("such a deregistration spares a registration that was repeated since", async () => {
+  await cutOff();
+  await cluster.pass(15_000, 250);
+  await register(one, 1, { TTL: "60s" });
+  await cluster.pass(1_000, 250);
+  await two.put("/v1/agent/service/deregister/o1");
+  await cluster.pass(100);
+  await register(one, 1, { TTL: "60s" });
+  cluster.network.connect("one");
+  await cluster.pass(10_000, 250);
+  expect([await passing(one), await passing(two)]).toEqual([["o1"], ["o1"]]);
+});
+
+test.each([
+  "/v1/agent/service/o9",
+  "/v1/agent/health/service/id/o9",
+  "/v1/agent/health/service/name/stock",
+  "/v1/catalog/services",
+  "/v1/health/service/stock",
+])("%s does not deny what a replica that is cut off may lack", async (path) => {
+  await cutOff();
+  await cluster.pass(2_000, 250);
+  expect((await one.get(path)).status).toBe(503);
+});
+
+test("a replica that is cut off ends blocking queries, and says how stale it is", async () => {
+  await register(one, 1, { TTL: "60s" });
+  await cluster.pass(1_000, 250);
+  const path = "/v1/health/service/orders";
+  const { index } = await one.get(path);
+  const waits = ["", "&stale"].map((more) => one.get(`${path}?index=${index}${more}`));
+  await cutOff();
+  await cluster.pass(17_000, 250);
+  const [plain, stale] = await Promise.all(waits);
+  expect([plain?.status, stale?.status]).toEqual([503, 200]);
+  expect(stale?.headers?.["x-consul-knownleader"]).toBe("false");
+  expect(Number(stale?.headers?.["x-consul-lastcontact"])).toBeGreaterThanOrEqual(8_000);
+  expect((await one.get(`${path}?consistent`)).status).toBe(503);
+  expect(await passing(one)).toEqual(["o1"]);
+});
+
+test.each([
   [true, { connection: "close" }],
   [false, undefined],
 ])("cut off: %s; a response has the headers %j", async (isCutOff, headers) => {

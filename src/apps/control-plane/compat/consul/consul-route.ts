@@ -6,7 +6,7 @@ import type { Keeper, KeeperOptions } from "./keeper.ts";
 import { originOf } from "./machines.ts";
 
 /** What the routes of Consul's API use. */
-export interface ConsulApiOptions extends Pick<KeeperOptions, "registry" | "clock"> {
+export interface ConsulApiOptions extends Pick<KeeperOptions, "registry" | "clock" | "contact"> {
   readonly softwareVersion: string;
   /** The replicas with an address; they stand for Consul's servers. */
   readonly replicas: () => readonly ReplicaAddress[];

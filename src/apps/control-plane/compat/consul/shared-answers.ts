@@ -5,6 +5,7 @@ import type { Clock } from "../../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import type { Catalog, RegistryService } from "../../../../ports/registry-service.ts";
+import type { Contact } from "../../contact.ts";
 import { WaitingQueries } from "../../waiting-queries.ts";
 import { viewsSince } from "../named-services.ts";
 import { answerQuery } from "./blocking-query.ts";
@@ -23,10 +24,12 @@ type Since = AnswerSource["since"];
 export class SharedAnswers {
   readonly #registry: RegistryService;
   readonly #clock: Clock;
+  readonly #contact: Contact;
   readonly #answers = new Map<string, SharedAnswer>();
   readonly #waiting = new WaitingQueries(MAX_WAITING);
 
-  constructor(registry: RegistryService, clock: Clock) {
+  constructor(registry: RegistryService, clock: Clock, contact: Contact) {
+    this.#contact = contact;
     this.#registry = registry;
     this.#clock = clock;
   }
@@ -38,6 +41,7 @@ export class SharedAnswers {
       clock: this.#clock,
       waiting: this.#waiting,
       registry: this.#registry,
+      contact: this.#contact,
     });
   }
 
@@ -63,7 +67,8 @@ export class SharedAnswers {
   ofAll(list: (catalog: Catalog) => Promise<Buffer>): Since {
     return async (caller, known, signal) => {
       const catalog = await this.#registry.catalogSince(caller, DEFAULT_NAMESPACE, known, signal);
-      return { make: () => list(catalog), version: catalog.version, isComplete: catalog.isWhole };
+      const isComplete = catalog.isWhole && !catalog.isCutOff;
+      return { make: () => list(catalog), version: catalog.version, isComplete };
     };
   }
 

@@ -107,6 +107,7 @@ function byAddress(field: "vipAddress" | "secureVipAddress"): LookUp {
   return async ({ catalog, format, name }) => {
     const pace = new Pace();
     const applications = await applicationsOf(await index.find(catalog, name), format, pace);
+    if (applications.length === 0 && catalog.isCutOff) return undefined;
     return applicationsDocument(catalog, applications, format, pace);
   };
 }

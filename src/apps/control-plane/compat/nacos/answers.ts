@@ -2,6 +2,7 @@ import type { z } from "zod";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { RegistryService } from "../../../../ports/registry-service.ts";
+import { notSynced } from "../../registry/find-record.ts";
 import { fromNative, namespaceOf, prefixOf, serviceOf } from "./names.ts";
 import type { Registrations } from "./registrations.ts";
 import {
@@ -94,8 +95,8 @@ export function serviceNames(
   { namespace, groupName, pageNo, pageSize }: z.output<typeof listRequest>,
 ): { readonly count: number; readonly serviceNames: readonly string[] } {
   const prefix = prefixOf(groupName);
-  const names = registry
-    .catalog(caller, namespaceOf(namespace))
+  const catalog = registry.catalog(caller, namespaceOf(namespace));
+  const names = catalog
     .services()
     .filter(({ size }) => size > 0)
     .flatMap(({ key, service }) => {
@@ -106,6 +107,7 @@ export function serviceNames(
         : [];
     })
     .sort();
+  if (names.length === 0 && catalog.isCutOff) throw notSynced("any service");
   const start = (pageNo - 1) * pageSize;
   return { count: names.length, serviceNames: names.slice(start, start + pageSize) };
 }

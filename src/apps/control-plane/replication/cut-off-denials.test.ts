@@ -1,0 +1,65 @@
+import { expect, test } from "vitest";
+import { aLease } from "../../../../test/support/builders.ts";
+import { TestConsul } from "../../../../test/support/consul-door.ts";
+import { anInput } from "../../../../test/support/control-plane.ts";
+import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import type { RegistrationId } from "../../../core/model/names.ts";
+import { eurekaApi } from "../compat/eureka/eureka-api.ts";
+import { serviceNames } from "../compat/nacos/answers.ts";
+
+const NO_ID = "" as RegistrationId;
+const PAGE = { size: 10, token: "" };
+
+async function withOneCutOff() {
+  const cluster = new FakeCluster();
+  const [one, two] = [cluster.replica("one"), cluster.replica("two"), cluster.replica("three")];
+  const { caller } = new TestConsul(one, cluster.clock);
+  await cluster.pass(10_000, 100);
+  cluster.network.disconnect("one");
+  await cluster.pass(15_000, 250);
+  return { cluster, caller, one: one.access.registry, two: two.access.registry };
+}
+
+test("only a replica in contact says that there are no services", async () => {
+  const { caller, one, two } = await withOneCutOff();
+  const page = {
+    namespace: "",
+    groupName: "DEFAULT_GROUP",
+    serviceName: "",
+    pageNo: 1,
+    pageSize: 10,
+  };
+  expect(() => one.listServices(caller, "", PAGE)).toThrow(/cut off/);
+  expect(() => serviceNames({ registry: one, caller }, page)).toThrow(/cut off/);
+  expect(two.listServices(caller, "", PAGE).items).toEqual([]);
+  expect(serviceNames({ registry: two, caller }, page).count).toBe(0);
+});
+
+test("only a replica in contact says that a virtual address of Eureka has no instances", async () => {
+  const { caller, one, two } = await withOneCutOff();
+  const request = { caller, method: "GET", path: ["eureka", "vips", "orders"], accept: "" };
+  const ask = async (registry: typeof one) =>
+    (await eurekaApi(registry)({ ...request, query: new URLSearchParams() } as never)).status;
+  expect([await ask(one), await ask(two)]).toEqual([503, 200]);
+});
+
+test.each([
+  ["before it ends", false, 0],
+  ["after it stays", true, 1],
+])(
+  "a deregistration by name: a registration on the other side from %s",
+  async (_, isAfter, count) => {
+    const { cluster, caller, one, two } = await withOneCutOff();
+    const register = () =>
+      one.register(caller, () => anInput({ id: "a", registrationId: NO_ID, leaseMs: 300_000 }));
+    if (!isAfter) register();
+    await cluster.pass(1_000, 250);
+    const lease = { ...aLease("a"), registrationId: NO_ID };
+    await expect(two.deregister(caller, lease)).rejects.toThrow(/no instance/);
+    if (isAfter) register();
+    cluster.network.connect("one");
+    await cluster.pass(10_000, 250);
+    for (const registry of [one, two])
+      expect(registry.catalog(caller, "").find(lease.service)?.size ?? 0).toBe(count);
+  },
+);
