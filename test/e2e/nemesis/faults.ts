@@ -184,7 +184,8 @@ function restart(
     const processes = zonesOf(target).map(({ replica }) => replica.process);
     await Promise.all([target.hold(), ...processes.map((process) => process.end(signal))]);
     await Promise.all(processes.map((process) => process.start()));
-    return { isTotal: processes.length === target.mesh.zones.length };
+    const restarts = zonesOf(target).map(({ replica }) => replica.name);
+    return { restarts, isTotal: processes.length === target.mesh.zones.length };
   };
 }
 

@@ -16,6 +16,8 @@ export interface FaultRecord extends Span {
   readonly cutsOff?: readonly string[];
   /** Callers that do not run. */
   readonly stops?: readonly string[];
+  /** Replicas that lose their memory. */
+  readonly restarts?: readonly string[];
   /** The replica that loses its disk. */
   readonly wipes?: string;
   /** All replicas lose their memory: an instance is then on the disk of its owner alone. */

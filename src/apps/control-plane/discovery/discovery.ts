@@ -27,7 +27,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
   isSettled = false;
   /** It has the instances from before its start: from a settled peer, or from its disk when it runs alone. */
   isRestored = false;
-  /** In a cluster, until it first has the instances of its peers: its disk holds only those that it owned. */
+  /** In a cluster, until it first has the instances of its peers, or gives up waiting: its disk holds only those that it owned. */
   awaitsPeers = false;
   #isCutOff = false;
   readonly #services = new Map<ServiceKey, PublishedService>();

@@ -37,6 +37,9 @@ const HEARD_WITHIN_MS = 2 * HEARTBEAT_MS;
 /** How long a start waits for a silent bus: then this replica serves what it has, but does not settle. */
 const WAIT_FOR_BUS_MS = 10_000;
 
+/** All replicas may be cut off: then a list that may be short is better than none. */
+const WAIT_FOR_PEERS_MS = 30_000;
+
 /** How long a start waits for records with future timestamps: clocks differ by less, or are wrong for hours. */
 const WAIT_FOR_CLOCKS_MS = 60_000;
 
@@ -276,7 +279,9 @@ export class Cluster {
 
   /** While cut off, a replica cannot know what is missing; afterwards that has to arrive first. */
   #tellCompleteness(): void {
-    const { discovery } = this.#context;
+    const { discovery, clock } = this.#context;
+    if (discovery.awaitsPeers && clock.nowMs() - this.#startedAtMs >= WAIT_FOR_PEERS_MS)
+      discovery.metPeers();
     if (this.contact.isCutOff) discovery.setCutOff(true);
     else if (this.isSynced) {
       discovery.setCutOff(false);

@@ -93,3 +93,14 @@ test("a replica gives Consul and Nacos no list of its own instances alone before
   expect((await consul.get("/v1/health/service/orders")).body).toHaveLength(2);
   expect(pushed).toMatchObject([{ serviceInfo: { hosts: [{}, {}] } }]);
 });
+
+test("a replica that starts while all are cut off serves its own instances after half a minute", async () => {
+  const cluster = await withOrders(SLOW);
+  cluster.network.outage();
+  const fresh = cluster.replica("two", "two", SLOW);
+  fresh.replica.register(anInput({ id: "own", leaseMs: 300_000 }));
+  const consul = new TestConsul(fresh, cluster.clock);
+  await cluster.pass(32_000);
+  expect((await consul.get("/v1/health/service/orders")).body).toHaveLength(1);
+  expect((await consul.get("/v1/health/service/stock")).status).toBe(503);
+});

@@ -12,6 +12,9 @@ export const RECOVERY_MS = 25_000;
 /** Without a fault, a change is everywhere in milliseconds; the rest is for a busy machine. */
 export const SPREAD_MS = 8_000;
 
+/** A replica waits 30 s from its start, which is some seconds before the end of its fault. */
+const WAITS_FOR_PEERS_MS = 20_000;
+
 /** A report that comes later than this share of its lease may have come too late. */
 const LEASE_SHARE = 0.8;
 
@@ -108,6 +111,16 @@ export class Timeline {
   isRebuilding(span: Span): boolean {
     return this.history.faults.some(
       (fault) => fault.isTotal && overlap(this.#untilKnown(fault), span),
+    );
+  }
+
+  /** Whether a replica has waited in vain for its peers since a restart. It cannot tell whether all are cut off, and serves what it has. */
+  servesAlone(replica: string, span: Span): boolean {
+    return this.history.faults.some(
+      (fault) =>
+        (fault.wipes === replica || fault.restarts?.includes(replica) === true) &&
+        span.endMs >= fault.endMs + WAITS_FOR_PEERS_MS &&
+        overlap(this.#untilKnown(fault), span),
     );
   }
 

@@ -40,6 +40,7 @@ function omissions(timeline: Timeline, view: ViewRecord): Violation[] {
   return due.flatMap((one) => {
     if (failing.includes(one.port)) return violationIn(view, "instance-critical", nameOf(one));
     if (isPartial || serving.includes(one.port) || timeline.isRebuilding(view)) return [];
+    if (timeline.servesAlone(view.viewer, view)) return [];
     return violationIn(view, "instance-missing", nameOf(one));
   });
 }
