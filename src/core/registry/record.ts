@@ -108,7 +108,7 @@ export class InstanceRecord {
 
   /** Keeps the older ones of all known processes. */
   setFormer(state: InstanceState): void {
-    this.#former = state.length === 1 ? NONE : state.slice(1, 1 + MAX_FORMER);
+    this.#former = state.length === 1 ? NONE : trimmed(state.slice(1));
   }
 
   /** Whether it is attached with the same content. */
@@ -236,4 +236,14 @@ export function sameDefaults(
   b: ServiceDefaults | undefined,
 ): boolean {
   return a?.protocol === b?.protocol && a?.policy === b?.policy;
+}
+
+/** The one that ended last stays, however early a wrong clock has dated it: other replicas may still hold it as live. */
+function trimmed(former: InstanceState): InstanceState {
+  if (former.length <= MAX_FORMER) return former;
+  const endHlc = ({ end }: ProcessState): number => end?.hlc ?? 0;
+  const last = former
+    .slice(MAX_FORMER - 1)
+    .reduce((latest, one) => (endHlc(one) > endHlc(latest) ? one : latest));
+  return [...former.slice(0, MAX_FORMER - 1), last];
 }

@@ -1,0 +1,19 @@
+import { expect, test } from "vitest";
+import { aProcess, aRegistry, merged } from "../../../test/support/registry.ts";
+import type { RegistrationId } from "../model/names.ts";
+import { FOR_GOOD, type ProcessState } from "./instance-state.ts";
+import { MAX_FORMER } from "./record.ts";
+
+function ended(firstHlc: number, hlc: number): ProcessState {
+  const end = { generation: FOR_GOOD, adoption: 0, reason: "evicted", hlc } as const;
+  const registrationId = `r${firstHlc}` as RegistrationId;
+  return aProcess({ registrationId }, { firstHlc, attachment: undefined, end });
+}
+
+test("of too many former processes, the one that ended last is kept", () => {
+  const record = merged(aRegistry(), aProcess());
+  const former = Array.from({ length: MAX_FORMER + 2 }, (_, i) => ended(900 - i, 901 - i));
+  const misdated = ended(1, 2_000);
+  record.setFormer([record.process, ...former, misdated]);
+  expect(record.former).toEqual([...former.slice(0, MAX_FORMER - 1), misdated]);
+});
