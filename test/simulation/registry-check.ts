@@ -3,6 +3,7 @@ import type { ServiceView } from "../../src/core/discovery/service-view.ts";
 import type { Endpoint, RemovalReason } from "../../src/core/model/endpoint.ts";
 import type { InstanceId, ServiceKey } from "../../src/core/model/names.ts";
 import { DEFAULT_PRESERVATION } from "../../src/core/registry/self-preservation.ts";
+import { UNREACHABLE_AFTER_MS } from "../../src/core/registry/unowned.ts";
 import type { Follower } from "../../src/ports/follower.ts";
 import type { LedgerEntry } from "./ledger.ts";
 import type { SimWorld } from "./sim-world.ts";
@@ -109,11 +110,19 @@ export class RegistryCheck implements Follower {
   /** Whether its client may be taken for dead here: it is, or its session at this replica was silent for a lease. */
   #isSilent(entry: LedgerEntry): boolean {
     if (!entry.isRunning()) return true;
+    if (this.#isUnreachable(entry)) return true;
     const heardAtMs = entry.sessions.get(this.#name)?.heardAtMs ?? 0;
     const isOfThisLife = heardAtMs >= this.#startedAtMs;
     if (!isOfThisLife && !this.#restored.has(entry.registrationId)) return false;
     const sinceMs = Math.max(heardAtMs, this.#startedAtMs);
     return this.#world.timeline.nowMs - sinceMs >= entry.leaseMs;
+  }
+
+  /** No replica has heard its client for as long as an adopter probes. */
+  #isUnreachable({ sessions, leaseMs }: LedgerEntry): boolean {
+    const heardAtMs = [...sessions.values()].map((session) => session.heardAtMs);
+    const sinceMs = Math.max(this.#startedAtMs, ...heardAtMs);
+    return this.#world.timeline.nowMs - sinceMs >= leaseMs + UNREACHABLE_AFTER_MS;
   }
 
   #checkBudget(key: ServiceKey, listedCount: number): void {

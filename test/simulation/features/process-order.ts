@@ -96,6 +96,8 @@ function follow(
       if (entry === undefined) return;
       if (reason === "expired" || isSuspect) silent.add(entry.life);
       if (reason !== "superseded" || silent.has(entry.life) || !entry.isRunning()) return;
+      // It has no claim, even where the eviction has not arrived.
+      if (entry.isEvicted) return;
       // The ledger learns of a registration when the registry is done with it.
       queueMicrotask(() => {
         const [newest] = plane.registry.records.stateOf(service.key, id);

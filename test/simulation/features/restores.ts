@@ -61,10 +61,15 @@ export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"
 /** What the replica knows must be in force afterwards. @returns its process, if one asks for a repair */
 function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined {
   const laws = storeLawsOf(world);
-  const replica = world.replicas.find(
+  const alarmed = world.replicas.filter(
     ({ plane, process }) =>
       process.isRunning && plane?.admin.policyStore.problemKind === "replaced",
   );
+  // The others may only differ from the one that does not trust the stream.
+  const distrusts = alarmed.find(
+    ({ plane }) => plane?.resources.store.state.problemKind === "replaced",
+  );
+  const replica = distrusts ?? alarmed[0];
   const store = replica?.plane?.resources.store;
   if (replica === undefined || store === undefined) return undefined;
   world.say(
