@@ -78,7 +78,8 @@ async function converge(world: World, features: readonly FeatureRun[]): Promise<
   const startMs = world.timeline.nowMs;
   let sinceMs: number | undefined;
   let reason: string | undefined;
-  const withinMs = CONVERGED_WITHIN_MS[world.replicas.length === 1 ? "alone" : "several"];
+  const moreMs = Math.max(0, ...features.map(({ moreTimeMs }) => moreTimeMs ?? 0));
+  const withinMs = CONVERGED_WITHIN_MS[world.replicas.length === 1 ? "alone" : "several"] + moreMs;
   while (world.timeline.nowMs - startMs < withinMs + STEADY_MS) {
     await advance(world, LOOK_EVERY_MS);
     if (world.violation !== undefined) return 0;

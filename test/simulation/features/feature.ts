@@ -26,6 +26,8 @@ export interface FeatureRun<Kind extends string = string> extends ReplicaHooks {
   readonly actions: Readonly<Record<Kind, (step: Step) => unknown>>;
   /** Ends its faults after the last step, before the dead processes start again. */
   heal?(): void;
+  /** How much longer than usual the system may take to converge, by design. */
+  readonly moreTimeMs?: number;
   /** What is not yet as it must become after the last fault; `undefined` when all is well. */
   whyNotConverged?(): string | undefined;
 }

@@ -1,5 +1,6 @@
 import { ResourceHistory } from "../../../src/apps/control-plane/resources/core/resource-history.ts";
 import { NatsFollower } from "../../../src/apps/control-plane/resources/io/nats-follower.ts";
+import { HOLD_MS } from "../../../src/data-plane/upstream/older-resources.ts";
 import { replaced } from "../breaks.ts";
 import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
 import type { StreamContent } from "../jetstream/sim-stream.ts";
@@ -48,6 +49,8 @@ export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"
         },
         store_repair: repair,
       },
+      // Agents keep resources that the restore has lost for this long.
+      moreTimeMs: HOLD_MS,
       heal() {
         world.timeline.after(REPAIR_EVERY_MS, function again() {
           repair();
