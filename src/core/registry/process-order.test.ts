@@ -1,9 +1,11 @@
 import { expect, test } from "vitest";
 import { anInstance } from "../../../test/support/builders.ts";
+import { aProcess } from "../../../test/support/registry.ts";
 import type { InstanceId, RegistrationId } from "../model/names.ts";
 import { serviceKey } from "../model/names.ts";
 import type { RegisterInput } from "./admission.ts";
 import { LeaseGroup } from "./lease.ts";
+import { identityOf } from "./process-order.ts";
 import { Registry } from "./registry.ts";
 
 const START_MS = 1_700_000_000_000;
@@ -19,6 +21,7 @@ class Replica {
   constructor(replicaId: string) {
     const others = {
       hearsAll: () => false,
+      hearsEveryone: () => false,
       hasClockWitness: () => false,
       mayLackMs: () => Number.POSITIVE_INFINITY,
     };
@@ -123,5 +126,24 @@ test.each([
     one.hear(two);
     two.hear(one);
     expect([one.version, two.version]).toEqual([version, version]);
+  },
+);
+
+test.each([true, false])(
+  "a process returns past one that is known by a drain alone only if all are heard: %s",
+  (hearsAll) => {
+    const drained = aProcess(
+      { registrationId: "later" as RegistrationId },
+      { firstHlc: 2_000, attachment: undefined },
+    );
+    const instance = anInstance({ registrationId: "earlier" as RegistrationId });
+    const claim = { firstHlc: 1_000, hearsAll: () => hearsAll };
+    const { returnsAtHlc } = identityOf(
+      serviceKey("default", "orders"),
+      instance,
+      [drained],
+      claim,
+    );
+    expect(returnsAtHlc).toBe(hearsAll ? 2_001 : undefined);
   },
 );

@@ -2,7 +2,13 @@ import { hash64 } from "../model/hash.ts";
 import { formatAddress, type Instance } from "../model/instance.ts";
 import { machineOf, withMachineTag } from "../model/machine-tag.ts";
 import type { RegistrationId, ServiceKey } from "../model/names.ts";
-import { compareProcesses, FOR_GOOD, type InstanceState, served } from "./instance-state.ts";
+import {
+  compareProcesses,
+  FOR_GOOD,
+  type InstanceState,
+  type ProcessState,
+  served,
+} from "./instance-state.ts";
 import { MAX_FORMER } from "./record.ts";
 
 /**
@@ -64,8 +70,16 @@ export function identityOf(
     const isSilent = holder.attachment.isSuspect && claim.hearsAll();
     if (holderStartHlc >= startHlc && !isSilent) return { registrationId };
   }
+  if (mayBeAttachedElsewhere(newest, startHlc, claim)) return { registrationId };
   const mark = `r${startHlc.toString(36).padStart(11, "0")}`;
   return { registrationId: derive(key, instance, state, mark), returnsAtHlc: newest.firstHlc + 1 };
+}
+
+/** After a restart, a replica may know of a later process only by an operator's decision in its journal. */
+function mayBeAttachedElsewhere(newest: ProcessState, startHlc: number, claim: Claim): boolean {
+  const { attachment, end, registrationId, firstHlc } = newest;
+  if (attachment !== undefined || end !== undefined) return false;
+  return (startInId(registrationId) ?? firstHlc) >= startHlc && !claim.hearsAll();
 }
 
 /** The first registration of a process that a newer one has superseded; `undefined` for any other process. */
