@@ -165,6 +165,7 @@ export function assemble(
 function othersIn(cluster: () => Cluster | undefined): OtherReplicas {
   return {
     hearsAll: () => cluster()?.contact.hearsAll ?? false,
+    hearsEveryone: () => cluster()?.contact.hearsEveryone ?? false,
     hasClockWitness: () => cluster()?.hasClockWitness ?? false,
     mayLackMs: () => cluster()?.contact.mayLackMs ?? Number.POSITIVE_INFINITY,
   };

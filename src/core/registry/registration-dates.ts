@@ -86,6 +86,14 @@ export class RegistrationDates {
       this.#repeatedHlc.set(record, given ?? this.#hlc.tick(time.wallMs));
   }
 
+  /**
+   * Of an operator's decision. A replica that is not heard may have counted other ones, so the time in seconds
+   * takes the place of the count: the later decision then wins, at replicas of every release.
+   */
+  leastRevision(wallMs: number): number {
+    return this.#others?.hearsEveryone() === false ? Math.floor(wallMs / 1_000) : 0;
+  }
+
   lastRepeated(record: InstanceRecord): number | undefined {
     return this.#repeatedHlc.get(record);
   }

@@ -4,6 +4,8 @@ import type { RegistryLimits } from "./admission.ts";
 /** How much a replica of a cluster knows of the others. */
 export interface OtherReplicas {
   hearsAll(): boolean;
+  /** Also those that have long been silent. */
+  hearsEveryone(): boolean;
   /** False while it has just started or is cut off: no other replica's clock corrects its own. */
   hasClockWitness(): boolean;
   /** The age up to which a registration may be unknown here. */

@@ -245,9 +245,11 @@ export class Registry {
   }
 
   /** An operator's decision, about the registration of any replica. @returns its revision */
-  setDraining(record: InstanceRecord, isDraining: boolean): number {
-    if (record.isDraining === isDraining) return record.operatorRevision;
-    const decision = { revision: record.operatorRevision + 1, isDraining };
+  setDraining(record: InstanceRecord, isDraining: boolean, wallMs = 0): number {
+    const dated = this.#dates.leastRevision(wallMs);
+    if (record.isDraining === isDraining && record.operatorRevision >= dated)
+      return record.operatorRevision;
+    const decision = { revision: Math.max(record.operatorRevision + 1, dated), isDraining };
     this.#write(record.service.key, record.id, [{ ...record.process, decision }, ...record.former]);
     return record.operatorRevision;
   }

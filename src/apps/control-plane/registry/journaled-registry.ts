@@ -123,7 +123,7 @@ export class JournaledRegistry {
   /** Resolves when the decision is on disk. @returns its revision */
   async setDraining(record: InstanceRecord, isDraining: boolean): Promise<number> {
     const { service, instance } = record;
-    const operatorRevision = this.records.setDraining(record, isDraining);
+    const operatorRevision = this.records.setDraining(record, isDraining, this.#clock.wallMs());
     this.publish();
     await this.#journal({
       kind: isDraining ? "drain" : "undrain",

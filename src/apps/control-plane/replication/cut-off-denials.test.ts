@@ -63,3 +63,26 @@ test.each([
       expect(registry.catalog(caller, "").find(lease.service)?.size ?? 0).toBe(count);
   },
 );
+
+test.each([true, false])(
+  "the later decision wins, whichever side made more: draining is %s",
+  async (isDraining) => {
+    const cluster = new FakeCluster();
+    const [one, two] = [cluster.replica("one"), cluster.replica("two"), cluster.replica("three")];
+    await cluster.pass(10_000, 100);
+    two.replica.register(anInput({ id: "a", leaseMs: 300_000 }));
+    const decide = ({ replica }: typeof one, drains: boolean) =>
+      drains ? replica.drain(aLease("a"), 0, AbortSignal.abort()) : replica.undrain(aLease("a"));
+    await decide(two, isDraining);
+    await cluster.pass(2_000, 100);
+    cluster.network.disconnect("one");
+    await cluster.pass(12_000, 250);
+    for (const drains of [!isDraining, isDraining, !isDraining]) await decide(one, drains);
+    await cluster.pass(4_000, 250);
+    await decide(two, isDraining);
+    cluster.network.connect("one");
+    await cluster.pass(10_000, 250);
+    for (const { replica } of [one, two])
+      expect(replica.registry.find(aLease("a"))?.isDraining).toBe(isDraining);
+  },
+);
