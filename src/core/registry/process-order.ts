@@ -60,7 +60,12 @@ export function identityOf(
   }
   const [newest] = state;
   const startHlc = startOfSuperseded(registrationId, state, claim);
-  if (newest === undefined || startHlc === undefined) return { registrationId };
+  if (
+    newest === undefined ||
+    startHlc === undefined ||
+    mayBeAttachedElsewhere(newest, startHlc, claim)
+  )
+    return { registrationId };
   if (holder !== undefined) {
     const holderStartHlc = startInId(holder.registrationId) ?? holder.firstHlc;
     // The response to its last attempt was lost.
@@ -70,7 +75,6 @@ export function identityOf(
     const isSilent = holder.attachment.isSuspect && claim.hearsAll();
     if (holderStartHlc >= startHlc && !isSilent) return { registrationId };
   }
-  if (mayBeAttachedElsewhere(newest, startHlc, claim)) return { registrationId };
   const mark = `r${startHlc.toString(36).padStart(11, "0")}`;
   return { registrationId: derive(key, instance, state, mark), returnsAtHlc: newest.firstHlc + 1 };
 }

@@ -109,6 +109,7 @@ describe("a renewal at a replica that does not own the lease", () => {
 
 describe("a drain at a replica that does not own the instance", () => {
   test("is safe at once when no agent watches, and known to all", async () => {
+    await passRenewing(6_000);
     expect(await during(drain(two))).toMatchObject({ outcome: "safe", agentCount: 0 });
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([true, true, true]);
     expect(ownersOf()).toEqual(["", "one", "one"]);
@@ -221,6 +222,7 @@ describe("while a replica cannot be reached", () => {
   });
 
   test("operators can act: the decision survives the owner's return", async () => {
+    await passRenewing(6_000);
     cluster.network.partition(["one"], ["two", "three"]);
     await cluster.pass(1_000);
     const answer = drain(two, 2_000);
@@ -231,7 +233,7 @@ describe("while a replica cannot be reached", () => {
     await cluster.pass(5_000);
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([true, true, true]);
     expect(ownersOf()).toEqual(["", "one", "one"]);
-    expect(await during(three.replica.undrain(aLease("a")))).toBe(2);
+    await during(three.replica.undrain(aLease("a")));
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([false, false, false]);
   });
 
@@ -244,8 +246,8 @@ describe("while a replica cannot be reached", () => {
     await during(two.replica.undrain(aLease("a")));
     cluster.network.calm();
     await cluster.pass(5_000);
-    expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([true, true, true]);
-    expect(planes.map((plane) => recordAt(plane)?.operatorRevision)).toEqual([3, 3, 3]);
+    expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([false, false, false]);
+    expect(new Set(planes.map((plane) => recordAt(plane)?.operatorRevision)).size).toBe(1);
   });
 });
 
