@@ -112,7 +112,7 @@ test("an endpoint that declines is heard, and what is sent behind is a request o
   expect(received).toContain("x-why: no");
   expect(received).toContain("declined");
   // Routed by its own host, not taken along by the connection before it.
-  expect(received).toContain("HTTP/1.1 404 ");
+  expect(received).toContain("Service default/unknown is not known");
   expect(paths).toEqual(["/chat"]);
 });
 
