@@ -140,8 +140,9 @@ test("an answer that breaks off breaks off at the client", async () => {
 });
 
 test("a request that its client gives up ends at the service", async () => {
-  let isAborted = false;
+  let [hasArrived, isAborted] = [false, false];
   const proxy = await proxyTo((request) => {
+    hasArrived = true;
     request.on("aborted", () => {
       isAborted = true;
     });
@@ -151,7 +152,7 @@ test("a request that its client gives up ends at the service", async () => {
   stream.on("error", () => undefined);
   stream.write("the beginning");
   await waitUntil("it is under way", PATIENCE_MS, () => proxy.path.inFlight === 1);
-  await waitUntil("the endpoint has it", PATIENCE_MS, () => proxy.service.stats.inFlight === 1);
+  await waitUntil("the endpoint has it", PATIENCE_MS, () => hasArrived);
   stream.close(8);
   await waitUntil("nothing is in flight", PATIENCE_MS, () => proxy.path.inFlight === 0);
   await waitUntil("the service hears it", PATIENCE_MS, () => isAborted);
