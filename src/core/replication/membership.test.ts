@@ -233,6 +233,15 @@ describe("the witness", () => {
     expect(members.isIsolated).toBe(isIsolated);
   });
 
+  test("isolates a replica that has met no other one when the quorum turns out to be lost", () => {
+    members = new Membership(SELF, 0);
+    pass(2);
+    expect(members.isIsolated).toBe(false);
+    members.witness = "elsewhere";
+    pass(1);
+    expect(members.isIsolated).toBe(true);
+  });
+
   test("isolates a replica that starts without a quorum, until it has one or hears another replica", () => {
     members = new Membership(SELF, 0);
     members.witness = "elsewhere";

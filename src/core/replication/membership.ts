@@ -70,7 +70,7 @@ export class Membership {
   witness: Witness = "unknown";
   /** Likewise: replicas of the last run that may be serving. They count as silent until any replica is heard. */
   unmetCount = 0;
-  /** Whether this run has heard another replica, or had no reason to think that it misses one. */
+  /** Whether this run has heard another replica, or was on the side of the leader. */
   #hasMetCluster = false;
   /** When at least half of the others were last reachable. */
   #majorityHeardMs = 0;
@@ -217,8 +217,8 @@ export class Membership {
     const doubtMs = hasWonTie ? DEAD_AFTER_MS : MAX_ISOLATION_MS;
     const isElsewhere = this.witness === "elsewhere";
     const isMinority = isMostSilent && (isElsewhere || nowMs - this.#majorityHeardMs < doubtMs);
-    this.#hasMetCluster ||= this.#isBusConnected && (live.length > 0 || !isElsewhere);
-    return !this.#isBusConnected || isMinority || !this.#hasMetCluster;
+    this.#hasMetCluster ||= this.#isBusConnected && (live.length > 0 || this.witness === "here");
+    return !this.#isBusConnected || isMinority || (!this.#hasMetCluster && isElsewhere);
   }
 
   #checkIsolation(nowMs: number): MembershipChange[] {
