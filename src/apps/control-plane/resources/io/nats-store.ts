@@ -154,6 +154,8 @@ export class NatsStore implements ResourceStore, SharedStore {
         if (stored === undefined) throw new Error("another change came between");
       }
       await bucket.markRepaired(identity);
+      // A read that is under way may have begun before the mark.
+      await this.#copy.check(bucket);
       this.markSuspect();
       await this.#copy.check(bucket);
       return changes.length;
