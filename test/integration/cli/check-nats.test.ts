@@ -93,9 +93,13 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
 
   test("JetStream that is off", async () => {
     const nats = await natsServer();
-    const run = await checkUntil(await aReplica("one", nats.url), "jetstream-off");
+    const server = await aReplica("one", nats.url);
+    const run = await checkUntil(server, "jetstream-off");
     expect(run.of("jetstream-off")).toMatch(/jetstream \{ store_dir/);
-    expect(run.ids.filter((id) => !LONE.includes(id))).toEqual(["jetstream-off"]);
+    // A replica counts as isolated until its next look at its members.
+    const found = async () =>
+      (await weirCheck("--server", server.grpcAddress)).ids.filter((id) => !LONE.includes(id));
+    await expect.poll(found, { timeout: LIMIT_MS }).toEqual(["jetstream-off"]);
   });
 
   test("two replicas that are well, and one of them killed", async () => {
