@@ -54,8 +54,8 @@ const FAULTS: Readonly<Record<FaultKind, Fault>> = {
   "split-all-zones": partition(({ mesh: { zones } }) =>
     zones.map((zone) => [zones.filter((other) => other !== zone).flatMap(whole), whole(zone)]),
   ),
-  "zone-hears-nobody": partition(({ zone, others }) => [[others.flatMap(whole), whole(zone)]]),
-  "nobody-hears-zone": partition(({ zone, others }) => [[whole(zone), others.flatMap(whole)]]),
+  "drop-into-zone": partition(({ zone, others }) => [[others.flatMap(whole), whole(zone)]]),
+  "drop-out-of-zone": partition(({ zone, others }) => [[whole(zone), others.flatMap(whole)]]),
   "cut-one-nats-route": partition(({ zone, others }) =>
     apart(
       [zone.natsMachine],

@@ -11,8 +11,8 @@ const NETWORK_FAULTS = [
   "split-nats-with-replica",
   "split-zone",
   "split-all-zones",
-  "zone-hears-nobody",
-  "nobody-hears-zone",
+  "drop-into-zone",
+  "drop-out-of-zone",
   "cut-one-nats-route",
   "kill-all-nats",
 ] as const;
@@ -35,7 +35,7 @@ const OTHER_FAULTS = [
 ] as const;
 
 /** Those in which a minority still has NATS, and so takes the others for dead in the end. */
-const LONG_FAULTS = ["split-nats-with-replica", "split-zone", "nobody-hears-zone"] as const;
+const LONG_FAULTS = ["split-nats-with-replica", "split-zone", "drop-out-of-zone"] as const;
 
 /** What can be done to the mesh; `faults.ts` does it. */
 export const FAULT_KINDS = [...NETWORK_FAULTS, ...REPLICA_FAULTS, ...OTHER_FAULTS];

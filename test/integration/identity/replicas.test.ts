@@ -152,7 +152,7 @@ test("a revoked replica cannot open the next root, and a second init is named", 
   expect((await cluster.api().identity.getAuthority({})).problem).toBe("");
 }, 180_000);
 
-test("a replica without the CA serves nobody, and a copy of another one is named and changes nothing", async () => {
+test("a replica without the CA serves no caller, and a copy of another one is named and changes nothing", async () => {
   const { nats, cluster, second, bucket } = await twoReplicas("strict");
   const emptied = await replicaIn(join(cluster.folder, "empty"), {
     nats: nats.url,

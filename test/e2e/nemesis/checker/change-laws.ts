@@ -16,7 +16,7 @@ export function refusedChanges(timeline: Timeline): Violation[] {
   });
 }
 
-/** A confirmed change comes into force everywhere, and nobody goes back behind one that it has applied. */
+/** A confirmed change comes into force everywhere, and no caller goes back behind one that it has applied. */
 export function lostChanges(timeline: Timeline): Violation[] {
   const { requests, last, changes } = timeline.history;
   const readings: Reading[] = [
