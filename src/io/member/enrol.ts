@@ -8,9 +8,9 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import { pause } from "../../timing/pause.ts";
 import {
-  callWith,
+  GRPC_TRANSPORT,
   type IdentityApi,
-  pinnedRoots,
+  type IdentityTransport,
   trustFromWire,
 } from "../grpc/client/identity-client.ts";
 import { newKey, publicKeyOf, signText } from "../identity/keys.ts";
@@ -27,6 +27,8 @@ export interface Enrolling {
   readonly log: Log;
   /** How long a join is retried while no replica can answer. Default: it is not. */
   readonly patienceMs?: number | undefined;
+  /** Default: gRPC. */
+  readonly transport?: IdentityTransport | undefined;
 }
 
 /** Tries each replica: one may lack a quorum, or not know a new token yet. @throws MeshError */
@@ -58,8 +60,9 @@ interface Joiner {
 export async function redeem(
   token: JoinCredential,
   { key, replicaId, presentId = "" }: Joiner,
-  { addresses, clock, log, patienceMs = 0 }: Enrolling,
+  { addresses, clock, log, patienceMs = 0, transport = GRPC_TRANSPORT }: Enrolling,
 ): Promise<JoinResponse> {
+  const { callWith, pinnedRoots } = transport;
   const publicKey = publicKeyOf(key);
   const backoff = new Backoff(Math.random, { baseMs: 200, capMs: 3_000 });
   const untilMs = clock.nowMs() + patienceMs;
@@ -100,8 +103,9 @@ export async function joined(
 /** With a new key. Works after the certificate has expired, and after roots changed meanwhile. @throws MeshError */
 export async function renewed(
   former: SavedIdentity,
-  { addresses, clock }: Enrolling,
+  { addresses, clock, transport = GRPC_TRANSPORT }: Enrolling,
 ): Promise<SavedIdentity> {
+  const { callWith, pinnedRoots } = transport;
   const key = newKey();
   const publicKey = publicKeyOf(key);
   const signature = signText(former.key, "renewal", publicKey);

@@ -2,20 +2,24 @@ import type { MeshError } from "../../core/model/mesh-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import {
-  connectIdentity,
+  GRPC_TRANSPORT,
   type IdentityConnection,
+  type IdentityTransport,
   isDistrust,
   trustFromWire,
 } from "../grpc/client/identity-client.ts";
-import { certificateOf, meshAccess } from "../grpc/client/member-certificate.ts";
 import type { KeptIdentity } from "./kept-identity.ts";
 
 /** A replica answers within 25 s. */
 const POLL_TIMEOUT_MS = 35_000;
 
 /** Keeps a member's trust current, at one replica after the other. @returns stops that */
-export function followTrust(identity: KeptIdentity, clock: Clock): () => void {
-  const access = meshAccess(certificateOf(identity));
+export function followTrust(
+  identity: KeptIdentity,
+  clock: Clock,
+  transport: IdentityTransport = GRPC_TRANSPORT,
+): () => void {
+  const dial = transport.dialerOf(identity);
   const backoff = new Backoff(Math.random, { baseMs: 200, capMs: 5_000 });
   let turn = Math.floor(Math.random() * 1_000);
   let connection: IdentityConnection | undefined;
@@ -30,7 +34,7 @@ export function followTrust(identity: KeptIdentity, clock: Clock): () => void {
   };
   const follow = async (): Promise<void> => {
     const { addresses } = identity;
-    connection = connectIdentity(addresses[turn++ % addresses.length] ?? "", access);
+    connection = dial(addresses[turn++ % addresses.length] ?? "");
     for (let known = 0; !isStopped; known = identity.trust().version) {
       const timeoutMs = known === 0 ? undefined : POLL_TIMEOUT_MS;
       const receipt = known === 0 ? (identity.trust().receipt ?? "") : "";

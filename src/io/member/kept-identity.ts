@@ -26,6 +26,8 @@ export interface KeptIdentityOptions extends Enrolling {
   readonly folder: string;
   /** Used again when the certificate cannot be renewed any more. */
   readonly token?: JoinCredential | undefined;
+  /** Default: into the folder's files. */
+  readonly save?: (folder: string, saved: SavedIdentity) => Promise<void>;
 }
 
 /** A member's certificates and trust: renewed at half of their life, and saved after each change. */
@@ -151,8 +153,8 @@ export class KeptIdentity implements MeshIdentity {
   }
 
   async #next(): Promise<SavedIdentity> {
-    const { clock, log, token } = this.#options;
-    const enrolling = { clock, log, addresses: this.addresses };
+    const { clock, log, token, transport } = this.#options;
+    const enrolling = { clock, log, transport, addresses: this.addresses };
     if (token?.isAccount === true) {
       const next = await joined({ ...token, pin: this.#saved.trust.pin }, enrolling);
       return { ...next, replicas: this.#saved.replicas };
@@ -195,11 +197,11 @@ export class KeptIdentity implements MeshIdentity {
   }
 
   #replace(saved: SavedIdentity): void {
-    const { folder, log } = this.#options;
+    const { folder, log, save = saveIdentity } = this.#options;
     const isNews = saved.trust !== this.#saved.trust || saved.key !== this.#saved.key;
     this.#saved = saved;
     this.#saving = this.#saving
-      .then(() => (saved === this.#saved ? saveIdentity(folder, saved) : undefined))
+      .then(() => (saved === this.#saved ? save(folder, saved) : undefined))
       .then(
         () => {
           this.#unsaved = "";

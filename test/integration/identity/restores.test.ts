@@ -6,6 +6,7 @@ import {
   type ReplicaFiles,
   readReplicaFiles,
 } from "../../../src/apps/control-plane/identity/io/signed-authority.ts";
+import { ThreadSigner } from "../../../src/apps/control-plane/identity/io/thread-signer.ts";
 import { readJoinToken } from "../../../src/core/identity/token-text.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
@@ -89,7 +90,7 @@ test("a replica whose clock is months ahead shares a state that still has all to
   await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
   const ca = new ClusterCa({
     ...{ files: readReplicaFiles(cluster.stateDir) as ReplicaFiles, log: QUIET },
-    ...{ replicaId: "ahead", hosts: [], allowsStrangers: false },
+    ...{ replicaId: "ahead", hosts: [], allowsStrangers: false, signer: new ThreadSigner() },
     clock: { ...systemClock, wallMs: () => Date.now() + 60 * 86_400_000 },
     save: async () => undefined,
     newKey: async () => "",

@@ -19,6 +19,7 @@ import {
   saveAuthority,
   verified,
 } from "./io/signed-authority.ts";
+import { ThreadSigner } from "./io/thread-signer.ts";
 import type { ReplicaKubernetes } from "./kubernetes/main.ts";
 
 /** Replicas that start together wait for the first one, and for NATS. */
@@ -70,6 +71,7 @@ function newCa(
   };
   return new ClusterCa({
     ...{ ...own, clock, replicaId, hosts: hostsOf(config) },
+    signer: new ThreadSigner(),
     allowsStrangers: insecure || tls.cert !== undefined,
     newKey: () => inTurn(() => nextReplicaKey(stateDir)),
     save: (state) => inTurn(() => saveAuthority(stateDir, state)),

@@ -3,6 +3,7 @@ import type { JoinToken } from "../../../core/identity/token-text.ts";
 import {
   CONTROL_PLANE_NAME,
   type MemberTrust,
+  type RootLink,
   type SecurityMode,
 } from "../../../core/identity/trust.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
@@ -12,11 +13,12 @@ import {
   type MeshTrust,
 } from "../../../gen/weir/v1/identity.ts";
 import type { ClientCertificate } from "../../../ports/certificates.ts";
+import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { UnaryApi } from "../../../ports/unary-api.ts";
 import { rootsSince } from "../../identity/root-succession.ts";
 import { caller, unaryApi } from "./api-call.ts";
 import type { ChannelAccess } from "./channel-access.ts";
-import { meshAccess } from "./member-certificate.ts";
+import { certificateOf, meshAccess } from "./member-certificate.ts";
 import { OwnedSockets } from "./owned-sockets.ts";
 import { STREAM_CHANNEL_OPTIONS } from "./stream-client.ts";
 import { TlsCredentials } from "./tls-credentials.ts";
@@ -28,6 +30,23 @@ export interface IdentityConnection {
   /** Fails open calls at once. */
   close(): void;
 }
+
+/** A member's ways to a replica. */
+export interface IdentityTransport {
+  /** @returns opens connections that show the member's present certificate */
+  dialerOf(identity: MeshIdentity): (address: string) => IdentityConnection;
+  readonly callWith: typeof callWith;
+  readonly pinnedRoots: typeof pinnedRoots;
+}
+
+export const GRPC_TRANSPORT: IdentityTransport = {
+  dialerOf(identity) {
+    const access = meshAccess(certificateOf(identity));
+    return (address) => connectIdentity(address, access);
+  },
+  callWith,
+  pinnedRoots,
+};
 
 /** A connection of its own, so that closing it frees all, also when the server is frozen. */
 export function connectIdentity(address: string, access: ChannelAccess): IdentityConnection {
@@ -66,6 +85,11 @@ export async function pinnedRoots(address: string, pin: JoinToken["pin"]): Promi
   const access = { credentials: () => unchecked, metadata: () => new Metadata(), explain };
   const { api, close } = connectIdentity(address, access);
   const { roots } = await api.getRoots({}).finally(close);
+  return anchorsSince(roots, pin, address);
+}
+
+/** @param roots as the server at `address` names them. @throws MeshError UNAUTHENTICATED */
+export function anchorsSince(roots: readonly RootLink[], pin: string, address: string): string {
   const since = rootsSince(roots, pin);
   if (since !== undefined)
     return [...new Set(since.slice(-2).map(({ anchor }) => anchor))].join("");

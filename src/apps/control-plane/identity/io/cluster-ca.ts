@@ -19,6 +19,7 @@ import {
 import { UNKNOWN_JOIN, withHolder } from "../core/holders.ts";
 import type { Accounts } from "../ports/accounts.ts";
 import type { AuthorityStore } from "../ports/authority-store.ts";
+import type { Signer } from "../ports/signer.ts";
 import { Administration, type AdministrationOptions } from "./administration.ts";
 import type { BusKeys } from "./authenticated-bus.ts";
 import { Enrolment } from "./enrolment.ts";
@@ -27,7 +28,7 @@ import { Members } from "./members.ts";
 import { ReplicaCertificate, type ReplicaName } from "./replica-certificate.ts";
 import type { OpenAuthority } from "./sealed-secrets.ts";
 import { SharedAuthority, type SharedAuthorityOptions } from "./shared-authority.ts";
-import { ThreadSigner } from "./thread-signer.ts";
+import { TrustWaits } from "./trust-waits.ts";
 import { valueSigner } from "./value-signer.ts";
 
 /** Deadlines are of the wall clock, so they are polled. */
@@ -44,6 +45,7 @@ const MAX_UNRECORDED = 100;
 const RENAME_AFTER_MS = 5_000;
 
 export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaName {
+  readonly signer: { readonly sign: Signer; stop(): void };
   readonly allowsStrangers: boolean;
   readonly accounts?: Accounts | undefined;
 }
@@ -55,11 +57,11 @@ export class ClusterCa {
   readonly enrolment: Enrolment;
   readonly administration: Administration;
   readonly callers: MeshCallers;
+  readonly trustWaits: TrustWaits;
   readonly valueSigner = valueSigner(() => this.shared.current);
   readonly #options: ClusterCaOptions;
   readonly #clock: Clock;
   readonly #log: Log;
-  readonly #signer = new ThreadSigner();
   readonly #certificate: ReplicaCertificate;
   readonly #stops: (() => void)[] = [];
   readonly #failures = { certificate: "", store: "" };
@@ -73,7 +75,7 @@ export class ClusterCa {
 
   constructor(options: ClusterCaOptions) {
     const { clock, allowsStrangers, accounts } = options;
-    const { sign } = this.#signer;
+    const { sign } = options.signer;
     const shared = new SharedAuthority(options);
     const members = new Members(() => shared.current.authority, clock);
     const issuer = new Issuer(sign);
@@ -83,6 +85,7 @@ export class ClusterCa {
     this.#certificate = new ReplicaCertificate(options, new Issuer(sign), clock);
     this.shared = shared;
     this.members = members;
+    this.trustWaits = new TrustWaits(shared, members, clock);
     this.enrolment = new Enrolment({ shared, members, issuer, clock, accounts });
     this.administration = new Administration({
       shared,
@@ -209,7 +212,7 @@ export class ClusterCa {
 
   stop(): void {
     for (const stop of this.#stops) stop();
-    this.#signer.stop();
+    this.#options.signer.stop();
   }
 
   #tick(): void {

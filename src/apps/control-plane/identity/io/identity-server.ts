@@ -11,14 +11,8 @@ import type { Log } from "../../../../ports/log.ts";
 import type { IdentityGuard } from "../ports/identity-guard.ts";
 import type { Administration } from "./administration.ts";
 import type { ClusterCa } from "./cluster-ca.ts";
-import {
-  authorityToWire,
-  holdersToWire,
-  revocationToWire,
-  tokenToWire,
-  trustToWire,
-} from "./identity-wire.ts";
-import { TrustWaits } from "./trust-waits.ts";
+import { authorityToWire, holdersToWire, revocationToWire, tokenToWire } from "./identity-wire.ts";
+import { MemberCalls } from "./member-calls.ts";
 
 export interface IdentityServerOptions {
   /** `undefined` in a cluster that was never initialised. */
@@ -54,48 +48,12 @@ function memberHandlers(
   ca: () => ClusterCa,
   { guard, log }: IdentityServerOptions,
 ): Pick<IdentityServiceServer, MemberMethod> {
-  let waits: TrustWaits | undefined;
+  const calls = (): MemberCalls => new MemberCalls(ca(), guard, log);
   return {
-    getRoots: unary(() => ({
-      roots: ca().shared.current.authority.roots.map(({ cert, anchor, succession }) => {
-        return { cert, anchor, succession };
-      }),
-    })),
-    join: unary(async (request, { principal: { peer } }) => {
-      const { serviceAccountToken, publicKey, replicaId } = request;
-      const joined =
-        serviceAccountToken === ""
-          ? ca().enrolment.join(request)
-          : ca().enrolment.joinAccount(serviceAccountToken, publicKey, replicaId);
-      const { holder, ids, certificates, trust } = await joined.catch((error: Error) => {
-        guard.refusedJoin(peer, error.message);
-        throw error;
-      });
-      log.info({ audit: "join", peer, holder, ids, replicaId }, "a machine joined");
-      const authority = replicaId === "" ? "" : JSON.stringify(ca().shared.signed.stored);
-      return { certificates, trust: trustToWire(trust, ca().shared.receipt), authority };
-    }),
-    renewCertificates: unary(async ({ certificate, publicKey, signature }) => {
-      const { certificates, trust } = await ca().enrolment.renew(certificate, publicKey, signature);
-      return { certificates, trust: trustToWire(trust, ca().shared.receipt) };
-    }),
-    getTrust: unary(async ({ knownVersion, problem, receipt }, context) => {
-      const { holder } = context.principal;
-      waits ??= new TrustWaits(ca());
-      if (holder === undefined)
-        throw new MeshError(
-          "PERMISSION_DENIED",
-          "only members follow the trust; join first: weir join TOKEN",
-        );
-      ca().noteProblem(`${context.principal.name} (holder ${holder})`, shortened(problem, 400));
-      const { shared, members } = ca();
-      if (receipt !== "") shared.recall(receipt);
-      ca().noteHolder(context.principal);
-      await waits.newerThan(Number(knownVersion), holder, context.signal);
-      const isNews = Number(knownVersion) < members.trust.version;
-      const trust = trustToWire(members.trust, isNews ? shared.receipt : "");
-      return { trust, replicas: [...ca().addresses] };
-    }),
+    getRoots: unary(() => calls().getRoots()),
+    join: unary((request, { principal }) => calls().join(request, principal.peer)),
+    renewCertificates: unary((request) => calls().renewCertificates(request)),
+    getTrust: unary((request, context) => calls().getTrust(request, context)),
   };
 }
 

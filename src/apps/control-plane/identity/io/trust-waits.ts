@@ -1,5 +1,7 @@
 import { MeshError } from "../../../../core/model/mesh-error.ts";
-import type { ClusterCa } from "./cluster-ca.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Members } from "./members.ts";
+import type { SharedAuthority } from "./shared-authority.ts";
 
 /** Below the idle timeouts of common load balancers. */
 const WAIT_MS = 25_000;
@@ -9,31 +11,33 @@ const MAX_A_HOLDER = 256;
 
 /** Members that wait for the next change of trust. */
 export class TrustWaits {
-  readonly #ca: ClusterCa;
+  readonly #members: Members;
+  readonly #clock: Clock;
   readonly #waiting = new Map<() => void, number>();
   readonly #counts = new Map<string, number>();
 
-  constructor(ca: ClusterCa) {
-    this.#ca = ca;
-    ca.shared.onChange(() => {
-      const { version } = ca.members.trust;
+  constructor(shared: SharedAuthority, members: Members, clock: Clock) {
+    this.#members = members;
+    this.#clock = clock;
+    shared.onChange(() => {
+      const { version } = members.trust;
       for (const [end, known] of this.#waiting) if (known < version) end();
     });
   }
 
   /** Also resolves after a timeout. @throws MeshError LIMIT_REACHED */
   async newerThan(known: number, holder: string, signal: AbortSignal): Promise<void> {
-    if (known < this.#ca.members.trust.version || signal.aborted) return;
+    if (known < this.#members.trust.version || signal.aborted) return;
     if ((this.#counts.get(holder) ?? 0) >= MAX_A_HOLDER)
       throw new MeshError("LIMIT_REACHED", `holder ${holder} already waits ${MAX_A_HOLDER} times`);
     const { promise, resolve } = Promise.withResolvers<void>();
     const end = (): void => resolve();
-    const timer = setTimeout(end, WAIT_MS).unref();
+    const cancel = this.#clock.after(WAIT_MS, end);
     signal.addEventListener("abort", end);
     this.#waiting.set(end, known);
     this.#count(holder, 1);
     await promise;
-    clearTimeout(timer);
+    cancel();
     this.#waiting.delete(end);
     this.#count(holder, -1);
   }
