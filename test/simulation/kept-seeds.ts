@@ -21,4 +21,13 @@ export const KEPT_SEEDS: readonly { readonly seed: number; readonly found: strin
     seed: 1725,
     found: "a paused replica took earlier answers of the others for present ones",
   },
+  { seed: 1117, found: "a replica took its own time of being cut off for another one's absence" },
+  {
+    seed: 1793,
+    found: "after an outage, a replica that was not heard again counted as having no demand",
+  },
+  {
+    seed: 1979,
+    found: "after a raised epoch, a replica that lacked an instance seemed to have all",
+  },
 ];

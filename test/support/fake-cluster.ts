@@ -1,6 +1,7 @@
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import { ClusterSubjects } from "../../src/core/replication/subjects.ts";
 import { ReplicationWire } from "../../src/io/wire/replication.ts";
+import type { Leadership } from "../../src/ports/leadership.ts";
 import { aControlPlane } from "./control-plane.ts";
 import { FakeBusNetwork } from "./fake-bus-network.ts";
 import { FakeClock } from "./fake-clock.ts";
@@ -20,6 +21,7 @@ export class FakeCluster {
     replicaId: string,
     node = replicaId,
     options: Parameters<typeof aControlPlane>[1] = {},
+    leadership?: Leadership,
   ): ControlPlane {
     return aControlPlane(this.clock, {
       ...options,
@@ -31,6 +33,7 @@ export class FakeCluster {
         subjects: new ClusterSubjects("test"),
         address: `${replicaId}:7400`,
         random: seededRandom(2),
+        ...(leadership && { leadership }),
         prober: {
           probe: async ({ host, port }) =>
             this.refused.has(`${host}:${port}`)

@@ -126,7 +126,7 @@ export function assemble(
   registry.observe(weights);
   const told = (one: ServiceTraffic) => traffic.reported(one);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
-  const limits = limitsOf(options, discovery, others.hearsAll);
+  const limits = limitsOf(options, discovery, () => others.hearsAll() && contact.hearsAll);
   const watches = new WatchSessions({ ...streams, ...others, limits });
   const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover, trust: options.trust });
   const { resources, delivery } = resourcesOf(options, discovery, cluster);

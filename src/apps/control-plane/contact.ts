@@ -2,6 +2,8 @@
 export interface Contact {
   /** It hears too few of the others, or none hears it: it may lack their changes, and they may lack its own. */
   readonly isCutOff: boolean;
+  /** It has just started, and has met neither a peer nor JetStream: its NATS server may be the one that is cut off. */
+  readonly mayBeApart: boolean;
   /** For how long it has been cut off; 0 while it is not. */
   readonly cutOffMs: number;
   /**
@@ -18,6 +20,7 @@ export interface Contact {
 /** Of a replica that runs alone. */
 export const ALONE: Contact = {
   isCutOff: false,
+  mayBeApart: false,
   cutOffMs: 0,
   hearsAll: true,
   hearsEveryone: true,

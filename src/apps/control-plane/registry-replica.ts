@@ -19,6 +19,9 @@ import { LateDeregistrations } from "./registry/late-deregistrations.ts";
 import { instancesOf, servicesOf, unknownService } from "./registry/listing.ts";
 import type { Renewals } from "./registry/renewals.ts";
 
+/** More than the jitter of the cluster's clock. */
+const CLOCK_STEP_MS = 250;
+
 export interface RegistryReplicaOptions {
   /** Its wall clock is the cluster's. */
   readonly clock: Clock;
@@ -39,6 +42,8 @@ export class RegistryReplica {
   readonly sessions: AttachSessions;
   readonly lateDeregistrations: LateDeregistrations;
   readonly #options: RegistryReplicaOptions;
+  #wallOffsetMs = Number.POSITIVE_INFINITY;
+  #steppedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: RegistryReplicaOptions) {
     this.#options = options;
@@ -112,8 +117,12 @@ export class RegistryReplica {
   /** Whether the clients of all replicas can learn of its process. One of another replica has left that one. */
   isAnnounced({ isOwn, firstRegisteredHlc }: InstanceRecord): boolean {
     const { clock, contact } = this.#options;
-    const ageMs = Math.max(0, clock.wallMs() - hlcWallMs(firstRegisteredHlc) - 1);
-    return !isOwn || contact.isShared(clock.nowMs() - ageMs);
+    const [nowMs, wallMs] = [clock.nowMs(), clock.wallMs()];
+    // A step of the wall clock would make a new process look old.
+    if (wallMs - nowMs > this.#wallOffsetMs + CLOCK_STEP_MS) this.#steppedAtMs = nowMs;
+    this.#wallOffsetMs = wallMs - nowMs;
+    const ageMs = Math.max(0, wallMs - hlcWallMs(firstRegisteredHlc) - CLOCK_STEP_MS);
+    return !isOwn || contact.isShared(Math.max(nowMs - ageMs, this.#steppedAtMs));
   }
 
   /** Milliseconds until the lease ends; negative while expiry is frozen. */
@@ -136,7 +145,8 @@ export class RegistryReplica {
 
   /** Whether another replica may have what this one does not find. */
   get mayLack(): boolean {
-    return !this.#options.peers.isSynced || this.#options.contact.isCutOff;
+    const { peers, contact } = this.#options;
+    return !peers.isSynced || contact.isCutOff || contact.mayBeApart;
   }
 
   #find(lease: LeaseKey): InstanceRecord {

@@ -45,6 +45,28 @@ test("no instance is announced without the bus", async () => {
   expect(isAnnounced()).toEqual([true, true]);
 });
 
+test("a step of the clock announces no instance", async () => {
+  const { cluster, network, one } = await three();
+  network.cut(["one"], ["two", "three"]);
+  const isAnnounced = attach(one);
+  expect(isAnnounced()).toEqual([false, false]);
+  cluster.clock.wallStepMs = 600_000;
+  await cluster.pass(3_000, 100);
+  expect(isAnnounced()).toEqual([false, false]);
+});
+
+test("a replica that has met neither a peer nor JetStream since its start denies no service", async () => {
+  const cluster = new FakeCluster();
+  const leadership = { leader: "", term: () => undefined, close: async () => undefined };
+  const { replica } = cluster.replica("one", "one", {}, leadership);
+  const resolve = () => replica.resolve(serviceKey("default", "elsewhere"));
+  await cluster.pass(10_000, 100);
+  expect(resolve).toThrow(expect.objectContaining({ code: "NOT_SYNCED" }));
+  leadership.leader = "one";
+  await cluster.pass(2_000, 100);
+  expect(resolve).toThrow(expect.objectContaining({ code: "SERVICE_NOT_FOUND" }));
+});
+
 test.each([
   ["may be cut off is waited for until it has sent its clients away", false],
   ["refuses connections is not waited for", true],

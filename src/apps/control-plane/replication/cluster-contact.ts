@@ -27,6 +27,8 @@ export interface ClusterContactOptions {
   /** Whether this replica has all records of those that it hears. */
   readonly isSynced: () => boolean;
   readonly missing: MissingReplicas;
+  /** Whether the replicas elect a leader. */
+  readonly hasWitness: boolean;
 }
 
 /** The contact of one replica with the others, by their heartbeats. */
@@ -35,6 +37,7 @@ export class ClusterContact implements Contact {
   readonly #startedAtMs: number;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #inContactAtMs: number;
+  #cutOffAtMs = Number.NEGATIVE_INFINITY;
   #missedAnyAtMs: number;
   #missedEverAtMs: number;
   #knewAllAtMs = Number.NEGATIVE_INFINITY;
@@ -52,6 +55,12 @@ export class ClusterContact implements Contact {
 
   get isCutOff(): boolean {
     return this.#options.members.membership.isIsolated || this.sendsClientsAway;
+  }
+
+  get mayBeApart(): boolean {
+    const { clock, members, hasWitness } = this.#options;
+    const isNew = clock.nowMs() - this.#startedAtMs < LOST_AGENT_MS;
+    return hasWitness && isNew && !members.hearsAny && members.membership.witness !== "here";
   }
 
   get cutOffMs(): number {
@@ -87,6 +96,7 @@ export class ClusterContact implements Contact {
     const nowMs = clock.nowMs();
     this.#lookedAtMs = nowMs;
     if (!membership.isIsolated && !membership.isUnheard(nowMs)) this.#inContactAtMs = nowMs;
+    else this.#cutOffAtMs = nowMs;
     if (!isSynced() || this.#missesAny()) this.#missedAnyAtMs = nowMs;
     if (!isSynced() || this.#missesEver()) this.#missedEverAtMs = nowMs;
     if (this.hearsEveryone) this.#knewAllAtMs = nowMs;
@@ -155,8 +165,21 @@ export class ClusterContact implements Contact {
     const { origin, silentMs } = member;
     const ours = this.#positionAt(member);
     const apartMs = Math.max(silentMs, ours?.silentMs ?? 0);
-    if (this.#options.missing.isDown(origin.replicaId) || apartMs >= LOST_AGENT_MS)
-      return Number.POSITIVE_INFINITY;
+    const isApart = apartMs >= LOST_AGENT_MS && !this.#wasWithTheOthers(origin.replicaId);
+    if (this.#options.missing.isDown(origin.replicaId) || isApart) return Number.POSITIVE_INFINITY;
     return ours?.epoch === this.#options.own.log.origin.epoch ? ours.seq : -1;
+  }
+
+  /** It had no reason to send its clients away, since this replica was the one that was cut off until a moment ago. */
+  #wasWithTheOthers(replicaId: string): boolean {
+    const { clock, members } = this.#options;
+    const nowMs = clock.nowMs();
+    const hearsIt = ({ received, silentMs }: MemberView): boolean =>
+      received.some(
+        (one) => one.replicaId === replicaId && one.silentMs + silentMs < LOST_AGENT_MS,
+      );
+    return (
+      nowMs - this.#cutOffAtMs < LOST_AGENT_MS && members.membership.members(nowMs).some(hearsIt)
+    );
   }
 }

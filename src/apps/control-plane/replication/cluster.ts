@@ -147,7 +147,8 @@ export class Cluster {
       isOneMachine: () => this.#isOneMachine(),
     });
     const { missing, replicator } = this;
-    this.contact = new ClusterContact({ clock, members, own: replicator.own, isSynced, missing });
+    const heard = { members, missing, hasWitness: options.leadership !== undefined };
+    this.contact = new ClusterContact({ ...heard, clock, own: replicator.own, isSynced });
     this.#orphans = options.prober && this.#orphanKeeper(options.prober);
     this.view = new ClusterViews({
       ...options,

@@ -39,6 +39,12 @@ export class OwnChanges {
   restart(epoch: number): void {
     const { origin, limits } = this.#log;
     this.#log = new ChangeLog({ ...origin, epoch }, limits);
+    // Others report position 0 while they lack instances, so it must not be the last one.
+    for (const { records } of this.#registry.services.values()) {
+      const own = [...records.values()].find(({ isOwn }) => isOwn);
+      if (own !== undefined) this.written(own.service.key, own.id);
+    }
+    this.publish();
   }
 
   /** The instance's state is read when it is sent: several changes cost one message. */
