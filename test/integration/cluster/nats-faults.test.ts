@@ -77,7 +77,8 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
     }
     bus.publish(SUBJECTS.of("delta", "one"), new Uint8Array(900_000).fill(0x0a));
     for (const { refused } of replicas) {
-      await waitUntil("it was refused", LIMIT_MS, () => refused.length > 700);
+      const isDone = () => refused.length > 700 && new Set(refused).size >= 4;
+      await waitUntil("it was refused", LIMIT_MS, isDone);
       expect(new Set(refused)).toEqual(
         new Set(["garbage", "other-cluster", "other-version", "unknown-kind"]),
       );
