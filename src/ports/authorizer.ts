@@ -29,4 +29,6 @@ export type Verb =
 export interface Authorizer {
   /** @returns `undefined` when allowed, otherwise the sentence that the caller gets to read. */
   refusal(principal: Principal, verb: Verb, namespace: string, service: string): string | undefined;
+  /** Why this replica cannot decide for now, so that the caller should ask another one. Without a principal: for most callers. */
+  whyUnsure?(principal?: Principal): string | undefined;
 }

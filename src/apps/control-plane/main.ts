@@ -37,7 +37,7 @@ import { backupService } from "./backup/io/backup-server.ts";
 import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
 import { openDoors } from "./compat/main.ts";
 import type { ServerConfig } from "./config.ts";
-import { authorityStore } from "./identity/authority-store.ts";
+import { authorityStore, lackingIn } from "./identity/authority-store.ts";
 import type { ClusterCa } from "./identity/io/cluster-ca.ts";
 import { type IdentityServerOptions, identityService } from "./identity/io/identity-server.ts";
 import { authenticated, openClusterCa } from "./identity/main.ts";
@@ -182,7 +182,7 @@ function startPlane(
     xds: { encoder: xdsEncoder, resolver: systemNameResolver },
     settleAfterMs: settleAfter,
     retentionMs: config.retention,
-    ...{ fenced, ...(unjoined && { authorizer: unjoined }) },
+    ...{ fenced, authorizer: ca?.doubts ?? (unjoined as Unjoined) },
     trust: () => ca?.members.trust,
     peers: () => (address === "" ? [] : [{ replicaId, address }]),
     ...(cluster && {
@@ -199,7 +199,7 @@ function startPlane(
   });
   unjoined?.follow(plane.resources.store, log, fenced);
   ca?.whenRevoked(fenced);
-  ca?.start(authorityStore(plane.resources), () => replicasOf(plane));
+  ca?.start(authorityStore(plane.resources, lackingIn(plane)), () => replicasOf(plane));
   const stop = async (): Promise<void> => {
     await plane.stop();
     await cluster?.bus.close();

@@ -11,6 +11,7 @@ export const REPLICA_FEATURES = {
   routes: "routing by a Route or a Rollout",
   limits: "the limits of rate and concurrency",
   "route-backends": "a Route with `managedBy`, or with a backend's `port` or `status`",
+  "counted-guards": "the protection of Access, BackendTls and Rights from clients of NATS",
 } as const;
 
 export type ReplicaCapability = keyof typeof REPLICA_FEATURES;

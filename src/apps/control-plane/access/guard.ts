@@ -40,6 +40,7 @@ export class Guard {
     try {
       const input = read();
       const { namespace, service } = input.instance;
+      if (!isRepeated) this.checkSure(caller);
       this.#check(caller, "register", namespace, service);
       return register(this.rights.rules ? this.#owned(caller, input, isRepeated) : input);
     } catch (error) {
@@ -51,11 +52,13 @@ export class Guard {
   /** @param action what the audit log says of a change, without any of its content */
   allow(caller: Principal, verb: Verb, key: ServiceKey, action?: string): void {
     const { namespace, service } = splitServiceKey(key);
+    this.checkSure(caller);
     this.#check(caller, verb, namespace, service, action);
   }
 
   /** For all services of one namespace, or of all namespaces with `""`. */
   allowAll(caller: Principal, verb: Verb, namespace = "", action?: string): void {
+    this.checkSure(caller);
     this.#check(caller, verb, namespace || "*", "*", action);
   }
 
@@ -65,6 +68,12 @@ export class Guard {
     if (record !== undefined && this.may(caller, verb, lease.service))
       this.rights.checkOwner(caller, verb, record);
     this.allow(caller, verb, lease.service, `${action} ${lease.instanceId}`);
+  }
+
+  /** @throws MeshError NOT_SYNCED while this replica may lack what would refuse the caller */
+  checkSure(caller: Principal): void {
+    const why = this.#options.authorizer?.whyUnsure?.(caller);
+    if (why !== undefined) throw new MeshError("NOT_SYNCED", why, { retryAfterMs: 1_000 });
   }
 
   /** Joining needs no right, but its failures belong in the audit log. */
@@ -98,6 +107,7 @@ export class Guard {
     open: () => Session,
     isCounted = true,
   ): [session: Session, release: () => void] {
+    if (isCounted) this.checkSure(stream.caller);
     const release = this.rights.hold(stream, isCounted);
     try {
       return [open(), release];

@@ -46,7 +46,8 @@ export function probePages(
     "/healthz": () => ({ status: 200, body: "ok\n" }),
     "/readyz": ({ query }) => {
       const isGoing = isDraining() || admin.isDraining;
-      const facts = { isDraining: isGoing, status: admin.status(), cluster: admin.cluster() };
+      const [own, cluster] = [admin.status(), admin.cluster()];
+      const facts = { isDraining: isGoing, whyUnsure: admin.whyUnsure, status: own, cluster };
       const gates = readiness.gates(facts);
       const failing = gates.find(({ state }) => state === "failing");
       const status = failing === undefined ? 200 : 503;

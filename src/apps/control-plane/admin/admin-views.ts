@@ -4,6 +4,7 @@ import type { Tally } from "../../../core/model/tally.ts";
 import { DEFAULT_REGISTRY_LIMITS } from "../../../core/registry/admission.ts";
 import type { SelfPreservation } from "../../../core/registry/self-preservation.ts";
 import { MAX_TOMBSTONES } from "../../../core/registry/tombstones.ts";
+import type { Authorizer } from "../../../ports/authorizer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ClusterView } from "../../../ports/cluster-view.ts";
 import type { MeshEvent } from "../../../ports/mesh-event.ts";
@@ -44,6 +45,7 @@ interface AdminParts {
   readonly degraded: () => readonly string[];
   readonly host: ServerHost;
   readonly isDraining: () => boolean;
+  readonly authorizer?: Authorizer;
   readonly resourceStore: { readonly state: PolicyStoreState };
   /** Default: the replica runs alone. */
   readonly cluster?: ClusterView | undefined;
@@ -73,6 +75,10 @@ export class AdminViews {
 
   get replicaId(): string {
     return this.#parts.replica.replicaId;
+  }
+
+  get whyUnsure(): string | undefined {
+    return this.#parts.authorizer?.whyUnsure?.();
   }
 
   get isDraining(): boolean {

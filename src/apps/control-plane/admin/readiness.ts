@@ -19,6 +19,8 @@ export const READY_AT_LATEST_MS = 30_000;
 
 export interface ReadinessFacts {
   readonly isDraining: boolean;
+  /** Why it refuses its callers for now. */
+  readonly whyUnsure?: string | undefined;
   readonly status: ServerStatus;
   /** `undefined` for a replica that runs alone. */
   readonly cluster: ClusterStatus | undefined;
@@ -33,7 +35,7 @@ export class Readiness {
   #wasSynced = false;
 
   /** The checks that decide. They are cheap, because probes come every second. */
-  gates({ isDraining, status, cluster }: ReadinessFacts): ReadinessCheck[] {
+  gates({ isDraining, whyUnsure, status, cluster }: ReadinessFacts): ReadinessCheck[] {
     const isSynced = cluster?.isSynced ?? true;
     this.#wasSynced ||= isSynced || status.isSettled || status.uptimeMs >= READY_AT_LATEST_MS;
     return [
@@ -47,6 +49,7 @@ export class Readiness {
         isSynced ? "ok" : this.#unsynced(),
         isSynced ? "" : "records of its peers are missing",
       ),
+      ...(whyUnsure === undefined ? [] : [readinessCheck("trust", "failing", whyUnsure)]),
     ];
   }
 

@@ -1,12 +1,16 @@
 import { z } from "zod";
+import type { ReplicaCapability } from "../../../core/model/capabilities.ts";
 import type { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { ETAG_OF_NONE, resourceKey } from "../../../core/resources/resource.ts";
+import type { AdminViews } from "../admin/admin-views.ts";
+import { countOf, isGuard, totalCount } from "../resources/core/guards.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceKind } from "../resources/kind.ts";
+import type { ResourceStore, SharedStore } from "../resources/ports/resource-store.ts";
 import type { Resources } from "../resources/resources.ts";
 import { AUTHORITY_KIND } from "./core/authority.ts";
-import type { AuthorityStore } from "./ports/authority-store.ts";
+import type { AuthorityStore, SharedGuards } from "./ports/authority-store.ts";
 
 /** Its content is judged by its signature (`io/signed-authority.ts`). */
 export const AUTHORITY: ResourceKind = {
@@ -22,16 +26,54 @@ const NAME = serviceKey("default", "mesh");
 /** The one resource of that kind. */
 export const AUTHORITY_KEY = resourceKey(AUTHORITY_KIND, NAME);
 
-export function authorityStore(resources: Resources): AuthorityStore {
-  const { store } = resources;
-  const rewrite = ({ key, spec, etag: expected, changedBy }: Revision) =>
-    store
-      .write({ key, spec, expected, changedBy, changeId: crypto.randomUUID() })
-      .catch((error: MeshError) => {
-        // The change that came between is signed.
-        if (error.code !== "ETAG_MISMATCH") throw error;
-      });
+/** The replicas that lack a capability; `undefined` when it is sure that none does. */
+export type Lacking = (capability: ReplicaCapability) => readonly string[] | undefined;
+
+async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Revision) {
+  const expected = spec === undefined ? ETAG_OF_NONE : etag;
+  await store
+    .write({ key, spec, expected, changedBy, changeId: crypto.randomUUID() })
+    .catch((error: MeshError) => {
+      // The change that came between is signed.
+      if (error.code !== "ETAG_MISMATCH") throw error;
+    });
+}
+
+function sharedGuards(store: ResourceStore, shared: SharedStore, lacking: Lacking): SharedGuards {
+  let seen: { readonly at: string; readonly count: number; readonly uncounted: Revision[] };
+  /** Asked each second, and a mesh may have thousands of resources. */
+  const look = (): typeof seen => {
+    const { history } = store;
+    const at = `${shared.identity} ${history.lastRevision}`;
+    if (seen?.at === at) return seen;
+    const uncounted = history.latest().filter((one) => isGuard(one.key) && countOf(one) === 0);
+    seen = { at, count: totalCount(history), uncounted };
+    return seen;
+  };
   return {
+    wasRead: () => shared.wasRead,
+    hasCopy: () => store.history.lastRevision > 0 || store.state.isWritable,
+    count: () => ({ store: shared.identity, count: look().count }),
+    hasEarlierReplica: () => (lacking("counted-guards")?.length ?? 0) > 0,
+    async recount() {
+      if (!store.state.isWritable || lacking("counted-guards") !== undefined) return;
+      await Promise.all(look().uncounted.map((one) => rewrite(store, one)));
+    },
+  };
+}
+
+export function lackingIn({ admin }: { readonly admin: Pick<AdminViews, "cluster"> }): Lacking {
+  return (name) =>
+    admin.cluster()?.waiting.find(({ capability }) => capability === name)?.replicaIds;
+}
+
+export function authorityStore(
+  resources: Resources,
+  lacking: Lacking = () => undefined,
+): AuthorityStore {
+  const { store } = resources;
+  return {
+    shared: store.shared && sharedGuards(store, store.shared, lacking),
     read() {
       const { spec: json = "", etag = ETAG_OF_NONE } = store.history.get(AUTHORITY_KEY) ?? {};
       return { json, etag };
@@ -47,7 +89,7 @@ export function authorityStore(resources: Resources): AuthorityStore {
         store.history
           .list()
           .filter(({ key }) => key !== AUTHORITY_KEY)
-          .map(rewrite),
+          .map((one) => rewrite(store, one)),
       );
     },
   };

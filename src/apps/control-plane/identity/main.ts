@@ -2,6 +2,7 @@ import { hostname } from "node:os";
 import { readJoinToken } from "../../../core/identity/token-text.ts";
 import { hostOf } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
+import { restoreMarkIn } from "../../../io/file/restore-mark.ts";
 import { redeem } from "../../../io/member/enrol.ts";
 import { credentialOf } from "../../../io/member/join-credential.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
@@ -72,6 +73,7 @@ function newCa(
   return new ClusterCa({
     ...{ ...own, clock, replicaId, hosts: hostsOf(config) },
     signer: new ThreadSigner(),
+    restoreMark: restoreMarkIn(stateDir),
     allowsStrangers: insecure || tls.cert !== undefined,
     newKey: () => inTurn(() => nextReplicaKey(stateDir)),
     save: (state) => inTurn(() => saveAuthority(stateDir, state)),

@@ -222,7 +222,8 @@ export class Resources {
     const present = this.store.history.get(key);
     const formerSpec = present?.spec;
     // An unchanged resource gets no revision: applying the same files every hour would fill the history.
-    const isSame = formerSpec === spec && isExpected(etag, present);
+    const isCovered = this.store.shared?.isCovered(key) ?? false;
+    const isSame = formerSpec === spec && isExpected(etag, present) && !isCovered;
     if (isSame && present !== undefined) return { revision: present, formerSpec };
     if (isSame || isValidateOnly) {
       const unstored = { revision: 0, changedAtMs: 0, changeId: "", etag: present?.etag ?? "" };

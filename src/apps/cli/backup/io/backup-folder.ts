@@ -5,6 +5,7 @@ import { replaceFile } from "../../../../io/file/atomic-file.ts";
 import { readChecksummed } from "../../../../io/file/checksummed.ts";
 import { lockFolder } from "../../../../io/file/folder-lock.ts";
 import { formatOfServerFile } from "../../../../io/file/formats.ts";
+import { markRestored } from "../../../../io/file/restore-mark.ts";
 import { errorCode, storageFailed } from "../../../../io/file/storage-error.ts";
 import type { BackupFolder } from "../ports/backup-folder.ts";
 
@@ -32,6 +33,7 @@ export function backupFolder(folder: string): BackupFolder {
           throw refusal(
             `${stateDir} holds state already (${present.join(", ")}); move it away, or name another folder`,
           );
+        if (files.has("authority") && files.has("policies-last-good")) await markRestored(stateDir);
         await write(stateDir, files);
       } finally {
         unlock();

@@ -78,6 +78,13 @@ export interface Ended {
   readonly untilMs: number;
 }
 
+/** How often Access, BackendTls and Rights were changed in a store. */
+export interface GuardCount {
+  /** The store's identity, which a repair raises. */
+  readonly store: number;
+  readonly count: number;
+}
+
 /** All that the replicas of an initialised cluster share about its CA. Earlier releases carry the optional fields along. */
 export interface Authority {
   /** The same for as long as the cluster exists. */
@@ -104,6 +111,10 @@ export interface Authority {
   readonly strictSinceMs?: number;
   /** A time that has surely come; see `RunningTime`. */
   readonly passedMs?: number;
+  /** The latest end of a token or revocation that has surely come; see `leastNowMs`. */
+  readonly endedMs?: number;
+  /** Lets a replica without a copy of the resources tell that the store lacks none of their guards. */
+  readonly guards?: GuardCount;
   /** Oldest first. */
   readonly holders?: readonly Holder[];
   /** Holders that were dropped for lack of room. */
@@ -156,6 +167,18 @@ export function numbered(next: Authority, former: Authority, least = 0, knownTru
 /** When the last leaf that was issued until now expires. */
 export function leavesEndMs({ leafLifeMs, longLeavesUntilMs }: Authority, nowMs: number): number {
   return Math.max(nowMs + leafLifeMs, longLeavesUntilMs);
+}
+
+/** The time by which credentials are judged: a clock that is behind brings back none that has ended. */
+export function leastNowMs({ endedMs = 0 }: Authority, wallMs: number): number {
+  return Math.max(wallMs, endedMs);
+}
+
+/** Only a repair lowers the count. @returns `authority` itself when that is no news */
+export function withGuardCount(authority: Authority, guards: GuardCount | undefined): Authority {
+  const { store = 0, count = 0 } = authority.guards ?? {};
+  if (guards === undefined || guards.count === count || guards.store < store) return authority;
+  return guards.count > count || guards.store > store ? { ...authority, guards } : authority;
 }
 
 /** Its holders may still renew. */
@@ -216,10 +239,16 @@ export function tidied(authority: Authority, nowMs: number, passedMs: number): A
     revoked: authority.revoked.filter(isCurrent),
     deleted: (authority.deleted ?? []).filter(isCurrent),
   };
+  const ends = [
+    ...authority.tokens.map(({ expiresAtMs }) => expiresAtMs),
+    ...authority.revoked.map(({ untilMs }) => untilMs),
+  ];
+  const endedMs = Math.max(authority.endedMs ?? 0, ...ends.filter((ms) => ms <= passedMs));
   const isSame =
+    endedMs === (authority.endedMs ?? 0) &&
     lists.roots.every((root, i) => root === authority.roots[i]) &&
     lists.tokens.length === authority.tokens.length &&
     lists.revoked.length === authority.revoked.length &&
     lists.deleted.length === (authority.deleted?.length ?? 0);
-  return isSame ? authority : { ...authority, ...lists };
+  return isSame ? authority : { ...authority, ...lists, ...(endedMs > 0 && { endedMs }) };
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { aToken, BASE, replica } from "../../../../../test/support/authorities.ts";
 import { acceptedBy } from "./accepted.ts";
-import { type Authority, DAY_MS, tidied, withRevoked } from "./authority.ts";
+import { type Authority, DAY_MS, leastNowMs, tidied, withRevoked } from "./authority.ts";
 import { refusalsOf, withDeleted, withRefusals } from "./refusals.ts";
 import { RunningTime } from "./running-time.ts";
 
@@ -61,3 +61,11 @@ test.each([
     expect(new RunningTime().passedMs(BASE, 0, wallMs)).toBe(wallMs);
   },
 );
+
+test("a clock that is behind brings back no token that has expired, and no certificate whose revocation is over", () => {
+  const token = aToken({}, "kept");
+  const expired = tidied(LOST, token.expiresAtMs, token.expiresAtMs);
+  expect([expired.tokens, leastNowMs(expired, 0)]).toEqual([[token], token.expiresAtMs]);
+  expect(leastNowMs(tidied(LOST, 99 * DAY_MS, 0), 0)).toBe(0);
+  expect(leastNowMs(tidied(LOST, 99 * DAY_MS, 99 * DAY_MS), 0)).toBe(LOST.revoked[0]?.untilMs);
+});

@@ -15,13 +15,15 @@ import {
   type Holder,
   tidied,
   trustedRoots,
+  withGuardCount,
 } from "../core/authority.ts";
 import { UNKNOWN_JOIN, withHolder } from "../core/holders.ts";
 import type { Accounts } from "../ports/accounts.ts";
-import type { AuthorityStore } from "../ports/authority-store.ts";
+import type { AuthorityStore, SharedGuards } from "../ports/authority-store.ts";
 import type { Signer } from "../ports/signer.ts";
 import { Administration, type AdministrationOptions } from "./administration.ts";
 import type { BusKeys } from "./authenticated-bus.ts";
+import { Doubts, type RestoreMark } from "./doubts.ts";
 import { Enrolment } from "./enrolment.ts";
 import { Issuer } from "./issuer.ts";
 import { Members } from "./members.ts";
@@ -48,6 +50,7 @@ export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaName {
   readonly signer: { readonly sign: Signer; stop(): void };
   readonly allowsStrangers: boolean;
   readonly accounts?: Accounts | undefined;
+  readonly restoreMark?: RestoreMark | undefined;
 }
 
 /** The CA at one replica: its parts, and the work that no caller asks for. */
@@ -58,16 +61,21 @@ export class ClusterCa {
   readonly administration: Administration;
   readonly callers: MeshCallers;
   readonly trustWaits: TrustWaits;
-  readonly valueSigner = valueSigner(() => this.shared.current);
+  readonly doubts: Doubts;
+  readonly valueSigner = valueSigner(
+    () => this.shared.current,
+    () => this.#guards?.hasEarlierReplica() ?? false,
+  );
   readonly #options: ClusterCaOptions;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #certificate: ReplicaCertificate;
   readonly #stops: (() => void)[] = [];
-  readonly #failures = { certificate: "", store: "" };
+  readonly #failures = { certificate: "", store: "", guards: "" };
   readonly #unrenewed = new Map<string, { readonly problem: string; readonly atMs: number }>();
   readonly #unrecorded = new Map<string, Holder>();
   readonly #running = new Set<string>();
+  #guards: SharedGuards | undefined;
   #replicas: AdministrationOptions["replicas"] = () => ({ ids: [], addresses: [] });
   /** When this replica may take its entry from another id; never again once it has had it. */
   #renamesAtMs = 0;
@@ -85,6 +93,7 @@ export class ClusterCa {
     this.#certificate = new ReplicaCertificate(options, new Issuer(sign), clock);
     this.shared = shared;
     this.members = members;
+    this.doubts = new Doubts(() => shared.current.authority, options.restoreMark);
     this.trustWaits = new TrustWaits(shared, members, clock);
     this.enrolment = new Enrolment({ shared, members, issuer, clock, accounts });
     this.administration = new Administration({
@@ -186,6 +195,8 @@ export class ClusterCa {
 
   start(store: AuthorityStore, replicas: AdministrationOptions["replicas"]): void {
     this.#replicas = replicas;
+    this.#guards = store.shared;
+    this.doubts.follow(store);
     this.#renamesAtMs = this.#clock.nowMs() + RENAME_AFTER_MS;
     this.#stops.push(
       this.shared.follow(store),
@@ -219,7 +230,9 @@ export class ClusterCa {
     const { shared } = this;
     if (shared.problem !== "") return;
     this.#refreshCertificate();
+    if (this.doubts.whyOutdated !== undefined) return;
     const { authority } = shared.current;
+    if (authority.mode === "strict") this.#run("guards", async () => this.#guards?.recount());
     const isDue = shared.isUnshared || this.#unrecorded.size > 0;
     if (!isDue && this.#kept(authority) === authority) return;
     this.#run("store", async () => {
@@ -236,10 +249,12 @@ export class ClusterCa {
     if (this.shared.problem === "") this.#run("certificate", () => this.prepare());
   }
 
-  /** Without what has ended, and with this replica under its present id. */
+  /** Without what has ended, with this replica under its present id, and with the count of guards. */
   #kept(former: Authority): Authority {
     const { passedMs } = this.shared;
-    const authority = this.#named(tidied(former, this.#clock.wallMs(), passedMs));
+    const isCounted = former.mode === "strict" && this.#guards?.hasCopy() === true;
+    const counted = withGuardCount(former, isCounted ? this.#guards?.count() : undefined);
+    const authority = this.#named(tidied(counted, this.#clock.wallMs(), passedMs));
     // A restart loses the running time that was not written.
     return passedMs > (former.passedMs ?? passedMs) + DAY_MS ? { ...authority } : authority;
   }
@@ -258,7 +273,7 @@ export class ClusterCa {
   }
 
   /** One at a time. A failure is logged once, and retried at the next tick; the store reports its own. */
-  #run(job: "certificate" | "store", work: () => Promise<unknown>): void {
+  #run(job: "certificate" | "store" | "guards", work: () => Promise<unknown>): void {
     if (this.#running.has(job)) return;
     this.#running.add(job);
     const ended = (failure: string): void => {
@@ -268,7 +283,8 @@ export class ClusterCa {
     };
     work().then(
       () => ended(""),
-      (error: Error) => ended(job === "store" && error instanceof MeshError ? "" : error.message),
+      (error: Error) =>
+        ended(job !== "certificate" && error instanceof MeshError ? "" : error.message),
     );
   }
 }

@@ -169,7 +169,7 @@ export class Enrolment {
   }
 
   #token(authority: Authority, shown: Shown, replicaId: string): Token {
-    const token = validToken(authority, shown, this.#options.clock.wallMs());
+    const token = validToken(authority, shown, this.#options.members.nowMs);
     if (typeof token === "string") throw new MeshError("UNAUTHENTICATED", token);
     if (token.role === "replica" && !isInstanceId(replicaId))
       throw new MeshError("INVALID_ARGUMENT", `token ${token.id} is for \`weir server --join\``);
@@ -196,10 +196,10 @@ export class Enrolment {
   }
 
   #whyNotRenewed(former: Issued): string | undefined {
-    const { members, clock } = this.#options;
+    const { members } = this.#options;
     if (isRevoked(members.trust, former.holder)) return `holder ${former.holder} was revoked`;
     if (isAccountHolder(former.holder)) return "a pod renews with its --join-token-file";
-    if (former.expiresAtMs + GRACE_MS < clock.wallMs()) return "it expired more than 30 days ago";
+    if (former.expiresAtMs + GRACE_MS < members.nowMs) return "it expired more than 30 days ago";
     return (members.rootOf(former)?.state ?? "dead") === "dead"
       ? "its root was withdrawn"
       : undefined;

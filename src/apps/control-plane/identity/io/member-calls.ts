@@ -35,6 +35,7 @@ export class MemberCalls {
   async join(request: JoinRequest, peer: string): Promise<JoinResponse> {
     const { enrolment, shared } = this.#ca;
     const { serviceAccountToken, publicKey, replicaId } = request;
+    this.#checkCurrent();
     const joined =
       serviceAccountToken === ""
         ? enrolment.join(request)
@@ -51,6 +52,7 @@ export class MemberCalls {
   async renewCertificates(request: RenewCertificatesRequest): Promise<RenewCertificatesResponse> {
     const { enrolment, shared } = this.#ca;
     const { certificate, publicKey, signature } = request;
+    this.#checkCurrent();
     const { certificates, trust } = await enrolment.renew(certificate, publicKey, signature);
     return { certificates, trust: trustToWire(trust, shared.receipt) };
   }
@@ -74,5 +76,10 @@ export class MemberCalls {
     const isNews = Number(knownVersion) < members.trust.version;
     const trust = trustToWire(members.trust, isNews ? shared.receipt : "");
     return { trust, replicas: [...ca.addresses] };
+  }
+
+  #checkCurrent(): void {
+    const why = this.#ca.doubts.whyOutdated;
+    if (why !== undefined) throw new MeshError("NOT_SYNCED", why, { retryAfterMs: 1_000 });
   }
 }

@@ -11,7 +11,7 @@ import {
 import { JOIN } from "../../../../io/listener/credentials.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Member } from "../../../../ports/mesh-callers.ts";
-import { type Authority, markOf, type Root, trustOf } from "../core/authority.ts";
+import { type Authority, leastNowMs, markOf, type Root, trustOf } from "../core/authority.ts";
 import { idsOf, validToken } from "../core/tokens.ts";
 
 /** Each replica makes an issuer a day. */
@@ -49,6 +49,11 @@ export class Members {
     return this.#trust.trust;
   }
 
+  /** Of the wall clock, unless that is known to be behind. */
+  get nowMs(): number {
+    return leastNowMs(this.#authority(), this.#clock.wallMs());
+  }
+
   rootOf({ pin }: Issued): Root | undefined {
     return this.#authority().roots.find((root) => root.pin === pin);
   }
@@ -73,7 +78,7 @@ export class Members {
       const { state } = this.rootOf(issued) ?? {};
       if (state !== "active" && state !== "trusted")
         return `the certificate of ${name} is of a root that was replaced; its agent renews it, or says why it cannot`;
-      return whyDistrusted(issued, this.trust, this.#clock.wallMs());
+      return whyDistrusted(issued, this.trust, this.nowMs);
     };
     if (!isVerified) return whyRefused() ?? NOT_VERIFIED;
     return { name, holder, services, expiresAtMs, whyRefused };
@@ -83,7 +88,7 @@ export class Members {
     const parsed = parseBearerToken(text);
     if (parsed === undefined) return undefined;
     const shown = { id: parsed.id, secretHash: digestOf(parsed.secret), isBearer: true };
-    const judged = () => validToken(this.#authority(), shown, this.#clock.wallMs());
+    const judged = () => validToken(this.#authority(), shown, this.nowMs);
     const token = judged();
     if (typeof token === "string") return token;
     return {

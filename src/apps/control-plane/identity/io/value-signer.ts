@@ -6,8 +6,11 @@ import type { ValueSigner } from "../../resources/ports/resource-store.ts";
 import { AUTHORITY_KIND } from "../core/authority.ts";
 import type { OpenAuthority } from "./sealed-secrets.ts";
 
-/** In strict mode a client of NATS cannot write a resource, such as rights for itself. It can still delete one, or put a former value back. */
-export function valueSigner(current: () => OpenAuthority): ValueSigner {
+/** In strict mode a client of NATS can write no resource, and can neither delete a guard nor put a former value of one back. */
+export function valueSigner(
+  current: () => OpenAuthority,
+  hasEarlierReplica: () => boolean,
+): ValueSigner {
   const sign = ({ key, spec, changedBy, changeId }: NewRevision): string =>
     createHmac("sha256", current().secrets.storeKey)
       .update(JSON.stringify([key, spec, changedBy, changeId]))
@@ -15,10 +18,15 @@ export function valueSigner(current: () => OpenAuthority): ValueSigner {
   return {
     sign,
     accepts(revision, mac = "") {
-      if (current().authority.mode !== "strict" || revision.spec === undefined) return true;
+      if (current().authority.mode !== "strict") return true;
       // It has the root's signature, and one of another `weir init` must be seen.
       if (splitResourceKey(revision.key).kind === AUTHORITY_KIND) return true;
       return digestOf(mac) === digestOf(sign(revision));
+    },
+    guarding() {
+      const { mode, guards } = current().authority;
+      if (mode !== "strict") return undefined;
+      return { leastCount: guards?.count ?? 0, hasEarlierReplica: hasEarlierReplica() };
     },
   };
 }

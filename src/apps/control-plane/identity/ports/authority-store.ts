@@ -1,3 +1,5 @@
+import type { GuardCount } from "../core/authority.ts";
+
 /** The resource in which replicas share their authority. Its text is not trusted. */
 export interface AuthorityStore {
   /** @returns `""` as the text when there is none */
@@ -8,4 +10,19 @@ export interface AuthorityStore {
   watch(listener: () => void): () => void;
   /** Writes all other resources again, so that they are signed: strict mode ignores those of replicas that had not joined. */
   signResources(): Promise<void>;
+  /** Set when replicas share the store. */
+  readonly shared?: SharedGuards | undefined;
+}
+
+/** The resources that protect services, in a store that other clients may reach. */
+export interface SharedGuards {
+  /** Whether this run has read the store. */
+  wasRead(): boolean;
+  /** Whether this replica has the resources, from the store or its own disk. */
+  hasCopy(): boolean;
+  count(): GuardCount;
+  /** Whether a replica is known that does not count their changes. */
+  hasEarlierReplica(): boolean;
+  /** Once no such replica is left, writes those again whose last change has no count. */
+  recount(): Promise<void>;
 }

@@ -1,3 +1,4 @@
+import { countOf, isUndone, totalCount } from "./guards.ts";
 import type { ResourceHistory } from "./resource-history.ts";
 import { described, type NewRevision, type Revision } from "./revision.ts";
 
@@ -32,6 +33,17 @@ export function whyForked(known: Known, found: Found): string {
   return `lacks revision ${first.revision} of ${described(first.key)}${others}`;
 }
 
+/**
+ * The same where any client of the store may have replaced it, or called it repaired.
+ * @param leastCount changes of guards that the cluster is known to have made
+ */
+export function whyUnguarded(known: Known, { history }: Found, leastCount: number): string {
+  const undone = known.latest.find((own) => isUndone(own, history.newest(own.key)));
+  if (undone !== undefined) return `lacks the last change of ${described(undone.key)}`;
+  const missing = known.lastRevision === 0 ? leastCount - totalCount(history) : 0;
+  return missing > 0 ? `lacks changes of an Access, a BackendTls or Rights (${missing})` : "";
+}
+
 function isLost(own: Revision, stored: Revision | undefined): boolean {
   if (stored !== undefined && stored.revision > own.revision) return false;
   return own.spec !== stored?.spec || (own.spec !== undefined && own.revision !== stored?.revision);
@@ -39,11 +51,12 @@ function isLost(own: Revision, stored: Revision | undefined): boolean {
 
 /**
  * What to write, in this order, so that the shared store has a replica's resources and their history.
- * Resources that only the store knows stay.
+ * Resources that only the store knows stay, and so do its later changes of guards.
  */
 export function repairs(own: ResourceHistory, stored: ResourceHistory): NewRevision[] {
   return own.latest().flatMap((newest) => {
     if (newest.spec === stored.get(newest.key)?.spec && stored.newest(newest.key)) return [];
+    if (countOf(stored.newest(newest.key) ?? newest) > countOf(newest)) return [];
     const present = new Set(stored.of(newest.key).map(({ changeId }) => changeId));
     const missing = own
       .of(newest.key)

@@ -1,6 +1,7 @@
 import { hash64 } from "../../../../core/model/hash.ts";
 import { utf8Length } from "../../../../core/model/text.ts";
 import { MAX_TOTAL_BYTES, type ResourceKey } from "../../../../core/resources/resource.ts";
+import { withoutCount } from "./guards.ts";
 import { MAX_REVISIONS, type Revision } from "./revision.ts";
 import { TermGate } from "./term-gate.ts";
 
@@ -58,13 +59,18 @@ export class ResourceHistory {
 
   /** Newest first; empty when the resource never existed, or its history was cleared. */
   of(key: ResourceKey): readonly Revision[] {
-    const kept = this.#histories.get(key) ?? [];
-    return kept.filter(({ clearedInTerm }) => clearedInTerm === undefined);
+    return this.kept(key).filter(({ clearedInTerm }) => clearedInTerm === undefined);
+  }
+
+  /** The same, with the marker of a cleared history. */
+  kept(key: ResourceKey): readonly Revision[] {
+    return this.#histories.get(key) ?? [];
   }
 
   /** What an earlier attempt of a change stored, also if others have changed the resource since. */
   madeBy({ key, changeId }: Pick<Revision, "key" | "changeId">): Revision | undefined {
-    return changeId === "" ? undefined : this.of(key).find((one) => one.changeId === changeId);
+    if (changeId === "") return undefined;
+    return this.of(key).find((one) => withoutCount(one.changeId) === changeId);
   }
 
   /** Every kept revision, oldest first: replayed in this order, terms are judged as they were at first. */

@@ -24,7 +24,7 @@ import type {
   StreamMessage,
 } from "../ports/bucket-stream.ts";
 import type { ValueSigner } from "../ports/resource-store.ts";
-import { revisionFromJson, revisionToJson } from "./stored-json.ts";
+import { type ReadValue, revisionFromJson, revisionToJson } from "./stored-json.ts";
 
 /** Keys of resources have two parts or three. Earlier releases write this one too. */
 export const RESERVE_KEY = "rehearsal";
@@ -56,6 +56,11 @@ export interface BucketEntry {
   readonly content: Revision | undefined;
   readonly isLast: boolean;
 }
+
+/** Whether a stored revision may come into force. */
+export type Admission = (revision: Revision, isSigned: boolean) => boolean;
+
+const ALL: Admission = () => true;
 
 /** Resources in a JetStream key-value bucket, over one connection. Its promises reject once that is closed. */
 export class NatsBucket {
@@ -104,10 +109,13 @@ export class NatsBucket {
   }
 
   /** The latest revision of a resource, and the `previous` of its next write. @throws LaterFormatError */
-  async head(key: ResourceKey): Promise<{ newest: Revision | undefined; previous: number }> {
+  async head(
+    key: ResourceKey,
+    admits = ALL,
+  ): Promise<{ newest: Revision | undefined; previous: number }> {
     const entry = await this.stream.last(entryKey(key));
     if (entry === undefined) return { newest: undefined, previous: 0 };
-    const newest = this.#decode(entry);
+    const newest = this.#decode(entry, admits);
     if (newest instanceof LaterFormatError) throw newest;
     return { newest: newest instanceof Error ? undefined : newest, previous: entry.revision };
   }
@@ -116,6 +124,10 @@ export class NatsBucket {
   get unreadable(): string {
     const [first = ""] = this.#unreadable.values();
     return first;
+  }
+
+  isUnreadable(key: ResourceKey): boolean {
+    return this.#unreadable.has(entryKey(key));
   }
 
   /**
@@ -134,7 +146,7 @@ export class NatsBucket {
   }
 
   /** Reports all stored entries, then each new one, in order. @returns a function that ends the watch. */
-  follow(listener: (entry: BucketEntry) => void): Promise<() => void> {
+  follow(listener: (entry: BucketEntry) => void, admits = ALL): Promise<() => void> {
     this.#unreadable.clear();
     this.usage = new StreamUsage(this.limits.depth);
     this.watchedRevision = 0;
@@ -143,7 +155,7 @@ export class NatsBucket {
       if (watchCount !== this.#watchCount) return;
       const { key, revision, value } = message;
       this.watchedRevision = revision;
-      const decoded = this.#decode(message);
+      const decoded = this.#decode(message, admits);
       if (decoded instanceof Error) this.#unreadable.set(key, decoded.message);
       else this.#unreadable.delete(key);
       const content = decoded instanceof Error ? undefined : decoded;
@@ -165,19 +177,29 @@ export class NatsBucket {
     return revision;
   }
 
-  #decode(entry: StreamMessage): Revision | Error | undefined {
+  #decode(entry: StreamMessage, admits: Admission): Revision | Error | undefined {
     const key = resourceKeyOf(entry.key);
     if (key === undefined) return undefined;
+    const where = `the key ${entry.key} in the NATS bucket ${this.#options.bucket}`;
+    const value = this.#valueOf(entry, key, where);
+    if (value instanceof Error) return value;
+    const { isUnsigned, ...change } = value;
+    const revision = numbered(change, entry.revision, this.#identity);
+    if (admits(revision, !isUnsigned)) return revision;
+    return new Error(
+      `${where} was deleted or set back by a client of NATS, which has no effect; apply the resource again, or remove it with \`weir delete\``,
+    );
+  }
+
+  #valueOf(entry: StreamMessage, key: ResourceKey, where: string): ReadValue | Error {
     // `nats kv del` and `purge` delete the resource: a replica that starts later would not find it either.
     if (entry.value === undefined) {
       const by = { changedBy: "NATS", changeId: `nats-${entry.revision}` };
-      const deletion = { key, spec: undefined, changedAtMs: entry.createdMs, ...by };
-      return numbered(deletion, entry.revision, this.#identity);
+      return { key, spec: undefined, changedAtMs: entry.createdMs, ...by, isUnsigned: true };
     }
-    const where = `the key ${entry.key} in the NATS bucket ${this.#options.bucket}`;
     try {
       const change = revisionFromJson(entry.value, where, this.#options.signer);
-      if (change.key === key) return numbered(change, entry.revision, this.#identity);
+      if (change.key === key) return change;
     } catch (error) {
       if (error instanceof LaterFormatError) return error;
     }

@@ -2,11 +2,12 @@ import type { ResourceKey } from "../../../../core/resources/resource.ts";
 import { TimedOutError } from "../../../../io/nats/within-time.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
-import { whyForked } from "../core/forks.ts";
+import { type Found, type Known, whyForked, whyUnguarded } from "../core/forks.ts";
+import { isGenuine, isGuard } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import type { Revision } from "../core/revision.ts";
-import type { LastGoodCopy, SavedResources } from "../ports/resource-store.ts";
-import type { BucketState, NatsBucket } from "./nats-bucket.ts";
+import type { LastGoodCopy, SavedResources, ValueSigner } from "../ports/resource-store.ts";
+import type { Admission, BucketEntry, BucketState, NatsBucket } from "./nats-bucket.ts";
 
 /** Reading the whole stream fails when no entry arrives for this long. */
 const STALL_MS = 10_000;
@@ -19,6 +20,7 @@ export interface FollowerOptions {
   readonly lastGood: LastGoodCopy;
   readonly clock: Clock;
   readonly log: Log;
+  readonly signer?: ValueSigner | undefined;
 }
 
 /**
@@ -37,6 +39,8 @@ export class NatsFollower {
   found: BucketState | undefined;
   /** What the stream held when it was last read whole; kept only while it is not trusted. */
   untrusted: ResourceHistory | undefined;
+  /** An operator has said that this replica's resources are right, however few they are. */
+  isVouchedFor = false;
   readonly listeners = new Set<(key: ResourceKey) => void>();
   /** Never rejects. */
   saving: Promise<void> = Promise.resolve();
@@ -101,6 +105,16 @@ export class NatsFollower {
     this.#save();
   }
 
+  /** @param histories of the stream that the revisions come from */
+  admission(...histories: readonly ResourceHistory[]): Admission {
+    return (revision, isSigned) => {
+      const guarding = isGuard(revision.key) ? this.#options.signer?.guarding?.() : undefined;
+      if (guarding === undefined) return true;
+      const known = histories.flatMap((one) => one.kept(revision.key));
+      return isGenuine({ ...guarding, revision, isSigned, known });
+    };
+  }
+
   /** The connection has ended. */
   stop(): void {
     this.#stopWatch();
@@ -118,7 +132,7 @@ export class NatsFollower {
     const found = await bucket.state();
     if (connection !== this.#connection) throw new Error("the connection to NATS ended");
     const read = await this.#follow(bucket, found);
-    const why = whyForked(known, { ...found, history: read });
+    const why = this.#whyUntrusted(known, { ...found, history: read });
     if (why !== "" && attempt < MAX_READS) {
       // A write during the read may have removed a revision before its turn, and its successor is still to come.
       const { lastRevision } = await bucket.state();
@@ -140,6 +154,13 @@ export class NatsFollower {
     this.#save();
   }
 
+  #whyUntrusted(known: Known, found: Found): string {
+    const guarding = this.#options.signer?.guarding?.();
+    const why = whyForked(known, found);
+    if (why !== "" || guarding === undefined) return why;
+    return whyUnguarded(known, found, this.isVouchedFor ? 0 : guarding.leastCount);
+  }
+
   /** Starts the watch. Resolves when it has reported all that the stream held. */
   async #follow(bucket: NatsBucket, found: BucketState): Promise<ResourceHistory> {
     const { clock } = this.#options;
@@ -151,14 +172,16 @@ export class NatsFollower {
       if (clock.nowMs() - progressAtMs < STALL_MS) cancel = clock.after(STALL_MS / 10, look);
       else reject(new TimedOutError(`reading policies stalled for ${STALL_MS} ms`));
     });
-    const watch = bucket.follow(({ revision, content, isLast }) => {
+    const own = found.identity === this.identity ? [this.history] : [];
+    const take = ({ revision, content, isLast }: BucketEntry): void => {
       if (isStopped) return;
       progressAtMs = clock.nowMs();
       this.#seenRevision = Math.max(this.#seenRevision, revision);
       if (content !== undefined && this.history === read) this.learn(content);
       else if (content !== undefined) read.record(content);
       if (isLast || revision >= found.lastRevision) resolve();
-    });
+    };
+    const watch = bucket.follow(take, this.admission(read, ...own));
     watch.then(() => found.messageCount === 0 && resolve(), reject);
     this.#seenRevision = found.lastRevision;
     this.#stopWatch = () => {

@@ -9,6 +9,7 @@ import {
 } from "../../../../io/nats/jetstream-trouble.ts";
 import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
 import { repairs } from "../core/forks.ts";
+import { counted } from "../core/guards.ts";
 import type { ResourceHistory } from "../core/resource-history.ts";
 import { etagMismatch, isExpected, type NewRevision, type Revision } from "../core/revision.ts";
 import type { BucketStream } from "../ports/bucket-stream.ts";
@@ -109,6 +110,14 @@ export class NatsStore implements ResourceStore, SharedStore {
     return { ...base, isWritable: true, problem, ...(problem !== "" && { problemKind: "other" }) };
   }
 
+  get wasRead(): boolean {
+    return this.#copy.found !== undefined;
+  }
+
+  isCovered(key: ResourceKey): boolean {
+    return this.#opened?.bucket.isUnreadable(key) ?? false;
+  }
+
   content(): SavedResources {
     return this.#copy.content();
   }
@@ -132,7 +141,8 @@ export class NatsStore implements ResourceStore, SharedStore {
     const { bucket } = await this.#verified();
     // A revision from a later leader arrived, so this replica does not lead any more.
     if (term < this.history.highestTerm) return false;
-    const stored = await bucket.put({ ...over, changeId: "", clearedInTerm: term }, revision, true);
+    const changeId = this.#counted("", over.key);
+    const stored = await bucket.put({ ...over, changeId, clearedInTerm: term }, revision, true);
     if (stored !== undefined) this.#copy.learn(stored);
     return stored !== undefined;
   }
@@ -154,6 +164,7 @@ export class NatsStore implements ResourceStore, SharedStore {
         if (stored === undefined) throw new Error("another change came between");
       }
       await bucket.markRepaired(identity);
+      this.#copy.isVouchedFor = true;
       // A read that is under way may have begun before the mark.
       await this.#copy.check(bucket);
       this.markSuspect();
@@ -198,7 +209,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   ): Promise<Revision | undefined> {
     const { key } = decided;
     const opened = await this.#verified();
-    const { newest, previous } = await opened.bucket.head(key);
+    const { newest, previous } = await opened.bucket.head(key, this.#copy.admission(this.history));
     if (newest !== undefined) this.#copy.learn(newest);
     // Written by an attempt whose answer was lost, or by the caller's own retry.
     const made = this.history.madeBy(decided);
@@ -207,7 +218,8 @@ export class NatsStore implements ResourceStore, SharedStore {
     if ((doubt.previous ?? previous) !== previous) return undefined;
     const present = this.history.get(key);
     if (!isExpected(expected, present)) throw etagMismatch(key, expected, present);
-    const change = { ...decided, changedAtMs: this.#options.clock.wallMs() };
+    const changeId = this.#counted(decided.changeId, key);
+    const change = { ...decided, changeId, changedAtMs: this.#options.clock.wallMs() };
     try {
       const stored = await opened.room.put(change, previous);
       this.#refused = undefined;
@@ -218,6 +230,11 @@ export class NatsStore implements ResourceStore, SharedStore {
       if (this.#opened === opened) this.#refused = { change, trouble: policyTrouble(error) };
       throw error;
     }
+  }
+
+  /** Only where a signature covers the count. */
+  #counted(changeId: string, key: ResourceKey): string {
+    return this.#options.signer?.guarding ? counted(changeId, key, this.history) : changeId;
   }
 
   /** Makes room, and finds out whether NATS would accept by now what it refused. */

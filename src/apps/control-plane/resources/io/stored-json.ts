@@ -3,6 +3,7 @@ import { MAX_BALANCING_CHARACTERS } from "../../../../core/balancing/balancing.t
 import { LaterFormatError } from "../../../../core/model/later-format.ts";
 import { isName } from "../../../../core/model/names.ts";
 import { isKindName, keyOfName, splitResourceKey } from "../../../../core/resources/resource.ts";
+import { withoutCount } from "../core/guards.ts";
 import { isPlainPolicy, type NewRevision, numbered, POLICY_KIND } from "../core/revision.ts";
 import type { SavedResources, ValueSigner } from "../ports/resource-store.ts";
 
@@ -61,6 +62,9 @@ export function fileFromJson(text: string): SavedResources {
   };
 }
 
+/** A deletion is read without a signature too, since `nats kv del` gives it none either. */
+export type ReadValue = NewRevision & { readonly isUnsigned?: true };
+
 /** One revision for a shared store, which numbers it itself. */
 export function revisionToJson(revision: NewRevision, signer?: ValueSigner): string {
   const value = { version: VALUE_VERSION, ...toStored(revision) };
@@ -72,7 +76,7 @@ export function revisionToJson(revision: NewRevision, signer?: ValueSigner): str
  * @param where names the value in messages
  * @throws LaterFormatError, or Error for any other text.
  */
-export function revisionFromJson(text: string, where: string, signer?: ValueSigner): NewRevision {
+export function revisionFromJson(text: string, where: string, signer?: ValueSigner): ReadValue {
   const value: unknown = JSON.parse(text);
   const { version, mac } = versioned.parse(value);
   if (version > VALUE_VERSION) {
@@ -80,8 +84,9 @@ export function revisionFromJson(text: string, where: string, signer?: ValueSign
     throw new LaterFormatError(where, version, VALUE_VERSION, remedy);
   }
   const revision = fromStored(stored.parse(value));
-  if (signer?.accepts(revision, mac) === false) throw new Error("no replica has signed it");
-  return revision;
+  if (signer?.accepts(revision, mac) !== false) return revision;
+  if (revision.spec !== undefined) throw new Error("no replica has signed it");
+  return { ...revision, changeId: withoutCount(revision.changeId), isUnsigned: true };
 }
 
 function toStored(revision: NewRevision): z.input<typeof stored> {

@@ -42,6 +42,10 @@ export interface SharedStore {
    * @throws Error when the outcome is unknown
    */
   clear(over: Revision, term: number): Promise<boolean>;
+  /** Whether this run has read the store, trusted or not. */
+  readonly wasRead: boolean;
+  /** Whether the store's latest value of a resource is one that is not in force. */
+  isCovered(key: ResourceKey): boolean;
   /** Has the next check read the whole store again. */
   markSuspect(): void;
   /**
@@ -56,6 +60,15 @@ export interface ValueSigner {
   sign(revision: NewRevision): string | undefined;
   /** @param mac `undefined` for a value without one */
   accepts(revision: NewRevision, mac: string | undefined): boolean;
+  /** `undefined` while the clients of the store are trusted. */
+  guarding?(): Guarding | undefined;
+}
+
+/** What is needed to tell whether the set of guards (`core/guards`) is whole. */
+export interface Guarding {
+  /** Their changes, as the authority has recorded them. */
+  readonly leastCount: number;
+  readonly hasEarlierReplica: boolean;
 }
 
 /** The content of a store. */

@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { keyOfName } from "../../../../core/resources/resource.ts";
+import { repairs } from "./forks.ts";
+import { counted, isGenuine, isUndone, totalCount } from "./guards.ts";
+import { ResourceHistory } from "./resource-history.ts";
+import { numbered } from "./revision.ts";
+
+const keyOf = (kind: string) => keyOfName({ kind, namespace: "default", name: "orders" });
+const key = keyOf("Access");
+const at = (revision: number, changeId: string, spec: string | undefined, of = key) =>
+  numbered({ key: of, spec, changeId, changedAtMs: 1, changedBy: "ann" }, revision, 1);
+
+const [later, earlier] = [at(4, "b#2", "B"), at(2, "a#1", "A")];
+const COUNTED = [later, earlier];
+const OF_AN_EARLIER_RELEASE = [at(2, "a", "A")];
+
+test.each([
+  ["the next change", at(5, "c#3", "C"), true, COUNTED, false, true],
+  ["a former value", at(5, "a#1", "A"), true, COUNTED, false, false],
+  ["a former value beside an earlier replica", at(5, "a#1", "A"), true, COUNTED, true, false],
+  ["a former value in its own place", at(2, "a#1", "A"), true, COUNTED.slice(0, 1), false, true],
+  ["a value from before the upgrade", at(5, "z", "Z"), true, COUNTED, false, false],
+  ["the change of an earlier replica", at(5, "z", "Z"), true, COUNTED, true, true],
+  ["one that was taken then", at(5, "z", "Z"), true, [at(5, "z", "Z"), ...COUNTED], false, true],
+  ["the history of an earlier release", at(3, "b", "B"), true, OF_AN_EARLIER_RELEASE, false, true],
+  ["an unsigned deletion", at(3, "nats-3", undefined), false, OF_AN_EARLIER_RELEASE, false, false],
+  ["an unsigned deletion of nothing", at(3, "nats-3", undefined), false, [], false, true],
+])("%s", (_, revision, isSigned, known, hasEarlierReplica, isTaken) => {
+  expect(isGenuine({ revision, isSigned, known, hasEarlierReplica })).toBe(isTaken);
+});
+
+test("only guards are counted, also past a change without a count and a deletion", () => {
+  const route = keyOf("Route");
+  const history = new ResourceHistory([
+    ...COUNTED,
+    at(5, "z", undefined),
+    at(6, "r#7", "R", route),
+  ]);
+  expect([counted("c", key, history), counted("c", route, history)]).toEqual(["c#3", "c"]);
+  expect(totalCount(history)).toBe(2);
+  expect(history.madeBy({ key, changeId: "b" })?.revision).toBe(4);
+});
+
+test("a repair neither takes a guard back nor drops one", () => {
+  expect(repairs(new ResourceHistory([earlier]), new ResourceHistory([later]))).toEqual([]);
+  expect(repairs(new ResourceHistory([later]), new ResourceHistory([earlier]))).toHaveLength(1);
+  const undone = [isUndone(later, earlier), isUndone(later, undefined), isUndone(earlier, later)];
+  expect(undone).toEqual([true, true, false]);
+});

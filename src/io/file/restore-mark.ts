@@ -1,0 +1,25 @@
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { replaceFile } from "./atomic-file.ts";
+
+const FILE = "restored";
+
+const TEXT =
+  "Written by `weir restore`. The server removes it once it has read its cluster's state.\n";
+
+export function markRestored(stateDir: string): Promise<void> {
+  return replaceFile(join(stateDir, FILE), (file) => file.writeFile(TEXT));
+}
+
+/** @returns `undefined` for a state directory that has none */
+export function restoreMarkIn(stateDir: string): { remove(): void } | undefined {
+  const path = join(stateDir, FILE);
+  const remove = (): void => {
+    try {
+      rmSync(path, { force: true });
+    } catch {
+      // The next start compares again.
+    }
+  };
+  return existsSync(path) ? { remove } : undefined;
+}

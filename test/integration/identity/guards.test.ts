@@ -1,0 +1,137 @@
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "nats";
+import { expect, onTestFinished, test } from "vitest";
+import { backupFolder } from "../../../src/apps/cli/backup/io/backup-folder.ts";
+import { NatsServerProcess } from "../../support/nats-server.ts";
+import { apiAt, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+const PATIENCE_MS = 45_000;
+const [BUCKET, KEY] = ["weir-weir-policies", "default.orders.Access"];
+const name = { kind: "Access", namespace: "default", name: "orders" };
+const allowing = (caller: string) => JSON.stringify({ allow: [{ callers: [caller] }] });
+
+async function guardedMesh() {
+  const nats = await NatsServerProcess.start({ hasJetStream: true });
+  onTestFinished(() => nats.stop());
+  const client = await connect({ servers: nats.url });
+  onTestFinished(() => client.close());
+  const cluster = await secureCluster({}, { nats: nats.url, replicaId: "one" });
+  const apply = (caller: string) => {
+    const blank = { etag: "", revision: 0n, changedAt: undefined, changedBy: "" };
+    const resources = [{ name, spec: allowing(caller), ...blank }];
+    const request = { resources, validateOnly: false, requestId: "", sources: [] };
+    return cluster.api().resources.applyResources(request);
+  };
+  await waitUntil("an Access is applied", PATIENCE_MS, () => apply("*"));
+  const bucket = await client.jetstream().views.kv(BUCKET, { bindOnly: true });
+  const open = (await bucket.get(KEY))?.string() ?? "";
+  await apply("web");
+  const authority = () => readFileSync(join(cluster.stateDir, "authority"), "utf8");
+  await waitUntil("the CA has counted both", PATIENCE_MS, () => /count\\":2/.test(authority()));
+  const another = async (replicaId: string) => {
+    const flags = { nats: nats.url, replicaId, join: await cluster.token("replica", []) };
+    const replica = await replicaIn(join(cluster.folder, replicaId), flags);
+    return { ...replica, api: () => apiAt(replica.address, { member: cluster.operator }) };
+  };
+  const streams = (await client.jetstreamManager()).streams;
+  return { nats, cluster, apply, bucket, open, another, streams };
+}
+
+type Replica = { api(): ReturnType<typeof apiAt> };
+
+const specAt = async (replica: Replica) =>
+  (await replica.api().resources.getResource({ name })).resource?.spec;
+const problemAt = async (replica: Replica) =>
+  (await replica.api().status()).policyStore?.problem ?? "";
+const reports = (replica: Replica, text: string) =>
+  waitUntil(`it reports ${text}`, PATIENCE_MS, async () =>
+    (await problemAt(replica)).includes(text),
+  );
+
+test("a client of NATS can neither delete an Access nor put a former one back", async () => {
+  const { cluster, apply, bucket, open, another } = await guardedMesh();
+  const forged = { ...JSON.parse(open), spec: null, changeId: "x#99" };
+  const attempts = [
+    () => bucket.delete(KEY),
+    () => bucket.put(KEY, JSON.stringify(forged)),
+    () => bucket.put(KEY, open),
+  ];
+  for (const attempt of attempts) {
+    await attempt();
+    await reports(cluster, "by a client of NATS");
+    expect(await specAt(cluster)).toBe(allowing("web"));
+    await apply("web");
+    await waitUntil(
+      "the same apply mends it",
+      PATIENCE_MS,
+      async () => !(await problemAt(cluster)),
+    );
+  }
+  await bucket.put(KEY, open);
+  const second = await another("two");
+  await reports(second, "by a client of NATS");
+  expect(await specAt(second)).toBe(allowing("web"));
+
+  const request = { name, etag: "", validateOnly: false, requestId: "" };
+  await waitUntil("it is deleted", PATIENCE_MS, () =>
+    cluster.api().resources.deleteResource(request),
+  );
+  await waitUntil("the other one follows", PATIENCE_MS, () =>
+    specAt(second).then(
+      () => false,
+      (error) => String(error).includes("does not exist"),
+    ),
+  );
+}, 180_000);
+
+test("a new replica serves no service from a stream that lacks an Access, until it is repaired", async () => {
+  const { cluster, another, streams } = await guardedMesh();
+  const agent = await cluster.member("service", "default/orders");
+  const second = await another("two");
+  await second.stop();
+  await streams.purge(`KV_${BUCKET}`, { filter: `$KV.${BUCKET}.${KEY}` });
+  const { description } = (await streams.info(`KV_${BUCKET}`)).config;
+  await streams.update(`KV_${BUCKET}`, {
+    description: `${description?.replace(/ 1/, " 2")} repaired`,
+  });
+  rmSync(join(second.stateDir, "policies-last-good"), { force: true });
+  await second.start();
+
+  await reports(second, "lacks changes of an Access");
+  const list = () => apiAt(second.address, { member: agent }).listServices("default");
+  await expect(list()).rejects.toThrow("does not have the cluster's Access");
+  await reports(cluster, "lacks the last change of the Access of default/orders");
+  expect(await specAt(cluster)).toBe(allowing("web"));
+
+  await cluster.api().backups.repairStore({});
+  await waitUntil("it has the Access", PATIENCE_MS, () => specAt(second));
+  expect(await specAt(second)).toBe(allowing("web"));
+  await expect(list()).resolves.toEqual([]);
+}, 180_000);
+
+test("a restored replica serves nobody until it has read what was revoked since", async () => {
+  const { nats, cluster } = await guardedMesh();
+  const departed = await cluster.member("operator", "departed");
+  const backup = backupFolder(join(cluster.folder, "backup"));
+  const read = (file: string) => readFileSync(join(cluster.stateDir, file));
+  await backup.save("one", new Map(["authority", "policies-last-good"].map((f) => [f, read(f)])));
+  await cluster
+    .api()
+    .identity.revoke({ name: "operator/departed", all: false, validateOnly: false });
+  const key = read("replica-key.pem");
+  await cluster.stop();
+  await nats.kill();
+  rmSync(cluster.stateDir, { recursive: true });
+  await backup.restore("one", cluster.stateDir);
+  writeFileSync(join(cluster.stateDir, "replica-key.pem"), key);
+  await cluster.start();
+
+  const ask = () => apiAt(cluster.address, { member: departed }).status();
+  await expect(ask()).rejects.toThrow("was restored from a backup");
+  await nats.start();
+  await waitUntil("it serves", PATIENCE_MS, () => cluster.api().status());
+  await expect(ask()).rejects.toThrow("was revoked");
+  expect(existsSync(join(cluster.stateDir, "restored"))).toBe(false);
+}, 180_000);
