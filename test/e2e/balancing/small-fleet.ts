@@ -69,10 +69,9 @@ export function throughAgentAndLibrary(say: (line: string) => void): Promise<Run
   });
 }
 
-/** The same three processes are the instances of every situation's service. */
+/** The same three servers are the instances of every situation's service. */
 async function registerAll(stage: Stage, plane: ControlPlane): Promise<void> {
-  const started = NAMES.map((name) => once(stage.script(name, INSTANCE, [name]).child, "message"));
-  const ports = (await Promise.all(started)).map(([port]) => Number(port));
+  const [ports] = await once(stage.script("instances", INSTANCE, NAMES).child, "message");
   const api = connectApi(plane.address);
   stage.onClose(() => void api.close());
   for (const { name: service, weights, hasSessions } of SITUATIONS) {

@@ -1,5 +1,6 @@
+import { once } from "node:events";
 import { Agent, request as httpRequest } from "node:http";
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
 
@@ -113,7 +114,10 @@ test("without a successor idle connections are closed after their own grace", as
   const proxy = await proxyTo(await server());
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   await ask(proxy.port, agent);
-  await proxy.listener.stop(GRACE_MS, 10);
+  const [socket] = Object.values(agent.freeSockets).flat();
+  // Longer than the test may take.
+  await Promise.all([proxy.listener.stop(3_600_000, 10), once(socket as Socket, "close")]);
+  expect(Object.values(agent.freeSockets).flat()).toEqual([]);
   agent.destroy();
 });
 
