@@ -27,6 +27,10 @@ const computing = { ...shared, experimental: { viteModuleRunner: false, nodeLoad
 
 const long = { testTimeout: 3 * testTimeout, hookTimeout: 3 * testTimeout };
 
+/** Set by runtimes.test.ts, which runs other tests with another version of that package. */
+const undici = process.env["WEIR_TEST_UNDICI"];
+const resolve = { alias: undici === undefined ? {} : { undici } };
+
 /** One project for each layer of tests; test/support/test-projects.ts says which files each has. */
 export default defineConfig({
   test: {
@@ -34,11 +38,11 @@ export default defineConfig({
     // The default leaves one core to the runner, which is half of a small machine.
     maxWorkers: Math.max(2, availableParallelism() - 1),
     projects: [
-      { test: { name: "unit", ...PROJECTS.unit, ...shared } },
+      { resolve, test: { name: "unit", ...PROJECTS.unit, ...shared } },
       { test: { name: "contract", ...PROJECTS.contract, ...shared } },
       { test: { name: "simulation", ...PROJECTS.simulation, ...computing, ...long } },
-      { test: { name: "integration", ...PROJECTS.integration, ...shared, ...waiting } },
-      { test: { name: "isolated", ...PROJECTS.isolated, ...patient, ...waiting } },
+      { resolve, test: { name: "integration", ...PROJECTS.integration, ...shared, ...waiting } },
+      { resolve, test: { name: "isolated", ...PROJECTS.isolated, ...patient, ...waiting } },
       { test: { name: "e2e", ...PROJECTS.e2e, ...shared, ...waiting, ...long } },
       { test: { name: "full", ...PROJECTS.full, ...patient, ...waiting, ...long } },
     ],

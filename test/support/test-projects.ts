@@ -12,6 +12,7 @@ const FULL = [
   "test/integration/*/{call-python,clients,examples,import-directions,operating-docs}.test.ts",
   "test/integration/*/{package,package-from-checkout,prometheus,prometheus-alerts}.test.ts",
   "test/{e2e,integration}/*/{rebalance,moved-name}.test.ts",
+  "test/integration/library/runtimes.test.ts",
   "test/integration/server/full-ports.test.ts",
   "test/integration/kubernetes/founding.test.ts",
   "test/e2e/identity/rotate.test.ts",

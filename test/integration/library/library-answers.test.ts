@@ -71,12 +71,13 @@ test("a request that contradicts itself is the program's mistake, and no endpoin
   const cases: readonly [Record<string, string>, string][] = [
     [{ expect: "100-continue" }, "expect header not supported"],
     [{ "transfer-encoding": "chunked" }, "invalid transfer-encoding header"],
-    [{ "content-length": "3" }, "Request body length does not match content-length header"],
+    // The platform's fetch words it differently in each version.
+    [{ "content-length": "3" }, ".* content-length header"],
   ];
   for (const [headers, message] of cases) {
     const sent = mesh.fetch("http://silent.weir/", { method: "POST", headers, body: "a" });
     await expect(sent).rejects.toMatchObject({
-      ...{ name: "TypeError", message: `fetch failed: ${message}` },
+      ...{ name: "TypeError", message: expect.stringMatching(`^fetch failed: ${message}$`) },
     });
   }
   expect(mesh.inFlight).toBe(0);

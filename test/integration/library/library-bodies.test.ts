@@ -12,9 +12,12 @@ type Arrived = readonly [type: string | undefined, length: string | undefined, t
 function arrived({ headers, body }: SeenRequest): Arrived {
   const { "content-type": type, "content-length": length } = headers;
   if (length !== undefined) expect(Number(length)).toBe(Buffer.byteLength(body));
-  // Each form has another boundary.
+  // Each form has another boundary, and Node 22 ends it without a line break.
   const boundary = /boundary=(.*)/.exec(type ?? "")?.[1] ?? "no boundary";
-  const text = body.replaceAll(boundary, "B").replaceAll("\r\n", "|");
+  const text = body
+    .replaceAll(boundary, "B")
+    .replaceAll("\r\n", "|")
+    .replace(/--B--\|$/, "--B--");
   return [type?.replace(boundary, "B").toLowerCase(), length && "known", text];
 }
 
@@ -24,7 +27,7 @@ const FORM = "multipart/form-data; boundary=b";
 const FORM_TEXT =
   '--B|Content-Disposition: form-data; name="note"||zwölf|' +
   '--B|Content-Disposition: form-data; name="file"; filename="a.txt"|' +
-  "Content-Type: text/css||hello|--B--|";
+  "Content-Type: text/css||hello|--B--";
 
 function filled<T extends FormData | UndiciForm>(form: T): T {
   form.append("note", "zwölf");

@@ -1,3 +1,4 @@
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import {
   constants,
@@ -116,6 +117,30 @@ test("a response that is read late is whole, and has its trailers", async () => 
   await (await request(`${ORDERS}later`, { dispatcher })).body.dump();
   expect((await body.bytes()).length).toBe(500_000);
   expect(trailers).toMatchObject({ checksum: "abc" });
+});
+
+test("a response whose end undici drops unnoticed is an error", async () => {
+  const { dispatcher } = await meshOf([
+    (stream) => {
+      stream.respond({}, { waitForTrailers: true });
+      stream.on("wantTrailers", () => stream.sendTrailers({ checksum: "abc" }));
+      return stream.resume().end(Buffer.alloc(500_000));
+    },
+  ]);
+  const trailed = Promise.withResolvers<void>();
+  const dropListeners = (message: unknown) => {
+    const { stream } = message as { stream: ServerHttp2Stream };
+    stream.on("trailers", () => trailed.resolve(void stream.removeAllListeners("data")));
+    stream.on(
+      "resume",
+      () => stream.listenerCount("data") === 0 && stream.on("data", () => undefined),
+    );
+  };
+  subscribe("http2.client.stream.created", dropListeners);
+  onTestFinished(() => void unsubscribe("http2.client.stream.created", dropListeners));
+  const { body } = await request(ORDERS, { dispatcher });
+  await trailed.promise;
+  await expect(body.bytes()).rejects.toThrow("cannot tell whether an HTTP/2 response is whole");
 });
 
 test("a response that precedes the end of the upload is whole, and the upload is released", async () => {

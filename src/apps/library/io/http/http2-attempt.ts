@@ -10,6 +10,8 @@ const STREAM_CREATED = "http2.client.stream.created";
 /** Node resets new streams while a session holds 10 MB of unsent data, so bodies are written in pieces. */
 const PIECE_BYTES = 64 * 1024;
 
+const UNWATCHED = `with Node ${process.version} and this version of undici, the mesh cannot tell whether an HTTP/2 response is whole; use the versions in docs/dependencies.md`;
+
 type Controller = Dispatcher.DispatchController;
 type Handler = Dispatcher.DispatchHandler;
 type Headers = Parameters<NonNullable<Handler["onResponseEnd"]>>[1];
@@ -28,6 +30,8 @@ export class Http2Attempt implements Handler {
   readonly #handler: Handler;
   #stream: ClientHttp2Stream | undefined;
   #hasEndStream = false;
+  /** Received, and not yet passed to the handler. */
+  #unreadBytes = 0;
   #isOver = false;
 
   constructor(options: Dispatcher.DispatchOptions, handler: Handler) {
@@ -67,12 +71,14 @@ export class Http2Attempt implements Handler {
   }
 
   onResponseData(controller: Controller, chunk: Buffer): void {
+    this.#unreadBytes -= chunk.length;
     this.#handler.onResponseData?.(controller, chunk);
   }
 
   onResponseEnd(controller: Controller, trailers: Headers): void {
-    if (this.#stream !== undefined && !this.#hasEndStream) {
-      this.onResponseError(controller, new Error("the stream was closed before its end"));
+    const why = this.#whyIncomplete();
+    if (why !== undefined) {
+      this.onResponseError(controller, new Error(why));
       return;
     }
     this.#isOver = true;
@@ -90,18 +96,26 @@ export class Http2Attempt implements Handler {
     queueMicrotask(() => this.#handler.onResponseError?.(controller, error));
   }
 
+  #whyIncomplete(): string | undefined {
+    if (this.#stream === undefined) return UNWATCHED;
+    if (!this.#hasEndStream) return "the stream was closed before its end";
+    return this.#unreadBytes > 0 ? UNWATCHED : undefined;
+  }
+
   readonly #onStream = (message: unknown): void => {
     unsubscribe(STREAM_CREATED, this.#onStream);
     const { stream } = message as { stream: ClientHttp2Stream };
     this.#stream = stream;
     stream.on("error", () => undefined);
-    stream.on("removeListener", (event: string, listener: (chunk: Buffer) => void) => {
-      if (event === "data" && !this.#isOver) stream.on("data", listener);
-    });
+    // Node 22 emits no `removeListener` event for the last listener of a stream.
+    const off = stream.off;
+    stream.off = (event: string, listener: () => void) =>
+      event === "data" && !this.#isOver ? stream : off.call(stream, event, listener);
     // Node ends the readable side after a reset, too, but it marks the stream as closed first.
     const push = stream.push;
     stream.push = (chunk, encoding) => {
       if (chunk === null && !stream.closed && stream === this.#stream) this.#hasEndStream = true;
+      if (stream === this.#stream) this.#unreadBytes += chunk?.length ?? 0;
       return push.call(stream, chunk, encoding);
     };
   };

@@ -1,0 +1,45 @@
+import { execFile } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+
+const run = promisify(execFile);
+const ROOT = join(import.meta.dirname, "../../..");
+const { engines, dependencies } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+const lowest = (range: string) => [...(range.match(/\d+/g) ?? []), 0, 0].slice(0, 3).join(".");
+
+/** The code that uses private interfaces of Node, undici and grpc-js. */
+const TESTS = ["test/integration/library", "src/apps/library", "src/io/proxy/endpoint"];
+
+/** Kept between runs. */
+async function installed(node: string, undici: string) {
+  const folder = join(tmpdir(), `weir-node-${node}-undici-${undici}`);
+  const name = `node-${process.platform === "darwin" ? "bin-darwin" : "linux"}-${process.arch}`;
+  // npm writes it last.
+  if (!existsSync(join(folder, "package-lock.json"))) {
+    const packages = [`${name}@${node}`, `undici@${undici}`];
+    await run("npm", ["install", "--prefix", folder, "--no-audit", "--no-fund", ...packages]);
+  }
+  const modules = join(folder, "node_modules");
+  return { node: join(modules, name, "bin", "node"), undici: join(modules, "undici") };
+}
+
+// The newest ones are raised by hand, so that no release elsewhere fails a build here.
+test.each([
+  ["oldest", lowest(engines.node), lowest(dependencies.undici)],
+  ["newest", "26.15.1", "8.14.1"],
+])(
+  "the library and the sockets work with the %s versions: Node %s, undici %s",
+  async (_, ...of) => {
+    const { node, undici } = await installed(...of);
+    const { PATH, HOME, TMPDIR } = process.env;
+    const env = { PATH: dirname(node) + delimiter + PATH, HOME, TMPDIR, WEIR_TEST_UNDICI: undici };
+    const args = ["node_modules/vitest/vitest.mjs", "run", "--project=!full", "--maxWorkers=2"];
+    const { stdout } = await run(node, [...args, ...TESTS], { cwd: ROOT, env }).catch((error) => ({
+      stdout: `${error.stdout}\n${error.stderr}\n`,
+    }));
+    expect(stdout).toMatch(/\n[1-9]\d\d+ passed, 0 failed, 0 skipped\n$/);
+  },
+);
