@@ -100,9 +100,13 @@ function follow(
       if (entry.isEvicted) return;
       // The ledger learns of a registration when the registry is done with it.
       queueMicrotask(() => {
-        const [newest] = plane.registry.records.stateOf(service.key, id);
-        const rival = newest && world.ledger.find(newest.registrationId);
-        if (rival === undefined || !isEarlier(rival, entry)) silent.add(entry.life);
+        const state = plane.registry.records.stateOf(service.key, id);
+        // One message may bring a later process that has ended, and an earlier one that has returned since.
+        const place = state.findIndex((one) => one.registrationId === registrationId);
+        const rivals = state
+          .slice(0, Math.max(1, place))
+          .map((one) => world.ledger.find(one.registrationId));
+        if (!rivals.every((rival) => rival && isEarlier(rival, entry))) silent.add(entry.life);
         else if (isJudged(world))
           world.violate(`${registrationId} was superseded at ${name} by an earlier process`);
       });
