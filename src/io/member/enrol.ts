@@ -13,7 +13,7 @@ import {
   type IdentityTransport,
   trustFromWire,
 } from "../grpc/client/identity-client.ts";
-import { newKey, publicKeyOf, signText } from "../identity/keys.ts";
+import { certificatesIn, newKey, publicKeyOf, signText } from "../identity/keys.ts";
 import { namesOf, type SavedIdentity } from "./identity-folder.ts";
 import type { JoinCredential } from "./join-credential.ts";
 
@@ -132,6 +132,9 @@ function savedOf(
   const trust = trustFromWire(response.trust);
   if (certificates.length === 0)
     throw new MeshError("PROTOCOL_VIOLATION", "the response has no certificate");
+  // It could not even be renewed, if it is of a clock that is a month behind.
+  if (Date.parse(certificatesIn(certificates[0] ?? "")[0]?.validTo ?? "") <= clock.wallMs())
+    throw new MeshError("NOT_SYNCED", "the new certificate is over already; compare the clocks");
   const { generation } = trust;
   return { key, certificates, trust, generation, replicas, issuedAtMs: clock.wallMs() };
 }

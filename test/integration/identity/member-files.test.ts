@@ -7,7 +7,7 @@ import { readJoinToken } from "../../../src/core/identity/token-text.ts";
 import { lastKnownGoodIn } from "../../../src/io/file/last-known-good.ts";
 import { joinedIdentity } from "../../../src/io/joined-identity.ts";
 import { namesOf, readIdentity } from "../../../src/io/member/identity-folder.ts";
-import { joinInto } from "../../../src/io/member/open-identity.ts";
+import { joinInto, loadIdentity } from "../../../src/io/member/open-identity.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { QUIET, secureCluster } from "../../support/secure-cluster.ts";
 
@@ -78,4 +78,15 @@ test("a member tries the addresses that it saved beside its token's, keeps old r
     .identity.revoke({ name: readJoinToken(token).id, all: false, validateOnly: false });
   await expect(member.renew()).rejects.toThrow("was revoked");
   expect(member.whyUnusable()).toContain("was revoked");
+});
+
+test("a member keeps its certificate when a renewal brings one that is over", async () => {
+  const cluster = await secureCluster();
+  const folder = join(cluster.folder, "agent");
+  await cluster.joinWith(await cluster.token("service", WEB), folder);
+  const clock = { ...systemClock, wallMs: () => Date.now() + 60 * 86_400_000 };
+  const member = await loadIdentity({ ...cluster.around, clock, folder });
+  const former = member.svids();
+  await expect(member.renew()).rejects.toThrow("compare the clocks");
+  expect(member.svids()).toBe(former);
 });
