@@ -164,6 +164,11 @@ export function numbered(next: Authority, former: Authority, least = 0, knownTru
   return { ...next, version, trustVersion: isSameTrust ? former.trustVersion : version };
 }
 
+/** What the deadlines of a change count from: by a clock that is behind, they would be over at once. */
+export function changeTimeMs({ passedMs = 0 }: Authority, wallMs: number): number {
+  return Math.max(wallMs, passedMs);
+}
+
 /** When the last leaf that was issued until now expires. */
 export function leavesEndMs({ leafLifeMs, longLeavesUntilMs }: Authority, nowMs: number): number {
   return Math.max(nowMs + leafLifeMs, longLeavesUntilMs);
@@ -201,7 +206,7 @@ export function withRevoked(authority: Authority, name: string, nowMs: number): 
     const message = `no replica would be left that holds the CA; join another one before you revoke ${name}`;
     throw new MeshError("INVALID_ARGUMENT", message);
   }
-  const untilMs = leavesEndMs(authority, nowMs) + GRACE_MS + DAY_MS;
+  const untilMs = leavesEndMs(authority, changeTimeMs(authority, nowMs)) + GRACE_MS + DAY_MS;
   const tokens = authority.tokens.filter(({ id }) => id !== name);
   return {
     ...authority,

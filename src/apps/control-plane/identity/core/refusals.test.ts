@@ -18,26 +18,31 @@ const LOST: Authority = {
 };
 
 test("a restored state refuses again all that the lost one did, once", () => {
-  const healed = withRefusals(BACKUP, refusalsOf(LOST), 0);
+  const healed = withRefusals(BACKUP, refusalsOf(LOST));
   expect(healed).toEqual(LOST);
-  expect(withRefusals(healed, refusalsOf(LOST), 0)).toBe(healed);
-  expect(withRefusals(healed, refusalsOf(BACKUP), 0)).toBe(healed);
-  expect(withRefusals(BACKUP, { ...refusalsOf(LOST), id: "another" }, 0)).toBe(BACKUP);
-  expect(withRefusals(BASE, refusalsOf(withRevoked(BACKUP, "one", 0)), 0).replicas).toHaveLength(1);
+  expect(withRefusals(healed, refusalsOf(LOST))).toBe(healed);
+  expect(withRefusals(healed, refusalsOf(BACKUP))).toBe(healed);
+  expect(withRefusals(BACKUP, { ...refusalsOf(LOST), id: "another" })).toBe(BACKUP);
+  expect(withRefusals(BASE, refusalsOf(withRevoked(BACKUP, "one", 0))).replicas).toHaveLength(1);
 });
 
 test("an old receipt undoes no return to permissive, and brings back nothing that is over", () => {
-  const later = tidied({ ...LOST, mode: "permissive" }, 99 * DAY_MS, 99 * DAY_MS);
-  expect(withRefusals(later, refusalsOf(LOST), 99 * DAY_MS)).toBe(later);
-  const seenByAClockBehind = { ...later, passedMs: 99 * DAY_MS };
-  expect(withRefusals(seenByAClockBehind, refusalsOf(LOST), 0)).toBe(seenByAClockBehind);
+  const passedMs = 99 * DAY_MS;
+  const later = tidied({ ...LOST, mode: "permissive", passedMs }, passedMs, passedMs);
+  expect(withRefusals(later, refusalsOf(LOST))).toBe(later);
+});
+
+test("a revocation lasts, although the clock that made it was months behind", () => {
+  const passedMs = 99 * DAY_MS;
+  const revoked = withRevoked({ ...BASE, passedMs }, "t", 0);
+  expect(tidied(revoked, passedMs, passedMs + 30 * DAY_MS).revoked).toHaveLength(1);
 });
 
 test("a full list of deleted tokens comes to rest, and still ends a token that is back", () => {
   const many = Array.from({ length: 300 }, (_, i) => ({ name: `${i}`, untilMs: 2 * DAY_MS }));
-  const healed = withRefusals(withDeleted(BACKUP, many), refusalsOf(LOST), 0);
+  const healed = withRefusals(withDeleted(BACKUP, many), refusalsOf(LOST));
   expect([healed.tokens.length, healed.deleted?.length]).toEqual([1, 200]);
-  expect(withRefusals(healed, refusalsOf(LOST), 0)).toBe(healed);
+  expect(withRefusals(healed, refusalsOf(LOST))).toBe(healed);
 });
 
 test("a restore lists what it lets in", () => {

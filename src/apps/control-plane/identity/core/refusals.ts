@@ -28,9 +28,9 @@ export function withDeleted(authority: Authority, ended: readonly Ended[]): Auth
 }
 
 /** Leaves out what is over, which other replicas would drop again. @returns `authority` itself when it refuses all of that already */
-export function withRefusals(authority: Authority, other: Refusals, nowMs: number): Authority {
+export function withRefusals(authority: Authority, other: Refusals): Authority {
   if (other.id !== authority.id) return authority;
-  const overMs = Math.max(nowMs, authority.passedMs ?? 0);
+  const overMs = authority.passedMs ?? 0;
   const missing = (theirs: readonly Ended[], own: readonly Ended[] = []): Ended[] => {
     const known = new Set(own.map(({ name }) => name));
     return theirs.filter(({ name, untilMs }) => untilMs > overMs && !known.has(name));

@@ -69,7 +69,7 @@ export async function rotated(
 ): Promise<OpenAuthority> {
   const { sign, nowMs, isCompromised } = wish;
   const old = activeRoot(authority);
-  const { root, key } = await newRoot(authority.trustDomain, wish);
+  const { root, key } = await newRoot(authority.trustDomain, wish, authority.passedMs);
   if (authority.roots.some(({ pin }) => pin === root.pin))
     throw unusable("the cluster has already used it as its root; give a new one");
   const by = { cert: old.cert, key: former.rootKey };
@@ -127,9 +127,11 @@ function newMacKey(): string {
   return randomBytes(32).toString("base64");
 }
 
+/** @param passedMs a time that has surely come: a root dated by a clock that is ahead would lock everybody out */
 async function newRoot(
   trustDomain: string,
   { own, sign, nowMs }: RootWish,
+  passedMs = nowMs,
 ): Promise<{ root: Root; key: string }> {
   const key = own === undefined ? newKey() : keyOfOwn(own);
   const pem =
@@ -137,7 +139,7 @@ async function newRoot(
     (await sign({
       ...{ type: "root", trustDomain, by: { cert: "", key }, publicKey: publicKeyOf(key) },
       commonName: `root ${newTokenId()}`,
-      notBeforeMs: nowMs - BACKDATE_MS,
+      notBeforeMs: Math.min(nowMs, passedMs) - BACKDATE_MS,
       notAfterMs: nowMs + ROOT_LIFE_MS,
     }));
   const path = checkedPath(pem, key, nowMs);

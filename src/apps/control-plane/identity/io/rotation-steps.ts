@@ -4,6 +4,7 @@ import { invalidArgument } from "../../../../core/model/violations.ts";
 import {
   type Authority,
   activeRoot,
+  changeTimeMs,
   issuingRoot,
   LEAF_LIFE,
   trustedRoots,
@@ -31,8 +32,9 @@ export interface Rotating {
 export async function afterRotation(
   open: OpenAuthority,
   { step, own, leafLifeMs }: Rotation,
-  { sign, nowMs, nextKey }: Rotating,
+  { sign, nowMs: wallMs, nextKey }: Rotating,
 ): Promise<OpenAuthority> {
+  const nowMs = changeTimeMs(open.authority, wallMs);
   checkLeafLife(leafLifeMs);
   const isRoot = step === "root" || step === "compromised";
   if (!isRoot && step !== "issuers" && step !== "finish")

@@ -57,7 +57,7 @@ export class SharedAuthority {
   #queue: Waiting[] = [];
   /** The highest version of trust that members are known to have. */
   #knownTrust = 0;
-  #receipt = { version: 0, text: "" };
+  #receipt: { readonly of: OpenAuthority; readonly text: string } | undefined;
   #saved: Promise<void> = Promise.resolve();
   #isWriting = false;
   #isRemoved = false;
@@ -95,11 +95,11 @@ export class SharedAuthority {
 
   /** For members to keep; `""` at a replica that was revoked. */
   get receipt(): string {
-    const { authority } = this.#state;
-    const version = authority.trustVersion;
-    if (this.#receipt.version !== version && !this.#isRemoved)
-      this.#receipt = { version, text: receiptOf({ ...this.#open, authority }) };
-    return this.#isRemoved ? "" : this.#receipt.text;
+    if (this.#isRemoved) return "";
+    // With what the store does not have yet: it replaces the receipt of a member that knew of that.
+    if (this.#receipt?.of !== this.#open)
+      this.#receipt = { of: this.#open, text: receiptOf(this.#open) };
+    return this.#receipt.text;
   }
 
   /** Takes back what a member has kept. */
@@ -108,7 +108,7 @@ export class SharedAuthority {
     const refusals = receipt === this.receipt ? undefined : refusalsIn(receipt, former);
     if (refusals?.id !== former.id) return;
     this.#knownTrust = Math.max(this.#knownTrust, refusals.trustVersion);
-    const authority = withRefusals(former, refusals, this.#options.clock.wallMs());
+    const authority = withRefusals(former, refusals);
     if (authority === former) return;
     this.#options.log.warn({}, RECALLED);
     this.#open = { ...this.#open, authority };
@@ -254,14 +254,14 @@ export class SharedAuthority {
     if (!isLater(state.authority, former)) return;
     this.#stored = "same";
     if (state.stored.body === this.#state.stored.body) return;
-    const { save, log, clock } = this.#options;
+    const { save, log } = this.#options;
     const secrets = this.#secretsIn(state);
     const refusals = refusalsOf(this.#open.authority);
     this.#isRemoved = secrets === undefined;
     this.#knownTrust = Math.max(this.#knownTrust, former.trustVersion);
     this.#state = state;
     this.#open = {
-      authority: withRefusals(state.authority, refusals, clock.wallMs()),
+      authority: withRefusals(state.authority, refusals),
       secrets: secrets ?? { ...this.#open.secrets, rootKey: "", busKeys: {} },
     };
     const saving = save(state).catch((error: Error) => log.warn({}, error.message));
