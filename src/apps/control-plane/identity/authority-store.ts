@@ -83,6 +83,8 @@ export function authorityStore(
       return resources.update(AUTHORITY, NAME, () => spec, request);
     },
     watch: (listener) => store.watch((key) => key === AUTHORITY_KEY && listener()),
+    watchUntrusted: (listener) =>
+      store.shared?.watchUntrusted((read) => listener(read.get(AUTHORITY_KEY)?.spec ?? "")),
     async signResources() {
       if (store.shared === undefined) return;
       await Promise.all(

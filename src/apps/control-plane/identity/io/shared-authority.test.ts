@@ -49,6 +49,22 @@ test("a receipt has what the replica took back from a member, before the store h
   expect(refusalsIn(restored.receipt, LOST)?.revoked).toEqual(LOST.revoked);
 });
 
+test.each([
+  ["a later state in a store that it does not trust", 2, true],
+  ["a state with a lower version, which it is going to overwrite", 0, false],
+])("a replica refuses what is revoked in %s", (_, version, isUntrusted) => {
+  const json = JSON.stringify(signed({ ...LOST, version }, secrets).stored);
+  const replica = replicaWith(FIRST.authority);
+  replica.follow({
+    read: () => ({ json: isUntrusted ? "" : json, etag: "" }),
+    watch: () => () => undefined,
+    watchUntrusted: (listener) => void (isUntrusted && listener(json)),
+    write: async () => undefined,
+    signResources: async () => undefined,
+  });
+  expect([replica.current.authority.revoked, replica.isUnshared]).toEqual([LOST.revoked, true]);
+});
+
 test.each([MONTHS_MS, -MONTHS_MS])(
   "after a rotation by a clock that is %d ms off, both roots are valid by the right time",
   async (offsetMs) => {

@@ -5,7 +5,7 @@ import type { Log } from "../../../../ports/log.ts";
 import { pause } from "../../../../timing/pause.ts";
 import { type Authority, activeRoot, numbered, type Replica } from "../core/authority.ts";
 import { fitted } from "../core/holders.ts";
-import { refusalsOf, withRefusals } from "../core/refusals.ts";
+import { type Refusals, refusalsOf, withRefusals } from "../core/refusals.ts";
 import { RunningTime } from "../core/running-time.ts";
 import type { AuthorityStore } from "../ports/authority-store.ts";
 import { receiptOf, refusalsIn } from "./receipts.ts";
@@ -104,15 +104,9 @@ export class SharedAuthority {
 
   /** Takes back what a member has kept. */
   recall(receipt: string): void {
-    const former = this.#open.authority;
-    const refusals = receipt === this.receipt ? undefined : refusalsIn(receipt, former);
-    if (refusals?.id !== former.id) return;
-    this.#knownTrust = Math.max(this.#knownTrust, refusals.trustVersion);
-    const authority = withRefusals(former, refusals);
-    if (authority === former) return;
-    this.#options.log.warn({}, RECALLED);
-    this.#open = { ...this.#open, authority };
-    this.#notify();
+    const { authority } = this.#open;
+    const refusals = receipt === this.receipt ? undefined : refusalsIn(receipt, authority);
+    if (refusals?.id === authority.id) this.#add(refusals);
   }
 
   /** A new key for this replica, which is its own once a state is sealed for it. @returns its public key */
@@ -151,7 +145,12 @@ export class SharedAuthority {
   follow(store: AuthorityStore): () => void {
     this.#store = store;
     this.#read();
-    return store.watch(() => this.#read());
+    const stop = store.watch(() => this.#read());
+    const stopUntrusted = store.watchUntrusted?.((json) => this.#readUntrusted(json));
+    return () => {
+      stop();
+      stopUntrusted?.();
+    };
   }
 
   async signResources(): Promise<void> {
@@ -249,9 +248,30 @@ export class SharedAuthority {
     return etag;
   }
 
+  /** The state signs itself, so it counts although the resources beside it do not, as for a replica with a backup of another stream. */
+  #readUntrusted(json: string): void {
+    const state = verified(json, activeRoot(this.#state.authority).pin);
+    if (state === undefined) return;
+    this.#take(state);
+    this.#read();
+  }
+
+  #add(refusals: Refusals): void {
+    this.#knownTrust = Math.max(this.#knownTrust, refusals.trustVersion);
+    const authority = withRefusals(this.#open.authority, refusals);
+    if (authority === this.#open.authority) return;
+    this.#options.log.warn({}, RECALLED);
+    this.#open = { ...this.#open, authority };
+    this.#notify();
+  }
+
   #take(state: SignedAuthority): void {
     const former = this.#state.authority;
-    if (!isLater(state.authority, former)) return;
+    if (!isLater(state.authority, former)) {
+      // It may be of the other side of a restore, and is about to be overwritten.
+      this.#add(refusalsOf(state.authority));
+      return;
+    }
     this.#stored = "same";
     if (state.stored.body === this.#state.stored.body) return;
     const { save, log } = this.#options;
@@ -298,7 +318,7 @@ function isLater(one: Authority, other: Authority): boolean {
 }
 
 const RECALLED =
-  "a member knows of revocations, deleted tokens or a strict mode that this replica lacked, as after a restore; they are in force again";
+  "a member or JetStream knows of revocations, deleted tokens or a strict mode that this replica lacked, as after a restore; they are in force again";
 
 const REMOVED =
   "this replica was revoked; move the file `authority` out of its state directory, and start it with --join and a new token";

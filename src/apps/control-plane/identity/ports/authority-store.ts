@@ -8,6 +8,8 @@ export interface AuthorityStore {
   write(spec: object, etag: string): Promise<unknown>;
   /** Calls `listener` after each change. @returns a function that unsubscribes. */
   watch(listener: () => void): () => void;
+  /** Calls `listener` with the text in a store whose resources this replica does not take. @returns a function that unsubscribes. */
+  watchUntrusted?(listener: (json: string) => void): (() => void) | undefined;
   /** Writes all other resources again, so that they are signed: strict mode ignores those of replicas that had not joined. */
   signResources(): Promise<void>;
   /** Set when replicas share the store. */

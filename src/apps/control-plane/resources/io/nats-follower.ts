@@ -42,6 +42,7 @@ export class NatsFollower {
   /** An operator has said that this replica's resources are right, however few they are. */
   isVouchedFor = false;
   readonly listeners = new Set<(key: ResourceKey) => void>();
+  readonly untrustedListeners = new Set<(read: ResourceHistory) => void>();
   /** Never rejects. */
   saving: Promise<void> = Promise.resolve();
   readonly #options: FollowerOptions;
@@ -144,7 +145,7 @@ export class NatsFollower {
     this.#raise(why);
     this.untrusted = this.alarm === "" ? undefined : read;
     this.#surplus = Math.min(0, found.messageCount - bucket.usage.count);
-    if (this.alarm !== "") return this.#stopWatch();
+    if (this.alarm !== "") return this.#distrust(read);
     // Older history, and what this replica wrote during the read.
     for (const own of found.identity === identity ? history.revisions() : []) read.record(own);
     this.history = read;
@@ -191,6 +192,11 @@ export class NatsFollower {
     };
     await promise.finally(() => cancel());
     return read;
+  }
+
+  #distrust(read: ResourceHistory): void {
+    this.#stopWatch();
+    for (const listener of this.untrustedListeners) listener(read);
   }
 
   #raise(why: string): void {

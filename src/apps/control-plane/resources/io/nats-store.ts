@@ -127,6 +127,11 @@ export class NatsStore implements ResourceStore, SharedStore {
     return () => this.#copy.listeners.delete(listener);
   }
 
+  watchUntrusted(listener: (read: ResourceHistory) => void): () => void {
+    this.#copy.untrustedListeners.add(listener);
+    return () => this.#copy.untrustedListeners.delete(listener);
+  }
+
   write(change: ResourceChange): Promise<Revision> {
     const lane = this.#writeCount++ % MAX_WRITING;
     const failure = this.#failure;

@@ -46,6 +46,8 @@ export interface SharedStore {
   readonly wasRead: boolean;
   /** Whether the store's latest value of a resource is one that is not in force. */
   isCovered(key: ResourceKey): boolean;
+  /** Calls `listener` with what the store holds, each time that it is read and not trusted. @returns a function that unsubscribes. */
+  watchUntrusted(listener: (read: ResourceHistory) => void): () => void;
   /** Has the next check read the whole store again. */
   markSuspect(): void;
   /**
