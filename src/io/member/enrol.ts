@@ -109,7 +109,8 @@ export async function renewed(
   const key = newKey();
   const publicKey = publicKeyOf(key);
   const signature = signText(former.key, "renewal", publicKey);
-  const request = { certificate: former.certificates[0] ?? "", publicKey, signature };
+  const { receipt = "" } = former.trust;
+  const request = { certificate: former.certificates[0] ?? "", publicKey, signature, receipt };
   const renew = (api: IdentityApi) => api.renewCertificates(request, ISSUE_TIMEOUT_MS);
   const response = await atAny(addresses, (address) =>
     callWith(address, former.trust.roots, renew).catch(async (error: MeshError) => {

@@ -93,6 +93,7 @@ test("a renewal keeps the identity, needs the former key, and ends with a revoca
     certificate: after.cert,
     publicKey,
     signature: signText(thief, "renewal", publicKey),
+    receipt: "",
   };
   const stolen = callWith(cluster.address, member.trust().roots, (api) =>
     api.renewCertificates(request),

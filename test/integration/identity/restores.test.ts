@@ -49,6 +49,23 @@ test("after a restore, a member brings back what was refused, and hears of later
   });
 });
 
+test("a member that renews at a restored replica keeps its revocations, whose version that has overtaken", async () => {
+  const cluster = await secureCluster();
+  const agent = await cluster.member("service", "default/orders");
+  const backup = join(cluster.folder, "backup");
+  cpSync(cluster.stateDir, backup, { recursive: true, filter: (path) => !path.endsWith("lock") });
+  await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
+  await catchUp(agent);
+
+  await cluster.stop();
+  rmSync(cluster.stateDir, { recursive: true });
+  renameSync(backup, cluster.stateDir);
+  await cluster.start();
+  await cluster.api().identity.revoke({ name: "9876543210", ...ONLY });
+  await agent.renew();
+  expect(agent.trust().revoked).toEqual(["9876543210", "0123456789"]);
+});
+
 test("after a compromise the only replica has a new key, also when it ended half-way", async () => {
   const cluster = await secureCluster();
   const [path, nextPath] = ["replica-key.pem", "replica-key.next.pem"].map((name) =>

@@ -100,6 +100,8 @@ export interface RenewCertificatesRequest {
   publicKey: string;
   /** The former key's signature of "weir renewal\n" and `public_key`: base64 of ECDSA with SHA-256. */
   signature: string;
+  /** The receipt of the member's trust, as in GetTrustRequest. */
+  receipt: string;
 }
 
 /** See IdentityService.RenewCertificates. */
@@ -762,7 +764,7 @@ export const JoinResponse: MessageFns<JoinResponse> = {
 };
 
 function createBaseRenewCertificatesRequest(): RenewCertificatesRequest {
-  return { certificate: "", publicKey: "", signature: "" };
+  return { certificate: "", publicKey: "", signature: "", receipt: "" };
 }
 
 export const RenewCertificatesRequest: MessageFns<RenewCertificatesRequest> = {
@@ -775,6 +777,9 @@ export const RenewCertificatesRequest: MessageFns<RenewCertificatesRequest> = {
     }
     if (message.signature !== "") {
       writer.uint32(26).string(message.signature);
+    }
+    if (message.receipt !== "") {
+      writer.uint32(34).string(message.receipt);
     }
     return writer;
   },
@@ -814,6 +819,14 @@ export const RenewCertificatesRequest: MessageFns<RenewCertificatesRequest> = {
             }
 
             message.signature = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.receipt = reader.string();
             continue;
           }
         }

@@ -51,7 +51,9 @@ export class MemberCalls {
 
   async renewCertificates(request: RenewCertificatesRequest): Promise<RenewCertificatesResponse> {
     const { enrolment, shared } = this.#ca;
-    const { certificate, publicKey, signature } = request;
+    const { certificate, publicKey, signature, receipt } = request;
+    // The response replaces the member's trust.
+    if (receipt !== "") shared.recall(receipt);
     this.#checkCurrent();
     const { certificates, trust } = await enrolment.renew(certificate, publicKey, signature);
     return { certificates, trust: trustToWire(trust, shared.receipt) };

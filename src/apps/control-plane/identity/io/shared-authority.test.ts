@@ -1,18 +1,14 @@
 import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
 import { quietLog } from "../../../../../test/support/control-plane.ts";
-import { newKey } from "../../../../io/identity/keys.ts";
+import { newKey, publicKeyOf } from "../../../../io/identity/keys.ts";
 import { systemClock } from "../../../../io/system-clock.ts";
-import {
-  type Authority,
-  activeRoot,
-  DAY_MS,
-  trustedRoots,
-  withRevoked,
-} from "../core/authority.ts";
+import { activeRoot, DAY_MS, trustedRoots, withRevoked } from "../core/authority.ts";
+import type { AuthorityStore } from "../ports/authority-store.ts";
 import { receiptOf, refusalsIn } from "./receipts.ts";
 import { founded } from "./roots.ts";
 import { afterRotation } from "./rotation-steps.ts";
+import type { OpenAuthority } from "./sealed-secrets.ts";
 import { SharedAuthority } from "./shared-authority.ts";
 import { signed } from "./signed-authority.ts";
 import { signCertificate as sign } from "./x509-signer.ts";
@@ -26,9 +22,9 @@ const FIRST = await founded({
 const { secrets } = FIRST;
 const LOST = withRevoked(FIRST.authority, "thief", nowMs);
 
-function replicaWith(authority: Authority, offsetMs = 0): SharedAuthority {
+function replicaWith(open: OpenAuthority, offsetMs = 0): SharedAuthority {
   return new SharedAuthority({
-    files: { key, state: signed(authority, secrets) },
+    files: { key, state: signed(open.authority, open.secrets) },
     clock: { ...systemClock, wallMs: () => nowMs + offsetMs },
     log: quietLog,
     save: async () => undefined,
@@ -36,14 +32,19 @@ function replicaWith(authority: Authority, offsetMs = 0): SharedAuthority {
   });
 }
 
+function storeWith(json: string): AuthorityStore {
+  const [write, signResources] = [async () => undefined, async () => undefined];
+  return { read: () => ({ json, etag: "" }), watch: () => () => undefined, write, signResources };
+}
+
 test("a restored replica whose clock is months ahead takes back a member's revocations", () => {
-  const restored = replicaWith(FIRST.authority, MONTHS_MS);
+  const restored = replicaWith(FIRST, MONTHS_MS);
   restored.recall(receiptOf({ authority: LOST, secrets }));
   expect(restored.current.authority.revoked).toEqual(LOST.revoked);
 });
 
 test("a receipt has what the replica took back from a member, before the store has that", () => {
-  const restored = replicaWith(FIRST.authority);
+  const restored = replicaWith(FIRST);
   expect(refusalsIn(restored.receipt, LOST)?.revoked).toEqual([]);
   restored.recall(receiptOf({ authority: LOST, secrets }));
   expect(refusalsIn(restored.receipt, LOST)?.revoked).toEqual(LOST.revoked);
@@ -54,16 +55,31 @@ test.each([
   ["a state with a lower version, which it is going to overwrite", 0, false],
 ])("a replica refuses what is revoked in %s", (_, version, isUntrusted) => {
   const json = JSON.stringify(signed({ ...LOST, version }, secrets).stored);
-  const replica = replicaWith(FIRST.authority);
+  const replica = replicaWith(FIRST);
   replica.follow({
-    read: () => ({ json: isUntrusted ? "" : json, etag: "" }),
-    watch: () => () => undefined,
+    ...storeWith(isUntrusted ? "" : json),
     watchUntrusted: (listener) => void (isUntrusted && listener(json)),
-    write: async () => undefined,
-    signResources: async () => undefined,
   });
   expect([replica.current.authority.revoked, replica.isUnshared]).toEqual([LOST.revoked, true]);
 });
+
+test.each([
+  ["root", LOST.revoked],
+  ["compromised", []],
+])(
+  "after the rotation `%s`, a state of the former root adds its revocations unless that was withdrawn",
+  async (step, revoked) => {
+    const rotation = { step, own: undefined, leafLifeMs: undefined };
+    const next = await afterRotation(FIRST, rotation, {
+      sign,
+      nowMs,
+      nextKey: async () => publicKeyOf(key),
+    });
+    const replica = replicaWith(next);
+    replica.follow(storeWith(JSON.stringify(signed(LOST, secrets).stored)));
+    expect(replica.current.authority).toEqual({ ...next.authority, revoked });
+  },
+);
 
 test.each([MONTHS_MS, -MONTHS_MS])(
   "after a rotation by a clock that is %d ms off, both roots are valid by the right time",

@@ -244,6 +244,7 @@ export class SharedAuthority {
       const isForeign = state === undefined && json !== "" && !json.includes(authority.id);
       this.#stored = isForeign ? "foreign" : "stale";
       if (state !== undefined) this.#take(state);
+      else this.#readFormerRoot(json);
     }
     return etag;
   }
@@ -251,9 +252,16 @@ export class SharedAuthority {
   /** The state signs itself, so it counts although the resources beside it do not, as for a replica with a backup of another stream. */
   #readUntrusted(json: string): void {
     const state = verified(json, activeRoot(this.#state.authority).pin);
-    if (state === undefined) return;
-    this.#take(state);
+    if (state === undefined) this.#readFormerRoot(json);
+    else this.#take(state);
     this.#read();
+  }
+
+  /** A replica that was restored to before a rotation signs with the former root, which counts as it does for receipts. */
+  #readFormerRoot(json: string): void {
+    const { pin } = this.#state.authority.roots.find(({ state }) => state !== "dead") ?? {};
+    const state = pin === undefined ? undefined : verified(json, pin);
+    if (state !== undefined) this.#add(refusalsOf(state.authority));
   }
 
   #add(refusals: Refusals): void {
