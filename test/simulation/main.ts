@@ -128,6 +128,7 @@ function figuresOf(
   return {
     seeds: outcomes.length,
     violations,
+    wrongly_allowed: outcomes.reduce((sum, { wronglyAllowed }) => sum + wronglyAllowed, 0),
     seeds_per_s: Math.round((10 * outcomes.length) / seconds) / 10,
     steps_per_seed: Math.min(...outcomes.map(({ stepCount }) => stepCount)),
     converged_ms_max: Math.max(...outcomes.map(({ convergedMs }) => convergedMs)),

@@ -24,6 +24,7 @@ export interface RunResult {
   readonly violation: string | undefined;
   readonly trace: readonly string[];
   readonly fired: ReadonlyMap<string, number>;
+  readonly wronglyAllowed: number;
   readonly stepCount: number;
   readonly eventCount: number;
   /** From the healing until everything agreed. */
@@ -42,10 +43,11 @@ export async function run(
   const repair = options.planted?.plant();
   let convergedMs = 0;
   let stepCount = 0;
+  const features: FeatureRun[] = [];
   try {
-    const features = FEATURES.filter(({ name }) => plan.features.includes(name)).map(({ open }) =>
-      open(world),
-    );
+    for (const { name, open } of FEATURES)
+      if (plan.features.includes(name)) features.push(open(world));
+    for (const feature of features) await feature.prepare?.();
     world.hooks.push(...features);
     world.start();
     await world.timeline.settle();
@@ -60,11 +62,21 @@ export async function run(
   } catch (error) {
     world.violate(error instanceof Error ? (error.stack ?? error.message) : String(error));
   } finally {
+    for (const feature of features) feature.close?.();
     repair?.();
   }
-  const { violation, trace, fired, timeline } = world;
+  const { violation, trace, fired, timeline, wronglyAllowed } = world;
   const { eventCount } = timeline;
-  return { seed: plan.seed, violation, trace, fired, stepCount, eventCount, convergedMs };
+  return {
+    seed: plan.seed,
+    violation,
+    trace,
+    fired,
+    stepCount,
+    eventCount,
+    convergedMs,
+    wronglyAllowed,
+  };
 }
 
 async function advance(world: World, byMs: number): Promise<void> {

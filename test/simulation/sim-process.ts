@@ -2,7 +2,7 @@ import type { Clock } from "../../src/ports/clock.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** An arbitrary day, in milliseconds since 1970. */
-const WALL_START_MS = 1_700_000_000_000;
+export const WALL_START_MS = 1_700_000_000_000;
 
 /** Something that came due; cleared when it was cancelled or has run. */
 interface Due {

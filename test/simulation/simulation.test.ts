@@ -7,10 +7,11 @@ import { run } from "./run.ts";
 /** A few seconds; `npm run simulate` runs as many as one has time for. */
 const SEEDS = 10;
 
-test("the same seed gives the same run", async () => {
+/** The second one has keys and signatures. */
+test.each([3, 19])("seed %d gives the same run each time", async (seed) => {
   const [once, again] = [
-    await run(wholePlanOf(3), { isTracing: true }),
-    await run(wholePlanOf(3), { isTracing: true }),
+    await run(wholePlanOf(seed), { isTracing: true }),
+    await run(wholePlanOf(seed), { isTracing: true }),
   ];
   expect(again).toEqual(once);
 });

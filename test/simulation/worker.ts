@@ -17,6 +17,7 @@ export interface Order {
 export interface Outcome {
   readonly seed: number;
   readonly violation: string | undefined;
+  readonly wronglyAllowed: number;
   readonly stepCount: number;
   readonly fired: readonly (readonly [string, number])[];
   readonly convergedMs: number;
@@ -38,8 +39,15 @@ process.once("message", (order: Order) => {
 async function work({ first, count, every, planted, replicas }: Order): Promise<void> {
   for (let seed = first; seed < first + count; seed += every) {
     const result = await run(wholePlanOf(seed, replicas), { planted: ALL_BREAKS[planted] });
-    const { violation, stepCount, fired, convergedMs } = result;
-    const outcome: Outcome = { seed, violation, stepCount, fired: [...fired], convergedMs };
+    const { violation, stepCount, fired, convergedMs, wronglyAllowed } = result;
+    const outcome: Outcome = {
+      seed,
+      violation,
+      stepCount,
+      fired: [...fired],
+      convergedMs,
+      wronglyAllowed,
+    };
     await new Promise((resolve) => process.send?.(outcome, resolve));
   }
 }

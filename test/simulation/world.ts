@@ -36,6 +36,8 @@ export class World implements SimWorld {
   readonly fired = new Map<string, number>();
   /** The first thing that went wrong. */
   violation: string | undefined;
+  /** Counts the callers that were accepted although they had to be refused. */
+  wronglyAllowed = 0;
   readonly trace: string[] = [];
   readonly #isTracing: boolean;
   #ids = 0;
@@ -89,6 +91,11 @@ export class World implements SimWorld {
   violate(what: string): void {
     this.say(`VIOLATION ${what}`);
     this.violation ??= what;
+  }
+
+  allowWrongly(what: string): void {
+    this.wronglyAllowed++;
+    this.violate(what);
   }
 
   /** Calls `task` each second of the run. */

@@ -8,6 +8,7 @@ import { READINESS } from "./readiness.ts";
 import { REGISTRIES } from "./registries.ts";
 import { RESTORES } from "./restores.ts";
 import { ROLLOUTS } from "./rollouts.ts";
+import { SECURITY } from "./security.ts";
 import { STORE } from "./store.ts";
 import { WEIGHTS } from "./weights.ts";
 
@@ -18,6 +19,7 @@ export const FEATURES: readonly Feature[] = [
   PROCESS_ORDER,
   READINESS,
   REGISTRIES,
+  SECURITY,
   STORE,
   RESTORES,
   ROLLOUTS,

@@ -22,6 +22,10 @@ export interface Feature<Kind extends string = string> {
 
 /** A feature in one run. Laws that hold at all times call `world.violate` when they are broken. */
 export interface FeatureRun<Kind extends string = string> extends ReplicaHooks {
+  /** Awaited before any process starts. */
+  prepare?(): Promise<void>;
+  /** Called after the run, however it ended. */
+  close?(): void;
   /** Each returns false when its step fits nothing now. */
   readonly actions: Readonly<Record<Kind, (step: Step) => unknown>>;
   /** Ends its faults after the last step, before the dead processes start again. */

@@ -14,7 +14,7 @@ export function jetStreamOf(world: World): SimJetStream {
 /** The storage of NATS, with the stream of resources and the leader's cell. `jetstream-link.ts` is a replica's way to it. */
 export class SimJetStream {
   /** Most are too small for replicas to measure, because large specs cost time. */
-  readonly capacityBytes: number;
+  capacityBytes: number;
   /** As for a stream of an earlier release, and a server before 2.10.4, in some seeds. */
   readonly allowsRemoval: boolean;
   readonly miscountsTrimming: boolean;

@@ -6,6 +6,7 @@ import { Janitor } from "../../../src/apps/control-plane/resources/janitor.ts";
 import type {
   LastGoodCopy,
   SavedResources,
+  ValueSigner,
 } from "../../../src/apps/control-plane/resources/ports/resource-store.ts";
 import type { ReplicaDisk } from "../disks.ts";
 import type { SimProcess } from "../sim-process.ts";
@@ -13,6 +14,23 @@ import type { World } from "../world.ts";
 import { JetStreamLink } from "./jetstream-link.ts";
 
 const COPIES = new WeakMap<ReplicaDisk, { machine: number; saved: SavedResources }>();
+
+const SIGNERS = new WeakMap<SimProcess, ValueSigner | undefined>();
+
+/** To be called before the options of that process are made. */
+export function signWith(process: SimProcess, signer: ValueSigner | undefined): void {
+  SIGNERS.set(process, signer);
+}
+
+/** The last good copy of the resources. */
+export function copyOn(disk: ReplicaDisk): SavedResources | undefined {
+  const copy = COPIES.get(disk);
+  return copy?.machine === disk.machine ? copy.saved : undefined;
+}
+
+export function keepCopyOn(disk: ReplicaDisk, saved: SavedResources): void {
+  COPIES.set(disk, { machine: disk.machine, saved });
+}
 
 /** The options of a replica with the shipped store and lease, over the simulated JetStream. */
 export function withJetStream(
@@ -27,6 +45,7 @@ export function withJetStream(
   const store = new NatsStore({
     ...{ clock, log, random: world.random, link: way.link, lastGood: lastGoodOn(disk, process) },
     ...{ servers: [], name: replicaId, inboxPrefix: "", bucket: "simulated", replicas: 1 },
+    signer: SIGNERS.get(process),
     leaseTrouble: () => way.leaseTrouble,
   });
   if (cluster === undefined) return { ...options, resourceStore: store };
@@ -38,13 +57,12 @@ export function withJetStream(
 }
 
 function lastGoodOn(disk: ReplicaDisk, { clock }: SimProcess): LastGoodCopy {
-  const { machine } = disk;
   return {
-    load: () => (COPIES.get(disk)?.machine === machine ? COPIES.get(disk)?.saved : undefined),
+    load: () => copyOn(disk),
     save: (content) =>
       new Promise((resolve) => {
         clock.after(disk.latencyMs[1], () => {
-          if (!disk.isFull) COPIES.set(disk, { machine, saved: content() });
+          if (!disk.isFull) keepCopyOn(disk, content());
           resolve();
         });
       }),

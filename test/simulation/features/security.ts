@@ -1,0 +1,107 @@
+import { RunningTime } from "../../../src/apps/control-plane/identity/core/running-time.ts";
+import { SharedAuthority } from "../../../src/apps/control-plane/identity/io/shared-authority.ts";
+import { Unjoined } from "../../../src/apps/control-plane/identity/unjoined.ts";
+import { replaced } from "../breaks.ts";
+import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
+import { signWith } from "../jetstream/sim-store.ts";
+import type { SimProcess } from "../sim-process.ts";
+import type { World } from "../world.ts";
+import type { Feature, FeatureRun } from "./feature.ts";
+import { PROCESS_ORDER } from "./process-order.ts";
+import { whyNotSecure } from "./security/access-laws.ts";
+import { Mishaps } from "./security/mishaps.ts";
+import { SecureMesh } from "./security/secure-mesh.ts";
+import { seedCrypto } from "./security/seeded-crypto.ts";
+import { TrustChanges } from "./security/trust-changes.ts";
+
+const MEND_EVERY_MS = 20_000;
+
+const STEPS = {
+  token_create: 16,
+  token_use: 8,
+  token_delete: 6,
+  revoke: 5,
+  turn_strict: 2,
+  rotate: 8,
+  member_off: 10,
+  replica_backup: 2,
+  replica_restore: 3,
+  replica_emptied: 2,
+  replica_cloned: 1.5,
+  clock_months_off: 4,
+};
+
+type Kind = keyof typeof STEPS;
+
+/** Replicas have a CA, and members follow its trust. Only in seeds of `restores` in which disks may be lost. */
+export const SECURITY: Feature<Kind> = {
+  name: "security",
+  isIn: (seed) => (seed % 24 === 19 || seed % 24 === 22) && !PROCESS_ORDER.isIn(seed),
+  steps: STEPS,
+  faults: ["replica_restore", "replica_emptied", "replica_cloned", "clock_months_off"],
+  // One clock is wrong at a time.
+  excludes: ["clock_step"],
+  breaks: {
+    /** A replica of a strict cluster that has lost its CA serves everybody. */
+    "unjoined-serves": { plant: () => replaced(Unjoined.prototype, "follow", () => undefined) },
+    /** A restored replica takes nothing back from members: neither what they refuse, nor their version. */
+    "restore-forgets": {
+      plant: () => replaced(SharedAuthority.prototype, "recall", () => undefined),
+    },
+    /** Tokens and revocations are forgotten by the wall clock. */
+    "clock-forgets": {
+      plant: () => replaced(RunningTime.prototype, "passedMs", (_state, _nowMs, wallMs) => wallMs),
+    },
+  },
+  open,
+};
+
+function open(world: World): FeatureRun<Kind> {
+  const mesh = new SecureMesh(world);
+  const [changes, mishaps] = [new TrustChanges(mesh), new Mishaps(mesh)];
+  const machineOf = ({ name }: SimProcess) =>
+    mesh.machines.find(({ replica }) => replica.name === name);
+  world.eachSecond(() => mesh.laws.check());
+  world.timeline.after(MEND_EVERY_MS, function again() {
+    mishaps.mend();
+    world.timeline.after(MEND_EVERY_MS, again);
+  });
+  return {
+    close: seedCrypto(world.random),
+    prepare: () => mesh.found(),
+    options(options, process) {
+      const { ca, unjoined } = machineOf(process)?.open(process) ?? {};
+      const authorizer = ca?.doubts ?? unjoined;
+      signWith(process, ca?.valueSigner ?? unjoined);
+      return { ...options, ...(authorizer && { authorizer }) };
+    },
+    started(plane, process) {
+      const machine = machineOf(process);
+      if (machine?.run !== undefined) mesh.laws.follow(machine.run);
+      machine?.started(plane);
+    },
+    actions: {
+      token_create: (step) => changes.createToken(step),
+      token_use: (step) => changes.useToken(step),
+      token_delete: (step) => changes.deleteToken(step),
+      revoke: (step) => changes.revoke(step),
+      turn_strict: (step) => changes.turnStrict(step),
+      rotate: (step) => changes.rotate(step),
+      member_off: (step) => mishaps.switchOff(step),
+      replica_backup: (step) => mishaps.backUp(step),
+      replica_restore: (step) => mishaps.restore(step),
+      replica_emptied: (step) => mishaps.empty(step),
+      replica_cloned: (step) => mishaps.clone(step),
+      clock_months_off: (step) => mishaps.setClock(step),
+    },
+    // A member that was refused waits a minute, and replicas may have to join first.
+    moreTimeMs: 120_000,
+    heal() {
+      // A backup may bring back a flood of resources, and leave no room for the CA.
+      jetStreamOf(world).capacityBytes *= 4;
+      mishaps.setClockRight();
+      for (const member of mesh.members.keys()) if (!member.process.isAlive) member.start();
+    },
+    whyNotConverged: () => whyNotSecure(mesh, changes),
+  };
+}

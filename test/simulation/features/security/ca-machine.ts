@@ -1,0 +1,110 @@
+import type {
+  ReplicaFiles,
+  SignedAuthority,
+} from "../../../../src/apps/control-plane/identity/io/signed-authority.ts";
+import type { SavedResources } from "../../../../src/apps/control-plane/resources/ports/resource-store.ts";
+import type { ControlPlane } from "../../../../src/apps/control-plane/start.ts";
+import { MeshError } from "../../../../src/core/model/mesh-error.ts";
+import { publicKeyOf } from "../../../../src/io/identity/keys.ts";
+import { keepCopyOn } from "../../jetstream/sim-store.ts";
+import type { SimProcess } from "../../sim-process.ts";
+import type { SimReplica } from "../../sim-replica.ts";
+import type { World } from "../../world.ts";
+import { CaProcess } from "./ca-process.ts";
+import type { SimTls } from "./sim-tls.ts";
+
+/** By its supervisor, after a replica has ended itself. */
+const RESTART_MS = 15_000;
+
+/** What a state directory holds of the CA and the resources. */
+export interface StateFolder {
+  readonly files: ReplicaFiles;
+  readonly resources: SavedResources | undefined;
+  /** Has the mark of `weir restore`. */
+  readonly isRestored: boolean;
+}
+
+/** The CA's files and clock on the machine of a replica. */
+export class CaMachine {
+  readonly replica: SimReplica;
+  /** Of the wall clock that the CA reads. */
+  offsetMs = 0;
+  isRestored = false;
+  /** The last one, which may be dead. */
+  run: CaProcess | undefined;
+  readonly #world: World;
+  readonly #tls: SimTls;
+  #held: { readonly machine: number; readonly files: ReplicaFiles } | undefined;
+
+  constructor(world: World, replica: SimReplica, tls: SimTls) {
+    this.#world = world;
+    this.replica = replica;
+    this.#tls = tls;
+  }
+
+  /** `undefined` after the disk was lost, or the replica was revoked: operators move that file away. */
+  get files(): ReplicaFiles | undefined {
+    return this.#held?.machine === this.replica.disk.machine ? this.#held.files : undefined;
+  }
+
+  set files(files: ReplicaFiles) {
+    const publicKey = publicKeyOf(files.key);
+    const isIn = files.state.authority.replicas.some((one) => one.publicKey === publicKey);
+    this.#held = isIn ? { machine: this.replica.disk.machine, files } : undefined;
+  }
+
+  open(process: SimProcess): CaProcess {
+    const clock = { ...process.clock, wallMs: () => process.clock.wallMs() + this.offsetMs };
+    const { files } = this;
+    let writing: Promise<unknown> = Promise.resolve();
+    const save = (state: SignedAuthority): Promise<void> => {
+      const written = writing.then(() => this.#save(process, { key: files?.key ?? "", state }));
+      writing = written.catch(() => undefined);
+      return written;
+    };
+    const remove = (): void => {
+      this.isRestored = false;
+    };
+    const restoreMark = files && this.isRestored ? { remove } : undefined;
+    this.run = new CaProcess({ process, clock, tls: this.#tls, files, save, restoreMark });
+    return this.run;
+  }
+
+  started(plane: ControlPlane): void {
+    const { run, replica } = this;
+    run?.start(plane, (reason) =>
+      run.clock.after(0, () => {
+        this.#world.say(`${replica.name} ends: ${reason.slice(0, 60)}`);
+        this.#held = undefined;
+        replica.kill();
+        replica.startIn(RESTART_MS);
+      }),
+    );
+  }
+
+  /** Starts the replica anew on an empty disk, or one with that folder. */
+  replace(folder?: StateFolder): void {
+    const { replica } = this;
+    if (replica.plane !== undefined) replica.kill();
+    replica.disk.wipe();
+    this.#world.ledger.died(replica.name, replica.disk);
+    // The laws of the registry have limits after it.
+    this.#world.count("lost_disk");
+    this.isRestored = folder?.isRestored ?? false;
+    if (folder !== undefined) this.files = folder.files;
+    if (folder?.resources !== undefined) keepCopyOn(replica.disk, folder.resources);
+    replica.startIn(500);
+  }
+
+  #save(process: SimProcess, files: ReplicaFiles): Promise<void> {
+    const { disk } = this.replica;
+    return new Promise((resolve, reject) => {
+      process.clock.after(disk.latencyMs[1], () => {
+        if (disk.isFull)
+          return reject(new MeshError("STORAGE_FAILED", "no space left on the disk"));
+        this.files = files;
+        resolve();
+      });
+    });
+  }
+}

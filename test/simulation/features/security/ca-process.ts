@@ -1,0 +1,140 @@
+import {
+  authorityStore,
+  lackingIn,
+} from "../../../../src/apps/control-plane/identity/authority-store.ts";
+import { ClusterCa } from "../../../../src/apps/control-plane/identity/io/cluster-ca.ts";
+import type { RestoreMark } from "../../../../src/apps/control-plane/identity/io/doubts.ts";
+import { MemberCalls } from "../../../../src/apps/control-plane/identity/io/member-calls.ts";
+import type {
+  ReplicaFiles,
+  SignedAuthority,
+} from "../../../../src/apps/control-plane/identity/io/signed-authority.ts";
+import { Unjoined } from "../../../../src/apps/control-plane/identity/unjoined.ts";
+import type { ControlPlane } from "../../../../src/apps/control-plane/start.ts";
+import { MeshError } from "../../../../src/core/model/mesh-error.ts";
+import {
+  ANONYMOUS,
+  Authenticator,
+  type Identity,
+  principalOf,
+} from "../../../../src/io/listener/authenticator.ts";
+import type { Clock } from "../../../../src/ports/clock.ts";
+import type { Member } from "../../../../src/ports/mesh-callers.ts";
+import { quietLog } from "../../../support/control-plane.ts";
+import type { SimProcess } from "../../sim-process.ts";
+import { simSigner } from "./sim-signer.ts";
+import type { SimTls } from "./sim-tls.ts";
+
+export interface CaProcessOptions {
+  readonly process: SimProcess;
+  readonly clock: Clock;
+  readonly tls: SimTls;
+  /** `undefined` on an empty disk. */
+  readonly files: ReplicaFiles | undefined;
+  readonly restoreMark: RestoreMark | undefined;
+  readonly save: (state: SignedAuthority) => Promise<void>;
+}
+
+const STRANGER = { certificateName: undefined };
+
+/** The CA in one process of a replica, wired as `weir server` does, and what its port says to callers. */
+export class CaProcess {
+  readonly process: SimProcess;
+  readonly clock: Clock;
+  readonly ca: ClusterCa | undefined;
+  readonly unjoined: Unjoined | undefined;
+  readonly isRestored: boolean;
+  readonly #tls: SimTls;
+  readonly #authenticator: Authenticator;
+  /** By certificate, as for a connection. */
+  readonly #verified = new Map<string, Member>();
+  #plane: ControlPlane | undefined;
+
+  constructor({ process, clock, tls, files, save, restoreMark }: CaProcessOptions) {
+    this.process = process;
+    this.clock = clock;
+    this.isRestored = restoreMark !== undefined;
+    this.#tls = tls;
+    this.ca =
+      files &&
+      new ClusterCa({
+        ...{ files, save, restoreMark, clock, log: quietLog, replicaId: process.name, hosts: [] },
+        signer: { sign: simSigner, stop: () => undefined },
+        allowsStrangers: true,
+        newKey: () => Promise.reject(new Error("no step replaces a replica's key")),
+      });
+    this.unjoined = files ? undefined : new Unjoined();
+    this.#authenticator = new Authenticator(undefined, this.ca ? { mesh: this.ca.callers } : {});
+  }
+
+  /** @param end called when the process has to end */
+  start(plane: ControlPlane, end: (reason: string) => void): void {
+    this.#plane = plane;
+    this.unjoined?.follow(plane.resources.store, quietLog, end);
+    this.ca?.whenRevoked(end);
+    this.ca?.start(authorityStore(plane.resources, lackingIn(plane)), () => ({
+      ids: [],
+      addresses: [],
+    }));
+  }
+
+  get hasReadStore(): boolean {
+    return this.#plane?.resources.store.state.isWritable === true;
+  }
+
+  get calls(): MemberCalls | undefined {
+    return this.ca && this.#plane && new MemberCalls(this.ca, this.#plane.access.guard, quietLog);
+  }
+
+  /** @returns why a client that trusts `roots` refuses this port; `undefined` when it does not */
+  whyUntrusted(roots: string, wallMs: number): string | undefined {
+    const cert = this.ca?.callers.certificates.current().cert ?? "";
+    const why = this.#tls.whyUnverified(cert, roots, wallMs);
+    return why && `the certificate of ${this.process.name} ${why}`;
+  }
+
+  /** @returns why it is refused, for one that is */
+  identify(chain: string): Identity | string {
+    if (this.ca === undefined) return "this replica has no CA";
+    const peer = { ...STRANGER, member: this.#memberOf(this.ca, chain) };
+    const authenticator = this.#authenticator;
+    return (
+      authenticator.whyRefused(peer, undefined) ?? authenticator.authenticate(peer, undefined) ?? ""
+    );
+  }
+
+  acceptsCertificate(chain: string): boolean {
+    const identity = this.identify(chain);
+    return typeof identity === "object" && this.#serves(identity);
+  }
+
+  acceptsBearer(text: string): boolean {
+    const identity = this.#authenticator.authenticate(STRANGER, text);
+    return identity?.member !== undefined && this.#serves(identity);
+  }
+
+  acceptsStranger(): boolean {
+    return this.ca?.callers.isStrict !== true && this.#serves(ANONYMOUS);
+  }
+
+  #serves(identity: Identity): boolean {
+    try {
+      this.#plane?.access.guard.allowAll(principalOf(identity, ""), "inspect");
+      return true;
+    } catch (error) {
+      if (error instanceof MeshError) return false;
+      throw error;
+    }
+  }
+
+  #memberOf({ callers }: ClusterCa, chain: string): Member | string {
+    const [leaf] = this.#tls.parse(chain);
+    if (leaf === undefined) return "that is no certificate";
+    const roots = callers.certificates.current().clientCa ?? "";
+    const why = this.#tls.whyUnverified(chain, roots, this.clock.wallMs());
+    if (why !== undefined) return `that certificate ${why}`;
+    const member = this.#verified.get(chain) ?? callers.ofCertificate(leaf.raw, true);
+    if (typeof member === "object") this.#verified.set(chain, member);
+    return member;
+  }
+}

@@ -1,0 +1,50 @@
+import type { Refusals } from "../../../../src/apps/control-plane/identity/core/refusals.ts";
+import { validToken } from "../../../../src/apps/control-plane/identity/core/tokens.ts";
+import { readJoinToken } from "../../../../src/core/identity/token-text.ts";
+import { isRevoked } from "../../../../src/core/identity/trust.ts";
+import { digestOf } from "../../../../src/io/identity/keys.ts";
+import type { CaProcess } from "./ca-process.ts";
+import type { SimMember } from "./sim-member.ts";
+
+/** Something that a caller shows, and that operators can end. */
+export interface Credential {
+  readonly name: string;
+  isAcceptedBy(replica: CaProcess): boolean;
+  /** Whether whoever holds that state or receipt has heard of its end. */
+  isEndedIn(refusals: Refusals): boolean;
+}
+
+export interface SimToken extends Credential {
+  readonly id: string;
+  readonly text: string;
+  readonly isBearer: boolean;
+}
+
+export const STRANGER: Credential = {
+  name: "a caller without an identity",
+  isAcceptedBy: (replica) => replica.acceptsStranger(),
+  isEndedIn: ({ strictSinceMs }) => strictSinceMs > 0,
+};
+
+export function certificateOf(member: SimMember): Credential {
+  return {
+    name: `the certificate of ${member.name}`,
+    isAcceptedBy: (replica) => replica.acceptsCertificate(member.cert),
+    isEndedIn: ({ revoked }) =>
+      isRevoked({ revoked: revoked.map(({ name }) => name) }, member.holder),
+  };
+}
+
+export function tokenOf(name: string, id: string, text: string, isBearer: boolean): SimToken {
+  const shown = isBearer || { id, secretHash: digestOf(readJoinToken(text).secret), isBearer };
+  return {
+    ...{ name: `${isBearer ? "bearer" : "join"} token ${name}`, id, text, isBearer },
+    isAcceptedBy(replica) {
+      if (shown === true) return replica.acceptsBearer(text);
+      const { ca } = replica;
+      if (ca === undefined || ca.doubts.whyOutdated !== undefined) return false;
+      return typeof validToken(ca.shared.current.authority, shown, ca.members.nowMs) === "object";
+    },
+    isEndedIn: ({ revoked, deleted }) => [...revoked, ...deleted].some((one) => one.name === id),
+  };
+}

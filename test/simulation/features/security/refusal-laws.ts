@@ -1,0 +1,171 @@
+import type { Authority } from "../../../../src/apps/control-plane/identity/core/authority.ts";
+import {
+  type Refusals,
+  refusalsOf,
+} from "../../../../src/apps/control-plane/identity/core/refusals.ts";
+import { jetStreamOf } from "../../jetstream/sim-jetstream.ts";
+import { storeLawsOf } from "../../jetstream/store-laws.ts";
+import type { World } from "../../world.ts";
+import type { CaProcess } from "./ca-process.ts";
+import type { Credential } from "./credentials.ts";
+import type { SimMember } from "./sim-member.ts";
+
+const STORED = "whose end JetStream held when it started";
+
+/** What one process of a replica must refuse. */
+interface Duties {
+  /** From now on, and why. */
+  readonly always: Map<Credential, string>;
+  /** After a restore, or once it has read JetStream, which has held these ends since the process started. */
+  readonly stored: Set<Credential>;
+  readonly replacedCount: number;
+}
+
+/** Nothing that was ended is accepted again by anyone who had heard of it, or could have. */
+export class RefusalLaws {
+  readonly #world: World;
+  /** Whose end was asked for. */
+  readonly #asked = new Set<Credential>();
+  /** Whose end was confirmed, by the times that JetStream had been replaced. */
+  readonly #confirmed = new Map<Credential, number>();
+  /** Tokens that end within the run, and when. */
+  readonly #expiring = new Map<Credential, number>();
+  readonly #duties = new Map<CaProcess, Duties>();
+  readonly #members = new Map<SimMember, { heard: Set<Credential>; pins: string[] }>();
+  /** The last state that JetStream stored, unless it was replaced since. */
+  #stored: { readonly ended: Set<Credential>; readonly replacedCount: number } | undefined;
+
+  constructor(world: World) {
+    this.#world = world;
+    const jetStream = jetStreamOf(world);
+    jetStream.onStored.add(({ value = "" }) => {
+      if (!value.includes("trustVersion")) return;
+      const authority: Authority = JSON.parse(JSON.parse(value).spec.body);
+      const ended = this.#endedIn(refusalsOf(authority));
+      this.#stored = { ended, replacedCount: jetStream.replacedCount };
+      // A repair may put back an earlier state.
+      for (const { stored } of storeLawsOf(world).hasRepair ? this.#duties.values() : [])
+        for (const one of stored) if (!ended.has(one)) stored.delete(one);
+    });
+  }
+
+  isAsked(credential: Credential): boolean {
+    return this.#asked.has(credential);
+  }
+
+  expires(credential: Credential, atMs: number): void {
+    this.#expiring.set(credential, atMs);
+  }
+
+  /** @param change is to end them all. @throws what it throws */
+  async end(
+    ended: Credential[],
+    replica: CaProcess,
+    change: () => Promise<unknown>,
+  ): Promise<void> {
+    const { replacedCount } = jetStreamOf(this.#world);
+    for (const one of ended) this.#asked.add(one);
+    await change();
+    for (const one of ended) this.#confirmed.set(one, replacedCount);
+    this.#oblige(replica, ended, "whose end it has confirmed");
+  }
+
+  follow(replica: CaProcess): void {
+    const { replacedCount } = jetStreamOf(this.#world);
+    const stored = new Set(this.#stored?.replacedCount === replacedCount ? this.#stored.ended : []);
+    this.#duties.set(replica, { always: new Map(), stored, replacedCount });
+    const { shared } = replica.ca ?? {};
+    const look = (): void => {
+      if (shared === undefined) return;
+      const { authority } = shared.current;
+      this.#oblige(replica, this.#endedIn(refusalsOf(authority)), "which it has refused before");
+      for (const [one, atMs] of this.#expiring)
+        if (atMs <= (authority.endedMs ?? 0)) this.#oblige(replica, [one], "which has expired");
+    };
+    shared?.onChange(look);
+    look();
+  }
+
+  /** See `TransportOptions`. */
+  greets(member: SimMember, replica: CaProcess): () => void {
+    const { heard = [], pins = [] } = this.#members.get(member) ?? {};
+    const [shown, pin] = [[...heard], pins.at(-1)];
+    return () => {
+      if (replica.ca?.shared.current.authority.roots.some((root) => root.pin === pin))
+        this.#oblige(replica, shown, `whose end ${member.name} knew of when it connected`);
+    };
+  }
+
+  learned(member: SimMember): void {
+    const { receipt = "", pin = "" } = member.identity?.trust() ?? {};
+    const { heard, pins } = this.#members.get(member) ?? { heard: new Set(), pins: [pin] };
+    const ended = this.#endedFor(member, receipt);
+    // A replica from before a rotation cannot check a later receipt.
+    const isBack = pins.includes(pin) && pin !== pins.at(-1);
+    const forgotten = isBack ? undefined : [...heard].find((one) => !ended.has(one));
+    if (forgotten) this.#world.allowWrongly(`${member.name} forgets the end of ${forgotten.name}`);
+    this.#members.set(member, { heard: ended, pins: [...pins.filter((one) => one !== pin), pin] });
+  }
+
+  /** Asks each replica that runs. */
+  check(): void {
+    const { replacedCount } = jetStreamOf(this.#world);
+    for (const [replica, duties] of this.#duties) {
+      if (!replica.process.isAlive) this.#duties.delete(replica);
+      if (!replica.process.isRunning) continue;
+      if (duties.replacedCount !== replacedCount) duties.stored.clear();
+      const refuse = (one: Credential, why: string): void => {
+        if (one.isAcceptedBy(replica))
+          this.#world.allowWrongly(`${replica.process.name} accepts ${one.name}, ${why}`);
+      };
+      if (replica.hasReadStore) this.#oblige(replica, duties.stored, STORED);
+      else if (replica.isRestored) for (const one of duties.stored) refuse(one, STORED);
+      for (const [one, why] of duties.always) refuse(one, why);
+    }
+  }
+
+  /** Each end that was confirmed, or that anyone still knows of, reaches all. @param members those that are not shut out */
+  whyNotConverged(members: readonly SimMember[]): string | undefined {
+    const replicas = [...this.#duties].filter(([{ process }]) => process.isAlive);
+    const { replacedCount } = jetStreamOf(this.#world);
+    const { hasRepair } = storeLawsOf(this.#world);
+    const heardBy = (member: SimMember) =>
+      this.#members.get(member)?.heard ?? new Set<Credential>();
+    const ended = new Set([
+      ...[...this.#confirmed].flatMap(([one, at]) =>
+        at === replacedCount && !hasRepair ? one : [],
+      ),
+      ...replicas.flatMap(([, { always }]) =>
+        [...always.keys()].filter((one) => this.#asked.has(one)),
+      ),
+      ...members.flatMap((member) => [...heardBy(member)]),
+    ]);
+    for (const one of ended) {
+      const [lenient] = replicas.find(([replica]) => one.isAcceptedBy(replica)) ?? [];
+      if (lenient) return `${lenient.process.name} still accepts ${one.name}`;
+      const unaware = members.find((member) => !heardBy(member).has(one));
+      if (unaware) return `${unaware.name} has not heard of the end of ${one.name}`;
+    }
+    return undefined;
+  }
+
+  #oblige(replica: CaProcess, ended: Iterable<Credential>, why: string): void {
+    const { always } = this.#duties.get(replica) ?? {};
+    for (const one of ended) if (!always?.has(one)) always?.set(one, why);
+  }
+
+  #endedIn(refusals: Refusals): Set<Credential> {
+    return new Set([...this.#asked].filter((one) => one.isEndedIn(refusals)));
+  }
+
+  /** By the mode and the revocations that it enforces, and the deleted tokens of its receipt. */
+  #endedFor(member: SimMember, receipt: string): Set<Credential> {
+    const { revoked = [], mode } = member.identity?.trust() ?? {};
+    const kept: Refusals = JSON.parse(receipt.slice(receipt.indexOf(" ") + 1) || '{"deleted":[]}');
+    return this.#endedIn({
+      ...kept,
+      revoked: revoked.map((name) => ({ name, untilMs: 0 })),
+      strictSinceMs: Number(mode === "strict"),
+    });
+  }
+}

@@ -1,0 +1,119 @@
+import {
+  type Authority,
+  DAY_MS,
+  withReplica,
+} from "../../../../src/apps/control-plane/identity/core/authority.ts";
+import { certify } from "../../../../src/apps/control-plane/identity/io/enrolment.ts";
+import { Issuer } from "../../../../src/apps/control-plane/identity/io/issuer.ts";
+import { holderOf, newTokenId } from "../../../../src/apps/control-plane/identity/io/names.ts";
+import { founded } from "../../../../src/apps/control-plane/identity/io/roots.ts";
+import {
+  type OpenAuthority,
+  seal,
+} from "../../../../src/apps/control-plane/identity/io/sealed-secrets.ts";
+import { signed } from "../../../../src/apps/control-plane/identity/io/signed-authority.ts";
+import { newKey, publicKeyOf } from "../../../../src/io/identity/keys.ts";
+import type { World } from "../../world.ts";
+import { CaMachine, type StateFolder } from "./ca-machine.ts";
+import type { CaProcess } from "./ca-process.ts";
+import { type Credential, certificateOf } from "./credentials.ts";
+import { RefusalLaws } from "./refusal-laws.ts";
+import { type MemberWorld, SimMember } from "./sim-member.ts";
+import { simSigner } from "./sim-signer.ts";
+import { SimTls } from "./sim-tls.ts";
+
+/** Members renew within a run, and some expire. */
+const SHORT_LIFE_MS = 300_000;
+
+/** The machines of a cluster with a CA. */
+export class SecureMesh implements MemberWorld {
+  readonly world: World;
+  readonly tls = new SimTls();
+  readonly laws: RefusalLaws;
+  readonly machines: readonly CaMachine[];
+  /** Those that have joined. */
+  readonly members = new Map<SimMember, Credential>();
+  /** Is never revoked. */
+  readonly operator: SimMember;
+  /** The last one, with the copy of the first replica's key. */
+  backup: StateFolder | undefined;
+
+  constructor(world: World) {
+    this.world = world;
+    this.laws = new RefusalLaws(world);
+    this.machines = world.replicas.map((replica) => new CaMachine(world, replica, this.tls));
+    this.operator = new SimMember(this, "the operator");
+  }
+
+  /** As after `weir init` and the joins of all replicas and of two services. */
+  async found(): Promise<void> {
+    const { random } = this.world;
+    const nowMs = this.operator.process.clock.wallMs();
+    const keys = this.machines.map(newKey);
+    const { secrets, authority: first } = await founded({
+      ...{ trustDomain: "weir", mode: "permissive", replicaKey: keys[0] ?? "" },
+      ...{ leafLifeMs: random() < 0.5 ? DAY_MS : SHORT_LIFE_MS, sign: simSigner, nowMs },
+    });
+    const authority = keys.reduce((all: Authority, key, i) => {
+      const publicKey = publicKeyOf(key);
+      const holder = holderOf(newTokenId(), publicKey);
+      return withReplica(all, {
+        replicaId: `r${i}`,
+        holder,
+        publicKey,
+        sealed: seal(secrets, publicKey),
+      });
+    }, first);
+    const state = signed(authority, secrets);
+    for (const [i, machine] of this.machines.entries())
+      machine.files = { key: keys[i] ?? "", state };
+    this.backup = { files: { key: keys[0] ?? "", state }, resources: undefined, isRestored: true };
+    for (const member of [this.operator, this.newMember(), this.newMember()])
+      await this.#certify(member, { authority, secrets }, nowMs);
+  }
+
+  newMember(): SimMember {
+    return new SimMember(this, this.world.newId("m"));
+  }
+
+  admit(member: SimMember): void {
+    this.members.set(member, certificateOf(member));
+  }
+
+  /** The replicas that run with a CA. */
+  get running(): CaProcess[] {
+    return this.machines.flatMap(({ run }) => (run?.ca && run.process.isRunning ? run : []));
+  }
+
+  find(address: string): CaProcess | undefined {
+    return this.machines.find(({ replica }) => replica.address === address)?.run;
+  }
+
+  greets(member: SimMember, replica: CaProcess): () => void {
+    return this.laws.greets(member, replica);
+  }
+
+  learned(member: SimMember): void {
+    this.laws.learned(member);
+  }
+
+  async #certify(member: SimMember, open: OpenAuthority, issuedAtMs: number): Promise<void> {
+    const key = newKey();
+    const publicKey = publicKeyOf(key);
+    const grant =
+      member === this.operator
+        ? ({ role: "operator", names: ["admin"] } as const)
+        : ({ role: "service", names: ["default/orders"] } as const);
+    const order = { ...grant, holder: holderOf(newTokenId(), publicKey), publicKey };
+    const { certificates, trust } = await certify(new Issuer(simSigner), open, order, issuedAtMs);
+    member.start({
+      key,
+      certificates,
+      trust,
+      generation: trust.generation,
+      issuedAtMs,
+      replicas: [],
+    });
+    this.admit(member);
+  }
+}

@@ -1,0 +1,78 @@
+import crypto, { type KeyObject } from "node:crypto";
+import { syncBuiltinESMExports } from "node:module";
+import type { Random } from "../../../../src/core/model/random.ts";
+import { replaced } from "../../breaks.ts";
+
+/** Of ECDSA with P-256 in DER; half of all signatures have it. */
+const SIGNATURE_BYTES = 71;
+
+const { createPrivateKey, createPublicKey, sign, verify } = crypto;
+
+/** The same in every run. */
+const KEYS: KeyObject[] = [];
+
+/**
+ * The cryptography stays real, but keys and ids follow the seed and signatures have one length, since sizes decide when
+ * JetStream is full. Each key is parsed once, which costs more than using it.
+ * @returns puts it back
+ */
+export function seedCrypto(random: Random): () => void {
+  let keyCount = 0;
+  const [privateOf, publicOf] = [parsedOnce(createPrivateKey), parsedOnce(createPublicKey)];
+  const standIns = {
+    createPrivateKey: privateOf,
+    createPublicKey: publicOf,
+    generateKeyPairSync: () => ({ privateKey: keyAt(keyCount++) }),
+    randomBytes: (length: number) => Buffer.from(Array.from({ length }, () => random() * 256)),
+    sign(hash: string, data: Buffer, key: string): Buffer {
+      for (;;) {
+        const signature = sign(hash, data, privateOf(key));
+        if (signature.length === SIGNATURE_BYTES) return signature;
+      }
+    },
+    verify: (hash: string, data: Buffer, key: string, signature: Buffer) =>
+      verify(hash, data, publicOf(key), signature),
+  };
+  const repairs = [
+    replaced(Math, "random", random),
+    ...Object.entries(standIns).map(([name, by]) =>
+      replaced(crypto as unknown as Record<string, unknown>, name, by),
+    ),
+  ];
+  syncBuiltinESMExports();
+  return () => {
+    for (const repair of repairs) repair();
+    syncBuiltinESMExports();
+  };
+}
+
+type KeyText = string | { readonly key: Buffer; readonly format: "der" };
+
+function parsedOnce(parse: (text: KeyText) => KeyObject): (text: KeyText) => KeyObject {
+  const known = new Map<string, KeyObject>();
+  return (text) => {
+    const name = typeof text === "string" ? text : text.key.toString("base64");
+    const key = known.get(name) ?? exportedOnce(parse(text));
+    known.set(name, key);
+    return key;
+  };
+}
+
+/** Weir exports each kind of key in one format. */
+function exportedOnce(key: KeyObject): KeyObject {
+  const exported = key.export.bind(key) as (options: object) => unknown;
+  let text: unknown;
+  return Object.assign(key, { export: (options: object) => (text ??= exported(options)) });
+}
+
+function keyAt(index: number): KeyObject {
+  if (KEYS[index] !== undefined) return KEYS[index];
+  const secret = crypto.createHash("sha256").update(String(index)).digest();
+  const curve = crypto.createECDH("prime256v1");
+  curve.setPrivateKey(secret);
+  const point = curve.getPublicKey();
+  const [x, y] = [point.toString("base64url", 1, 33), point.toString("base64url", 33)];
+  const key = { kty: "EC", crv: "P-256", d: secret.toString("base64url"), x, y };
+  KEYS[index] = exportedOnce(createPrivateKey({ key, format: "jwk" }));
+  return KEYS[index];
+}

@@ -1,0 +1,81 @@
+import { readJoinToken } from "../../../../src/core/identity/token-text.ts";
+import { type Enrolling, joined } from "../../../../src/io/member/enrol.ts";
+import { followTrust } from "../../../../src/io/member/follow-trust.ts";
+import { namesOf, type SavedIdentity } from "../../../../src/io/member/identity-folder.ts";
+import { tokenCredential } from "../../../../src/io/member/join-credential.ts";
+import { KeptIdentity } from "../../../../src/io/member/kept-identity.ts";
+import { quietLog } from "../../../support/control-plane.ts";
+import { SimProcess } from "../../sim-process.ts";
+import type { World } from "../../world.ts";
+import type { CaProcess } from "./ca-process.ts";
+import { simTransport } from "./sim-transport.ts";
+
+export interface MemberWorld {
+  readonly world: World;
+  find(address: string): CaProcess | undefined;
+  /** See `TransportOptions`. */
+  greets(member: SimMember, replica: CaProcess): () => void;
+  learned(member: SimMember): void;
+}
+
+/** A machine with an identity: the shipped renewal and following of trust. */
+export class SimMember {
+  readonly name: string;
+  /** Of its wall clock. */
+  offsetMs = 0;
+  holder = "";
+  process: SimProcess;
+  /** Set once it has joined. */
+  identity: KeptIdentity | undefined;
+  readonly #around: MemberWorld;
+  #saved: SavedIdentity | undefined;
+
+  constructor(around: MemberWorld, name: string) {
+    this.#around = around;
+    this.name = name;
+    this.process = this.#newProcess();
+  }
+
+  get cert(): string {
+    return this.identity?.svids()[0].cert ?? "";
+  }
+
+  /** @throws MeshError */
+  async join(token: string): Promise<void> {
+    this.start(await joined(tokenCredential(readJoinToken(token)), this.#enrolling()));
+  }
+
+  start(saved = this.#saved): void {
+    if (saved === undefined) return;
+    this.#saved = saved;
+    this.holder = namesOf(saved).holder;
+    this.process.kill();
+    this.process = this.#newProcess();
+    const enrolling = this.#enrolling();
+    const save = async (_folder: string, next: SavedIdentity): Promise<void> => {
+      this.#saved = next;
+    };
+    this.identity = new KeptIdentity(saved, { ...enrolling, folder: "", save });
+    this.identity.onChange(() => this.#around.learned(this));
+    this.#around.learned(this);
+    this.identity.keepFresh();
+    followTrust(this.identity, enrolling.clock, enrolling.transport);
+  }
+
+  #newProcess(): SimProcess {
+    return new SimProcess(this.name, this.#around.world.timeline, () => this.offsetMs);
+  }
+
+  #enrolling(): Enrolling {
+    const around = this.#around;
+    const { world } = around;
+    const { clock } = this.process;
+    const transport = simTransport({
+      ...{ world, clock, find: (address) => around.find(address) },
+      greets: (replica) => around.greets(this, replica),
+    });
+    const first = Math.floor(world.random() * world.addresses.length);
+    const addresses = [...world.addresses.slice(first), ...world.addresses.slice(0, first)];
+    return { addresses, clock, log: quietLog, transport };
+  }
+}

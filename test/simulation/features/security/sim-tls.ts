@@ -1,0 +1,45 @@
+import type { X509Certificate } from "node:crypto";
+import { certificatesIn } from "../../../../src/io/identity/keys.ts";
+
+/** When all certificates of a path are valid. */
+type Validity = readonly [fromMs: number, untilMs: number];
+
+/** What OpenSSL checks in a handshake: signatures up to a trusted root, and times. */
+export class SimTls {
+  readonly #parsed = new Map<string, X509Certificate[]>();
+  readonly #paths = new Map<string, Map<string, Validity | undefined>>();
+
+  /** @returns why the chain is refused, in the words of Weir's clients; `undefined` when it is verified */
+  whyUnverified(chain: string, roots: string, wallMs: number): string | undefined {
+    const paths = this.#paths.get(roots) ?? new Map<string, Validity | undefined>();
+    this.#paths.set(roots, paths);
+    if (!paths.has(chain)) paths.set(chain, validityOf(this.parse(chain), this.parse(roots)));
+    const validity = paths.get(chain);
+    if (validity === undefined) return "is not signed by the cluster's CA";
+    if (wallMs < validity[0]) return "is not valid yet";
+    return wallMs > validity[1] ? "has expired" : undefined;
+  }
+
+  parse(pem: string): X509Certificate[] {
+    const certificates = this.#parsed.get(pem) ?? certificatesIn(pem);
+    this.#parsed.set(pem, certificates);
+    return certificates;
+  }
+}
+
+function validityOf(
+  [first, ...rest]: readonly X509Certificate[],
+  roots: readonly X509Certificate[],
+): Validity | undefined {
+  if (first === undefined) return undefined;
+  const isAbove = (one: X509Certificate): boolean =>
+    one.subject === first.issuer && first.verify(one.publicKey);
+  const root = roots.find(isAbove);
+  const above = root ? timesOf(root) : rest[0] && isAbove(rest[0]) && validityOf(rest, roots);
+  const [fromMs, untilMs] = timesOf(first);
+  return above ? [Math.max(fromMs, above[0]), Math.min(untilMs, above[1])] : undefined;
+}
+
+function timesOf({ validFrom, validTo }: X509Certificate): Validity {
+  return [Date.parse(validFrom), Date.parse(validTo)];
+}

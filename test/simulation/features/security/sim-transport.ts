@@ -1,0 +1,124 @@
+import type { MemberCalls } from "../../../../src/apps/control-plane/identity/io/member-calls.ts";
+import { MeshError } from "../../../../src/core/model/mesh-error.ts";
+import {
+  anchorsSince,
+  type IdentityApi,
+  type IdentityConnection,
+  type IdentityTransport,
+} from "../../../../src/io/grpc/client/identity-client.ts";
+import { ANONYMOUS, principalOf } from "../../../../src/io/listener/authenticator.ts";
+import type { Principal } from "../../../../src/ports/authorizer.ts";
+import type { Clock } from "../../../../src/ports/clock.ts";
+import type { MeshIdentity } from "../../../../src/ports/mesh-identity.ts";
+import type { World } from "../../world.ts";
+import type { CaProcess } from "./ca-process.ts";
+
+const TIMEOUT_MS = 5_000;
+const MAX_DELAY_MS = 20;
+
+/** How soon a client notices that its connection has ended. */
+const NOTICE_MS = 2_000;
+
+export interface TransportOptions {
+  readonly world: World;
+  /** Of the member's process. */
+  readonly clock: Clock;
+  readonly find: (address: string) => CaProcess | undefined;
+  /** Called when a member begins to follow a replica. @returns called once the replica has taken the call */
+  readonly greets: (replica: CaProcess) => () => void;
+}
+
+/** What a client shows and trusts; without `roots` it checks nothing. */
+interface Shown {
+  readonly roots?: string;
+  readonly cert?: string;
+}
+
+type Handler<T> = (calls: MemberCalls, principal: Principal, signal: AbortSignal) => T | Promise<T>;
+
+/** A member's calls of the identity service, with the checks of TLS and of the replica's port. */
+export function simTransport(options: TransportOptions): IdentityTransport {
+  const connect = (address: string, shown: Shown) => new SimConnection(options, address, shown);
+  return {
+    dialerOf: (identity: MeshIdentity) => (address) =>
+      connect(address, { roots: identity.trust().roots, cert: identity.svids()[0].cert }),
+    callWith: (address, roots, call) => call(connect(address, { roots }).api),
+    pinnedRoots: async (address, pin) =>
+      anchorsSince((await connect(address, {}).api.getRoots({})).roots, pin, address),
+  };
+}
+
+class SimConnection implements IdentityConnection {
+  readonly #options: TransportOptions;
+  readonly #replica: CaProcess | undefined;
+  readonly #shown: Shown;
+  readonly #whyFailed: string | undefined;
+  readonly #closed = new AbortController();
+
+  constructor(options: TransportOptions, address: string, shown: Shown) {
+    this.#options = options;
+    this.#replica = options.find(address);
+    this.#shown = shown;
+    this.#whyFailed =
+      shown.roots && this.#replica?.whyUntrusted(shown.roots, options.clock.wallMs());
+  }
+
+  readonly api = {
+    getRoots: () => this.#call((calls) => calls.getRoots()),
+    join: (request, ms) => this.#call((calls) => calls.join(request, ""), ms),
+    renewCertificates: (request, ms) => this.#call((calls) => calls.renewCertificates(request), ms),
+    getTrust: (request, ms) => {
+      const isFirst = request.knownVersion === 0n;
+      const taken = isFirst && this.#replica ? this.#options.greets(this.#replica) : undefined;
+      return this.#call((calls, principal, signal) => {
+        const response = calls.getTrust(request, { principal, signal });
+        taken?.();
+        return response;
+      }, ms);
+    },
+  } as Partial<IdentityApi> as IdentityApi;
+
+  close(): void {
+    this.#closed.abort();
+  }
+
+  #call<T>(handle: Handler<T>, timeoutMs = TIMEOUT_MS): Promise<T> {
+    const { world, clock } = this.#options;
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    const endMs = clock.nowMs() + timeoutMs;
+    const look = (): void => {
+      if (!this.#replica?.process.isAlive) reject(new MeshError("UNREACHABLE", "it is gone"));
+      else if (clock.nowMs() >= endMs) reject(new MeshError("TIMEOUT", "it does not answer"));
+      else cancel = clock.after(NOTICE_MS, look);
+    };
+    let cancel = clock.after(MAX_DELAY_MS, look);
+    const back = (end: () => void): unknown => clock.after(world.random() * MAX_DELAY_MS, end);
+    this.#replica?.clock.after(world.random() * MAX_DELAY_MS, () => {
+      this.#serve(handle).then(
+        (response) => back(() => resolve(response)),
+        (error: Error) => {
+          if (!(error instanceof MeshError)) world.violate(`a member's call threw: ${error.stack}`);
+          back(() => reject(error));
+        },
+      );
+    });
+    return promise.finally(() => cancel());
+  }
+
+  async #serve<T>(handle: Handler<T>): Promise<T> {
+    const calls = this.#replica?.calls;
+    if (calls === undefined || this.#whyFailed)
+      throw new MeshError("UNREACHABLE", this.#whyFailed ?? "it speaks no TLS");
+    const response = await handle(calls, this.#principal(), this.#closed.signal);
+    // The port ends a call with its credential.
+    this.#principal();
+    return response;
+  }
+
+  #principal(): Principal {
+    const { cert } = this.#shown;
+    const identity = (cert === undefined ? undefined : this.#replica?.identify(cert)) ?? ANONYMOUS;
+    if (typeof identity === "string") throw new MeshError("UNAUTHENTICATED", identity);
+    return principalOf(identity, "");
+  }
+}

@@ -1,0 +1,186 @@
+import { DAY_MS } from "../../../../src/apps/control-plane/identity/core/authority.ts";
+import type { Administration } from "../../../../src/apps/control-plane/identity/io/administration.ts";
+import { isRevoked } from "../../../../src/core/identity/trust.ts";
+import { MeshError } from "../../../../src/core/model/mesh-error.ts";
+import { jetStreamOf } from "../../jetstream/sim-jetstream.ts";
+import { storeLawsOf } from "../../jetstream/store-laws.ts";
+import type { Step } from "../../plan.ts";
+import { WALL_START_MS } from "../../sim-process.ts";
+import type { CaProcess } from "./ca-process.ts";
+import { type Credential, type SimToken, STRANGER, tokenOf } from "./credentials.ts";
+import type { SecureMesh } from "./secure-mesh.ts";
+import type { SimMember } from "./sim-member.ts";
+
+/** Each costs time. */
+const MAX_MEMBERS = 7;
+
+/** A backup can follow no more successions than the state keeps. */
+const MAX_ROTATIONS = 4;
+
+/** Steps choose among this many of the last tokens, as earlier ones are mostly used or lost. */
+const RECENT = 3;
+
+const SHORT_TTL_MS = 5_000;
+
+export const ADMIN = { name: "spiffe://weir/operator/admin", peer: "" };
+
+/** A token that was confirmed, and outlasts the run. */
+interface Made {
+  readonly token: SimToken;
+  /** Of JetStream at that time. */
+  readonly replacedCount: number;
+  joinCount: number;
+}
+
+/** What operators do with tokens, holders, the mode and the root, also on a machine whose clock is wrong. */
+export class TrustChanges {
+  readonly #mesh: SecureMesh;
+  readonly #made: Made[] = [];
+  readonly #revoked: string[] = [];
+  #rotationCount = 0;
+  /** Of JetStream, at the first rotation of the root. */
+  #rotatedAtCount: number | undefined;
+
+  constructor(mesh: SecureMesh) {
+    this.#mesh = mesh;
+  }
+
+  /** A restore may have brought back a former root. */
+  get mayHaveLostRoot(): boolean {
+    return this.#rotatedAtCount !== undefined && !this.#isKept(this.#rotatedAtCount);
+  }
+
+  /** The tokens that nobody has ended, and no restore of JetStream may have lost. */
+  get validTokens(): SimToken[] {
+    return this.#made
+      .filter(({ replacedCount }) => this.#isKept(replacedCount))
+      .flatMap(({ token }) => (this.#mesh.laws.isAsked(token) ? [] : token));
+  }
+
+  mayBeRevoked(holder: string): boolean {
+    return isRevoked({ revoked: this.#revoked }, holder);
+  }
+
+  createToken({ who, what }: Step): void {
+    const { world } = this.#mesh;
+    const { replacedCount } = jetStreamOf(world);
+    const [name, isBearer] = [world.newId("t"), what % 2 === 0];
+    const ttlMs = what % 6 === 0 ? SHORT_TTL_MS : 30 * DAY_MS;
+    const wish = { role: "service", names: ["default/web"], isBearer, uses: 0, ttlMs };
+    this.#at(who, `makes token ${name}`, async (administration) => {
+      const { text, token } = await administration.createToken(wish, world.addresses, ADMIN);
+      const made = tokenOf(name, token.id, text, isBearer);
+      const isLasting = ttlMs > SHORT_TTL_MS && token.expiresAtMs > WALL_START_MS + DAY_MS;
+      if (isLasting) this.#made.push({ token: made, replacedCount, joinCount: 0 });
+      // By a clock that is behind, any token is over when it is made.
+      else this.#mesh.laws.expires(made, token.expiresAtMs);
+    });
+  }
+
+  useToken({ what }: Step): void {
+    const mesh = this.#mesh;
+    const made = pick(this.#made.filter(({ token }) => !token.isBearer).slice(-RECENT), what);
+    if (made === undefined || mesh.members.size >= MAX_MEMBERS) return;
+    const { token, replacedCount } = made;
+    const member = mesh.newMember();
+    this.#report(`${member.name} joins with ${token.name}`, async () => {
+      await member.join(token.text);
+      mesh.admit(member);
+      if (++made.joinCount > 1 && this.#isKept(replacedCount))
+        mesh.world.allowWrongly(`${token.name} is used twice`);
+    });
+  }
+
+  deleteToken({ who, what }: Step): void {
+    const token = pick(this.#made.slice(-RECENT), what)?.token;
+    if (token) this.#end(who, `deletes ${token.name}`, [token], (one) => one.deleteToken(token.id));
+  }
+
+  /** A holder, or a token with all that joined with it. */
+  revoke({ who, what }: Step): void {
+    const { members, operator } = this.#mesh;
+    const token = what % 3 === 0 ? pick(this.#made.slice(-RECENT), what >> 2)?.token : undefined;
+    const services = [...members.keys()].filter((one) => one !== operator);
+    const name = token?.id ?? pick(services, what >> 2)?.holder ?? "";
+    this.#revoked.push(name);
+    const isMeant = ({ holder }: SimMember): boolean => holder.startsWith(name);
+    const ended = [
+      token ?? [],
+      services.filter(isMeant).flatMap((one) => members.get(one) ?? []),
+    ].flat();
+    this.#end(who, `revokes ${ended.map((one) => one.name).join(" and ")}`, ended, (one) =>
+      one.revoke({ name, all: false, validateOnly: false }, ADMIN),
+    );
+  }
+
+  turnStrict({ who }: Step): void {
+    this.#end(who, "turns strict", [STRANGER], (one) => one.setMode("strict"));
+  }
+
+  rotate({ who, what }: Step): void {
+    const { world, operator } = this.#mesh;
+    const step = pick(["root", "root", "finish", "issuers"], what) ?? "";
+    if (step === "root") {
+      if (this.mayHaveLostRoot || ++this.#rotationCount > MAX_ROTATIONS) return;
+      this.#rotatedAtCount ??= jetStreamOf(world).replacedCount;
+    }
+    this.#at(who, `rotates: ${step}`, async (administration, replica) => {
+      const [{ cert }, roots] = [operator, operator.identity?.trust().roots ?? ""];
+      const whyOut = (): unknown =>
+        replica.whyUntrusted(roots, operator.process.clock.wallMs()) ?? replica.identify(cert);
+      const before = whyOut();
+      await administration.rotate({ step, own: undefined, leafLifeMs: undefined });
+      await replica.ca?.prepare();
+      const after = whyOut();
+      // After `finish` it may have to renew, and time may have ended a certificate.
+      const isLockedOut = typeof before === "object" && /not signed|replaced/.test(String(after));
+      if (isLockedOut && step !== "finish")
+        world.violate(`a rotation locks out its operator: ${after}`);
+    });
+  }
+
+  #isKept(replacedCount: number): boolean {
+    const { world } = this.#mesh;
+    return jetStreamOf(world).replacedCount === replacedCount && !storeLawsOf(world).hasRepair;
+  }
+
+  #end(
+    who: number,
+    what: string,
+    ended: Credential[],
+    change: (one: Administration) => Promise<unknown>,
+  ): void {
+    this.#at(who, what, (one, replica) => this.#mesh.laws.end(ended, replica, () => change(one)));
+  }
+
+  #at(
+    who: number,
+    what: string,
+    work: (one: Administration, replica: CaProcess) => Promise<void>,
+  ): void {
+    const { running } = this.#mesh;
+    const replica =
+      pick(
+        running.filter((one) => one.hasReadStore),
+        who,
+      ) ?? pick(running, who);
+    const { administration } = replica?.ca ?? {};
+    if (replica === undefined || administration === undefined) return;
+    this.#report(`${replica.process.name} ${what}`, () => work(administration, replica));
+  }
+
+  #report(what: string, work: () => Promise<void>): void {
+    const { world } = this.#mesh;
+    work().then(
+      () => world.say(what),
+      (error: Error) => {
+        if (error instanceof MeshError) world.say(`failed: ${what}: ${error.code}`);
+        else world.violate(`${what}: ${error.stack}`);
+      },
+    );
+  }
+}
+
+export function pick<T>(items: readonly T[], choice: number): T | undefined {
+  return items[choice % items.length];
+}
