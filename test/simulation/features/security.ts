@@ -42,7 +42,7 @@ export const SECURITY: Feature<Kind> = {
   // One clock is wrong at a time.
   excludes: ["clock_step"],
   breaks: {
-    /** A replica of a strict cluster that has lost its CA serves everybody. */
+    /** A replica of a strict cluster that has lost its CA serves all callers. */
     "unjoined-serves": { plant: () => replaced(Unjoined.prototype, "follow", () => undefined) },
     /** A restored replica takes nothing back from members: neither what they refuse, nor their version. */
     "restore-forgets": {

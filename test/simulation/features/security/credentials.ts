@@ -10,7 +10,7 @@ import type { SimMember } from "./sim-member.ts";
 export interface Credential {
   readonly name: string;
   isAcceptedBy(replica: CaProcess): boolean;
-  /** Whether whoever holds that state or receipt has heard of its end. */
+  /** Whether that state or receipt has its end. */
   isEndedIn(refusals: Refusals): boolean;
 }
 

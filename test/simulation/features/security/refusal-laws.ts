@@ -21,7 +21,7 @@ interface Duties {
   readonly replacedCount: number;
 }
 
-/** Nothing that was ended is accepted again by anyone who had heard of it, or could have. */
+/** Nothing that was ended is accepted again by a replica or member that had heard of it, or could have. */
 export class RefusalLaws {
   readonly #world: World;
   /** Whose end was asked for. */
@@ -124,7 +124,7 @@ export class RefusalLaws {
     }
   }
 
-  /** Each end that was confirmed, or that anyone still knows of, reaches all. @param members those that are not shut out */
+  /** Each end that was confirmed, or that is still known somewhere, reaches all. @param members those that are not shut out */
   whyNotConverged(members: readonly SimMember[]): string | undefined {
     const replicas = [...this.#duties].filter(([{ process }]) => process.isAlive);
     const { replacedCount } = jetStreamOf(this.#world);

@@ -50,7 +50,7 @@ export class TrustChanges {
     return this.#rotatedAtCount !== undefined && !this.#isKept(this.#rotatedAtCount);
   }
 
-  /** The tokens that nobody has ended, and no restore of JetStream may have lost. */
+  /** The tokens that no step has ended, and no restore of JetStream may have lost. */
   get validTokens(): SimToken[] {
     return this.#made
       .filter(({ replacedCount }) => this.#isKept(replacedCount))

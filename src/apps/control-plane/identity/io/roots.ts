@@ -127,7 +127,7 @@ function newMacKey(): string {
   return randomBytes(32).toString("base64");
 }
 
-/** @param passedMs a time that has surely come: a root dated by a clock that is ahead would lock everybody out */
+/** @param passedMs a time that has surely come: a root dated by a clock that is ahead would lock all members out */
 async function newRoot(
   trustDomain: string,
   { own, sign, nowMs }: RootWish,
