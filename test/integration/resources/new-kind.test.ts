@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
+import { RESOURCE_KINDS } from "../../../src/apps/control-plane/features.ts";
 import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
-import { RESOURCE_KINDS } from "../../../src/apps/control-plane/resources/kinds.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";

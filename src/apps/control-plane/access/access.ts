@@ -11,7 +11,7 @@ import type { DrainWaits } from "../drains/drain-waits.ts";
 import { policyAccess } from "../policies/policies.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { ResourceService } from "../resources/ports/resource-service.ts";
-import { resourceAccess } from "../resources/resource-access.ts";
+import { Guard, type GuardOptions } from "../rights/guard.ts";
 import type { RightsService } from "../rights/ports/rights-service.ts";
 import { rightsAccess } from "../rights/rights-access.ts";
 import type { RolloutService } from "../rollouts/ports/rollout-service.ts";
@@ -27,8 +27,8 @@ import type { XdsService } from "../xds/ports/xds-service.ts";
 import { XdsAccess } from "../xds/xds-access.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import { AdminAccess } from "./admin-access.ts";
-import { Guard, type GuardOptions } from "./guard.ts";
 import { RegistryAccess } from "./registry-access.ts";
+import { resourceAccess } from "./resource-access.ts";
 import { TrafficAccess } from "./traffic-access.ts";
 import { WatchAccess } from "./watch-access.ts";
 

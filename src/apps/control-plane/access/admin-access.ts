@@ -10,7 +10,7 @@ import type {
   ServerStatus,
 } from "../../../ports/registry-service.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
-import type { Guard } from "./guard.ts";
+import type { Guard } from "../rights/guard.ts";
 
 /** What operators see of a replica, for callers with the right `inspect`. */
 export class AdminAccess implements AdminService {

@@ -11,7 +11,7 @@ import type {
   HealthReport,
 } from "../../../ports/registry-service.ts";
 import type { OpenSession } from "../registry/attach-sessions.ts";
-import type { Guard } from "./guard.ts";
+import type { Guard } from "../rights/guard.ts";
 
 /** An Attach session that checks its caller's rights: a stream may do no more than single calls. */
 export class AttachAccess implements AttachSession {

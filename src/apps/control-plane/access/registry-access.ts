@@ -25,9 +25,9 @@ import type { Discovery } from "../discovery/discovery.ts";
 import { leaseOf } from "../registry/attach-sessions.ts";
 import { notSynced } from "../registry/find-record.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
+import type { Guard } from "../rights/guard.ts";
 import type { Weights } from "../weights/weights.ts";
 import { AttachAccess } from "./attach-access.ts";
-import type { Guard } from "./guard.ts";
 
 /** Default and longest deadline of a drain. */
 const DEFAULT_DRAIN_MS = 30_000;

@@ -7,9 +7,9 @@ import type { TrafficService } from "../../../ports/traffic-service.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import { EVERYTHING } from "../page.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
+import type { Guard } from "../rights/guard.ts";
 import { serviceCallers } from "../service-access/service-callers.ts";
 import type { Traffic } from "../traffic/traffic.ts";
-import type { Guard } from "./guard.ts";
 
 /** The traffic of the mesh, for callers that may list its services. */
 export class TrafficAccess implements TrafficService {

@@ -15,9 +15,9 @@ import type {
   WatchSession,
   WatchSink,
 } from "../../../ports/watch-service.ts";
+import { Decisions } from "../rights/decisions.ts";
+import type { Guard } from "../rights/guard.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
-import { Decisions } from "./decisions.ts";
-import type { Guard } from "./guard.ts";
 
 /** Enough for a UUID. Drains name up to 1,000 agents in one message. */
 const MAX_RUN_ID_LENGTH = 64;

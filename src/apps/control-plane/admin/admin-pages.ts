@@ -12,7 +12,7 @@ import type { ServerCheck } from "../../../ports/server-check.ts";
 import { type AlarmViews, alarmMetrics, alarmsPage } from "../alarms/alarm-views.ts";
 import { EVERYTHING } from "../page.ts";
 import type { RolloutService } from "../rollouts/ports/rollout-service.ts";
-import { routesPage } from "../routes/routes-page.ts";
+import { routesPage } from "../rollouts/routes-page.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import { WaitingQueries } from "../waiting-queries.ts";
 import type { AdminViews } from "./admin-views.ts";

@@ -1,9 +1,9 @@
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { Guard } from "../access/guard.ts";
 import type { SnapshotKeeper } from "../registry/snapshot-keeper.ts";
 import type { Resources } from "../resources/resources.ts";
+import type { Guard } from "../rights/guard.ts";
 import type { Backup, BackupService, StateCopy } from "./ports/backup-service.ts";
 
 /** Half of the message size that gRPC clients accept by default. */

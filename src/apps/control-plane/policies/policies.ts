@@ -9,10 +9,10 @@ import {
 import { resourceKey, serviceOfResource } from "../../../core/resources/resource.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { PolicyChangeFields, PolicyService } from "../../../ports/policy-service.ts";
-import type { Guard } from "../access/guard.ts";
 import { pageOf } from "../page.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { Resources } from "../resources/resources.ts";
+import type { Guard } from "../rights/guard.ts";
 import { POLICY, type PolicySpec } from "./policy-kind.ts";
 
 /** `PolicyService` and `weir policy`: the field `balancing` of Policy resources. Their other fields stay as they are. */

@@ -6,8 +6,8 @@ import { policyChange } from "../../../../test/support/policy-changes.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { MAX_RESOURCES, MAX_SPEC_BYTES, resourceKey } from "../../../core/resources/resource.ts";
 import { fileSchema } from "../../cli/resources/documents.ts";
+import { RESOURCE_KINDS } from "../features.ts";
 import { memoryStore } from "./io/local-store.ts";
-import { RESOURCE_KINDS } from "./kinds.ts";
 import { Resources } from "./resources.ts";
 
 const NOTE = {

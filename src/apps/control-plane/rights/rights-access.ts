@@ -4,9 +4,9 @@ import { echo } from "../../../core/model/text.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { Guard } from "../access/guard.ts";
 import { GRANTED_VERBS, QUOTA_NAMES, type Wish } from "./core/rulebook.ts";
 import { idOf } from "./core/subject.ts";
+import type { Guard } from "./guard.ts";
 import type { RightsService } from "./ports/rights-service.ts";
 import type { Rights } from "./rights.ts";
 

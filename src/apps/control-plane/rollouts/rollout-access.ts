@@ -5,10 +5,10 @@ import { resourceKey } from "../../../core/resources/resource.ts";
 import { hasLabels, labelsText, sharesKey } from "../../../core/routing/label-subset.ts";
 import type { RolloutStatus } from "../../../gen/weir/v1/route.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
-import type { Guard } from "../access/guard.ts";
 import type { Discovery } from "../discovery/discovery.ts";
+import { rulesOf } from "../discovery/view-rules.ts";
 import type { Resources } from "../resources/resources.ts";
-import { rulesOf } from "../routes/view-rules.ts";
+import type { Guard } from "../rights/guard.ts";
 import {
   isOver,
   promoted,

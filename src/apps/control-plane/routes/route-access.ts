@@ -12,9 +12,10 @@ import type {
   ExplainRouteResponse,
   RouteStep,
 } from "../../../gen/weir/v1/route.ts";
-import type { Guard } from "../access/guard.ts";
 import type { Discovery } from "../discovery/discovery.ts";
+import { rulesOf } from "../discovery/view-rules.ts";
 import { checkSpec } from "../resources/specs.ts";
+import type { Guard } from "../rights/guard.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import {
@@ -26,7 +27,6 @@ import {
 } from "./core/review.ts";
 import type { RouteService } from "./ports/route-service.ts";
 import { ROUTE } from "./route-kind.ts";
-import { rulesOf } from "./view-rules.ts";
 
 /** A thousand rules with the same mistake need no thousand lines. */
 const MAX_WARNINGS = 50;

@@ -6,9 +6,9 @@ import { checkMetadata } from "../../../core/model/validate-metadata.ts";
 import { checkInstanceId } from "../../../core/model/validate-names.ts";
 import { invalidArgument, type Violations, violation } from "../../../core/model/violations.ts";
 import type { WeightChange, WeightService } from "../../../ports/weight-service.ts";
-import type { Guard } from "../access/guard.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Resources } from "../resources/resources.ts";
+import type { Guard } from "../rights/guard.ts";
 import { baseWeight, hasLabels } from "./core/effective-weight.ts";
 import { WEIGHTS, type WeightsSpec } from "./weights-kind.ts";
 

@@ -6,7 +6,7 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 import { clusterName, type NamedPort, parseResourceName } from "../../../core/xds/resource-name.ts";
 import type { FollowedServices } from "../../../ports/follower.ts";
-import { rulesOf } from "../routes/view-rules.ts";
+import { rulesOf } from "../discovery/view-rules.ts";
 import { type CollectionContent, CollectionTopic } from "./collection-topic.ts";
 import {
   type Assignment,

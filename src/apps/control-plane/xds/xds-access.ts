@@ -1,7 +1,7 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
-import { Decisions } from "../access/decisions.ts";
-import type { Guard } from "../access/guard.ts";
+import { Decisions } from "../rights/decisions.ts";
+import type { Guard } from "../rights/guard.ts";
 import { LOAD_INTERVAL_MS } from "./load-reports.ts";
 import type {
   XdsLoadSession,

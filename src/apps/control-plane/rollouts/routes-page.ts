@@ -3,8 +3,8 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import type { AdminPages } from "../../../ports/admin-pages.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import type { RolloutService } from "../rollouts/ports/rollout-service.ts";
 import type { Traffic } from "../traffic/traffic.ts";
+import type { RolloutService } from "./ports/rollout-service.ts";
 
 /** A screen or two. */
 const MAX_ROWS = 50;

@@ -5,7 +5,7 @@ import type { RegisterInput } from "../../../core/registry/admission.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { LeaseKey, Registry } from "../../../core/registry/registry.ts";
 import type { Authorizer, Principal, Verb } from "../../../ports/authorizer.ts";
-import type { JudgedStream, Rights } from "../rights/rights.ts";
+import type { JudgedStream, Rights } from "./rights.ts";
 
 export interface GuardOptions {
   readonly rights: Rights;

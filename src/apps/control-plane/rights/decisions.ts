@@ -1,8 +1,8 @@
 import type { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
-import type { JudgedStream } from "../rights/rights.ts";
 import type { Guard } from "./guard.ts";
+import type { JudgedStream } from "./rights.ts";
 
 /** Beyond this many names, a stream is judged by whether the rules changed at all. */
 const MAX_NAMES = 20_000;

@@ -7,15 +7,15 @@ import {
 } from "../../../core/resources/resource.ts";
 import type { Principal, Verb } from "../../../ports/authorizer.ts";
 import type { Page, PageRequest } from "../../../ports/registry-service.ts";
-import type { Guard } from "../access/guard.ts";
 import type { DrainWaits } from "../drains/drain-waits.ts";
+import { RESOURCE_KINDS } from "../features.ts";
 import { pageOf } from "../page.ts";
+import type { Revision } from "../resources/core/revision.ts";
+import type { ResourceService } from "../resources/ports/resource-service.ts";
+import type { Resources } from "../resources/resources.ts";
+import { jsonSchemaOf } from "../resources/specs.ts";
+import type { Guard } from "../rights/guard.ts";
 import { RIGHTS } from "../rights/rights-kind.ts";
-import type { Revision } from "./core/revision.ts";
-import { RESOURCE_KINDS } from "./kinds.ts";
-import type { ResourceService } from "./ports/resource-service.ts";
-import type { Resources } from "./resources.ts";
-import { jsonSchemaOf } from "./specs.ts";
 
 /** Of specs in one page, in characters: with it, a response stays below the 4 MiB that gRPC clients accept. */
 const MAX_PAGE_CHARACTERS = 1024 * 1024;
