@@ -33,6 +33,7 @@ export interface LedgerEntry {
 /** What really happened: the checkers compare what replicas and agents believe with it. */
 export class Ledger {
   readonly #entries = new Map<string, LedgerEntry>();
+  readonly #successors = new Map<string, string>();
   readonly #byInstance = new Map<string, string[]>();
 
   started(
@@ -63,6 +64,15 @@ export class Ledger {
     if (entry === undefined) return;
     this.started({ ...entry, registrationId });
     Object.assign(this.#entries.get(registrationId) ?? {}, { isLeaving: entry.isLeaving });
+    this.#successors.set(former, registrationId);
+  }
+
+  /** Also under a new id of which its client has not heard yet. */
+  leaves(registrationId: string): void {
+    const entry = this.#entries.get(registrationId);
+    if (entry === undefined || entry.isLeaving) return;
+    entry.isLeaving = true;
+    this.leaves(this.#successors.get(registrationId) ?? "");
   }
 
   find(registrationId: string): LedgerEntry | undefined {

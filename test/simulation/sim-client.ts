@@ -169,8 +169,7 @@ export class SimClient {
   #give(plane: DataPlane, key: string): void {
     this.wanted.delete(key);
     const view = plane.instances().find((one) => one.key === key);
-    const entry = view && this.#world.ledger.find(view.registrationId);
-    if (entry !== undefined) entry.isLeaving = true;
+    if (view !== undefined) this.#world.ledger.leaves(view.registrationId);
     this.#world.say(`${this.name} deregisters ${view?.registrationId}`);
     // Whether a replica answered is seen at the replica: this promise also ends without an answer.
     void plane.remove(key);

@@ -2,7 +2,6 @@ import type { ServiceView } from "../../core/discovery/service-view.ts";
 import type { Metadata } from "../../core/model/instance.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { RegisterInput } from "../../core/registry/admission.ts";
-import { hlcWallMs } from "../../core/registry/hlc.ts";
 import type { InstanceRecord, RegisteredService } from "../../core/registry/record.ts";
 import type { LeaseKey, LeaseResult, Registry } from "../../core/registry/registry.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -18,9 +17,6 @@ import type { JournaledRegistry } from "./registry/journaled-registry.ts";
 import { LateDeregistrations } from "./registry/late-deregistrations.ts";
 import { instancesOf, servicesOf, unknownService } from "./registry/listing.ts";
 import type { Renewals } from "./registry/renewals.ts";
-
-/** More than the jitter of the cluster's clock. */
-const CLOCK_STEP_MS = 250;
 
 export interface RegistryReplicaOptions {
   /** Its wall clock is the cluster's. */
@@ -42,8 +38,7 @@ export class RegistryReplica {
   readonly sessions: AttachSessions;
   readonly lateDeregistrations: LateDeregistrations;
   readonly #options: RegistryReplicaOptions;
-  #wallOffsetMs = Number.POSITIVE_INFINITY;
-  #steppedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #firstAsked = new WeakMap<InstanceRecord, { registrationId: string; atMs: number }>();
 
   constructor(options: RegistryReplicaOptions) {
     this.#options = options;
@@ -115,14 +110,17 @@ export class RegistryReplica {
   }
 
   /** Whether the clients of all replicas can learn of its process. One of another replica has left that one. */
-  isAnnounced({ isOwn, firstRegisteredHlc }: InstanceRecord): boolean {
+  isAnnounced(record: InstanceRecord): boolean {
     const { clock, contact } = this.#options;
-    const [nowMs, wallMs] = [clock.nowMs(), clock.wallMs()];
-    // A step of the wall clock would make a new process look old.
-    if (wallMs - nowMs > this.#wallOffsetMs + CLOCK_STEP_MS) this.#steppedAtMs = nowMs;
-    this.#wallOffsetMs = wallMs - nowMs;
-    const ageMs = Math.max(0, wallMs - hlcWallMs(firstRegisteredHlc) - CLOCK_STEP_MS);
-    return !isOwn || contact.isShared(Math.max(nowMs - ageMs, this.#steppedAtMs));
+    const { registrationId } = record.instance;
+    if (!record.isOwn) return true;
+    // Its date does not say when it came here: a process that returns or was not answered keeps an earlier one.
+    let asked = this.#firstAsked.get(record);
+    if (asked?.registrationId !== registrationId) {
+      asked = { registrationId, atMs: clock.nowMs() };
+      this.#firstAsked.set(record, asked);
+    }
+    return contact.isShared(asked.atMs);
   }
 
   /** Milliseconds until the lease ends; negative while expiry is frozen. */

@@ -22,6 +22,7 @@ function attach({ replica }: ControlPlane) {
   const session = replica.attach("client", SINK);
   const record = session.register(anInput({ id: "a" }));
   session.flush();
+  replica.isAnnounced(record);
   return () => [session.isShared, replica.isAnnounced(record)];
 }
 
