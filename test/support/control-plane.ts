@@ -1,3 +1,4 @@
+import { alarmPages } from "../../src/apps/control-plane/alarms/alarm-views.ts";
 import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.ts";
 import { memoryStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
@@ -46,7 +47,7 @@ export const testXds = {
 const encoded = new Map<Uint8Array, Update>();
 
 /** For pages that are not about alarms. */
-export const NO_ALARMS = { alarms: [], problems: [], channels: [], isSending: true };
+export const NO_ALARMS = alarmPages({ alarms: [], problems: [], channels: [], isSending: true });
 
 /** A whole replica on a clock that is moved by hand; updates stay readable. */
 export function aControlPlane(

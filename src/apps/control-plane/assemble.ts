@@ -36,7 +36,6 @@ import type { ResourceKind } from "./resources/kind.ts";
 import type { ResourceStore } from "./resources/ports/resource-store.ts";
 import { Resources } from "./resources/resources.ts";
 import { followRights } from "./rights/follow-rights.ts";
-import { Rollouts } from "./rollouts/rollouts.ts";
 import { StreamTurnover } from "./stream-turnover.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
 import type { WhenCaughtUp } from "./watch/deferred-subscriptions.ts";
@@ -140,7 +139,6 @@ export function assemble(
   const drains = new DrainWaits(waits);
   const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };
   const replica = new RegistryReplica({ clock: sharedClock, peers, contact, ...operations });
-  const leading = { clock: sharedClock, cluster: options.cluster };
   return {
     ...operations,
     sharedClock,
@@ -156,7 +154,6 @@ export function assemble(
     resources,
     delivery,
     rights: followRights(options, delivery, registry),
-    rollouts: new Rollouts({ ...waits, log, resources, drains, traffic, ...leading }),
     replica,
   };
 }

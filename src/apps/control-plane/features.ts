@@ -1,23 +1,81 @@
-import { AUTHORITY } from "./identity/authority-store.ts";
-import { LIMITS } from "./limits/limits-kind.ts";
-import { POLICY } from "./policies/policy-kind.ts";
+import type { GrpcService } from "../../io/grpc/server/server.ts";
+import type { AdminRoutes } from "../../ports/admin-http.ts";
+import { backups } from "./backup/feature.ts";
+import { identity } from "./identity/feature.ts";
+import { limits } from "./limits/feature.ts";
+import { policies } from "./policies/feature.ts";
 import type { ResourceKind } from "./resources/kind.ts";
-import { RIGHTS } from "./rights/rights-kind.ts";
-import { ROLLOUT } from "./rollouts/rollout-kind.ts";
-import { ROUTE } from "./routes/route-kind.ts";
-import { ACCESS } from "./service-access/access-kind.ts";
-import { BACKEND_TLS } from "./service-access/backend-tls-kind.ts";
-import { WEIGHTS } from "./weights/weights-kind.ts";
+import { rights } from "./rights/feature.ts";
+import { rollouts } from "./rollouts/feature.ts";
+import { routes } from "./routes/feature.ts";
+import { serviceAccess } from "./service-access/feature.ts";
+import { weights } from "./weights/feature.ts";
+import { xds } from "./xds/feature.ts";
 
-/** Every kind of resource. Store, wire and command line need no other list. */
-export const RESOURCE_KINDS: readonly ResourceKind[] = [
-  AUTHORITY,
-  POLICY,
-  LIMITS,
-  WEIGHTS,
-  ACCESS,
-  BACKEND_TLS,
-  RIGHTS,
-  ROUTE,
-  ROLLOUT,
-];
+/** The `feature.ts` of a folder. It imports nothing from here, and names the parts of a replica that it needs. */
+interface Feature {
+  readonly kinds?: readonly ResourceKind[];
+  open?(parts: never): OpenFeature;
+}
+
+interface OpenFeature {
+  /** For other protocols, as `access.NAME`. Each call first checks its caller's rights. */
+  readonly api: unknown;
+  grpc?(): readonly GrpcService[];
+  readonly pages?: AdminRoutes;
+  stop?(): void;
+}
+
+/** The one list of features. Agents receive resources in this order. */
+const FEATURES = {
+  identity,
+  policies,
+  limits,
+  weights,
+  serviceAccess,
+  rights,
+  routes,
+  rollouts,
+  xds,
+  backups,
+} satisfies Record<string, Feature>;
+
+export const RESOURCE_KINDS: readonly ResourceKind[] = Object.values<Feature>(FEATURES).flatMap(
+  ({ kinds = [] }) => kinds,
+);
+
+type Listed = typeof FEATURES;
+type Opener = {
+  [Name in keyof Listed as Listed[Name] extends { open: unknown }
+    ? Name
+    : never]: Listed[Name] extends { open: infer Open extends (parts: never) => OpenFeature }
+    ? Open
+    : never;
+};
+
+/** All that any feature needs. */
+type Parts = Opener[keyof Opener] extends (parts: infer Needed) => unknown ? Needed : never;
+
+export interface Features {
+  readonly open: { readonly [Name in keyof Opener]: ReturnType<Opener[Name]> };
+  readonly apis: { readonly [Name in keyof Opener]: ReturnType<Opener[Name]>["api"] };
+  readonly pages: AdminRoutes;
+  grpc(): GrpcService[];
+  stop(): void;
+}
+
+export function openFeatures(parts: Parts): Features {
+  const opened = Object.entries<Feature>(FEATURES).flatMap(([name, { open }]) =>
+    open === undefined ? [] : [[name, open(parts as never)] as const],
+  );
+  const all = opened.map(([, feature]) => feature);
+  return {
+    open: Object.fromEntries(opened) as Features["open"],
+    apis: Object.fromEntries(opened.map(([name, { api }]) => [name, api])) as Features["apis"],
+    pages: Object.assign({}, ...all.map(({ pages }) => pages)),
+    grpc: () => all.flatMap((feature) => feature.grpc?.() ?? []),
+    stop() {
+      for (const feature of all) feature.stop?.();
+    },
+  };
+}

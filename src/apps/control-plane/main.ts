@@ -28,12 +28,11 @@ import type { ServerCheck } from "../../ports/server-check.ts";
 import { repeat } from "../../timing/repeat.ts";
 import { adminChanges } from "./admin/admin-changes.ts";
 import { adminPages, probePages } from "./admin/admin-pages.ts";
-import { alarmReport } from "./alarms/alarm-views.ts";
+import { alarmPages, alarmReport } from "./alarms/alarm-views.ts";
 import { Alarms, type AlarmsOptions, type AlarmWatch } from "./alarms/alarms.ts";
 import { alarmChannels } from "./alarms/io/alarm-channels.ts";
 import { parseAlarmSettings } from "./alarms/settings.ts";
 import type { ControlPlaneOptions } from "./assemble.ts";
-import { backupService } from "./backup/io/backup-server.ts";
 import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
 import { openDoors } from "./compat/main.ts";
 import type { ServerConfig } from "./config.ts";
@@ -45,13 +44,8 @@ import { Unjoined } from "./identity/unjoined.ts";
 import { LeaderLease } from "./leader/leader-lease.ts";
 import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
-import { rightsService } from "./rights/io/rights-server.ts";
-import { rolloutService } from "./rollouts/io/rollout-server.ts";
-import { routeService } from "./routes/io/route-server.ts";
 import { type ControlPlane, startControlPlane } from "./start.ts";
-import { weightService } from "./weights/io/weight-server.ts";
 import { xdsEncoder } from "./xds/io/encoder.ts";
-import { xdsServices } from "./xds/io/xds-server.ts";
 
 /** How late gRPC's health may be; probes ask once a second at most. */
 const READINESS_CHECK_MS = 500;
@@ -261,19 +255,14 @@ function sayHealth(pages: PlainRoutes, health: HealthRegistry): () => void {
 }
 
 function grpcServices(
-  { access }: ControlPlane,
+  { access, features }: ControlPlane,
   health: HealthRegistry,
   alarms: Alarms,
   identity: Omit<IdentityServerOptions, "guard">,
 ): GrpcService[] {
   const others = [
-    ...xdsServices(access.xds),
+    ...features.grpc(),
     resourceService(access.resources),
-    backupService(access.backups),
-    weightService(access.weights),
-    rightsService(access.rights),
-    routeService(access.routes),
-    rolloutService(access.rollouts),
     identityService({ ...identity, guard: access.guard }),
   ];
   return weirServices({ ...access, health, others, alarms: () => alarmReport(alarms) });
@@ -303,7 +292,7 @@ async function startServer(
   let isDraining = false;
   const probes = probePages(plane, () => isDraining);
   const { alarms, reload } = openAlarms(plane, peers, security);
-  const pages = { ...probes, ...adminPages(plane, alarms, check) };
+  const pages = { ...probes, ...adminPages(plane, alarmPages(alarms), check) };
   const endAlarms = alarms.start();
   const stopHealth = sayHealth(probes, health);
   /** Those that are open so far, for when another one cannot be opened. */

@@ -1,3 +1,6 @@
+import { DEFAULT_NAMESPACE, type ServiceKey, serviceKey } from "../../core/model/names.ts";
+import { invalidArgument } from "../../core/model/violations.ts";
+import type { AdminRequest } from "../../ports/admin-http.ts";
 import type { Page, PageRequest } from "../../ports/registry-service.ts";
 
 /** A whole list as one page. */
@@ -31,4 +34,12 @@ export function firstPageOf<T>(
     items.push(item);
   }
   return { items, nextPageToken: "" };
+}
+
+/** The service that a page of the admin port is asked for. @throws MeshError INVALID_ARGUMENT */
+export function serviceIn({ query }: AdminRequest): ServiceKey {
+  const service = query.get("service") ?? "";
+  if (service !== "") return serviceKey(query.get("namespace") || DEFAULT_NAMESPACE, service);
+  const description = "is missing; say ?service=NAME, and &namespace=NAME for another one";
+  throw invalidArgument([{ field: "service", description }]);
 }

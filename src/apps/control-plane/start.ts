@@ -12,6 +12,7 @@ import { AdminViews } from "./admin/admin-views.ts";
 import { assemble, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
 import type { Contact } from "./contact.ts";
 import type { Discovery } from "./discovery/discovery.ts";
+import { type Features, openFeatures } from "./features.ts";
 import { startLeaderWork } from "./leader/leader-work.ts";
 import { Rebalancer } from "./rebalancer.ts";
 import type { JournaledRegistry } from "./registry/journaled-registry.ts";
@@ -22,8 +23,8 @@ import { SnapshotKeeper } from "./registry/snapshot-keeper.ts";
 import type { RegistryReplica } from "./registry-replica.ts";
 import type { Resources } from "./resources/resources.ts";
 import { StoreHealth } from "./resources/store-health.ts";
+import { Guard, type GuardOptions } from "./rights/guard.ts";
 import type { Rights } from "./rights/rights.ts";
-import type { Rollouts } from "./rollouts/rollouts.ts";
 import type { StreamTurnover } from "./stream-turnover.ts";
 import type { Traffic } from "./traffic/traffic.ts";
 import type { WatchSessions } from "./watch/watch-sessions.ts";
@@ -42,7 +43,7 @@ const SYNC_CHECK_MS = 250;
 /** One running replica without its listeners; simulations run the same code. */
 export interface ControlPlane {
   /** For protocols. Each call first checks its caller's rights. */
-  readonly access: GuardedPorts;
+  readonly access: GuardedPorts & Features["apis"];
   readonly replica: RegistryReplica;
   readonly registry: JournaledRegistry;
   readonly discovery: Discovery;
@@ -54,7 +55,7 @@ export interface ControlPlane {
   readonly traffic: Traffic;
   readonly weights: Weights;
   readonly rights: Rights;
-  readonly rollouts: Rollouts;
+  readonly features: Features;
   /** Moves streams to a replica that joins. */
   readonly turnover: StreamTurnover;
   /** Sends all clients away, then ends streams; writes the last snapshot. */
@@ -70,7 +71,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
   const parts = assemble(options, epoch, settlesAtMs, loaded.header?.peers ?? []);
-  const { cluster, resources, traffic, weights, rights, limits, rollouts } = parts;
+  const { cluster, resources, traffic, weights, rights, limits } = parts;
   restoreLastRun(parts, loaded, options, { epoch, settlesAtMs });
 
   const snapshots = keepSnapshots(options, parts, loaded, epoch);
@@ -89,7 +90,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const ends = [
     storeHealth.start(),
     parts.delivery.stop,
-    ...[traffic, weights, rights, limits, rollouts].map((part) => part.start()),
+    ...[traffic, weights, rights, limits].map((part) => part.start()),
   ];
   const cancelSettle = settleWhen(parts, clock, log, settlesAtMs - startedAtMs);
   let isDraining = false;
@@ -107,8 +108,8 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
         storeHealth.state.problem,
       ),
   });
-  const access = openAccess({ ...options, ...parts, admin, refusals, snapshots });
-  ends.push(() => access.backups.stop());
+  const { access, features } = guarded(options, parts, { admin, refusals, snapshots });
+  ends.push(features.stop);
   const stop = once(async () => {
     isDraining = true;
     cancelSettle();
@@ -122,7 +123,19 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     await Promise.all([termEnded, resources.store.close()]);
     await store.close();
   });
-  return { ...parts, access, admin, stop };
+  return { ...parts, access, admin, features, stop };
+}
+
+/** All protocols and features share one guard. */
+function guarded(
+  options: ControlPlaneOptions,
+  parts: ReplicaParts,
+  running: Pick<GuardOptions, "refusals"> & { admin: AdminViews; snapshots: SnapshotKeeper },
+): Pick<ControlPlane, "access" | "features"> {
+  const all = { ...options, ...parts, ...running, cluster: options.cluster };
+  const guard = new Guard(all);
+  const features = openFeatures({ ...all, guard });
+  return { access: { ...openAccess(guard, all), ...features.apis }, features };
 }
 
 function restoreLastRun(

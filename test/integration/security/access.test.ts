@@ -11,15 +11,10 @@ import { loadSync } from "@grpc/proto-loader";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { adminChanges } from "../../../src/apps/control-plane/admin/admin-changes.ts";
 import { adminPages, probePages } from "../../../src/apps/control-plane/admin/admin-pages.ts";
-import { backupService } from "../../../src/apps/control-plane/backup/io/backup-server.ts";
 import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
 import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
-import { rolloutService } from "../../../src/apps/control-plane/rollouts/io/rollout-server.ts";
-import { routeService } from "../../../src/apps/control-plane/routes/io/route-server.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { weightService } from "../../../src/apps/control-plane/weights/io/weight-server.ts";
-import { xdsServices } from "../../../src/apps/control-plane/xds/io/xds-server.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import type { GrpcService } from "../../../src/io/grpc/server/server.ts";
 import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
@@ -60,12 +55,9 @@ beforeEach(async () => {
     ...plane.access,
     health: new HealthRegistry(),
     others: [
-      ...xdsServices(plane.access.xds),
       resourceService(plane.access.resources),
-      weightService(plane.access.weights),
-      routeService(plane.access.routes),
-      rolloutService(plane.access.rollouts),
-      backupService(plane.access.backups),
+      // A caller needs no right to ask for its own, and the tests of rights cover that service.
+      ...plane.features.grpc().filter(({ definition }) => !("getVerdict" in definition)),
     ],
   });
   address = await serveForTest(services);

@@ -8,7 +8,6 @@ import {
 import type { Principal, Verb } from "../../../ports/authorizer.ts";
 import type { Page, PageRequest } from "../../../ports/registry-service.ts";
 import type { DrainWaits } from "../drains/drain-waits.ts";
-import { RESOURCE_KINDS } from "../features.ts";
 import { pageOf } from "../page.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceService } from "../resources/ports/resource-service.ts";
@@ -19,10 +18,6 @@ import { RIGHTS } from "../rights/rights-kind.ts";
 
 /** Of specs in one page, in characters: with it, a response stays below the 4 MiB that gRPC clients accept. */
 const MAX_PAGE_CHARACTERS = 1024 * 1024;
-
-const INTERNAL_KINDS: ReadonlySet<string> = new Set(
-  RESOURCE_KINDS.flatMap(({ name, scope }) => (scope === "internal" ? [name] : [])),
-);
 
 /** Resources with access checks; each change records its caller's name. */
 export function resourceAccess(
@@ -59,7 +54,8 @@ export function resourceAccess(
       const hidden = hiddenKinds(guard, caller, resources);
       const asked = resources.store.history.list().filter(({ key }) => {
         const name = splitResourceKey(key);
-        const isOfKind = kind === "" ? !INTERNAL_KINDS.has(name.kind) : name.kind === kind;
+        const isOfKind =
+          kind === "" ? !resources.internalKinds.includes(name.kind) : name.kind === kind;
         return (
           isOfKind &&
           !hidden.includes(name.kind) &&

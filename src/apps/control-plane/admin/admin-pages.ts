@@ -1,18 +1,13 @@
 import { type Instance, NO_METADATA } from "../../../core/model/instance.ts";
 import { METRICS_CONTENT_TYPE } from "../../../core/model/metrics-text.ts";
-import { DEFAULT_NAMESPACE, type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { readinessText } from "../../../core/model/readiness-check.ts";
-import { invalidArgument } from "../../../core/model/violations.ts";
 import type { AdminRequest, AdminRoutes, PlainRoutes } from "../../../ports/admin-http.ts";
 import type { AdminPages } from "../../../ports/admin-pages.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { PolicyService } from "../../../ports/policy-service.ts";
 import type { AdminService, RegistryService } from "../../../ports/registry-service.ts";
 import type { ServerCheck } from "../../../ports/server-check.ts";
-import { type AlarmViews, alarmMetrics, alarmsPage } from "../alarms/alarm-views.ts";
-import { EVERYTHING } from "../page.ts";
-import type { RolloutService } from "../rollouts/ports/rollout-service.ts";
-import { routesPage } from "../rollouts/routes-page.ts";
+import { EVERYTHING, serviceIn } from "../page.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import { WaitingQueries } from "../waiting-queries.ts";
 import type { AdminViews } from "./admin-views.ts";
@@ -64,14 +59,14 @@ export interface AdminPagesOptions extends MeasuredReplica {
     readonly registry: RegistryService;
     readonly admin: AdminService;
     readonly policies: PolicyService;
-    readonly rollouts: RolloutService;
   };
+  readonly features: { readonly pages: AdminRoutes };
 }
 
 /** Pages of the admin port for callers with the right to read them. @param check for `/findings` */
 export function adminPages(
   plane: AdminPagesOptions,
-  alarms: AlarmViews,
+  alarms: { metrics(): string; page(): AdminPages["alarms"] },
   check?: ServerCheck,
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
@@ -85,7 +80,7 @@ export function adminPages(
     }),
     "/metrics": ({ caller }) => ({
       status: 200,
-      body: serverMetrics(plane, admin.status(caller)) + alarmMetrics(alarms),
+      body: serverMetrics(plane, admin.status(caller)) + alarms.metrics(),
       contentType: METRICS_CONTENT_TYPE,
     }),
     "/services": ({ caller }) => ({
@@ -119,8 +114,7 @@ export function adminPages(
     "/trends": ({ caller }) => {
       return trendsPage(book, clock, registry.listServices(caller, "", EVERYTHING).items);
     },
-    "/routes": (request) =>
-      routesPage(plane.access.rollouts, plane.traffic, request.caller, serviceIn(request)),
+    ...plane.features.pages,
     "/policy": (request) => policyPage(policies, request.caller, serviceIn(request)),
     "/events": ({ caller, query }) => ({
       status: 200,
@@ -137,7 +131,7 @@ export function adminPages(
     "/alarms": ({ caller }) => {
       // Refuses callers without the right to see the server.
       admin.status(caller);
-      return { status: 200, body: alarmsPage(alarms) };
+      return { status: 200, body: alarms.page() };
     },
     "/agents": ({ caller }) => ({
       status: 200,
@@ -163,12 +157,4 @@ function instancesPage(registry: RegistryService, request: AdminRequest): HttpAn
     session: record.group.sessionId,
   }));
   return { status: 200, body };
-}
-
-/** @throws MeshError INVALID_ARGUMENT */
-function serviceIn({ query }: AdminRequest): ServiceKey {
-  const service = query.get("service") ?? "";
-  if (service !== "") return serviceKey(query.get("namespace") || DEFAULT_NAMESPACE, service);
-  const description = "is missing; say ?service=NAME, and &namespace=NAME for another one";
-  throw invalidArgument([{ field: "service", description }]);
 }

@@ -4,9 +4,13 @@ import type { RegisteredService } from "../../../core/registry/record.ts";
 import type { TrafficFigures } from "../../../core/telemetry/recent-traffic.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { AgentView } from "../../../ports/registry-service.ts";
+import type { AdminViews } from "../admin/admin-views.ts";
 import { diskProblems } from "../admin/disk-problems.ts";
+import type { RegistryReplica } from "../registry-replica.ts";
 import { statusOf } from "../rollouts/rollout-status.ts";
-import type { ControlPlane } from "../start.ts";
+import type { Rollouts } from "../rollouts/rollouts.ts";
+import type { Traffic } from "../traffic/traffic.ts";
+import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type {
   AgentFacts,
   AlarmFacts,
@@ -31,10 +35,13 @@ const NO_TRAFFIC = { perSecond: 0, failedShare: 0, p99Ms: undefined };
 const NONE_FAILS = { ended: 0, failed: 0 };
 
 /** The parts of a replica that the rules look at. */
-export type WatchedPlane = Pick<
-  ControlPlane,
-  "admin" | "replica" | "traffic" | "watches" | "rollouts"
->;
+export interface WatchedPlane {
+  readonly admin: AdminViews;
+  readonly replica: RegistryReplica;
+  readonly traffic: Traffic;
+  readonly watches: WatchSessions;
+  readonly features: { readonly open: { readonly rollouts: { readonly running: Rollouts } } };
+}
 
 /** Collects what the rules judge. */
 export class AlarmSight {
@@ -83,7 +90,7 @@ export class AlarmSight {
   }
 
   #rollouts(): RolloutFacts[] {
-    const { rollouts } = this.#plane;
+    const rollouts = this.#plane.features.open.rollouts.running;
     return Array.from(rollouts.followed, ([key, rollout]) => {
       const { namespace, service, ...status } = statusOf(key, rollout, rollouts);
       return { ...status, name: namespace === DEFAULT_NAMESPACE ? service : key };

@@ -9,7 +9,7 @@ import { ALARM_RULES } from "./core/alarm-rules.ts";
 export type AlarmViews = Pick<Alarms, "alarms" | "problems" | "channels" | "isSending">;
 
 /** For Prometheus: what is wrong now, and whether people can be told. */
-export function alarmMetrics({ alarms, channels }: AlarmViews): string {
+function alarmMetrics({ alarms, channels }: AlarmViews): string {
   const text = new MetricsText();
   text.gauge(
     "weir_alarms",
@@ -31,12 +31,7 @@ export function alarmMetrics({ alarms, channels }: AlarmViews): string {
 }
 
 /** The body of `/alarms`, with the latest figures. */
-export function alarmsPage({
-  alarms,
-  problems,
-  channels,
-  isSending,
-}: AlarmViews): AdminPages["alarms"] {
+function alarmsPage({ alarms, problems, channels, isSending }: AlarmViews): AdminPages["alarms"] {
   const latest = new Map(problems.map((problem) => [alarmKey(problem), problem.what]));
   const shown = alarms.map((alarm) => ({
     ...alarm,
@@ -69,4 +64,9 @@ function channelStates(channels: AlarmViews["channels"]): AlarmReport["channels"
       problem: [...new Set(parts.map(({ problem }) => problem))].filter(Boolean).join("; "),
     }),
   );
+}
+
+/** What the admin port shows of them. */
+export function alarmPages(alarms: AlarmViews) {
+  return { metrics: () => alarmMetrics(alarms), page: () => alarmsPage(alarms) };
 }

@@ -2,8 +2,8 @@ import { z } from "zod";
 import type { ReplicaCapability } from "../../../core/model/capabilities.ts";
 import type { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
+import type { WaitingFeature } from "../../../core/replication/feature-gate.ts";
 import { ETAG_OF_NONE, resourceKey } from "../../../core/resources/resource.ts";
-import type { AdminViews } from "../admin/admin-views.ts";
 import { countOf, isGuard, totalCount } from "../resources/core/guards.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceKind } from "../resources/kind.ts";
@@ -62,7 +62,11 @@ function sharedGuards(store: ResourceStore, shared: SharedStore, lacking: Lackin
   };
 }
 
-export function lackingIn({ admin }: { readonly admin: Pick<AdminViews, "cluster"> }): Lacking {
+export function lackingIn({
+  admin,
+}: {
+  readonly admin: { cluster(): { waiting: readonly WaitingFeature[] } | undefined };
+}): Lacking {
   return (name) =>
     admin.cluster()?.waiting.find(({ capability }) => capability === name)?.replicaIds;
 }

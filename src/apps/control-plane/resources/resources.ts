@@ -49,11 +49,13 @@ export class Resources {
   readonly store: ResourceStore;
   /** Those that the API offers. */
   readonly kinds: readonly ResourceKind[];
+  readonly internalKinds: readonly string[];
   readonly #waitingFor: ResourcesOptions["waitingFor"];
 
   constructor({ store, kinds, waitingFor }: ResourcesOptions) {
     this.store = store;
     this.kinds = kinds.filter(({ scope }) => scope !== "internal");
+    this.internalKinds = kinds.flatMap(({ name, scope }) => (scope === "internal" ? [name] : []));
     this.#waitingFor = waitingFor;
   }
 

@@ -63,7 +63,7 @@ function aService(...versions: string[]) {
     change: (action: "pause" | "resume" | "promote" | "abort") =>
       rollouts.change(ANN, ORDERS, action, ""),
     status: () => rollouts.get(ANN, ORDERS),
-    retired: () => plane.rollouts.followed.get(ORDERS)?.spec.retired,
+    retired: () => plane.features.open.rollouts.running.followed.get(ORDERS)?.spec.retired,
     alarms() {
       const facts = new AlarmSight(plane, clock).facts([], [], []);
       return ROLLOUT_RULES.flatMap(({ id, find }) =>

@@ -1,0 +1,3 @@
+import { LIMITS } from "./limits-kind.ts";
+
+export const limits = { kinds: [LIMITS] };

@@ -1,0 +1,4 @@
+import { ACCESS } from "./access-kind.ts";
+import { BACKEND_TLS } from "./backend-tls-kind.ts";
+
+export const serviceAccess = { kinds: [ACCESS, BACKEND_TLS] };
