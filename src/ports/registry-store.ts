@@ -67,12 +67,26 @@ export interface LoadedState {
   readonly records: readonly SnapshotRecord[];
   /** In the order of writing; some entries may be older than the snapshot. */
   readonly journal: readonly JournalEntry[];
+  readonly peerCopies?: SavedPeerCopies | undefined;
   /** One sentence for each unusable part and the reason, for the log and `degraded`. */
   readonly problems: readonly string[];
 }
 
+/** The instances of other replicas, as messages of the replication protocol. */
+export interface SavedPeerCopies {
+  readonly savedAtWallMs: number;
+  readonly messages: readonly Uint8Array[];
+}
+
+export interface PeerCopyStore {
+  /** `messages` is read in slices. @throws MeshError STORAGE_FAILED; the former ones are kept then. */
+  write(messages: Iterable<Uint8Array>, savedAtWallMs: number): Promise<void>;
+}
+
 /** A replica's persistent state. */
 export interface RegistryStore {
+  /** Left out by a store that keeps nothing. */
+  readonly peerCopies?: PeerCopyStore;
   /** Snapshots need not be made for it. */
   readonly keepsNothing?: true;
   /** Called once, before the first write. @throws MeshError STORAGE_FAILED when nothing can be read. */

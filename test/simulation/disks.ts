@@ -4,6 +4,7 @@ import type { Knowledge, LastKnownGood, SavedKnowledge } from "../../src/ports/l
 import type {
   JournalEntry,
   RegistryStore,
+  SavedPeerCopies,
   SnapshotHeader,
   SnapshotRecord,
 } from "../../src/ports/registry-store.ts";
@@ -15,6 +16,7 @@ export class ReplicaDisk {
   header: SnapshotHeader | undefined;
   records: readonly SnapshotRecord[] = [];
   journal: JournalEntry[] = [];
+  peerCopies: SavedPeerCopies | undefined;
   /** Of one write, uniformly. */
   latencyMs: readonly [number, number] = [0.1, 5];
   isFull = false;
@@ -27,6 +29,7 @@ export class ReplicaDisk {
     this.header = undefined;
     this.records = [];
     this.journal = [];
+    this.peerCopies = undefined;
   }
 }
 
@@ -61,8 +64,17 @@ export function storeOn(disk: ReplicaDisk, process: SimProcess, world: DiskWorld
       header: disk.header,
       records: disk.records,
       journal: [...disk.journal],
+      peerCopies: disk.peerCopies,
       problems: [],
     }),
+    peerCopies: {
+      write(messages, savedAtWallMs) {
+        const saved = { messages: [...messages], savedAtWallMs };
+        return write(() => {
+          disk.peerCopies = saved;
+        });
+      },
+    },
     appendJournal: (entry) => write(() => disk.journal.push(entry)),
     writeSnapshot(records, header) {
       const taken = [...records];

@@ -30,4 +30,6 @@ export const KEPT_SEEDS: readonly { readonly seed: number; readonly found: strin
     seed: 1979,
     found: "after a raised epoch, a replica that lacked an instance seemed to have all",
   },
+  { seed: 3059, found: "a change that waited behind a later process was confirmed" },
+  { seed: 3536, found: "an old heartbeat showed a replica as out of contact" },
 ];

@@ -11,7 +11,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { ReplicaAddress } from "../../ports/destination.ts";
 import type { Log } from "../../ports/log.ts";
 import type { NameResolver } from "../../ports/name-resolver.ts";
-import type { RegistryStore } from "../../ports/registry-store.ts";
+import type { LoadedState, RegistryStore } from "../../ports/registry-store.ts";
 import type { ServerHost } from "../../ports/server-host.ts";
 import type { UpdateEncoder } from "../../ports/update-encoder.ts";
 import type { StateCopy } from "./backup/ports/backup-service.ts";
@@ -90,13 +90,13 @@ export type ReplicaParts = ReturnType<typeof assemble>;
  * Assembles a replica without state or running work.
  * @param epoch of this run
  * @param settlesAtMs monotonic time at which its view is complete
- * @param formerPeers the replicas that the last run knew
+ * @param loaded what the last run saved
  */
 export function assemble(
   options: ControlPlaneOptions,
   epoch: number,
   settlesAtMs: number,
-  formerPeers: readonly ReplicaAddress[],
+  loaded: Pick<LoadedState, "header" | "peerCopies">,
 ) {
   const { replicaId, clock, log, store, softwareVersion, retentionMs } = options;
   const members = new ClusterMembers({ replicaId, epoch }, clock, log, retentionMs);
@@ -107,9 +107,10 @@ export function assemble(
   const known = options.cluster && { others: othersIn(() => cluster) };
   const registry = new JournaledRegistry({ ...rules, ...known, clock: sharedClock, log, store });
   const discovery = new Discovery(clock, runEpoch(replicaId, epoch));
-  const around = { members, registry, discovery, softwareVersion, clock, log, epoch, formerPeers };
+  const around = { members, registry, discovery, softwareVersion, clock, log, epoch, loaded };
   const cluster: Cluster | undefined =
-    options.cluster && new Cluster(options.cluster, { ...around, clusterClock: sharedClock });
+    options.cluster &&
+    new Cluster(options.cluster, { ...around, store, clusterClock: sharedClock });
   // After the cluster, so that changes which it applies at the end of a batch are published with that batch.
   registry.observe(discovery);
   const events = new MeshEvents(clock);

@@ -70,7 +70,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   for (const problem of loaded.problems) log.warn({}, problem);
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
-  const parts = assemble(options, epoch, settlesAtMs, loaded.header?.peers ?? []);
+  const parts = assemble(options, epoch, settlesAtMs, loaded);
   const { cluster, resources, traffic, weights, rights, limits } = parts;
   restoreLastRun(parts, loaded, options, { epoch, settlesAtMs });
 

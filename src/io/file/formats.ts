@@ -15,6 +15,8 @@ export interface FileFormat {
 }
 
 export const SNAPSHOT_FILE: FileFormat = { magic: "weir-snapshot", version: 1 };
+/** The instances of other replicas: the time of writing, then messages of the replication protocol, each with its length. */
+export const PEER_COPIES_FILE: FileFormat = { magic: "weir-peer-copies", version: 1 };
 export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
 /** Resources with their latest revisions, as JSON. Version 1 has only policies with a `balancing`. */
 export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 2 };
@@ -30,6 +32,7 @@ export const ENDPOINTS_FILE: FileFormat = { magic: "weir-last-known-good", versi
 /** The files in a server's state directory. */
 const SERVER_FILES: readonly (readonly [RegExp, FileFormat])[] = [
   [/^snapshot$/, SNAPSHOT_FILE],
+  [/^peer-copies$/, PEER_COPIES_FILE],
   [/^journal-\d{8}\.log$/, JOURNAL_FILE],
   [/^policies(-last-good)?$/, POLICY_FILE],
   [/^alarms$/, ALARMS_FILE],

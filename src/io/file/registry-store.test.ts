@@ -248,3 +248,29 @@ test("a server without a state directory stores nothing", async () => {
   await noRegistryStore.writeSnapshot([record(1)], HEADER);
   expect(noRegistryStore.load().records).toEqual([]);
 });
+
+test("the instances of other replicas come back, and a damaged file of them loses only itself", async () => {
+  const folder = scratchFolder();
+  const messages = [Uint8Array.of(1, 2), Uint8Array.of(3)];
+  const reopened = async () => {
+    const store = openRegistryStore(folder);
+    const loaded = store.load();
+    await store.close();
+    return loaded;
+  };
+  const store = openRegistryStore(folder);
+  store.load();
+  void store.peerCopies?.write(messages, 17.5);
+  await store.writeSnapshot([record(1)], HEADER);
+  await store.close();
+  const { peerCopies } = await reopened();
+  expect(peerCopies?.savedAtWallMs).toBe(17.5);
+  expect(peerCopies?.messages.map((bytes) => [...bytes])).toEqual([[1, 2], [3]]);
+
+  appendFileSync(join(folder, "peer-copies"), "x");
+  expect(await reopened()).toMatchObject({
+    peerCopies: undefined,
+    records: [{ instance: { id: "orders-1" } }],
+    problems: [expect.stringContaining("peer-copies cannot be used")],
+  });
+});

@@ -11,11 +11,12 @@ import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
 import { lockFolder } from "./folder-lock.ts";
 import { refuseLaterState, SNAPSHOT_FILE } from "./formats.ts";
 import { Journal } from "./journal.ts";
+import { PeerCopiesFile } from "./peer-copies-file.ts";
 import { type DecodedSnapshot, decodeSnapshot, encodeSnapshot } from "./registry-records.ts";
 import { storageFailed } from "./storage-error.ts";
 
 /**
- * Keeps a replica's state in its own directory: `snapshot`, `journal-N.log` and `lock`. Creates the
+ * Keeps a replica's state in its own directory: `snapshot`, `journal-N.log`, `peer-copies` and `lock`. Creates the
  * directory when it is missing, with access for this user only.
  *
  * @throws MeshError STORAGE_FAILED when it cannot be created, another process uses it, or a later release wrote
@@ -38,6 +39,7 @@ export function openRegistryStore(stateDir: string): RegistryStore {
 }
 
 class FileRegistryStore implements RegistryStore {
+  readonly peerCopies: PeerCopiesFile;
   readonly #path: string;
   readonly #journal: Journal;
   readonly #unlock: () => void;
@@ -48,12 +50,16 @@ class FileRegistryStore implements RegistryStore {
     this.#path = join(stateDir, "snapshot");
     this.#journal = new Journal(stateDir);
     this.#unlock = unlock;
+    this.peerCopies = new PeerCopiesFile(join(stateDir, "peer-copies"));
   }
 
   load(): LoadedState {
     const snapshot = this.#loadSnapshot();
     const { entries, problems } = this.#journal.read();
+    const copies = this.peerCopies.read();
+    if (typeof copies === "string") problems.push(this.#setAside(copies, this.peerCopies.path));
     return {
+      peerCopies: typeof copies === "string" ? undefined : copies,
       header: snapshot.content?.header,
       records: snapshot.content?.records ?? [],
       journal: entries,
@@ -72,8 +78,8 @@ class FileRegistryStore implements RegistryStore {
     }
   }
 
-  #setAside(reason: string): string {
-    return `${this.#path} cannot be used: ${reason}; it was set aside as ${setAside(this.#path)}`;
+  #setAside(reason: string, path = this.#path): string {
+    return `${path} cannot be used: ${reason}; it was set aside as ${setAside(path)}`;
   }
 
   appendJournal(entry: JournalEntry): Promise<void> {
@@ -94,7 +100,7 @@ class FileRegistryStore implements RegistryStore {
   }
 
   async close(): Promise<void> {
-    await this.#writing;
+    await Promise.all([this.#writing, this.peerCopies.writing]);
     await this.#journal.close();
     this.#unlock();
   }

@@ -164,7 +164,8 @@ export class ClusterContact implements Contact {
   #receivedBy(member: MemberView): number {
     const { origin, silentMs } = member;
     const ours = this.#positionAt(member);
-    const apartMs = Math.max(silentMs, ours?.silentMs ?? 0);
+    // What it said before it fell silent may have changed since.
+    const apartMs = silentMs < SUSPECT_AFTER_MS ? (ours?.silentMs ?? 0) : silentMs;
     const isApart = apartMs >= LOST_AGENT_MS && !this.#wasWithTheOthers(origin.replicaId);
     if (this.#options.missing.isDown(origin.replicaId) || isApart) return Number.POSITIVE_INFINITY;
     return ours?.epoch === this.#options.own.log.origin.epoch ? ours.seq : -1;

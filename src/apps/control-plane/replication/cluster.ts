@@ -5,7 +5,7 @@ import type { OriginPosition } from "../../../core/model/version-vector.ts";
 import { rearmAll } from "../../../core/registry/expiry.ts";
 import type { GateFacts } from "../../../core/replication/feature-gate.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
-import { DEAD_AFTER_MS, MEMBERSHIP_TICK_MS } from "../../../core/replication/membership.ts";
+import { MEMBERSHIP_TICK_MS } from "../../../core/replication/membership.ts";
 import type { Heartbeat } from "../../../core/replication/messages.ts";
 import type { StreamCounts } from "../../../core/replication/stream-shares.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
@@ -15,6 +15,7 @@ import type { ReplicaAddress } from "../../../ports/destination.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
+import type { LoadedState, PeerCopyStore, RegistryStore } from "../../../ports/registry-store.ts";
 import type { ReplicationCodec } from "../../../ports/replication-codec.ts";
 import type { TrafficCodec } from "../../../ports/traffic-codec.ts";
 import { repeat } from "../../../timing/repeat.ts";
@@ -29,6 +30,7 @@ import { MixedReleases } from "./mixed-releases.ts";
 import { MonotonicReads } from "./monotonic-reads.ts";
 import { OrphanKeeper } from "./orphan-keeper.ts";
 import { type CallHandlers, OwnerCalls } from "./owner-calls.ts";
+import { PeerCopies } from "./peer-copies.ts";
 import { HEARTBEAT_MS, Replicator } from "./replicator.ts";
 
 /** Every running replica has been heard by then. */
@@ -74,8 +76,9 @@ export interface ClusterContext {
   readonly clusterClock: Clock;
   readonly log: Log;
   readonly epoch: number;
-  /** The replicas that the last run knew. */
-  readonly formerPeers: readonly ReplicaAddress[];
+  readonly store: Pick<RegistryStore, "peerCopies">;
+  /** What the last run saved. */
+  readonly loaded: Pick<LoadedState, "header" | "peerCopies">;
 }
 
 /** What the program does for the cluster. */
@@ -107,6 +110,7 @@ export class Cluster {
   readonly #context: ClusterContext;
   readonly #caughtUp: MonotonicReads;
   readonly #orphans: OrphanKeeper | undefined;
+  readonly #copies: PeerCopies | undefined;
   readonly #laterLife = new LaterLife(TWIN_HEARD_WITHIN_MS);
   readonly #ends: (() => void)[] = [];
   #duties: ClusterDuties | undefined;
@@ -142,7 +146,12 @@ export class Cluster {
     });
     const isSynced = () => this.isSynced;
     this.missing = new MissingReplicas({
-      ...{ clock, members, selfId: self.replicaId, formerPeers: context.formerPeers },
+      ...{
+        clock,
+        members,
+        selfId: self.replicaId,
+        formerPeers: context.loaded.header?.peers ?? [],
+      },
       ...{ address: options.address, prober: options.prober },
       isOneMachine: () => this.#isOneMachine(),
     });
@@ -154,7 +163,7 @@ export class Cluster {
       ...options,
       ...{ softwareVersion, flags, replicator: this.replicator, releases: this.releases },
       name: options.subjects.cluster,
-      members: () => this.#shown(),
+      members: () => missing.shown(),
       isSynced,
       identity: () => members.membership.identity(clock.nowMs()),
       orphans: () => this.#orphans?.counts,
@@ -171,6 +180,7 @@ export class Cluster {
       isSynced,
     });
     registry.observe(this.replicator);
+    this.#copies = context.store.peerCopies && this.#peerCopies(context.store.peerCopies);
   }
 
   start(duties: ClusterDuties): void {
@@ -195,6 +205,7 @@ export class Cluster {
     this.#ends.push(
       () => this.#orphans?.stop(),
       () => this.missing.stop(),
+      () => this.#copies?.write(),
       repeat(clock, MEMBERSHIP_TICK_MS, () => {
         this.#askWitness();
         this.members.tick();
@@ -205,6 +216,7 @@ export class Cluster {
         this.#raiseEpoch();
         if (this.members.hearsAny) registry.records.hlc.rewind(clusterClock.wallMs());
         this.releases.review();
+        this.#copies?.tick();
         duties.balance();
       }),
     );
@@ -242,7 +254,7 @@ export class Cluster {
    * without one they are the running cluster, and this replica does not know their instances.
    */
   get maySettle(): boolean {
-    if (!this.isSynced || this.contact.isCutOff) return false;
+    if (!this.isSynced || this.contact.isCutOff || this.#copies?.isPending) return false;
     return this.releases.strays.length === 0 || this.#hasAllOfSettledPeer();
   }
 
@@ -263,14 +275,6 @@ export class Cluster {
     else membership.witness = isHere ? "here" : "elsewhere";
   }
 
-  /** One that said goodbye, runs again and is not heard needs an operator as much as a dead one. */
-  #shown(): MemberView[] {
-    return this.list().map((one) => {
-      const isBack = one.state === "left" && !this.missing.isDown(one.origin.replicaId);
-      return isBack && one.silentMs >= DEAD_AFTER_MS ? { ...one, state: "dead" } : one;
-    });
-  }
-
   #gateFacts(): GateFacts {
     const { isConnected, sinceMs } = this.#options.bus.state;
     const hasListened = isConnected && this.#context.clock.nowMs() - sinceMs >= HEARD_WITHIN_MS;
@@ -281,6 +285,7 @@ export class Cluster {
   /** While cut off, a replica cannot know what is missing; afterwards that has to arrive first. */
   #tellCompleteness(): void {
     const { discovery, clock } = this.#context;
+    this.#restoreCopies();
     if (discovery.awaitsPeers && clock.nowMs() - this.#startedAtMs >= WAIT_FOR_PEERS_MS)
       discovery.metPeers();
     if (this.contact.isCutOff) discovery.setCutOff(true);
@@ -289,6 +294,12 @@ export class Cluster {
       if (discovery.awaitsPeers) discovery.metPeers();
       if (!discovery.isRestored && this.#hasAllOfSettledPeer()) discovery.restored();
     }
+  }
+
+  #restoreCopies(): void {
+    if (this.#copies?.isPending !== true || !this.isSynced) return;
+    const heard = this.list().filter(({ state }) => state === "alive");
+    this.#copies.restore(heard, this.contact.isCutOff);
   }
 
   #hasAllOfSettledPeer(): boolean {
@@ -355,6 +366,12 @@ export class Cluster {
     log.warn({ epoch }, "peers know a later run of this replica: was its clock set back?");
     this.members.membership.raised(epoch);
     this.replicator.raise(epoch);
+  }
+
+  #peerCopies(store: PeerCopyStore): PeerCopies {
+    const { registry, clusterClock: clock, log, loaded } = this.#context;
+    const parts = { store, registry, clock, log, replicator: this.replicator };
+    return new PeerCopies({ ...parts, codec: this.#options.codec, saved: loaded.peerCopies });
   }
 
   #orphanKeeper(prober: Prober<TcpProbeTarget>): OrphanKeeper {

@@ -11,6 +11,8 @@ const MAX_EARLY = 10_000;
 /** The same after this long. A date matters only between processes of one id, whereas callers miss the instance. */
 const MAX_WAIT_MS = 10_000;
 
+type Early = StateEntry & { readonly sinceMs: number; readonly senders: ReadonlySet<string> };
+
 const NOTHING = { isNews: false, isOutdated: false };
 
 /** Merges what other replicas know into the registry. */
@@ -19,7 +21,7 @@ export class IncomingStates {
   readonly #clock: Clock;
   readonly #isHeard: (replicaId: string) => boolean;
   /** Instances whose first registration lies too far ahead: they would win over all others. */
-  readonly #early = new Map<string, StateEntry & { readonly sinceMs: number }>();
+  readonly #early = new Map<string, Early>();
 
   /** @param clock its wall time is the cluster's: other replicas' timestamps are checked against it */
   constructor(registry: Registry, clock: Clock, isHeard: (replicaId: string) => boolean) {
@@ -40,6 +42,12 @@ export class IncomingStates {
       .length;
   }
 
+  /** Whether a change of that replica waits, perhaps behind a later process of another one. */
+  holdsBack(replicaId: string): boolean {
+    const isSender = ({ senders }: Early): boolean => senders.has(replicaId);
+    return this.earlyOf(replicaId) > 0 || [...this.#early.values()].some(isSender);
+  }
+
   /** @param from the replica that sent it. @returns see `Registry.merge` */
   merge(entry: StateEntry, from = ""): ReturnType<Registry["merge"]> {
     if (!this.#isEarly(entry, this.#clock.wallMs())) return this.#apply(entry, from);
@@ -47,7 +55,9 @@ export class IncomingStates {
     const waiting = this.#early.get(key);
     if (waiting === undefined && this.#early.size >= MAX_EARLY) return this.#apply(entry, from);
     const state = join(waiting?.state ?? [], entry.state);
-    this.#early.set(key, { ...entry, state, sinceMs: waiting?.sinceMs ?? this.#clock.nowMs() });
+    const senders = new Set(waiting?.senders).add(from);
+    const sinceMs = waiting?.sinceMs ?? this.#clock.nowMs();
+    this.#early.set(key, { ...entry, state, sinceMs, senders });
     return NOTHING;
   }
 

@@ -2,12 +2,26 @@ import { parseHostPort } from "../../../core/model/host-port.ts";
 import { isLoopback } from "../../../core/model/loopback.ts";
 import { knownReplicas } from "../../../core/replication/hearsay.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
-import { FORGET_AFTER_MS, SUSPECT_AFTER_MS } from "../../../core/replication/membership.ts";
+import {
+  DEAD_AFTER_MS,
+  FORGET_AFTER_MS,
+  SUSPECT_AFTER_MS,
+} from "../../../core/replication/membership.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
 import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
 import { type ClusterMembers, isGivenUp, isSilent } from "./cluster-members.ts";
 import { ReplicaPorts } from "./replica-ports.ts";
+
+const NEVER_HEARD = {
+  state: "dead",
+  seq: 0,
+  received: [],
+  softwareVersion: "",
+  capabilities: [],
+  flags: { isLeaving: false, isIsolated: false, isSettled: false },
+  clockOffsetMs: 0,
+} as const;
 
 export interface MissingReplicasOptions {
   readonly clock: Clock;
@@ -54,6 +68,20 @@ export class MissingReplicas {
         this.#missing(origin.replicaId, address, silentMs, false),
       );
     return [...silent, ...this.#unmetPeers(), ...this.#mentioned(members)];
+  }
+
+  /** For operators: one that runs again after its goodbye, or has not come back since this one started, needs them as a dead one does. */
+  shown(): MemberView[] {
+    const members = this.#members().map((one): MemberView => {
+      const isBack = one.state === "left" && !this.isDown(one.origin.replicaId);
+      return isBack && one.silentMs >= DEAD_AFTER_MS ? { ...one, state: "dead" } : one;
+    });
+    const unmet = this.#unmetPeers()
+      .filter(({ silentMs }) => silentMs >= DEAD_AFTER_MS)
+      .map(({ replicaId, address, silentMs }): MemberView => {
+        return { ...NEVER_HEARD, origin: { replicaId, epoch: 0 }, address, silentMs };
+      });
+    return [...members, ...unmet];
   }
 
   /** Whether a replica is known to have no clients. */

@@ -322,7 +322,7 @@ export class Replicator {
       const { received, heardAtMs } = peer;
       const { replicaId, epoch, sequence } = received.position;
       // Records that wait for their time have arrived, but no client gets them.
-      const seq = received.isLoaded && this.incoming.earlyOf(replicaId) === 0 ? sequence : 0;
+      const seq = received.isLoaded && !this.incoming.holdsBack(replicaId) ? sequence : 0;
       const times = { silentMs: nowMs - heardAtMs, echoMs: peer.echoMs(nowMs) };
       return { replicaId, epoch, seq, heardEpoch: epoch, ...times };
     });

@@ -1,0 +1,96 @@
+import { expect, test } from "vitest";
+import { aLease } from "../../../../test/support/builders.ts";
+import { anInput } from "../../../../test/support/control-plane.ts";
+import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import { noRegistryStore } from "../../../io/no-registry-store.ts";
+import type { LoadedState, RegistryStore } from "../../../ports/registry-store.ts";
+import type { ControlPlane } from "../start.ts";
+
+function aDisk(): RegistryStore {
+  let saved: LoadedState = noRegistryStore.load();
+  return {
+    load: () => saved,
+    appendJournal: async () => undefined,
+    close: async () => undefined,
+    async writeSnapshot(records, header) {
+      saved = { ...saved, header, records: [...records] };
+    },
+    peerCopies: {
+      async write(messages, savedAtWallMs) {
+        saved = { ...saved, peerCopies: { messages: [...messages], savedAtWallMs } };
+      },
+    },
+  };
+}
+
+/** The instance `a` is registered at `three`. */
+async function three() {
+  const cluster = new FakeCluster();
+  const disks = { one: aDisk(), two: aDisk(), three: aDisk() };
+  const start = (id: keyof typeof disks, node = `${id} again`, store = disks[id]) =>
+    cluster.replica(id, node, { store, settleAfterMs: 30_000 });
+  const planes = (["one", "two", "three"] as const).map((id) => start(id, id));
+  const [one, two, owner] = planes as [ControlPlane, ControlPlane, ControlPlane];
+  await cluster.pass(35_000, 250);
+  owner.replica.register(anInput({ id: "a", leaseMs: 300_000 }));
+  await cluster.pass(5_000, 250);
+  const stop = async (...stopped: ControlPlane[]) => {
+    for (const plane of stopped) void plane.stop();
+    await cluster.pass(1_000, 250);
+  };
+  return { cluster, start, stop, one, two, owner };
+}
+
+const countAt = ({ replica }: ControlPlane) => replica.registry.instanceCount;
+
+test.each([
+  ["a minute", 60_000],
+  ["a night", 30_000_000],
+])("after all were down for %s, the instances of one that stays away are served", async (_, ms) => {
+  const { cluster, start, stop, one, two, owner } = await three();
+  await stop(one, two, owner);
+  cluster.refused.add("three:7400");
+  cluster.clock.advance(ms);
+  const again = [start("one"), start("two")];
+  await cluster.pass(4_000, 250);
+  expect(again.map(countAt)).toEqual([1, 1]);
+  await cluster.pass(120_000, 250);
+  expect(again.map(countAt)).toEqual([1, 1]);
+  expect(again[0]?.admin.cluster()?.members).toContainEqual(
+    expect.objectContaining({ id: "three", state: "dead" }),
+  );
+});
+
+test("an owner that starts with them, and without its disk, gets its instances back", async () => {
+  const { cluster, start, stop, one, two, owner } = await three();
+  await stop(one, two, owner);
+  const again = [start("one"), start("two"), start("three", "new", aDisk())];
+  await cluster.pass(8_000, 250);
+  expect(again.map(countAt)).toEqual([1, 1, 1]);
+});
+
+test.each([
+  ["a minute", 60_000, 1],
+  ["hours, whose ends are forgotten", 8_000_000, 0],
+])("one that starts cut off after %s", async (_, ms, count) => {
+  const { cluster, start, stop, one } = await three();
+  await stop(one);
+  cluster.clock.wallStepMs = ms;
+  const again = start("one");
+  cluster.network.disconnect("one again");
+  await cluster.pass(12_000, 250);
+  expect(countAt(again)).toBe(count);
+});
+
+test("what ended while a replica was down is not served by it for a moment", async () => {
+  const { cluster, start, stop, one, owner } = await three();
+  await stop(one);
+  await owner.replica.deregister(aLease("a"));
+  const again = start("one");
+  const counts = new Set<number>();
+  for (let i = 0; i < 100; i++) {
+    await cluster.pass(100, 100);
+    counts.add(countAt(again));
+  }
+  expect([...counts]).toEqual([0]);
+});

@@ -1,0 +1,135 @@
+import { served } from "../../../core/registry/instance-state.ts";
+import type { MemberView } from "../../../core/replication/member.ts";
+import type { StateEntry } from "../../../core/replication/messages.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { PeerCopyStore, SavedPeerCopies } from "../../../ports/registry-store.ts";
+import type { ReplicationCodec } from "../../../ports/replication-codec.ts";
+import type { JournaledRegistry } from "../registry/journaled-registry.ts";
+import type { Replicator } from "./replicator.ts";
+
+/** The owners save their instances each second; these copies only stand in for an owner that is missing. */
+const INTERVAL_MS = 3_000;
+
+/** Also without a change, so that the file's date says when this replica last ran. */
+const REWRITE_MS = 300_000;
+
+/** As for snapshots: writing takes at most a twentieth of the time. */
+const PAUSE_FACTOR = 20;
+
+/** 1 to 3 ms of work. */
+const ENTRIES_PER_MESSAGE = 250;
+
+export interface PeerCopiesOptions {
+  readonly store: PeerCopyStore;
+  /** Of the last run. */
+  readonly saved: SavedPeerCopies | undefined;
+  readonly codec: ReplicationCodec;
+  readonly replicator: Pick<Replicator, "incoming" | "own">;
+  readonly registry: JournaledRegistry;
+  /** With the cluster's wall time. */
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * Keeps the instances of other replicas on this one's disk, for a start at which their owner is missing or has lost its own.
+ * They are merged only after the replicas that are heard have told what ended meanwhile.
+ */
+export class PeerCopies {
+  readonly #options: PeerCopiesOptions;
+  /** The last run's, until they are merged or dropped. The file is not replaced before. */
+  #saved: SavedPeerCopies | undefined;
+  #isChanged = false;
+  #writtenAtMs = Number.NEGATIVE_INFINITY;
+  #dueAtMs = 0;
+  #hasFailed = false;
+
+  constructor(options: PeerCopiesOptions) {
+    this.#options = options;
+    this.#saved = options.saved;
+    options.registry.observe(this);
+  }
+
+  get isPending(): boolean {
+    return this.#saved !== undefined;
+  }
+
+  upserted(): void {
+    this.#isChanged = true;
+  }
+
+  removed(): void {
+    this.#isChanged = true;
+  }
+
+  /** @param heard the replicas whose instances have all arrived. */
+  restore(heard: readonly MemberView[], isCutOff: boolean): void {
+    const { registry, clock } = this.#options;
+    if (this.#saved === undefined) return;
+    // A replica that ran meanwhile may have forgotten their ends, and would take them for news.
+    const isOld = clock.wallMs() - this.#saved.savedAtWallMs > registry.records.retentionMs / 2;
+    if (isOld && isCutOff) return;
+    const entries = this.#saved.messages.flatMap((bytes) => this.#entriesIn(bytes));
+    this.#saved = undefined;
+    const knowing = heard.filter(({ flags }) => isOld || flags.isSettled);
+    if (isOld && heard.some(({ flags }) => flags.isSettled)) return;
+    const missing = entries.filter(({ state }) => {
+      const owner = served(state)?.attachment.owner.replicaId;
+      return !knowing.some(({ origin }) => origin.replicaId === owner);
+    });
+    this.#merge(missing);
+  }
+
+  /** To be called each second. */
+  tick(): void {
+    const nowMs = this.#options.clock.nowMs();
+    const isStale = this.#isChanged || nowMs - this.#writtenAtMs >= REWRITE_MS;
+    if (isStale && nowMs >= this.#dueAtMs) this.write();
+  }
+
+  write(): void {
+    const { store, clock, log } = this.#options;
+    if (this.#saved !== undefined) return;
+    const startedMs = clock.nowMs();
+    [this.#isChanged, this.#writtenAtMs, this.#dueAtMs] = [false, startedMs, Number.MAX_VALUE];
+    const ended = (error?: Error): void => {
+      const nowMs = clock.nowMs();
+      this.#dueAtMs = nowMs + Math.max(INTERVAL_MS, PAUSE_FACTOR * (nowMs - startedMs));
+      this.#isChanged ||= error !== undefined;
+      if (error !== undefined && !this.#hasFailed)
+        log.warn({}, `the instances of other replicas could not be saved: ${error.message}`);
+      this.#hasFailed = error !== undefined;
+    };
+    store.write(this.#messages(), clock.wallMs()).then(() => ended(), ended);
+  }
+
+  /** The others have compared their instances with this replica already, so it tells them. */
+  #merge(entries: readonly StateEntry[]): void {
+    const { replicator, registry, log } = this.#options;
+    const news = entries.filter((entry) => replicator.incoming.merge(entry).isNews);
+    if (news.length === 0) return;
+    for (const { service, id } of news) replicator.own.written(service, id);
+    registry.publish();
+    log.info({ count: news.length }, "restored the saved instances of other replicas");
+  }
+
+  #entriesIn(bytes: Uint8Array): readonly StateEntry[] {
+    const message = this.#options.codec.decode(bytes);
+    return message?.type === "changes" ? message.entries : [];
+  }
+
+  *#messages(): Iterable<Uint8Array> {
+    const { registry, codec, replicator } = this.#options;
+    const { origin } = replicator.own.log;
+    const records = [...registry.records.foreign.values()].flatMap((group) => [...group.members()]);
+    for (let at = 0; at < records.length; at += ENTRIES_PER_MESSAGE) {
+      const entries = records
+        .slice(at, at + ENTRIES_PER_MESSAGE)
+        .filter(({ isGone }) => !isGone)
+        .map(({ service, id, state }) => ({ service: service.key, id, state }));
+      if (entries.length > 0)
+        yield codec.encode({ type: "changes", origin, prevSeq: 0, seq: entries.length, entries });
+    }
+  }
+}

@@ -1,0 +1,39 @@
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import type { PeerCopyStore, SavedPeerCopies } from "../../ports/registry-store.ts";
+import { readChecksummed, writeChecksummed } from "./checksummed.ts";
+import { PEER_COPIES_FILE } from "./formats.ts";
+
+export class PeerCopiesFile implements PeerCopyStore {
+  readonly path: string;
+  /** Orders the writes; never rejects. */
+  writing: Promise<void> = Promise.resolve();
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  /** @returns the problem as text when the file cannot be used, and `undefined` when it is missing */
+  read(): SavedPeerCopies | string | undefined {
+    const file = readChecksummed(this.path, PEER_COPIES_FILE);
+    if (file.kind !== "ok") return file.kind === "corrupt" ? file.reason : undefined;
+    try {
+      const reader = new BinaryReader(file.body);
+      const savedAtWallMs = reader.double();
+      const messages: Uint8Array[] = [];
+      while (reader.pos < reader.len) messages.push(reader.bytes());
+      return { savedAtWallMs, messages };
+    } catch {
+      return "it is incomplete";
+    }
+  }
+
+  write(messages: Iterable<Uint8Array>, savedAtWallMs: number): Promise<void> {
+    function* body(): Generator<Uint8Array> {
+      yield new BinaryWriter().double(savedAtWallMs).finish();
+      for (const message of messages) yield new BinaryWriter().bytes(message).finish();
+    }
+    const written = this.writing.then(() => writeChecksummed(this.path, PEER_COPIES_FILE, body()));
+    this.writing = written.catch(() => undefined);
+    return written;
+  }
+}
