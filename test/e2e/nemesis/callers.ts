@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import type { Machine } from "../cluster/network.ts";
 import { describe, httpCall } from "./http-call.ts";
 import { type Mesh, SERVICE_NAMES } from "./mesh.ts";
@@ -14,6 +15,8 @@ const REQUEST_TIMEOUT_MS = 20_000;
 /** Beside the agent of its zone. */
 const GATEWAY_PORTS = { http: 8080, admin: 15002 };
 
+const PROGRAM = fileURLToPath(new URL("web-program.ts", import.meta.url));
+
 /** The header that a service's Route adds to responses. */
 export const STAMP_HEADER = "x-stamp";
 
@@ -26,22 +29,30 @@ export interface Caller {
   readonly adminOrigin: string;
   /** Follows the name of a service in `Host`. */
   readonly domain: string;
+  /** Of an agent's instance of `web`, which only probes call. */
+  readonly inbound?: string;
 }
 
 /** An agent in each zone, and a gateway in the last one. */
 export function startCallers(mesh: Mesh): Promise<Caller[]> {
   const starts = mesh.zones.flatMap(({ callerMachine: machine }, zone) => {
     const listen = `${machine.ip}:${PORTS.proxy}`;
+    const id = `web-${zone + 1}`;
+    mesh.stage.script(id, PROGRAM, [`${PORTS.program}`], machine.within);
+    const inbound = `${machine.ip}:${PORTS.inbound}`;
     const settings = {
       listen,
       admin: `${machine.ip}:${PORTS.agentAdmin}`,
       subscribe: SERVICE_NAMES,
+      instances: [{ service: "web", id, port: PORTS.program, inbound }],
+      drainDeadline: "0s",
     };
     const agent = {
       name: `caller-${zone + 1}`,
       machine,
       origin: `http://${listen}`,
       domain: "weir",
+      inbound,
     };
     const own = [start(mesh, zone, "agent", agent, settings)];
     if (zone < mesh.zones.length - 1) return own;

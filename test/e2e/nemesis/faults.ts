@@ -4,6 +4,8 @@ import type { Caller } from "./callers.ts";
 import type { FaultRecord } from "./history.ts";
 import type { Mesh } from "./mesh.ts";
 import type { FaultKind, PlannedFault } from "./schedule.ts";
+import type { Backups } from "./security/backups.ts";
+import type { Probes } from "./security/probes.ts";
 import type { Zone } from "./zones.ts";
 
 /** Far beyond every lease, and within the life of a certificate. */
@@ -12,11 +14,19 @@ const AHEAD_SECONDS = 3_600;
 /** Certificates are valid from ten minutes before they were made. */
 const BEHIND_SECONDS = 480;
 
-interface Target {
+/** Beyond the life of every certificate and token, and the 30 days in which a member may still renew. */
+const MONTHS_SECONDS = 75 * 86_400;
+
+interface Scene {
   readonly mesh: Mesh;
+  readonly callers: readonly Caller[];
+  readonly probes: Probes;
+  readonly backups: Backups;
+}
+
+interface Target extends Scene {
   readonly zone: Zone;
   readonly others: readonly Zone[];
-  readonly callers: readonly Caller[];
   /** Resolves when the fault is to be repaired. */
   readonly hold: () => Promise<void>;
 }
@@ -105,6 +115,25 @@ const FAULTS: Readonly<Record<FaultKind, Fault>> = {
     replica.joinToken = undefined;
     return { wipes: replica.name };
   },
+  "restore-replica": async ({ backups, zone: { replica }, hold }) => {
+    const backup = await backups.oldestOf(replica);
+    await replica.process.end("SIGKILL");
+    await replica.wipe();
+    await backups.restore(backup);
+    // At once, so that it starts within the fault of the network.
+    await Promise.all([replica.process.start(), hold()]);
+    return { wipes: replica.name };
+  },
+  "clone-replica": async ({ mesh, zone: { replica, natsMachine }, probes, hold }) => {
+    // That machine has the ports free, and is on the same side of most partitions.
+    const copy = await replica.copy(`copy-${mesh.recorder.nowMs()}`, natsMachine);
+    const stopProbes = probes.atReplica(copy);
+    await copy.process.start();
+    await hold();
+    stopProbes();
+    await copy.process.end("SIGTERM");
+    return undefined;
+  },
   "kill-caller": async ({ zone, callers, hold }) => {
     const victims = callers.filter(({ machine }) => machine === zone.callerMachine);
     await Promise.all(victims.map(({ process }) => process.end("SIGKILL")));
@@ -114,20 +143,19 @@ const FAULTS: Readonly<Record<FaultKind, Fault>> = {
   },
   "clock-ahead": wrongClock(AHEAD_SECONDS),
   "clock-behind": wrongClock(-BEHIND_SECONDS),
+  "clock-months-ahead": wrongClock(MONTHS_SECONDS),
+  "clock-months-behind": wrongClock(-MONTHS_SECONDS),
 };
 
 /** Runs the faults of a schedule, and records them. Resolves when all are repaired. */
-export async function inflict(
-  mesh: Mesh,
-  callers: readonly Caller[],
-  schedule: readonly PlannedFault[],
-): Promise<void> {
-  const { recorder, stage, zones } = mesh;
+export async function inflict(scene: Scene, schedule: readonly PlannedFault[]): Promise<void> {
+  const { recorder, stage, zones } = scene.mesh;
   const running: { readonly planned: PlannedFault; readonly repaired: Promise<void> }[] = [];
   const run = async ({ kind, zone: at, forMs }: PlannedFault) => {
     const zone = zones[at] as Zone;
     const name = `${kind} in zone ${at + 1}`;
-    const target = { mesh, zone, callers, others: zones.filter((other) => other !== zone) };
+    const others = zones.filter((other) => other !== zone);
+    const target = { ...scene, zone, others };
     stage.note(name);
     const record = await recorder.timed(async () => ({
       name,
@@ -152,7 +180,7 @@ export async function inflict(
 }
 
 function victimOf({ kind }: PlannedFault): string | undefined {
-  return /^(?:kill|stop|pause|wipe)-(?:all-)?(replica|nats|caller)/.exec(kind)?.[1];
+  return /^(?:kill|stop|pause|wipe|restore|clone)-(?:all-)?(replica|nats|caller)/.exec(kind)?.[1];
 }
 
 function partition(cutsOf: (target: Target) => readonly Cut[]): Fault {

@@ -96,6 +96,44 @@ export interface StampRecord extends Span {
   readonly stamp?: number;
 }
 
+/** What an operator did at one replica. One that is not confirmed may take effect at any later time. */
+export interface TrustChangeRecord extends Confirmation {
+  /** A token that expires does so at the end of the span. */
+  readonly action: "issue" | "delete" | "revoke" | "expire" | "rotate";
+  /** Ids of tokens, and holders. */
+  readonly subjects: readonly string[];
+  /** The least that the CA has after a rotation. */
+  readonly generation?: number;
+  readonly failure?: string;
+}
+
+/** The credential of a caller that shows none. */
+export const NO_IDENTITY = "a caller without an identity";
+
+/** A credential that was shown at a port of a replica or an agent. */
+export interface ProbeRecord extends Span {
+  readonly viewer: string;
+  readonly door: string;
+  /** The id of a token, or a holder. */
+  readonly credential: string;
+  readonly outcome: "allowed" | "refused" | "unanswered";
+  readonly detail?: string;
+}
+
+/** The active root, as a replica or a member knows it. */
+export interface RootRecord extends Span {
+  readonly viewer: string;
+  readonly pin: string;
+}
+
+/** The trust that a member has saved. */
+export interface TrustRecord extends RootRecord {
+  readonly generation: number;
+  readonly revoked: readonly string[];
+  /** Its certificate is of that generation. */
+  readonly isRenewed: boolean;
+}
+
 /** A program that ended although the run did not end it. */
 export interface ExitRecord {
   readonly atMs: number;
@@ -111,18 +149,28 @@ export interface History {
   readonly denials: DenialRecord[];
   readonly requests: RequestRecord[];
   readonly changes: ChangeRecord[];
+  readonly trustChanges: TrustChangeRecord[];
+  readonly probes: ProbeRecord[];
+  readonly trusts: TrustRecord[];
   readonly exits: ExitRecord[];
   /** When the run itself, and so every instance, got no time of a busy machine. */
   readonly stalls: Span[];
   /** What everybody says once all is repaired. */
   last: { readonly views: readonly ViewRecord[]; readonly stamps: readonly StampRecord[] };
+  lastTrust: {
+    /** Of the operator, one at each replica. */
+    readonly attempts: readonly TrustChangeRecord[];
+    readonly roots: readonly RootRecord[];
+    readonly members: readonly TrustRecord[];
+  };
 }
 
 /** Nothing has happened yet. */
 export function emptyHistory(): History {
   return {
     ...{ faults: [], processes: [], views: [], denials: [], requests: [], changes: [], exits: [] },
-    stalls: [],
+    ...{ trustChanges: [], probes: [], trusts: [], stalls: [] },
+    lastTrust: { attempts: [], roots: [], members: [] },
     last: { views: [], stamps: [] },
   };
 }

@@ -84,6 +84,13 @@ export class Mesh {
     return this.stage.command([...args, "--server", servers.join()]);
   }
 
+  /** As `command`. @returns its output. @throws Error with its message */
+  async demand(args: readonly string[], servers = this.addresses()): Promise<string> {
+    const { exit, stdout, stderr } = await this.command(args, servers);
+    if (exit !== 0) throw new Error(stderr.trim());
+    return stdout.trim();
+  }
+
   /** Calls a replica as clients of the other registries do: by TLS, with a token. */
   call(
     replica: ZoneReplica,
@@ -176,11 +183,8 @@ export class Mesh {
 
   /** JetStream refuses changes until it has elected its leaders. */
   #insist(args: readonly string[]): Promise<string> {
-    return waitUntil(`weir ${args.join(" ")}`, SETUP_TIMEOUT_MS, async () => {
-      const { exit, stdout, stderr } = await this.command(args);
-      if (exit === 0) return stdout.trim();
-      await delay(1_000);
-      throw new Error(stderr);
-    });
+    return waitUntil(`weir ${args.join(" ")}`, SETUP_TIMEOUT_MS, () =>
+      this.demand(args).catch((error: unknown) => delay(1_000).then(() => Promise.reject(error))),
+    );
   }
 }

@@ -7,20 +7,31 @@ import { findLibfaketime } from "../alarms/faked-time.ts";
 import { Network } from "../cluster/network.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { sendLoad, startCallers } from "./callers.ts";
+import { type Caller, sendLoad, startCallers } from "./callers.ts";
 import { changeRoute, readStamps } from "./changes.ts";
 import { checkHistory, summarise } from "./checker/check-history.ts";
 import { neverReady, wrongEnd } from "./checker/end-laws.ts";
 import { RECOVERY_MS, SPREAD_MS, Timeline } from "./checker/timeline.ts";
+import { wrongTrustAtEnd } from "./checker/trust-laws.ts";
 import { Deployment } from "./deploys.ts";
 import { inflict } from "./faults.ts";
+import type { History } from "./history.ts";
 import { Mesh, SERVICE_NAMES } from "./mesh.ts";
 import { Recorder } from "./recorder.ts";
 import { SMALL_SCHEDULE, scheduleOf } from "./schedule.ts";
+import { Operator } from "./security/operator.ts";
+import { Probes } from "./security/probes.ts";
+import { observeTrust, readRoots, readTrust } from "./security/trust-readings.ts";
 import { lookAtAll, observe, type View, viewsOf } from "./views.ts";
 
-/** Between two deploys of a service, and two changes of resources, on average. */
-const PAUSES_MS = { deploy: 16_000, change: 8_000 };
+/** Between two deploys of a service, and two of the operator's steps of each kind, on average. */
+const PAUSES_MS = {
+  deploy: 16_000,
+  change: 8_000,
+  credentials: 6_000,
+  rotation: 70_000,
+  backup: 60_000,
+};
 
 /** After the last repair, for an instance whose replica died to be probed and removed. */
 const END_TIMEOUT_MS = 90_000;
@@ -69,7 +80,14 @@ async function exercise(mesh: Mesh, seed: number, isSmall: boolean): Promise<voi
   clearTimeout(patience);
   if (recorder.isOver) throw new Error("the first instances did not become ready");
   const callers = await startCallers(mesh);
-  await Promise.all([mesh.settled(), delay(SPREAD_MS)]);
+  const operator = new Operator(mesh, randomOf(22));
+  await Promise.all([mesh.settled(), operator.prepare()]);
+  const probes = new Probes(mesh, operator.tried, randomOf(23));
+  for (const replica of mesh.replicas) probes.atReplica(replica);
+  for (const caller of callers) probes.atCaller(caller);
+  observeTrust(mesh, callers);
+  // All that was done so far is due before the first fault.
+  await delay(SPREAD_MS + Math.max(0, lastChangeMs(recorder.history) - recorder.nowMs()) + 500);
   stage.note(`the mesh runs; time 0 was ${recorder.startedAt.toISOString()}`);
   const views = viewsOf(mesh, callers);
   for (const view of views) observe(mesh, view);
@@ -88,32 +106,55 @@ async function exercise(mesh: Mesh, seed: number, isSmall: boolean): Promise<voi
   const work = Promise.all([
     ...deployments.map((one, at) => keep(30 + at, PAUSES_MS.deploy, () => one.deploy())),
     keep(21, PAUSES_MS.change, () => changeRoute(mesh, routes)),
+    keep(24, PAUSES_MS.credentials, () => operator.changeCredentials()),
+    keep(25, isSmall ? PAUSES_MS.change : PAUSES_MS.rotation, () => operator.rotate()),
+    keep(26, PAUSES_MS.backup, () => operator.backups.make()),
   ]);
   recorder.background(work);
+  const schedule = isSmall ? SMALL_SCHEDULE : scheduleOf(seed);
   try {
-    await inflict(mesh, callers, isSmall ? SMALL_SCHEDULE : scheduleOf(seed));
+    await inflict({ mesh, callers, probes, backups: operator.backups }, schedule);
   } finally {
     isBusy = false;
   }
-  await awaitEnd(mesh, views, work);
+  await awaitEnd(mesh, work, () => lookLast(mesh, views, callers, operator));
+}
+
+function lastChangeMs({ changes, trustChanges }: History): number {
+  return Math.max(0, ...[...changes, ...trustChanges].map(({ endMs }) => endMs));
+}
+
+async function lookLast(
+  mesh: Mesh,
+  views: readonly View[],
+  callers: readonly Caller[],
+  operator: Operator,
+): Promise<Pick<History, "last" | "lastTrust">> {
+  const stamps = await readStamps(mesh);
+  const [attempts, roots] = [await operator.tryEverywhere(), await readRoots(mesh)];
+  return {
+    lastTrust: { attempts, roots, members: readTrust(mesh, callers) },
+    last: { stamps, views: await lookAtAll(mesh, views) },
+  };
 }
 
 /** Looks until all is as it must be, or the time for that is over. A look during a stall does not count. */
-async function awaitEnd(mesh: Mesh, views: readonly View[], work: Promise<unknown>): Promise<void> {
+async function awaitEnd(
+  mesh: Mesh,
+  work: Promise<unknown>,
+  look: () => Promise<Partial<History>>,
+): Promise<void> {
   const { recorder } = mesh;
   const { history } = recorder;
   const repairedMs = recorder.nowMs();
   await Promise.race([work, delay(END_TIMEOUT_MS / 2, undefined, { ref: false })]);
-  const lastMs = Math.max(repairedMs + RECOVERY_MS, ...history.changes.map(({ endMs }) => endMs));
+  const lastMs = Math.max(repairedMs + RECOVERY_MS, lastChangeMs(history));
   await delay(Math.max(0, lastMs + SPREAD_MS - recorder.nowMs()));
   for (;;) {
-    const stamps = await readStamps(mesh);
-    const { startMs, endMs } = await recorder.timed(async () => {
-      history.last = { stamps, views: await lookAtAll(mesh, views) };
-      return {};
-    });
+    const { startMs, endMs, ...last } = await recorder.timed(look);
+    Object.assign(history, last);
     const timeline = new Timeline(history);
-    if (wrongEnd(timeline).length + neverReady(timeline).length === 0) return;
+    if ([wrongEnd, wrongTrustAtEnd, neverReady].every((law) => law(timeline).length === 0)) return;
     if (endMs > repairedMs + END_TIMEOUT_MS && timeline.isCalm({ startMs, endMs })) return;
     if (endMs > repairedMs + BUSY_TIMEOUT_MS)
       throw new Error("this machine is too busy to judge the end");
@@ -127,16 +168,22 @@ async function verdict(stage: Stage, { history, startedAt }: Recorder, seed: num
     const report = JSON.stringify({ seed, startedAt, violations, ...history });
     await writeFile(join(stage.directory, "history.json"), report.replaceAll("},{", "},\n{"));
   }
+  const confirmed = (action: string): number =>
+    history.trustChanges.filter((one) => one.action === action && !one.failure).length;
   const figures = {
     seed,
     faults: history.faults.length,
     requests: history.requests.length,
     violations: violations.length,
+    wrongly_allowed: violations.filter(({ law }) => law === "wrongly-allowed").length,
     failed: history.requests.filter(({ failure }) => failure !== undefined).length,
     views: history.views.filter(({ refusal }) => refusal === undefined).length,
     processes: history.processes.length,
     stalls: history.stalls.length,
     changes: history.changes.filter(({ failure }) => failure === undefined).length,
+    refused_probes: history.probes.filter(({ outcome }) => outcome === "refused").length,
+    withdrawals: confirmed("delete") + confirmed("revoke"),
+    rotations: confirmed("rotate"),
   };
   return runOf("nemesis", figures, summarise(violations));
 }

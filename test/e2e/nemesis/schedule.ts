@@ -23,6 +23,8 @@ const REPLICA_FAULTS = [
   "pause-replica",
   "wipe-replica",
   "kill-all-replicas",
+  "restore-replica",
+  "clone-replica",
 ] as const;
 
 const OTHER_FAULTS = [
@@ -32,6 +34,8 @@ const OTHER_FAULTS = [
   "kill-caller",
   "clock-ahead",
   "clock-behind",
+  "clock-months-ahead",
+  "clock-months-behind",
 ] as const;
 
 /** Those in which a minority still has NATS, and so takes the others for dead in the end. */
@@ -66,10 +70,10 @@ const HASTY_MS = 4_000;
 
 const GAPS_MS = [CALM_MS, CALM_MS, HASTY_MS, HASTY_MS];
 
-/** A zone is split off, and meanwhile its replica is killed. */
+/** A zone is split off, and meanwhile its replica is restored from a backup. */
 export const SMALL_SCHEDULE: readonly PlannedFault[] = [
   { kind: "split-zone", zone: 0, atMs: 0, forMs: 15_000 },
-  { kind: "kill-replica", zone: 0, atMs: 5_000, forMs: 2_000 },
+  { kind: "restore-replica", zone: 0, atMs: 5_000, forMs: 2_000 },
 ];
 
 /** The faults of a seed. Every third one, from 2 on, has a partition that outlasts every timeout. */
@@ -127,10 +131,12 @@ function longPartition(random: Random): PlannedFault[] {
   // Early, and in the majority: a restart of the minority would start its five minutes anew.
   const early = { ...outer, forMs: 50_000 };
   const zone = (outer.zone + pick(random, [1, 2])) % ZONES.length;
+  const ofReplica = ["kill-replica", "pause-replica", "restore-replica"] as const;
+  const others = OTHER_FAULTS.filter((kind) => !kind.endsWith("-nats"));
   return [
     outer,
-    { ...within(random, early, pick(random, ["kill-replica", "pause-replica"] as const)), zone },
-    within(random, outer, pick(random, ["kill-caller", "clock-ahead", "clock-behind"] as const)),
+    { ...within(random, early, pick(random, ofReplica)), zone },
+    within(random, outer, pick(random, others)),
   ];
 }
 

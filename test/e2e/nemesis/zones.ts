@@ -1,5 +1,5 @@
-import { rm } from "node:fs/promises";
-import { join } from "node:path";
+import { cp, rm } from "node:fs/promises";
+import { basename, join } from "node:path";
 import { NatsServerProcess } from "../../support/nats-server.ts";
 import { FakedTime } from "../alarms/faked-time.ts";
 import type { Machine, Network } from "../cluster/network.ts";
@@ -11,7 +11,7 @@ import { Supervised } from "./supervised.ts";
 /** Each program has a machine of its own, and so its usual ports. */
 export const PORTS = {
   ...{ grpc: 7400, admin: 7401, consul: 8500, eureka: 8761, nacos: 9848 },
-  ...{ nats: 4222, routes: 6222, proxy: 15001, agentAdmin: 15000 },
+  ...{ nats: 4222, routes: 6222, proxy: 15001, agentAdmin: 15000, inbound: 18080, program: 8000 },
 };
 
 /** A replica's, a NATS server's and a caller's. */
@@ -28,7 +28,8 @@ export class ZoneReplica {
   readonly process: Supervised;
   /** For its next start. */
   joinToken: string | undefined;
-  readonly #stateDir: string;
+  readonly stateDir: string;
+  readonly #sibling: (name: string, machine: Machine) => ZoneReplica;
 
   constructor(
     stage: Stage,
@@ -40,9 +41,10 @@ export class ZoneReplica {
     this.name = name;
     this.machine = machine;
     this.clock = new FakedTime(join(stage.directory, `${name}.clock`));
-    this.#stateDir = join(stage.directory, name);
+    this.stateDir = join(stage.directory, name);
+    this.#sibling = (id, at) => new ZoneReplica(stage, recorder, id, at, more);
     const flags = {
-      ...{ "replica-id": name, "state-dir": this.#stateDir },
+      ...{ "replica-id": name, "state-dir": this.stateDir },
       ...{ listen: this.address("grpc"), advertise: this.address("grpc") },
       ...{ admin: this.address("admin"), consul: this.address("consul") },
       ...{ eureka: this.address("eureka"), nacos: this.address("nacos") },
@@ -65,7 +67,23 @@ export class ZoneReplica {
   }
 
   wipe(): Promise<void> {
-    return rm(this.#stateDir, { recursive: true, force: true });
+    return rm(this.stateDir, { recursive: true, force: true });
+  }
+
+  /** A replica with a copy of its disk, as a snapshot of a running machine gives it. It is not started. */
+  async copy(name: string, machine: Machine): Promise<ZoneReplica> {
+    const copy = this.#sibling(name, machine);
+    this.process.signal("SIGSTOP");
+    try {
+      // On another machine, the process that the lock names would not run.
+      const filter = (path: string) => basename(path) !== "lock";
+      const whole = () => cp(this.stateDir, copy.stateDir, { recursive: true, filter });
+      // A write that had begun may still rename its file.
+      await whole().catch(() => copy.wipe().then(whole));
+    } finally {
+      this.process.signal("SIGCONT");
+    }
+    return copy;
   }
 }
 

@@ -1,8 +1,10 @@
 import type { History } from "../history.ts";
 import { lostChanges, refusedChanges } from "./change-laws.ts";
+import { wronglyAllowed, wronglyRefused } from "./credential-laws.ts";
 import { neverReady, unaskedExits, wrongEnd } from "./end-laws.ts";
 import { failedRequests } from "./request-laws.ts";
 import { Timeline, type Violation } from "./timeline.ts";
+import { lostTrust, refusedTrustChanges, wrongTrustAtEnd } from "./trust-laws.ts";
 import { misleadingViews, wrongDenials } from "./view-laws.ts";
 
 const LAWS: readonly ((timeline: Timeline) => Violation[])[] = [
@@ -11,6 +13,11 @@ const LAWS: readonly ((timeline: Timeline) => Violation[])[] = [
   wrongDenials,
   refusedChanges,
   lostChanges,
+  wronglyAllowed,
+  wronglyRefused,
+  refusedTrustChanges,
+  lostTrust,
+  wrongTrustAtEnd,
   wrongEnd,
   neverReady,
   unaskedExits,

@@ -1,0 +1,83 @@
+import { NO_IDENTITY, type ProbeRecord } from "../history.ts";
+import { overlap, SPREAD_MS, type Timeline, type Violation } from "./timeline.ts";
+
+/** Nobody accepts a caller without an identity, nor a credential that it has refused, or whose end is due. */
+export function wronglyAllowed(timeline: Timeline): Violation[] {
+  const groups = Map.groupBy(timeline.history.probes, (one) => `${one.viewer} ${one.credential}`);
+  return [...groups.values()].flatMap((probes) => {
+    const reasons = reasonsToRefuse(timeline, probes);
+    return probes.flatMap((probe) => {
+      const reason = reasons.find(({ fromMs }) => fromMs <= probe.startMs);
+      if (probe.outcome !== "allowed" || reason === undefined) return [];
+      return violationAt(probe, "wrongly-allowed", `accepts ${probe.credential}, ${reason.text}`);
+    });
+  });
+}
+
+/** Without a fault, a valid credential is accepted. This also shows that the probes can get through. */
+export function wronglyRefused(timeline: Timeline): Violation[] {
+  const { probes, trustChanges } = timeline.history;
+  return probes.flatMap((probe) => {
+    const { credential, outcome, startMs, endMs, detail } = probe;
+    if (outcome === "allowed" || !timeline.isCalm({ startMs: startMs - SPREAD_MS, endMs }))
+      return [];
+    const [issue, end] = trustChanges.filter(({ subjects }) => subjects.includes(credential));
+    if (issue?.action !== "issue" || timeline.knownFrom(issue.endMs) > startMs) return [];
+    if (end !== undefined && end.startMs <= endMs) return [];
+    return violationAt(probe, "wrongly-refused", `${credential}: ${detail}`);
+  });
+}
+
+interface Reason {
+  readonly fromMs: number;
+  readonly text: string;
+}
+
+/** @param probes of one credential at one viewer */
+function reasonsToRefuse(timeline: Timeline, probes: readonly ProbeRecord[]): Reason[] {
+  const { viewer, credential } = probes[0] as ProbeRecord;
+  if (credential === NO_IDENTITY) return [{ fromMs: 0, text: "although the mesh is strict" }];
+  const end = timeline.history.trustChanges.find(
+    ({ action, subjects }) => action !== "issue" && subjects.includes(credential),
+  );
+  if (end === undefined) return [];
+  const refusal = firstRefusal(timeline, probes);
+  const isConfirmed = end.failure === undefined;
+  const reasons = [
+    isConfirmed && { fromMs: timeline.knownFrom(end.endMs), text: "whose end is due" },
+    isConfirmed && end.replica === viewer && { fromMs: end.endMs, text: "which it has ended" },
+    refusal !== undefined && { fromMs: refusal.endMs, text: "which it has refused" },
+  ];
+  return reasons.filter((reason) => reason !== false);
+}
+
+/**
+ * One that shows knowledge of the end, unlike a refusal for a wrong clock or an unknown root. A deleted token is only "not known",
+ * as is one that the viewer has not heard of: that proves something once it was accepted there, with the same disk.
+ */
+function firstRefusal(
+  { history }: Timeline,
+  probes: readonly ProbeRecord[],
+): ProbeRecord | undefined {
+  const wipes = history.faults.filter(({ wipes }) => wipes === probes[0]?.viewer);
+  let accepted: ProbeRecord | undefined;
+  for (const probe of probes) {
+    const { outcome, detail = "", startMs, endMs } = probe;
+    if (outcome === "allowed") accepted = probe;
+    if (outcome !== "refused") continue;
+    if (detail.includes("was revoked")) return probe;
+    if (accepted === undefined || accepted.endMs > startMs) continue;
+    const between = { startMs: accepted.startMs, endMs };
+    if (detail.includes("was deleted") && !wipes.some((wipe) => overlap(wipe, between)))
+      return probe;
+  }
+  return undefined;
+}
+
+function violationAt(
+  { viewer, door, startMs }: ProbeRecord,
+  law: string,
+  detail: string,
+): Violation {
+  return { law, atMs: startMs, subject: `${door} of ${viewer}`, detail };
+}

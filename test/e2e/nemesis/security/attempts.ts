@@ -1,0 +1,61 @@
+/** One try of a credential at one port, and what the answer means. */
+import { Agent } from "node:https";
+import { CONTROL_PLANE_NAME } from "../../../../src/core/identity/trust.ts";
+import { MeshError } from "../../../../src/core/model/mesh-error.ts";
+import { joined, renewed } from "../../../../src/io/member/enrol.ts";
+import { credentialOf } from "../../../../src/io/member/join-credential.ts";
+import { systemClock as clock } from "../../../../src/io/system-clock.ts";
+import type { ProbeRecord } from "../history.ts";
+import { describe, httpCall, KEEP_ALIVE } from "../http-call.ts";
+import type { Credential } from "./credentials.ts";
+
+/** What a port made of a credential. */
+export type Verdict = Pick<ProbeRecord, "outcome" | "detail">;
+
+/** A service may not read a replica's status, but this refusal shows that its identity was accepted. */
+const RECOGNISED = /spiffe:\S+ lacks the right/;
+
+const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
+
+const agents = new WeakMap<Credential, Agent>();
+
+/** A GET, on a connection that is new or was opened within the last seconds. */
+export async function request(url: string, credential: Credential): Promise<Verdict> {
+  const answer = await httpCall(url, {
+    ...(url.startsWith("https:") && { agent: agentOf(credential) }),
+    ...("token" in credential && { headers: { authorization: `Bearer ${credential.token}` } }),
+  });
+  if (answer.status === 200 || RECOGNISED.test(answer.text)) return { outcome: "allowed" };
+  const isRefusal = answer.status === 401 || answer.status === 403;
+  return { outcome: isRefusal ? "refused" : "unanswered", detail: describe(answer) };
+}
+
+/** Asks for a certificate: a join token joins, and a holder renews. */
+export async function enrol(address: string, credential: Credential): Promise<Verdict> {
+  const enrolling = { addresses: [address], clock, log: SILENT };
+  const token = "token" in credential ? credentialOf({ join: credential.token }) : undefined;
+  try {
+    if ("identity" in credential) await renewed(credential.identity, enrolling);
+    else if (token !== undefined) await joined(token, enrolling);
+    else throw new Error(`${credential.name} cannot ask for a certificate`);
+    return { outcome: "allowed" };
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error;
+    const outcome = error.code === "UNAUTHENTICATED" ? "refused" : "unanswered";
+    return { outcome, detail: error.message.slice(0, 200) };
+  }
+}
+
+function agentOf(credential: Credential): Agent {
+  const identity = "identity" in credential ? credential.identity : undefined;
+  const agent =
+    agents.get(credential) ??
+    new Agent({
+      ...{ ...KEEP_ALIVE, servername: CONTROL_PLANE_NAME },
+      // A replica with a wrong clock has a certificate that is not valid, and must be asked all the same.
+      rejectUnauthorized: false,
+      ...(identity && { key: identity.key, cert: identity.certificates[0] }),
+    });
+  agents.set(credential, agent);
+  return agent;
+}

@@ -1,0 +1,50 @@
+import { join } from "node:path";
+import {
+  namesOf,
+  readIdentity,
+  type SavedIdentity,
+} from "../../../../src/io/member/identity-folder.ts";
+import { NO_IDENTITY } from "../history.ts";
+import type { Mesh } from "../mesh.ts";
+
+/** What a caller shows. Its `name` is the id of a token, or a holder. */
+export type Credential = { readonly name: string } & (
+  | { readonly kind: "none" }
+  | { readonly kind: "bearer" | "join-token"; readonly token: string }
+  | { readonly kind: "reader" | "service"; readonly identity: SavedIdentity }
+);
+
+/** What an operator hands out. */
+export const GRANTS = ["bearer", "reader", "service"] as const;
+
+/** One of them. */
+export type Grant = (typeof GRANTS)[number];
+
+/** A caller that shows nothing. */
+export const STRANGER: Credential = { kind: "none", name: NO_IDENTITY };
+
+const OPTIONS: Readonly<Record<Grant, readonly string[]>> = {
+  bearer: ["--bearer", "--role=reader", "--name=guest"],
+  reader: ["--role=reader", "--name=guest", "--uses=100"],
+  service: ["--service=guest", "--uses=100"],
+};
+
+/** @returns a bearer token, or a join token with uses left and the holder that joined with it. @throws Error with what `weir` said */
+export async function issue(
+  mesh: Mesh,
+  grant: Grant,
+  server: string,
+  more: readonly string[] = [],
+): Promise<Credential[]> {
+  const create = ["token", "create", ...OPTIONS[grant], ...more, "-o", "json"];
+  const { token, id } = JSON.parse(await mesh.demand(create, [server]));
+  if (grant === "bearer") return [{ kind: grant, name: id, token }];
+  const folder = join(mesh.stage.directory, "guests", id);
+  await mesh.demand(["join", token, "--identity", folder], [server]);
+  const identity = readIdentity(folder);
+  if (identity === undefined) throw new Error(`weir join left no identity in ${folder}`);
+  return [
+    { kind: "join-token", name: id, token },
+    { kind: grant, name: namesOf(identity).holder, identity },
+  ];
+}

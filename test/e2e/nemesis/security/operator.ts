@@ -1,0 +1,127 @@
+import type { Random } from "../../../../src/core/model/random.ts";
+import type { TrustChangeRecord } from "../history.ts";
+import type { Mesh } from "../mesh.ts";
+import { pick } from "../schedule.ts";
+import type { ZoneReplica } from "../zones.ts";
+import { Backups } from "./backups.ts";
+import { type Credential, GRANTS, type Grant, issue, STRANGER } from "./credentials.ts";
+import { generationOfOperator } from "./trust-readings.ts";
+
+/** Of the token that ends by itself, before the first fault. */
+const SHORT_LIFE_MS = 5_000;
+
+type Outcome = Pick<TrustChangeRecord, "action" | "subjects" | "generation">;
+
+/** Hands out credentials, takes them back, and rotates the CA. Each command goes to one replica, so that the history knows who confirmed it. */
+export class Operator {
+  /** All that is worth trying. A join token is that only once it is deleted, since each success would be a holder. */
+  readonly tried: Credential[] = [STRANGER];
+  readonly backups: Backups;
+  readonly #mesh: Mesh;
+  readonly #random: Random;
+  readonly #valid: Credential[] = [];
+  #generation: number;
+
+  constructor(mesh: Mesh, random: Random) {
+    this.backups = new Backups(mesh);
+    this.#mesh = mesh;
+    this.#random = random;
+    this.#generation = generationOfOperator(mesh);
+  }
+
+  /** Leaves a backup that accepts one credential of each kind that the mesh refuses, and one that it still accepts. */
+  async prepare(): Promise<void> {
+    const { recorder } = this.#mesh;
+    const replica = this.#mesh.replica(0);
+    for (const grant of GRANTS) await this.#issue(replica, grant);
+    const doomed = this.#valid.splice(0);
+    for (const grant of GRANTS) await this.#issue(replica, grant);
+    const brief = await issue(this.#mesh, "bearer", replica.address("grpc"), [
+      `--ttl=${SHORT_LIFE_MS}ms`,
+    ]);
+    const startMs = recorder.nowMs();
+    recorder.history.trustChanges.push({
+      ...{ action: "expire", subjects: brief.map(({ name }) => name), replica: replica.name },
+      ...{ startMs, endMs: startMs + SHORT_LIFE_MS },
+    });
+    this.tried.push(...brief);
+    await this.backups.make();
+    for (const credential of doomed) await this.#withdraw(replica, credential);
+  }
+
+  /** Hands out or takes back one. */
+  async changeCredentials(): Promise<void> {
+    const replica = pick(this.#random, this.#mesh.replicas);
+    const [grant, isIssue] = [pick(this.#random, GRANTS), this.#random() < 0.35];
+    const at = Math.floor(this.#random() * this.#valid.length);
+    const [credential] = isIssue ? [] : this.#valid.splice(at, 1);
+    await (credential ? this.#withdraw(replica, credential) : this.#issue(replica, grant));
+  }
+
+  /** The root once, and then the issuers: the former root stays trusted for a day. */
+  async rotate(): Promise<void> {
+    const replica = pick(this.#random, this.#mesh.replicas);
+    await this.#record(replica, { action: "rotate", subjects: [] }, async (server) => {
+      await this.#mesh.demand(["ca", "rotate"], [server]).catch((error: Error) => {
+        if (!error.message.includes("the last rotation has not ended")) throw error;
+        return this.#mesh.demand(["ca", "rotate", "--issuers"], [server]);
+      });
+      return { generation: ++this.#generation };
+    });
+  }
+
+  /** Makes a token at each replica. Unlike other changes, these are not part of the history until the end. */
+  tryEverywhere(): Promise<TrustChangeRecord[]> {
+    const attempts = this.#mesh.replicas.map((replica) =>
+      this.#attempt(replica, { action: "issue", subjects: [] }, async (server) => {
+        await issue(this.#mesh, "bearer", server);
+        return {};
+      }),
+    );
+    return Promise.all(attempts);
+  }
+
+  async #issue(replica: ZoneReplica, grant: Grant): Promise<void> {
+    await this.#record(replica, { action: "issue", subjects: [] }, async (server) => {
+      const credentials = await issue(this.#mesh, grant, server);
+      this.#valid.push(...credentials);
+      this.tried.push(...credentials.filter(({ kind }) => kind !== "join-token"));
+      return { subjects: credentials.map(({ name }) => name) };
+    });
+  }
+
+  async #withdraw(replica: ZoneReplica, credential: Credential): Promise<void> {
+    const action = "token" in credential ? "delete" : "revoke";
+    await this.#record(replica, { action, subjects: [credential.name] }, async (server) => {
+      await this.#mesh.demand(["token", action, credential.name], [server]);
+      if (credential.kind === "join-token") this.tried.push(credential);
+      return {};
+    });
+  }
+
+  async #record(
+    replica: ZoneReplica,
+    intent: Outcome,
+    change: (server: string) => Promise<Partial<Outcome>>,
+  ): Promise<void> {
+    const { recorder } = this.#mesh;
+    // The run may end during a command, which has taken effect all the same.
+    const now = { startMs: recorder.nowMs(), endMs: recorder.nowMs() };
+    const running = { ...intent, ...now, replica: replica.name, failure: "it has not ended" };
+    const at = recorder.history.trustChanges.push(running) - 1;
+    recorder.history.trustChanges[at] = await this.#attempt(replica, intent, change);
+  }
+
+  #attempt(
+    replica: ZoneReplica,
+    intent: Outcome,
+    change: (server: string) => Promise<Partial<Outcome>>,
+  ): Promise<TrustChangeRecord> {
+    return this.#mesh.recorder.timed(async () => ({
+      ...{ ...intent, replica: replica.name },
+      ...(await change(replica.address("grpc")).catch(({ message }: Error) => ({
+        failure: message,
+      }))),
+    }));
+  }
+}

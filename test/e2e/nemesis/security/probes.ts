@@ -1,0 +1,93 @@
+import type { Random } from "../../../../src/core/model/random.ts";
+import type { Caller } from "../callers.ts";
+import type { Mesh } from "../mesh.ts";
+import { pick } from "../schedule.ts";
+import type { ZoneReplica } from "../zones.ts";
+import { enrol, request, type Verdict } from "./attempts.ts";
+import type { Credential } from "./credentials.ts";
+
+/** A port, and the kinds of credentials that are tried at it. */
+interface Door {
+  readonly door: string;
+  readonly kinds: readonly Credential["kind"][];
+  /** Most attempts cost a handshake. */
+  readonly pauseMs: number;
+  readonly attempt: (credential: Credential) => Promise<Verdict>;
+}
+
+/** Keeps trying credentials, valid or not, and records the answers. */
+export class Probes {
+  readonly #mesh: Mesh;
+  readonly #credentials: readonly Credential[];
+  readonly #random: Random;
+
+  /** @param credentials may grow */
+  constructor(mesh: Mesh, credentials: readonly Credential[], random: Random) {
+    this.#mesh = mesh;
+    this.#credentials = credentials;
+    this.#random = random;
+  }
+
+  /** @returns stops that before the run ends */
+  atReplica(replica: ZoneReplica): () => void {
+    const get = (url: string) => (credential: Credential) => request(url, credential);
+    const urls = {
+      admin: `${replica.address("admin")}/status`,
+      consul: `${replica.address("consul")}/v1/catalog/services`,
+      eureka: `${replica.address("eureka")}/eureka/apps`,
+    };
+    const plain = Object.entries(urls).map(([port, url]) => ({
+      ...{ door: `${port} in plaintext`, pauseMs: 1_000, attempt: get(`http://${url}`) },
+      kinds: ["none"] as const,
+    }));
+    return this.#keepTrying(replica.name, [
+      ...plain,
+      {
+        ...{ door: "admin", pauseMs: 300, attempt: get(`https://${urls.admin}`) },
+        kinds: ["none", "bearer", "reader", "service"],
+      },
+      {
+        ...{ door: "consul", pauseMs: 700, attempt: get(`https://${urls.consul}`) },
+        kinds: ["none", "bearer"],
+      },
+      {
+        ...{ door: "grpc", pauseMs: 1_500, kinds: ["join-token", "reader", "service"] },
+        attempt: (credential) => enrol(replica.address("grpc"), credential),
+      },
+    ]);
+  }
+
+  /** At the inbound port of its instance, if it has one. */
+  atCaller({ name, inbound }: Caller): void {
+    if (inbound === undefined) return;
+    this.#keepTrying(name, [
+      {
+        ...{ door: "inbound", pauseMs: 700, kinds: ["none", "service"] },
+        attempt: (credential) => request(`https://${inbound}/`, credential),
+      },
+      {
+        ...{ door: "inbound in plaintext", pauseMs: 1_000, kinds: ["none"] },
+        attempt: (credential) => request(`http://${inbound}/`, credential),
+      },
+    ]);
+  }
+
+  #keepTrying(viewer: string, doors: readonly Door[]): () => void {
+    const { recorder } = this.#mesh;
+    let isStopped = false;
+    for (const { door, kinds, pauseMs, attempt } of doors) {
+      recorder.repeat(pauseMs, async () => {
+        const fitting = this.#credentials.filter(({ kind }) => kinds.includes(kind));
+        if (isStopped || fitting.length === 0) return !isStopped;
+        const credential = pick(this.#random, fitting);
+        const verdict = await recorder.timed(() => attempt(credential));
+        if (!recorder.isOver)
+          recorder.history.probes.push({ viewer, door, credential: credential.name, ...verdict });
+        return true;
+      });
+    }
+    return () => {
+      isStopped = true;
+    };
+  }
+}

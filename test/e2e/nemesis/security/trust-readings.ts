@@ -1,0 +1,46 @@
+import { join } from "node:path";
+import { readIdentity } from "../../../../src/io/member/identity-folder.ts";
+import type { Caller } from "../callers.ts";
+import type { RootRecord, TrustRecord } from "../history.ts";
+import type { Mesh } from "../mesh.ts";
+
+const PAUSE_MS = 2_000;
+
+/** Of the CA when `weir init` made it. */
+export function generationOfOperator({ stage }: Mesh): number {
+  return readIdentity(join(stage.directory, ".weir/identity"))?.generation ?? 0;
+}
+
+/** What each caller has saved, and so would start with. */
+export function readTrust({ stage, recorder }: Mesh, callers: readonly Caller[]): TrustRecord[] {
+  return callers.map(({ name }) => {
+    const startMs = recorder.nowMs();
+    const saved = readIdentity(join(stage.directory, name, "identity"));
+    if (saved === undefined) throw new Error(`${name} has lost its identity`);
+    const { pin, generation, revoked } = saved.trust;
+    const isRenewed = saved.generation >= generation;
+    return { viewer: name, pin, generation, revoked, isRenewed, startMs, endMs: recorder.nowMs() };
+  });
+}
+
+/** Reads that into the history, until the run ends. */
+export function observeTrust(mesh: Mesh, callers: readonly Caller[]): void {
+  mesh.recorder.repeat(PAUSE_MS, () => {
+    mesh.recorder.history.trusts.push(...readTrust(mesh, callers));
+    return undefined;
+  });
+}
+
+/** Asks each replica for its active root. */
+export function readRoots(mesh: Mesh): Promise<RootRecord[]> {
+  const readings = mesh.replicas.map((replica) =>
+    mesh.recorder.timed(async () => {
+      const status = ["ca", "status", "-o", "json"];
+      const { exit, stdout } = await mesh.command(status, [replica.address("grpc")]);
+      const roots: { pin: string; state: string }[] = exit === 0 ? JSON.parse(stdout).roots : [];
+      const pin = roots.find(({ state }) => state === "active")?.pin ?? "unknown";
+      return { viewer: replica.name, pin };
+    }),
+  );
+  return Promise.all(readings);
+}
