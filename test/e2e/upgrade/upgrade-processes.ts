@@ -1,5 +1,5 @@
 /** Replicas and agents that can be replaced by another release, as docs/upgrading.md describes it. */
-import { writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../support/free-port.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -19,11 +19,16 @@ export async function ask<Answer>(
   path: string,
   method = "GET",
   body?: object,
+  bearer?: string,
 ): Promise<Answer> {
   const response = await fetch(`http://${at}${path}`, {
     method,
     // A pooled connection may belong to the process that was just replaced.
-    headers: { "content-type": "application/json", connection: "close" },
+    headers: {
+      "content-type": "application/json",
+      connection: "close",
+      ...(bearer && { authorization: `Bearer ${bearer}` }),
+    },
     signal: AbortSignal.timeout(ANSWER_LIMIT_MS),
     ...(body && { body: JSON.stringify(body) }),
   });
@@ -59,7 +64,19 @@ export interface UpgradedReplica extends Replaceable {
   readonly stateDir: string;
 }
 
-export async function newReplica(stage: Stage, id: string, nats: string): Promise<UpgradedReplica> {
+/** What a replica of a strict cluster needs. */
+interface Secured {
+  readonly joinToken: string | undefined;
+  /** For its admin port. It may fail until the first replica runs. */
+  readonly bearer: () => Promise<string>;
+}
+
+export async function newReplica(
+  stage: Stage,
+  id: string,
+  nats: string,
+  secured?: Secured,
+): Promise<UpgradedReplica> {
   const [grpc, admin, consul] = [await address(), await address(), await address()];
   const stateDir = join(stage.directory, id);
   const args = [
@@ -74,6 +91,7 @@ export async function newReplica(stage: Stage, id: string, nats: string): Promis
     admin,
   ];
   args.push("--consul", consul, "--nats", nats, "--state-dir", stateDir, "--settle-after", "5s");
+  if (secured?.joinToken !== undefined) args.push("--join", secured.joinToken);
   let program: Program | undefined;
   return {
     ...{ id, grpc, admin, consul, stateDir },
@@ -81,11 +99,33 @@ export async function newReplica(stage: Stage, id: string, nats: string): Promis
       await stop(program);
       program = stage.script(id, main, args);
       await until(program, `settled with ${version}`, async () => {
-        const status = await ask<{ isSettled: boolean; softwareVersion: string }>(admin, "/status");
+        const status = await ask<{ isSettled: boolean; softwareVersion: string }>(
+          admin,
+          "/status",
+          "GET",
+          undefined,
+          await secured?.bearer(),
+        );
         return status.isSettled && status.softwareVersion === version;
       });
     },
   };
+}
+
+/** @returns what it could not read of its state, or had to set aside */
+export async function storageShortfalls(
+  { id, admin, stateDir }: UpgradedReplica,
+  bearer?: string,
+): Promise<string[]> {
+  const { degraded } = await ask<{ degraded: string[] }>(
+    admin,
+    "/status",
+    "GET",
+    undefined,
+    bearer,
+  );
+  const setAside = readdirSync(stateDir).filter((name) => name.includes("corrupt"));
+  return [...degraded, ...setAside].map((problem) => `${id} could not use its state: ${problem}`);
 }
 
 export interface UpgradedAgent extends Replaceable {

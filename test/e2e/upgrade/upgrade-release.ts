@@ -13,9 +13,6 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { Stage } from "../harness/stage.ts";
 
-/** Release 0.1.0. */
-const RELEASE_COMMIT = "97a7109";
-
 const ROOT = join(import.meta.dirname, "../../..");
 const PROGRAM = "dist/apps/cli/main.js";
 
@@ -34,24 +31,28 @@ export function releaseAt(main: string): Release {
 }
 
 /** @param checkout with its packages installed; it is not changed. Default: the release in the git history, built once. */
-export function earlierRelease(stage: Stage, checkout: string | undefined): Release {
+export function earlierRelease(
+  stage: Stage,
+  commit: string,
+  checkout: string | undefined,
+): Release {
   if (checkout !== undefined) {
     const needed = ["node_modules", "scripts/build-program.mjs"].find(
       (path) => !existsSync(join(checkout, path)),
     );
     if (needed !== undefined)
       throw new Error(
-        `--checkout: ${checkout} has no ${needed}; name a checkout of ${RELEASE_COMMIT} or later, after npm ci`,
+        `--checkout: ${checkout} has no ${needed}; name a checkout of ${commit} or later, after npm ci`,
       );
     return build(resolve(checkout), join(stage.directory, "release"));
   }
-  const cached = join(ROOT, "node_modules/.cache/weir-releases", RELEASE_COMMIT);
+  const cached = join(ROOT, "node_modules/.cache/weir-releases", commit);
   if (!existsSync(cached)) {
-    stage.note(`building ${RELEASE_COMMIT} from the git history, once`);
+    stage.note(`building ${commit} from the git history, once`);
     const sources = mkdtempSync(join(tmpdir(), "weir-release-"));
     const fresh = `${cached}.${process.pid}`;
     try {
-      execFileSync("tar", ["-x", "-C", sources], { input: archive() });
+      execFileSync("tar", ["-x", "-C", sources], { input: archive(commit) });
       execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"], {
         cwd: sources,
         stdio: ["ignore", 2, 2],
@@ -65,16 +66,16 @@ export function earlierRelease(stage: Stage, checkout: string | undefined): Rele
   return releaseAt(join(cached, PROGRAM));
 }
 
-function archive(): Buffer {
+function archive(commit: string): Buffer {
   try {
-    return execFileSync("git", ["archive", RELEASE_COMMIT], {
+    return execFileSync("git", ["archive", commit], {
       cwd: ROOT,
       maxBuffer: 2 ** 28,
       stdio: "pipe",
     });
   } catch (cause) {
     throw new Error(
-      `the git history has no commit ${RELEASE_COMMIT}: run git fetch --unshallow, or name a checkout of it with --checkout FOLDER`,
+      `the git history has no commit ${commit}: run git fetch --unshallow, or name a checkout of it with --checkout FOLDER`,
       { cause },
     );
   }

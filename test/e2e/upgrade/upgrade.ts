@@ -1,219 +1,30 @@
-import { readdirSync } from "node:fs";
-import { setTimeout as delay } from "node:timers/promises";
-import { Mesh } from "../../../src/apps/library/main.ts";
-import { Load } from "../../support/load.ts";
-import { NatsServerProcess } from "../../support/nats-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { MAIN } from "../../support/weir-process.ts";
-import {
-  BODY_BYTES,
-  failureLines,
-  HOST,
-  POST_SHARE,
-  type Run,
-  rateShortfall,
-  runOf,
-  type Scale,
-  SERVICE,
-  SLOW_SHARE,
-} from "../harness/scale.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { Ledger } from "./upgrade-ledger.ts";
-import {
-  ask,
-  newAgent,
-  newReplica,
-  type Replaceable,
-  type UpgradedAgent,
-  type UpgradedReplica,
-} from "./upgrade-processes.ts";
-import { earlierRelease, type Release, releaseAt } from "./upgrade-release.ts";
+import { plainUpgrade } from "./plain-upgrade.ts";
+import { securedUpgrade } from "./secured-upgrade.ts";
+import { earlierRelease } from "./upgrade-release.ts";
 
-/** How long a confirmed change may take to arrive everywhere, on a busy machine. */
-const SPREAD_LIMIT_MS = 20_000;
+/** Each with the commit of the release that it starts from. */
+const PARTS = [
+  { name: "plain", commit: "97a7109", run: plainUpgrade },
+  { name: "secured", commit: "696fd000", run: securedUpgrade },
+] as const;
 
-/** Between two looks at the agents while a process is replaced. */
-const LOOK_EVERY_MS = 200;
-
-/** The instances run in this process, beside the checks. */
-const MAX_REQUESTS_PER_SECOND = 400;
-
-interface Fleet {
-  readonly stage: Stage;
-  readonly ledger: Ledger;
-  readonly replicas: readonly UpgradedReplica[];
-  readonly agents: readonly UpgradedAgent[];
-}
-
-/**
- * Three replicas and two agents of the earlier release are replaced one by one under load, and back again. After each
- * replacement the mesh gets a further drain, policy or Consul registration, so that each release reads what the other stored.
- */
-export function upgrade(scale: Scale, say: (line: string) => void): Promise<Run> {
-  return Stage.run(say, async (stage) => {
-    const earlier = earlierRelease(stage, scale.upgrade?.checkout);
-    const fleet = await startFleet(stage, earlier);
-    const { ledger, replicas, agents } = fleet;
-    const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_REQUESTS_PER_SECOND);
-    const load = new Load({
-      targets: agents.map(({ id, origin }) => ({ name: id, origin })),
-      ...{
-        requestsPerSecond,
-        postShare: POST_SHARE,
-        slowShare: SLOW_SHARE,
-        bodyBytes: BODY_BYTES,
-        host: HOST,
-      },
-    });
-    stage.onClose(() => void load.stop());
-    // The same order both ways: each release's agents then meet the other's replicas.
-    const order: Replaceable[] = scale.upgrade?.agentsFirst
-      ? [...agents, ...replicas]
-      : [...replicas, ...agents];
-    const shortfalls: string[] = [];
-    for (const [way, release] of [
-      ["up", releaseAt(MAIN)],
-      ["back", earlier],
-    ] as const) {
-      for (const one of order) {
-        await watchingAgents(fleet, `while ${one.id} went ${way}`, one.run(release));
-        await audit(fleet, `after ${one.id} went ${way}`);
-        stage.note(`${one.id} runs ${release.version}`);
-        const replica = replicas.find((candidate) => candidate === one);
-        if (replica === undefined) continue;
-        if (way === "up") shortfalls.push(...(await waitingShortfalls(replica, replicas)));
-        await change(fleet, replica, `${way}-${replica.id}`);
-      }
-    }
-    const report = await load.finish();
-    for (const replica of replicas) shortfalls.push(...(await storageShortfalls(replica)));
-    const figures = {
-      requests: report.requests,
-      failed: report.failed,
-      lost: ledger.lost.size,
-      checked: ledger.size,
-    };
-    return runOf("upgrade", figures, [
-      ...failureLines(report),
-      ...Array.from(ledger.lost, ([what, where]) => `lost ${what}: ${where}`),
-      ...rateShortfall(report, 0.9 * requestsPerSecond),
-      ...shortfalls,
-    ]);
-  });
-}
-
-/** Instances are registered by a program with the library, by the agents, and by Consul's API at each replica. */
-async function startFleet(stage: Stage, release: Release): Promise<Fleet> {
-  const nats = await NatsServerProcess.start({ hasJetStream: true });
-  stage.onClose(() => nats.stop());
-  const ledger = new Ledger(stage);
-  const replicas = await Promise.all(
-    [1, 2, 3].map((n) => newReplica(stage, `replica-${n}`, nats.url)),
-  );
-  await Promise.all(replicas.map((replica) => replica.run(release)));
-  const controlPlane = replicas.map(({ grpc }) => grpc);
-  const log = { debug() {}, info() {}, warn() {}, error() {} };
-  const program = await Mesh.connect({ controlPlane, log });
-  stage.onClose(() => program.close(0));
-  for (const id of ["library-1", "library-2", "library-3"]) {
-    await program.register({ service: SERVICE, id, port: await ledger.instance(id) });
+/** Goes from earlier releases to this build and back, under load. The figures are the sums of the parts. */
+export async function upgrade(scale: Scale, say: (line: string) => void): Promise<Run> {
+  const parts = PARTS.filter(({ name }) => name === (scale.only ?? name));
+  if (parts.length === 0) throw new Error("--only must be plain or secured");
+  const figures: Record<string, number> = {};
+  const shortfalls: string[] = [];
+  for (const [at, { name, commit, run }] of parts.entries()) {
+    const checkout = at === 0 ? scale.upgrade?.checkout : undefined;
+    const part = await Stage.run(say, (stage) =>
+      run(stage, earlierRelease(stage, commit, checkout), scale),
+    );
+    say(`${name}: ${JSON.stringify(part.result.figures)}`);
+    for (const [figure, value] of Object.entries(part.result.figures))
+      figures[figure] = (figures[figure] ?? 0) + Number(value);
+    shortfalls.push(...part.shortfalls.map((line) => `${name}: ${line}`));
   }
-  const agents: UpgradedAgent[] = [];
-  for (const id of ["agent-1", "agent-2"]) {
-    const probe = { http: "/healthz", interval: "500ms" };
-    const instances = [
-      { service: SERVICE, id: `of-${id}`, port: await ledger.instance(`of-${id}`), probe },
-    ];
-    agents.push(await newAgent(stage, id, { controlPlane, subscribe: [SERVICE], instances }));
-  }
-  await Promise.all(agents.map((agent) => agent.run(release)));
-  const [first] = replicas as [UpgradedReplica];
-  for (const replica of replicas) await ledger.registerWithConsul(replica, `consul-${replica.id}`);
-  await ledger.applyPolicy(first, SERVICE, "round_robin");
-  const fleet = { stage, ledger, replicas, agents };
-  await spread(fleet);
-  for (const id of ["library-3", "consul-replica-3"]) await ledger.drain(first, id);
-  await spread(fleet);
-  stage.note(`three replicas and two agents run ${release.version}`);
-  return fleet;
-}
-
-/** A registration, a drain and a policy at the replica that was just replaced. */
-async function change(fleet: Fleet, replica: UpgradedReplica, name: string): Promise<void> {
-  const { ledger } = fleet;
-  await ledger.registerWithConsul(replica, name);
-  await ledger.applyPolicy(replica, name, "peak_ewma");
-  await spread(fleet);
-  await ledger.drain(replica, name);
-  await spread(fleet);
-}
-
-async function missingAnywhere({ ledger, replicas, agents }: Fleet): Promise<[string, string][]> {
-  const lists = await Promise.all([
-    ...replicas.map(async (one) => [one.id, await ledger.missingAtReplica(one)] as const),
-    ...agents.map(async (one) => [one.id, await ledger.missingAtAgent(one)] as const),
-  ]);
-  return lists.flatMap(([id, missing]) => missing.map((what): [string, string] => [what, id]));
-}
-
-/** Waits until every process knows the latest changes. What does not arrive is lost. */
-async function spread(fleet: Fleet): Promise<void> {
-  const isEverywhere = async () =>
-    (await missingAnywhere(fleet)).every(([what]) => fleet.ledger.lost.has(what));
-  await waitUntil("the changes have spread", SPREAD_LIMIT_MS, isEverywhere).catch(() =>
-    audit(fleet, "after a change"),
-  );
-}
-
-/** No waiting: a replica that says that it has settled must know everything. */
-async function audit(fleet: Fleet, when: string): Promise<void> {
-  for (const [what, id] of await missingAnywhere(fleet))
-    fleet.ledger.lose(what, `missing at ${id} ${when}`);
-}
-
-/** Also counts what an agent loses for a moment only. */
-async function watchingAgents(
-  { ledger, agents }: Fleet,
-  when: string,
-  step: Promise<void>,
-): Promise<void> {
-  const ended = step.then(() => true);
-  do {
-    for (const agent of agents) {
-      const { admin } = agent;
-      const missing = await ledger.missingAtAgent(agent).catch((error: unknown) => {
-        // The process that was asked has just been replaced.
-        if (agent.admin !== admin) return [];
-        throw error;
-      });
-      for (const what of missing) ledger.lose(what, `missing at ${agent.id} ${when}`);
-    }
-  } while (!(await Promise.race([ended, delay(LOOK_EVERY_MS, false)])));
-}
-
-interface Members {
-  readonly members: readonly { readonly id: string; readonly capabilities: readonly string[] }[];
-  readonly waiting: readonly { readonly replicaIds: readonly string[] }[];
-}
-
-/** An upgraded replica says which others its features wait for. */
-async function waitingShortfalls(
-  replica: UpgradedReplica,
-  replicas: readonly UpgradedReplica[],
-): Promise<string[]> {
-  const { members, waiting } = await ask<Members>(replica.admin, "/members");
-  const older = replicas.slice(replicas.indexOf(replica) + 1).map(({ id }) => id);
-  const [own, ...others] = members.map(({ capabilities }) => capabilities.join());
-  // A checkout of the same release lacks nothing.
-  const expected = others.every((list) => list === own) ? [] : older;
-  const named = [...new Set(waiting.flatMap(({ replicaIds }) => replicaIds))];
-  return named.join() === expected.join()
-    ? []
-    : [`${replica.id} waits for [${named}] instead of [${expected}]`];
-}
-
-async function storageShortfalls({ id, admin, stateDir }: UpgradedReplica): Promise<string[]> {
-  const { degraded } = await ask<{ degraded: string[] }>(admin, "/status");
-  const setAside = readdirSync(stateDir).filter((name) => name.includes("corrupt"));
-  return [...degraded, ...setAside].map((problem) => `${id} could not use its state: ${problem}`);
+  return runOf("upgrade", figures, shortfalls);
 }

@@ -1,0 +1,126 @@
+/** A strict cluster of an earlier release, and its operator. */
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { NatsServerProcess } from "../../support/nats-server.ts";
+import { SERVICE } from "../harness/scale.ts";
+import type { Stage } from "../harness/stage.ts";
+import {
+  newAgent,
+  newReplica,
+  type UpgradedAgent,
+  type UpgradedReplica,
+} from "./upgrade-processes.ts";
+import type { Release } from "./upgrade-release.ts";
+
+const SLOW_MS = 2_000;
+
+/** Of the service; each server has an instance of both. */
+const VERSIONS = ["v1", "v2"];
+
+export class SecuredFleet {
+  readonly stage: Stage;
+  readonly replicas: UpgradedReplica[] = [];
+  /** Agents of `web`, which the load goes through. */
+  readonly callers: UpgradedAgent[] = [];
+  /** Agents with the instances of the service. */
+  readonly servers: UpgradedAgent[] = [];
+  readonly instanceIds: string[] = [];
+  /** Whose command the operator uses. */
+  release: Release;
+  #bearer: string | undefined;
+
+  private constructor(stage: Stage, release: Release) {
+    this.stage = stage;
+    this.release = release;
+  }
+
+  /** As docs/security.md describes it. */
+  static async start(stage: Stage, release: Release): Promise<SecuredFleet> {
+    const fleet = new SecuredFleet(stage, release);
+    await fleet.#startReplicas();
+    await fleet.#startAgents();
+    return fleet;
+  }
+
+  /** Runs a command as the operator. @returns its output. @throws Error unless it succeeds */
+  weir(args: readonly string[], at: readonly UpgradedReplica[] = this.replicas): Promise<string> {
+    return this.#run([...args, "--server", at.map(({ grpc }) => grpc).join()]);
+  }
+
+  /** Waits until all agents have them. */
+  async apply(resources: readonly object[], at?: readonly UpgradedReplica[]): Promise<void> {
+    await writeFile(join(this.stage.directory, "resources.json"), JSON.stringify(resources));
+    await this.weir(["apply", "-f", "resources.json", "--wait"], at);
+  }
+
+  /** A reader's token, for the admin ports. */
+  async bearer(): Promise<string> {
+    const create = ["token", "create", "--bearer", "--role=reader", "--name=checks"];
+    this.#bearer ??= await this.weir(create);
+    return this.#bearer;
+  }
+
+  async #run(args: readonly string[]): Promise<string> {
+    const command = [this.release.main, ...args];
+    const options = { cwd: this.stage.directory };
+    return (await promisify(execFile)(process.execPath, command, options)).stdout.trim();
+  }
+
+  async #startReplicas(): Promise<void> {
+    const { stage, replicas } = this;
+    const nats = await NatsServerProcess.start({ hasJetStream: true });
+    stage.onClose(() => nats.stop());
+    await this.#run(["init", "--state-dir", "replica-1"]);
+    const add = async (id: string, joinToken?: string): Promise<void> => {
+      const replica = await newReplica(stage, id, nats.url, {
+        joinToken,
+        bearer: () => this.bearer(),
+      });
+      replicas.push(replica);
+      await replica.run(this.release);
+    };
+    await add("replica-1");
+    const token = await this.weir(["token", "create", "--role=replica", "--uses=2"]);
+    for (const id of ["replica-2", "replica-3"]) await add(id, token);
+  }
+
+  async #startAgents(): Promise<void> {
+    const controlPlane = this.replicas.map(({ grpc }) => grpc);
+    // The token stays in the settings, although it is used up.
+    const agent = async (id: string, service: string, settings: object) => {
+      const join = await this.weir(["token", "create", "--service", service]);
+      const one = await newAgent(this.stage, id, { controlPlane, join, ...settings });
+      await one.run(this.release);
+      return one;
+    };
+    for (const id of ["server-1", "server-2"]) {
+      const instances = await Promise.all(VERSIONS.map((version) => this.#instance(id, version)));
+      this.servers.push(await agent(id, SERVICE, { instances }));
+    }
+    for (const id of ["caller-1", "caller-2"])
+      this.callers.push(await agent(id, "web", { subscribe: [SERVICE] }));
+  }
+
+  /** Starts a program. @returns its entry of an agent's `instances` */
+  async #instance(agent: string, version: string): Promise<object> {
+    const id = `${version}-of-${agent}`;
+    const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
+      response.setHeader("x-instance", id);
+      const answer = () => response.end(request.headers["x-weir-caller"] ?? "");
+      request
+        .resume()
+        .on("end", () => (request.url === "/slow" ? setTimeout(answer, SLOW_MS) : answer()));
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    this.stage.onClose(() => void server.close().closeAllConnections());
+    this.instanceIds.push(id);
+    const { port } = server.address() as AddressInfo;
+    const probe = { http: "/healthz", interval: "500ms", timeout: "5s" };
+    return { service: SERVICE, id, port, probe, metadata: { version } };
+  }
+}

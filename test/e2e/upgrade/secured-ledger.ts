@@ -1,0 +1,178 @@
+/** What was confirmed to the operator of a strict cluster during an upgrade, and whether the mesh still holds it. */
+import { HOST, SERVICE } from "../harness/scale.ts";
+import { type Answer, httpCall } from "../nemesis/http-call.ts";
+import type { SecuredFleet } from "./secured-fleet.ts";
+import { ask, type UpgradedAgent, type UpgradedReplica } from "./upgrade-processes.ts";
+
+const ANSWER_LIMIT_MS = 30_000;
+
+/** The rate for the load is shared, and never reached. That of `/limited` is used up by the first request. */
+const LIMITS = {
+  rates: [
+    { name: "all", perSecond: 20_000, shared: true },
+    { name: "limited", matches: [{ path: { exact: "/limited" } }], perSecond: 0.01, burst: 1 },
+  ],
+};
+
+const ACCESS = { allow: [{ callers: ["web"], methods: ["GET", "POST"] }] };
+
+/** Each with whether it holds. */
+type Facts = [what: string, holds: boolean][];
+
+interface RolloutView {
+  readonly step: number;
+  readonly isOver: boolean;
+}
+
+export class SecuredLedger {
+  /** By what was lost: where and when it was first missed. */
+  readonly lost = new Map<string, string>();
+  readonly #fleet: SecuredFleet;
+  readonly #checked = new Set<string>();
+  /** Whether each is to exist, by `KIND NAME`. */
+  readonly #resources = new Map<string, boolean>();
+  /** The status that each is to get. */
+  readonly #bearers = new Map<string, { readonly token: string; readonly status: number }>();
+  readonly #revoked: string[] = [];
+  #stamp = "";
+  #step = 0;
+
+  constructor(fleet: SecuredFleet) {
+    this.#fleet = fleet;
+  }
+
+  get size(): number {
+    return this.#checked.size;
+  }
+
+  /** Applies the service's limits and access rules, and starts a rollout that outlasts the run. */
+  async begin(): Promise<void> {
+    const fleet = this.#fleet;
+    await fleet.apply([
+      { kind: "Limits", name: SERVICE, spec: LIMITS },
+      { kind: "Access", name: SERVICE, spec: ACCESS },
+    ]);
+    for (const kind of ["Limits", "Access", "Route", "Rollout"])
+      this.#resources.set(`${kind} ${SERVICE}`, true);
+    await this.change(fleet.replicas[0] as UpgradedReplica, "first");
+    const steps = Array.from({ length: 20 }, (_, at) => 5 * (at + 1));
+    // On a busy machine, latency says nothing about a version.
+    const plan = [`--steps=${steps}`, "--step-time=1m", "--latency-ratio=10"];
+    await fleet.weir(["rollout", "start", SERVICE, "--to", "version=v2", ...plan]);
+  }
+
+  /** At that replica: replaces the Route, adds and deletes an Access and a token each, and revokes a holder. */
+  async change(replica: UpgradedReplica, name: string): Promise<void> {
+    const weir = (...args: string[]) => this.#fleet.weir(args, [replica]);
+    for (const status of [200, 401]) {
+      const create = ["token", "create", "--bearer", "--role=reader", `--name=${name}`];
+      const { id, token } = JSON.parse(await weir(...create, "-o", "json"));
+      if (status === 401) await weir("token", "delete", id);
+      this.#bearers.set(`${status === 401 ? "deletion of " : ""}token ${name}`, { token, status });
+    }
+    await weir("join", await weir("token", "create", "--service=guest"), "--identity", name);
+    const { holder } = JSON.parse(await weir("whoami", "--identity", name, "-o", "json"));
+    await weir("token", "revoke", holder);
+    this.#revoked.push(holder);
+    const closed = [name, `${name}-gone`].map((name) => ({ name, spec: { allow: [] } }));
+    const rule = { name: "stamp", responseHeaders: { set: { "x-stamp": name } } };
+    const route = { kind: "Route", name: SERVICE, spec: { rules: [rule] } };
+    await this.#fleet.apply(
+      [route, ...closed.map((one) => ({ kind: "Access", ...one }))],
+      [replica],
+    );
+    await weir("delete", "access", `${name}-gone`);
+    this.#resources.set(`Access ${name}`, true).set(`Access ${name}-gone`, false);
+    this.#stamp = name;
+  }
+
+  async rollout({ admin }: UpgradedReplica): Promise<RolloutView | undefined> {
+    const { text } = await this.#get(
+      admin,
+      `/routes?service=${SERVICE}`,
+      await this.#fleet.bearer(),
+    );
+    return JSON.parse(text).rollout;
+  }
+
+  /** @returns what is missing now, and where */
+  async missing(): Promise<[what: string, where: string][]> {
+    const { replicas, callers } = this.#fleet;
+    const step = this.#step;
+    const lists = await Promise.all([
+      ...replicas.map(async (one) => [one.id, await this.#atReplica(one, step)] as const),
+      ...callers.map(async (one) => [one.id, await this.atCaller(one)] as const),
+    ]);
+    return lists.flatMap(([id, missing]) => missing.map((what): [string, string] => [what, id]));
+  }
+
+  /** Judged by what happens to requests. @returns what is missing */
+  async atCaller({ origin }: UpgradedAgent): Promise<string[]> {
+    const send = (path: string, method = "GET") =>
+      httpCall(origin + path, {
+        ...{ method, timeoutMs: ANSWER_LIMIT_MS },
+        headers: { host: HOST, connection: "close" },
+      });
+    const { headers, text } = await send("/");
+    // Two processes share the port during a take-over, and each has a bucket.
+    const limited = await Promise.all([1, 2, 3].map(() => send("/limited")));
+    return this.#broken([
+      [`Route ${this.#stamp}`, headers["x-stamp"] === this.#stamp],
+      ["mutual TLS", text.endsWith("/svc/web")],
+      ["the rate limit", limited.some(({ status }) => status === 429)],
+      ["the access rules", (await send("/", "DELETE")).status === 403],
+    ]);
+  }
+
+  lose(what: string, where: string): void {
+    if (this.lost.has(what)) return;
+    this.lost.set(what, where);
+    this.#fleet.stage.note(`lost: ${what}: ${where}`);
+  }
+
+  /** @param step that the rollout had reached at an earlier look */
+  async #atReplica(replica: UpgradedReplica, step: number): Promise<string[]> {
+    const fleet = this.#fleet;
+    const read = async (...args: string[]) =>
+      JSON.parse(await fleet.weir([...args, "-o", "json"], [replica]));
+    const { resources }: { resources: { kind: string; name: string }[] } = await read("get");
+    const { mode, revoked }: { mode: string; revoked: string[] } = await read("ca", "status");
+    const path = `/instances?service=${SERVICE}`;
+    const instances = await ask<{ id: string }[]>(
+      replica.admin,
+      path,
+      "GET",
+      undefined,
+      await fleet.bearer(),
+    );
+    const rollout = await this.rollout(replica);
+    this.#step = Math.max(this.#step, rollout?.step ?? 0);
+    const stored = new Set(resources.map(({ kind, name }) => `${kind} ${name}`));
+    const facts: Facts = [
+      [
+        "strict mode",
+        mode === "strict" && (await this.#get(replica.admin, "/status")).status === 401,
+      ],
+      ["the running rollout", rollout?.isOver === false && rollout.step >= step],
+    ];
+    for (const [key, exists] of this.#resources)
+      facts.push([exists ? key : `deletion of ${key}`, stored.has(key) === exists]);
+    for (const [what, { token, status }] of this.#bearers)
+      facts.push([what, (await this.#get(replica.admin, "/status", token)).status === status]);
+    for (const holder of this.#revoked)
+      facts.push([`revocation of ${holder}`, revoked.includes(holder)]);
+    for (const id of fleet.instanceIds)
+      facts.push([`instance ${id}`, instances.some((one) => one.id === id)]);
+    return this.#broken(facts);
+  }
+
+  #get(admin: string, path: string, token?: string): Promise<Answer> {
+    const headers = { connection: "close", ...(token && { authorization: `Bearer ${token}` }) };
+    return httpCall(`http://${admin}${path}`, { headers, timeoutMs: ANSWER_LIMIT_MS });
+  }
+
+  #broken(facts: Facts): string[] {
+    for (const [what] of facts) this.#checked.add(what);
+    return facts.filter(([, holds]) => !holds).map(([what]) => what);
+  }
+}

@@ -1,0 +1,48 @@
+import { Load } from "../../support/load.ts";
+import {
+  BODY_BYTES,
+  failureLines,
+  HOST,
+  POST_SHARE,
+  type Run,
+  rateShortfall,
+  runOf,
+  type Scale,
+  SLOW_SHARE,
+} from "../harness/scale.ts";
+import type { Stage } from "../harness/stage.ts";
+import type { UpgradedAgent } from "./upgrade-processes.ts";
+
+/** The instances run in this process, beside the checks. */
+const MAX_REQUESTS_PER_SECOND = 400;
+
+interface Losses {
+  readonly lost: ReadonlyMap<string, string>;
+  /** How many facts were checked. */
+  readonly size: number;
+}
+
+/** Sends requests through the agents. @returns ends that, and judges the run */
+export function startLoad(
+  stage: Stage,
+  scale: Scale,
+  agents: readonly UpgradedAgent[],
+): (losses: Losses, shortfalls: readonly string[]) => Promise<Run> {
+  const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_REQUESTS_PER_SECOND);
+  const load = new Load({
+    targets: agents.map(({ id, origin }) => ({ name: id, origin })),
+    ...{ requestsPerSecond, postShare: POST_SHARE, slowShare: SLOW_SHARE },
+    ...{ bodyBytes: BODY_BYTES, host: HOST },
+  });
+  stage.onClose(() => void load.stop());
+  return async ({ lost, size }, shortfalls) => {
+    const report = await load.finish();
+    const { requests, failed } = report;
+    return runOf("upgrade", { requests, failed, lost: lost.size, checked: size }, [
+      ...failureLines(report),
+      ...Array.from(lost, ([what, where]) => `lost ${what}: ${where}`),
+      ...rateShortfall(report, 0.9 * requestsPerSecond),
+      ...shortfalls,
+    ]);
+  };
+}
