@@ -100,7 +100,11 @@ export async function joined(
   return saved;
 }
 
-/** With a new key. Works after the certificate has expired, and after roots changed meanwhile. @throws MeshError */
+/**
+ * With a new key. Works after the certificate has expired, and after roots changed meanwhile. A replica that has missed
+ * a rotation is the last choice.
+ * @throws MeshError
+ */
 export async function renewed(
   former: SavedIdentity,
   { addresses, clock, transport = GRPC_TRANSPORT }: Enrolling,
@@ -112,14 +116,20 @@ export async function renewed(
   const { receipt = "" } = former.trust;
   const request = { certificate: former.certificates[0] ?? "", publicKey, signature, receipt };
   const renew = (api: IdentityApi) => api.renewCertificates(request, ISSUE_TIMEOUT_MS);
-  const response = await atAny(addresses, (address) =>
+  const renewAt = (address: string): Promise<RenewCertificatesResponse> =>
     callWith(address, former.trust.roots, renew).catch(async (error: MeshError) => {
       if (error.code !== "UNREACHABLE") throw error;
       const roots = await pinnedRoots(address, former.trust.pin);
       if (roots === former.trust.roots) throw error;
       return callWith(address, roots, renew);
-    }),
-  );
+    });
+  let stale: RenewCertificatesResponse | undefined;
+  const response = await atAny(addresses, async (address) => {
+    const one = await renewAt(address);
+    if ((one.trust?.generation ?? 0) >= former.trust.generation) return one;
+    stale = one;
+    throw new MeshError("NOT_SYNCED", `${address} has not heard of the last rotation`);
+  }).catch((error: unknown) => stale ?? Promise.reject(error));
   return savedOf(response, key, former.replicas, clock);
 }
 

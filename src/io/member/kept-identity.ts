@@ -84,10 +84,15 @@ export class KeptIdentity implements MeshIdentity {
   }
 
   get isDue(): boolean {
-    const { issuedAtMs, generation, trust } = this.#saved;
+    const { generation, trust } = this.#saved;
+    return generation < trust.generation || this.#needsAnyCertificate;
+  }
+
+  get #needsAnyCertificate(): boolean {
+    const { issuedAtMs } = this.#saved;
     const halfMs = (this.#svids[0].expiresAtMs - issuedAtMs) * this.#dueShare;
     const ageMs = this.#options.clock.wallMs() - issuedAtMs;
-    return this.#isRefused || generation < trust.generation || Math.abs(ageMs) >= halfMs;
+    return this.#isRefused || Math.abs(ageMs) >= halfMs;
   }
 
   /** Renews whenever it is due. @returns stops that, and resolves when all is saved */
@@ -136,9 +141,12 @@ export class KeptIdentity implements MeshIdentity {
     try {
       const next = await this.#next();
       const { trust, joinedAt } = this.#saved;
-      this.#svids = svidsOf(next);
       // A join may lead to a cluster that was initialised again, whose versions start anew.
       const isJoin = namesOf(next).holder !== namesOf(this.#saved).holder;
+      // Each new certificate replaces connections, and this one would be due at once.
+      if (!isJoin && next.generation < trust.generation && !this.#needsAnyCertificate)
+        throw new MeshError("NOT_SYNCED", "no replica that answers has heard of the last rotation");
+      this.#svids = svidsOf(next);
       this.#replace({
         ...next,
         joinedAt,

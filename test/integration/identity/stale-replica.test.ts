@@ -1,0 +1,37 @@
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { trustFromWire } from "../../../src/io/grpc/client/identity-client.ts";
+import { replicaIn, secureCluster } from "../../support/secure-cluster.ts";
+
+/** A member that has heard of a rotation, and whose first address is a replica that has not. */
+async function afterRotation() {
+  const cluster = await secureCluster();
+  const [copy, folder] = [join(cluster.folder, "copy"), join(cluster.folder, "member")];
+  await cluster.joinWith(await cluster.token("service", ["default/web"]), folder);
+  cpSync(cluster.stateDir, copy, { recursive: true, filter: (path) => !path.endsWith("lock") });
+  const stale = await replicaIn(copy);
+  const request = { step: "issuers", caCert: "", caKey: "", certificateTtlSeconds: 0 };
+  await cluster.api().identity.rotate(request);
+  const member = await cluster.identityIn(folder, [stale.address, cluster.address]);
+  member.learn(trustFromWire((await cluster.api().identity.getAuthority({})).trust), []);
+  return { cluster, member };
+}
+
+test("a member renews at a replica that has heard of the rotation", async () => {
+  const { member } = await afterRotation();
+  expect(member.isDue).toBe(true);
+  await member.renew();
+  expect(member.isDue).toBe(false);
+});
+
+test("a member takes a certificate from before the rotation only when it needs one", async () => {
+  const { cluster, member } = await afterRotation();
+  const [former] = member.svids();
+  await cluster.stop();
+  await expect(member.renew()).rejects.toThrow("has heard of the last rotation");
+  expect(member.svids()[0]).toBe(former);
+  member.refused();
+  await member.renew();
+  expect(member.svids()[0].cert).not.toBe(former.cert);
+});
