@@ -16,6 +16,8 @@ function record(revision: number, { store = 1, isDeleted = false } = {}): Servic
   };
 }
 
+const { resourcesPosition: _, ...WITHOUT_POSITION } = record(6);
+
 /** It has revision 5. */
 function anAgent() {
   const { table, clock } = watching();
@@ -35,6 +37,7 @@ test.each([
   ],
   ["takes a later one", record(6), OTHER, 6],
   ["takes a later deletion", record(6, { isDeleted: true }), OTHER, undefined],
+  ["takes that of an earlier release, which sends no position", WITHOUT_POSITION, OTHER, 6],
   ["takes that of a new store", record(1, { store: 2 }), OTHER, 1],
   ["goes back with its own replica", record(4), EPOCH, 4],
 ])("an agent with a resource %s", (_, update, epoch, expected) => {

@@ -23,7 +23,7 @@ export class OlderResources<Entry extends ServiceRecord> {
   /** @returns whether the entry takes the record's resources, and their position */
   admit(entry: Entry, content: RecordContent, epoch: number, nowMs: number): boolean {
     const untilMs = this.#held.get(entry)?.untilMs ?? nowMs + HOLD_MS;
-    const isBack = isOlder(content.resourcesPosition, entry.resourcesPosition);
+    const isBack = isOlder(content, entry.resourcesPosition);
     if (isBack && this.#sources.get(entry) !== epoch && nowMs < untilMs) {
       this.#held.set(entry, { content, epoch, untilMs });
       return false;
@@ -40,8 +40,10 @@ export class OlderResources<Entry extends ServiceRecord> {
   }
 }
 
-/** Without a position, the replica has never had a resource of the service. */
-function isOlder(offered?: ResourcesPosition, own?: ResourcesPosition): boolean {
-  if (own === undefined || offered === undefined) return own !== undefined;
+/** Without a position, the replica has never had a resource of the service; or it has some, and is of an earlier release. */
+function isOlder(content: RecordContent, own?: ResourcesPosition): boolean {
+  const { resourcesPosition: offered, resources = [] } = content;
+  if (own === undefined) return false;
+  if (offered === undefined) return resources.length === 0;
   return offered.store === own.store && offered.revision < own.revision;
 }
