@@ -10,7 +10,8 @@ import { ThreadSigner } from "../../../src/apps/control-plane/identity/io/thread
 import { readJoinToken } from "../../../src/core/identity/token-text.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { apiAt, QUIET, secureCluster } from "../../support/secure-cluster.ts";
+import { freePort } from "../../support/free-port.ts";
+import { apiAt, QUIET, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 
 const ONLY = { all: false, validateOnly: false };
@@ -64,6 +65,25 @@ test("a member that renews at a restored replica keeps its revocations, whose ve
   await cluster.api().identity.revoke({ name: "9876543210", ...ONLY });
   await agent.renew();
   expect(agent.trust().revoked).toEqual(["9876543210", "0123456789"]);
+});
+
+test("a replica without JetStream keeps across a restart what a member has told it", async () => {
+  const cluster = await secureCluster();
+  const departed = await cluster.member("operator", "departed");
+  const copy = join(cluster.folder, "copy");
+  cpSync(cluster.stateDir, copy, { recursive: true, filter: (path) => !path.endsWith("lock") });
+  rmSync(join(copy, "policies"), { force: true });
+  await cluster.api().identity.revoke({ name: "operator/departed", ...ONLY });
+  await catchUp(cluster.operator);
+  const cutOff = await replicaIn(copy, { nats: `nats://127.0.0.1:${await freePort()}` });
+  const { receipt = "" } = cluster.operator.trust();
+  const { identity } = apiAt(cutOff.address, { member: cluster.operator });
+  await identity.getTrust({ knownVersion: 0n, problem: "", receipt });
+  await waitUntil("it is saved", 30_000, () => existsSync(join(copy, "receipt")));
+
+  await cutOff.stop();
+  await cutOff.start();
+  await expect(apiAt(cutOff.address, { member: departed }).status()).rejects.toThrow("was revoked");
 });
 
 test("after a compromise the only replica has a new key, also when it ended half-way", async () => {

@@ -12,6 +12,7 @@ import type { ServerConfig } from "../config.ts";
 import { activeRoot } from "./core/authority.ts";
 import { AuthenticatedBus } from "./io/authenticated-bus.ts";
 import { ClusterCa, type ClusterCaOptions } from "./io/cluster-ca.ts";
+import { keepRecalled } from "./io/recalled-refusals.ts";
 import {
   newReplicaKey,
   nextReplicaKey,
@@ -46,6 +47,7 @@ export async function openClusterCa(
       readReplicaFiles(stateDir) ?? (await firstFiles(stateDir, config, kubernetes, log));
     if (files === undefined) return undefined;
     ca = newCa(stateDir, config, { files, log, accounts: kubernetes?.accounts });
+    ca.onStop(keepRecalled(ca.shared, stateDir, log));
     await ca.prepare();
   } catch (error) {
     ca?.stop();
