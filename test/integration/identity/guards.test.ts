@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { connect } from "nats";
 import { expect, onTestFinished, test } from "vitest";
 import { backupFolder } from "../../../src/apps/cli/backup/io/backup-folder.ts";
+import { freePort } from "../../support/free-port.ts";
 import { NatsServerProcess } from "../../support/nats-server.ts";
 import { apiAt, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -12,12 +13,12 @@ const [BUCKET, KEY] = ["weir-weir-policies", "default.orders.Access"];
 const name = { kind: "Access", namespace: "default", name: "orders" };
 const allowing = (caller: string) => JSON.stringify({ allow: [{ callers: [caller] }] });
 
-async function guardedMesh() {
+async function guardedMesh(flags: Record<string, unknown> = {}) {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   onTestFinished(() => nats.stop());
   const client = await connect({ servers: nats.url });
   onTestFinished(() => client.close());
-  const cluster = await secureCluster({}, { nats: nats.url, replicaId: "one" });
+  const cluster = await secureCluster({}, { nats: nats.url, replicaId: "one", ...flags });
   const apply = (caller: string) => {
     const blank = { etag: "", revision: 0n, changedAt: undefined, changedBy: "" };
     const resources = [{ name, spec: allowing(caller), ...blank }];
@@ -112,7 +113,9 @@ test("a new replica serves no service from a stream that lacks an Access, until 
 }, 180_000);
 
 test("a restored replica serves nobody until it has read what was revoked since", async () => {
-  const { nats, cluster } = await guardedMesh();
+  const consul = `127.0.0.1:${await freePort()}`;
+  const { nats, cluster } = await guardedMesh({ consul });
+  const token = await cluster.token("reader", ["consul"], { bearer: true });
   const departed = await cluster.member("operator", "departed");
   const backup = backupFolder(join(cluster.folder, "backup"));
   const read = (file: string) => readFileSync(join(cluster.stateDir, file));
@@ -130,6 +133,9 @@ test("a restored replica serves nobody until it has read what was revoked since"
 
   const ask = () => apiAt(cluster.address, { member: departed }).status();
   await expect(ask()).rejects.toThrow("was restored from a backup");
+  const headers = { "x-consul-token": token };
+  const list = await fetch(`http://${consul}/v1/health/service/orders`, { headers });
+  expect([list.status, await list.text()]).toEqual([503, expect.stringContaining("was restored")]);
   await nats.start();
   await waitUntil("it serves", PATIENCE_MS, () => cluster.api().status());
   await expect(ask()).rejects.toThrow("was revoked");

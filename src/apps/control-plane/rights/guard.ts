@@ -1,4 +1,5 @@
 import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
+import { unsureOfCaller } from "../../../core/model/missing-service.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../core/model/names.ts";
 import type { Tally } from "../../../core/model/tally.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
@@ -73,7 +74,7 @@ export class Guard {
   /** @throws MeshError NOT_SYNCED while this replica may lack what would refuse the caller */
   checkSure(caller: Principal): void {
     const why = this.#options.authorizer?.whyUnsure?.(caller);
-    if (why !== undefined) throw new MeshError("NOT_SYNCED", why, { retryAfterMs: 1_000 });
+    if (why !== undefined) throw unsureOfCaller(why);
   }
 
   /** Joining needs no right, but its failures belong in the audit log. */
