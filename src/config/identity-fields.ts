@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { NOT_A_JOIN_TOKEN, parseJoinToken } from "../core/identity/token-text.ts";
 import { filePath } from "./security-fields.ts";
+import { setting } from "./setting.ts";
 
 /** A token of `weir token create`. Needed once; later starts use what it was traded for. */
 export const joinToken = z
@@ -13,13 +14,20 @@ export const pinField = z.string().regex(/^[\w-]{43}$/, {
 });
 
 export const identityShape = {
-  join: joinToken.optional(),
+  join: setting(
+    joinToken.optional(),
+    "<token> trade this token for an identity; needed once (WEIR_JOIN)",
+  ),
   /** In place of `join`: the token of a Kubernetes service account. It is read again for each renewal. */
-  joinTokenFile: z.string().min(1).optional(),
+  joinTokenFile: setting(
+    z.string().min(1).optional(),
+    "<file> or join with the token of a Kubernetes service account",
+  ),
   /** That token is sent only to a replica of this CA. */
-  joinPin: pinField.optional(),
-  /** The folder of key and certificates. Default: `identity` in the state directory. */
-  identity: z.string().min(1).optional(),
+  joinPin: setting(pinField.optional(), "<pin> the pin of the cluster's CA, for --join-token-file"),
+  identity: setting(z.string().min(1).optional(), "<folder> where the identity is kept", {
+    default: "in --state-dir",
+  }),
 };
 
 /** How a program that has not joined reaches the control plane. */
@@ -27,13 +35,22 @@ export const controlPlaneAccessShape = {
   // Connections use TLS when one of these is set.
   controlPlaneTls: z
     .strictObject({
-      ca: filePath.optional(),
-      cert: filePath.optional(),
-      key: filePath.optional(),
-      serverName: z.string().min(1).optional(),
+      ca: setting(
+        filePath.optional(),
+        "<file> use TLS to the control plane and trust this CA, or `system`",
+      ),
+      cert: setting(filePath.optional(), "<file> client certificate for the control plane"),
+      key: setting(filePath.optional(), "<file> private key of that certificate"),
+      serverName: setting(
+        z.string().min(1).optional(),
+        "<name> name in the control plane's certificate, if it differs from its address",
+      ),
     })
     .prefault({}),
-  controlPlaneTokenFile: filePath.optional(),
+  controlPlaneTokenFile: setting(
+    filePath.optional(),
+    "<file> token for the control plane (or WEIR_TOKEN)",
+  ),
 };
 
 export interface ControlPlaneOrigin {

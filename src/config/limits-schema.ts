@@ -1,8 +1,9 @@
 import { z } from "zod";
 import { isHashOn } from "../core/balancing/balancing.ts";
 import type { LimitsSpec } from "../core/limits/limit-spec.ts";
+import { durationText } from "../core/model/duration-text.ts";
 import { isName } from "../core/model/names.ts";
-import { duration, durationText } from "./fields.ts";
+import { duration } from "./fields.ts";
 import { matchesField } from "./route-schema.ts";
 import { wholeNumber } from "./word-fields.ts";
 

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { words } from "./fields.ts";
 import type { SettingViolation } from "./parse-settings.ts";
 import { filePath } from "./security-fields.ts";
+import { setting } from "./setting.ts";
 import { nameField } from "./word-fields.ts";
 
 /**
@@ -17,25 +18,33 @@ const natsUrl = z
 
 /** How a replica reaches its peers. */
 export const natsShape = {
-  /** `nats://HOST:PORT` or `tls://HOST:PORT` of all servers of the NATS cluster; without it the replica runs alone. */
-  nats: words.pipe(z.array(natsUrl)).optional(),
-  /** Replicas with the same cluster name share their records; other clusters may use the same NATS. */
-  cluster: nameField.default("weir"),
-  /** How this replica authenticates: at most one of creds, nkey, user with password, and token. */
-  natsCreds: filePath.optional(),
-  natsNkey: filePath.optional(),
-  natsUser: z.string().min(1).optional(),
-  natsPasswordFile: filePath.optional(),
-  natsTokenFile: filePath.optional(),
-  /** `system`, or the file of a CA bundle; a certificate and key are needed where NATS requires one. */
-  natsCa: filePath.optional(),
-  natsCert: filePath.optional(),
-  natsKey: filePath.optional(),
-  /** How many NATS servers store each policy; defaults to three when `nats` names three or more, else one. */
-  policyCopies: z.coerce
-    .number()
-    .pipe(z.literal([1, 3]))
-    .optional(),
+  nats: setting(
+    words.pipe(z.array(natsUrl)).optional(),
+    "<urls> share records with other replicas over these servers, nats://HOST:PORT,...",
+  ),
+  cluster: setting(
+    nameField.default("weir"),
+    "<name> name of the cluster; several clusters can share NATS servers",
+  ),
+  natsCreds: setting(filePath.optional(), "<file> log in to NATS with a .creds file"),
+  natsNkey: setting(filePath.optional(), "<file> or with the seed of an nkey"),
+  natsUser: setting(z.string().min(1).optional(), "<name> or as a user, with --nats-password-file"),
+  natsPasswordFile: setting(filePath.optional(), "<file> password of that user"),
+  natsTokenFile: setting(filePath.optional(), "<file> or with a token"),
+  natsCa: setting(
+    filePath.optional(),
+    "<file> use TLS to NATS and trust this CA (PEM), or `system`",
+  ),
+  natsCert: setting(filePath.optional(), "<file> client certificate for NATS"),
+  natsKey: setting(filePath.optional(), "<file> private key of that certificate"),
+  policyCopies: setting(
+    z.coerce
+      .number()
+      .pipe(z.literal([1, 3]))
+      .optional(),
+    "<1|3> number of NATS servers that store each resource",
+    { default: "3 with three or more servers in --nats, else 1" },
+  ),
 };
 
 const natsSchema = z.strictObject(natsShape);

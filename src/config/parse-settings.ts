@@ -3,6 +3,7 @@ import { type FieldViolation, MeshError } from "../core/model/mesh-error.ts";
 import { shortened } from "../core/model/text.ts";
 import { closest } from "./closest.ts";
 import { keysAt, type Leaf, leavesOf } from "./schema-shape.ts";
+import { namesOf } from "./setting.ts";
 import {
   type RawValues,
   type ReadFile,
@@ -114,11 +115,10 @@ export function settingsError(
 }
 
 function givenOf(leaf: Leaf, { flags, env }: RawSettings): Given | undefined {
-  const words = wordsOf(leaf.path);
-  const flag = flags[camelCase(words)];
-  if (flag !== undefined) return { value: typed(flag, leaf), source: `--${words.join("-")}` };
+  const { flag, variable } = namesOf(leaf.path);
+  const given = flags[flag.slice(2).replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())];
+  if (given !== undefined) return { value: typed(given, leaf), source: flag };
   if (leaf.kind === "whole") return undefined;
-  const variable = `WEIR_${words.join("_").toUpperCase()}`;
   const text = env[variable];
   // An empty variable is how shells and compose files say "not set".
   if (text === undefined || text === "") return undefined;
@@ -181,15 +181,5 @@ function dotted(path: readonly PropertyKey[]): string {
       if (typeof step === "number") return `[${step}]`;
       return i === 0 ? String(step) : `.${String(step)}`;
     })
-    .join("");
-}
-
-function wordsOf(path: readonly string[]): string[] {
-  return path.flatMap((key) => key.split(/(?=[A-Z])/)).map((word) => word.toLowerCase());
-}
-
-function camelCase(words: readonly string[]): string {
-  return words
-    .map((word, i) => (i === 0 ? word : word.slice(0, 1).toUpperCase() + word.slice(1)))
     .join("");
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { isHashOn } from "../core/balancing/balancing.ts";
+import { durationText } from "../core/model/duration-text.ts";
 import { checkMetadata } from "../core/model/validate-metadata.ts";
 import {
   DEFAULT_RULE,
@@ -8,7 +9,7 @@ import {
   ruleName,
   type SpecReaders,
 } from "../core/routing/route-spec.ts";
-import { duration, durationText } from "./fields.ts";
+import { duration } from "./fields.ts";
 import { linearRegExp } from "./linear-regexp.ts";
 import { serviceField, wholeNumber } from "./word-fields.ts";
 

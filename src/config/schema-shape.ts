@@ -5,14 +5,20 @@ export interface Leaf {
   readonly path: readonly string[];
   /** `whole` is a list of mappings, or a mapping with free keys: only a file can set it. */
   readonly kind: "text" | "number" | "switch" | "list" | "whole";
+  /** The schema of each step of `path`. */
+  readonly fields: readonly z.ZodType[];
 }
 
 /** All settings of a schema; a mapping is split into its parts. */
-export function leavesOf(schema: z.ZodType, path: readonly string[] = []): Leaf[] {
+export function leavesOf(
+  schema: z.ZodType,
+  path: readonly string[] = [],
+  fields: readonly z.ZodType[] = [],
+): Leaf[] {
   const inner = unwrapped(schema);
-  if (!(inner instanceof z.ZodObject)) return [{ path, kind: kindOf(inner) }];
+  if (!(inner instanceof z.ZodObject)) return [{ path, kind: kindOf(inner), fields }];
   return Object.entries(inner.shape).flatMap(([key, value]) =>
-    leavesOf(value as z.ZodType, [...path, key]),
+    leavesOf(value as z.ZodType, [...path, key], [...fields, value as z.ZodType]),
   );
 }
 

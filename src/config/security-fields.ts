@@ -2,6 +2,7 @@ import { z } from "zod";
 import { isLoopback } from "../core/model/loopback.ts";
 import { flag } from "./fields.ts";
 import type { SettingViolation } from "./parse-settings.ts";
+import { setting } from "./setting.ts";
 
 /** The path of a file. */
 export const filePath = z.string().min(1);
@@ -10,16 +11,22 @@ export const filePath = z.string().min(1);
 export const securityShape = {
   tls: z
     .strictObject({
-      cert: filePath.optional(),
-      key: filePath.optional(),
-      /** Clients must present a certificate signed by one of these CAs. */
-      clientCa: filePath.optional(),
+      cert: setting(
+        filePath.optional(),
+        "<file> use TLS on every port but a gateway's public ones, with this certificate (PEM)",
+      ),
+      key: setting(filePath.optional(), "<file> private key of that certificate"),
+      clientCa: setting(
+        filePath.optional(),
+        "<file> require client certificates signed by this CA",
+      ),
     })
     .prefault({}),
-  /** Callers must present one of the tokens in this file. */
-  tokenFile: filePath.optional(),
-  /** Allows plaintext beyond this machine. */
-  insecure: flag.default(false),
+  tokenFile: setting(
+    filePath.optional(),
+    "<file> require one of these tokens; each line is NAME:TOKEN or TOKEN",
+  ),
+  insecure: setting(flag.default(false), "allow plaintext connections from other machines"),
 };
 
 const securitySchema = z.strictObject(securityShape);

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { addresses, duration, words } from "../config/fields.ts";
+import { LIVE, setting } from "../config/setting.ts";
 import { idField, nameField, oneOf, serviceField, wholeNumber } from "../config/word-fields.ts";
 import { isHashOn, readBalancing } from "../core/balancing/balancing.ts";
 import { DEFAULT_POLICY } from "../core/balancing/policy.ts";
@@ -79,9 +80,12 @@ export const instanceSchema = z.strictObject({
 export type InstanceSettings = z.infer<typeof instanceSchema>;
 
 const locality = z.strictObject({
-  region: z.string().default(""),
-  zone: z.string().default(""),
-  subZone: z.string().default(""),
+  region: setting(z.string().default(""), "<name> where this agent and its instances run"),
+  zone: setting(
+    z.string().default(""),
+    "<name> the same within a region; `adaptive` prefers its own zone",
+  ),
+  subZone: setting(z.string().default(""), "<name> the same within a zone"),
 });
 
 /**
@@ -89,54 +93,101 @@ const locality = z.strictObject({
  * handling of requests.
  */
 export const dataPlaneShape = {
-  controlPlane: addresses.default(["127.0.0.1:7400"]),
-  namespace: nameField.default("default"),
+  controlPlane: setting(
+    addresses.default(["127.0.0.1:7400"]),
+    "<host:port,...> control planes, tried in turn; also --server",
+  ),
+  namespace: setting(nameField.default("default"), "<name> of services that are named without one"),
   locality: locality.prefault({}),
-  subscribe: words.pipe(z.array(z.union([z.literal("*"), serviceField]))).default([]),
+  subscribe: setting(
+    words.pipe(z.array(z.union([z.literal("*"), serviceField]))).default([]),
+    "<services> watched from the start, or * for all; others are looked up at their first request",
+    LIVE,
+  ),
   // The less busy of two random endpoints: close to optimal for all kinds of services.
-  policy: policy.default(DEFAULT_POLICY),
-  hashOn: hashOn.default("ip"),
-  retries: z
-    .strictObject({
-      attempts: wholeNumber(0, 10).default(2),
-      budgetPercent: wholeNumber(0, 1_000).default(20),
-      minPerSecond: wholeNumber(0, 100_000).default(10),
-    })
-    .prefault({}),
-  timeouts: z
-    .strictObject({
-      // Connecting within a data centre takes a millisecond. A lost SYN is sent again after 1 s.
-      connect: timeout.default(1_000),
-      // Source: Envoy's default route timeout.
-      request: timeout.default(15_000),
-      // Source: Envoy's default stream idle timeout.
-      idle: timeout.default(300_000),
-    })
-    .prefault({}),
+  policy: setting(
+    policy.default(DEFAULT_POLICY),
+    "<policy> balances services that have none of their own",
+    LIVE,
+  ),
+  hashOn: setting(
+    hashOn.default("ip"),
+    "<ip|path|header:NAME|cookie:NAME> the input of `source_hash`",
+    LIVE,
+  ),
+  retries: setting(
+    z
+      .strictObject({
+        attempts: setting(wholeNumber(0, 10).default(2), "<n> retries of one request; 0 for none"),
+        budgetPercent: setting(
+          wholeNumber(0, 1_000).default(20),
+          "<n> retries as a share of all requests, at most",
+        ),
+        minPerSecond: setting(
+          wholeNumber(0, 100_000).default(10),
+          "<n> retries that are allowed beside that share",
+        ),
+      })
+      .prefault({}),
+    "limits of retries",
+    LIVE,
+  ),
+  timeouts: setting(
+    z
+      .strictObject({
+        // Connecting within a data centre takes a millisecond. A lost SYN is sent again after 1 s.
+        connect: setting(timeout.default(1_000), "<duration> for a connection to an instance"),
+        // Source: Envoy's default route timeout.
+        request: setting(timeout.default(15_000), "<duration> until the head of the response"),
+        // Source: Envoy's default stream idle timeout.
+        idle: setting(timeout.default(300_000), "<duration> for a request without any data"),
+      })
+      .prefault({}),
+    "limits of time",
+    LIVE,
+  ),
   pool: z
     .strictObject({
-      maxConnectionsPerEndpoint: wholeNumber(1, 65_535).default(256),
+      maxConnectionsPerEndpoint: setting(
+        wholeNumber(1, 65_535).default(256),
+        "<n> connections to one instance, at most",
+      ),
       // Of each priority. Default: all. With fewer than 12 one failure would matter. Source: Finagle, minimum aperture.
-      maxEndpoints: wholeNumber(12, 65_535).optional(),
+      maxEndpoints: setting(
+        wholeNumber(12, 65_535).optional(),
+        "<n> instances of a large service that are used",
+        { default: "all" },
+      ),
     })
     .prefault({}),
   // None, because an instance that fails one check may serve its open connections well.
-  closeConnectionsOn: closeOccasions.default([]),
+  closeConnectionsOn: setting(
+    closeOccasions.default([]),
+    "<unhealthy,failback> when open connections to an instance end",
+    LIVE,
+  ),
   // None but those of its own instances, because registrations also come from other machines.
-  unixSockets: words.pipe(z.array(socketPath)).default([]),
-  services: z
-    .array(
-      z.strictObject({
-        name: serviceField,
-        policy: policy.optional(),
-        hashOn: hashOn.optional(),
-        retries: wholeNumber(0, 10).optional(),
-        timeout: timeout.optional(),
-        port: nameField.optional(),
-        closeConnectionsOn: closeOccasions.optional(),
-      }),
-    )
-    .default([]),
+  unixSockets: setting(
+    words.pipe(z.array(socketPath)).default([]),
+    "<paths> local sockets that endpoints may use; a folder ends in a slash",
+  ),
+  services: setting(
+    z
+      .array(
+        z.strictObject({
+          name: serviceField,
+          policy: policy.optional(),
+          hashOn: hashOn.optional(),
+          retries: wholeNumber(0, 10).optional(),
+          timeout: timeout.optional(),
+          port: nameField.optional(),
+          closeConnectionsOn: closeOccasions.optional(),
+        }),
+      )
+      .default([]),
+    "settings for single services",
+    LIVE,
+  ),
 };
 
 const dataPlaneSchema = z.strictObject(dataPlaneShape);

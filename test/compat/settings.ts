@@ -1,8 +1,11 @@
 import { z } from "zod";
+import { SCHEMAS } from "../../src/apps/agent/config.ts";
 import { agentSchema } from "../../src/apps/agent/config-schema.ts";
 import { schema as alarmsSchema } from "../../src/apps/control-plane/alarms/settings.ts";
 import { schema as serverSchema } from "../../src/apps/control-plane/config.ts";
+import { RESOURCE_KINDS } from "../../src/apps/control-plane/features.ts";
 import { devConfigFrom } from "../../src/apps/dev/config.ts";
+import { controllerSchema } from "../../src/apps/kubernetes/config.ts";
 import { schema as policySchema } from "../../src/config/policy-document.ts";
 import { sourceLiterals } from "./source-literals.ts";
 
@@ -28,6 +31,9 @@ export function settingLines(): string[] {
   return [
     ...linesOf(serverSchema, "server "),
     ...linesOf(agentSchema, "agent "),
+    ...linesOf(SCHEMAS.gateway[0], "gateway "),
+    ...linesOf(controllerSchema, "kubernetes "),
+    ...RESOURCE_KINDS.flatMap(({ name, schema }) => [...linesOf(schema, `resource ${name} `)]),
     ...linesOf(alarmsSchema, "alarms "),
     ...linesOf(policySchema, "policy "),
     ...Object.entries(dev).map(([name, value]) => `dev .${name}: default ${JSON.stringify(value)}`),

@@ -3,10 +3,11 @@ import { address, duration, flag } from "../../config/fields.ts";
 import type { SettingViolation } from "../../config/parse-settings.ts";
 import { hostPattern } from "../../config/route-schema.ts";
 import { filePath } from "../../config/security-fields.ts";
+import { LIVE, setting } from "../../config/setting.ts";
 import { serviceField, wholeNumber } from "../../config/word-fields.ts";
 import { splitServiceName } from "../../data-plane/settings.ts";
 import type { GatewaySettings } from "../../ports/gateway.ts";
-import { agentSchema } from "./config-schema.ts";
+import { proxyShape } from "./config-schema.ts";
 
 // Chosen by the name that a client asks for; the first is for all others.
 const certificateList = z
@@ -15,39 +16,61 @@ const certificateList = z
   )
   .default([]);
 
-/** An agent's settings, without those for the programs of its machine, and with the public ports. */
-export const gatewaySchema = agentSchema
-  .omit({ listen: true, routes: true, routeHosts: true, tcp: true, instances: true })
-  .omit({ stopTimeout: true, stopSignals: true, forwardSighup: true, shareTerminal: true })
-  .omit({ drainDeadline: true, workloadDir: true, sidecar: true })
-  .extend({
-    admin: address.default("127.0.0.1:15002"),
-    stateDir: z.string().min(1).default(".weir/gateway"),
-    // Nothing, because clients of a public port may claim any address.
-    trustForwardedFor: agentSchema.shape.trustForwardedFor.unwrap().default([]),
-    // The Route whose rules are exposed.
-    route: serviceField.optional(),
-    http: address.optional(),
-    https: address.optional(),
-    httpsCert: filePath.optional(),
-    httpsKey: filePath.optional(),
-    certificates: certificateList,
-    // Further ports, each with a Route of its own.
-    listeners: z
+export const gatewaySchema = z.strictObject({
+  ...proxyShape,
+  admin: setting(address.default("127.0.0.1:15002"), "<host:port> metrics and readiness"),
+  stateDir: setting(
+    z.string().min(1).default(".weir/gateway"),
+    "<folder> folder that keeps the last known routes and endpoints",
+  ),
+  // Nothing, because clients of a public port may claim any address.
+  trustForwardedFor: setting(
+    proxyShape.trustForwardedFor.unwrap().default([]),
+    "<networks> load balancers whose X-Forwarded headers count",
+    LIVE,
+  ),
+  route: setting(serviceField.optional(), "<name> expose the rules of this Route"),
+  http: setting(address.optional(), "<host:port> public port for HTTP"),
+  https: setting(address.optional(), "<host:port> public port for HTTPS, for example 0.0.0.0:443"),
+  httpsCert: setting(filePath.optional(), "<file> its certificate (PEM)"),
+  httpsKey: setting(filePath.optional(), "<file> private key of that certificate"),
+  certificates: setting(
+    certificateList,
+    "more certificates, chosen by the name that a client asks for",
+  ),
+  listeners: setting(
+    z
       .array(
         z.strictObject({ listen: address, route: serviceField, certificates: certificateList }),
       )
       .default([]),
-    // Default: when there is a port for HTTPS.
-    redirect: flag.optional(),
-    // Where clients reach that port. Default: its own number.
-    redirectPort: wholeNumber(1, 65_535).optional(),
-    // Serves only /ready and /metrics, in plaintext: for a kubelet and Prometheus, while `admin` stays private.
-    probes: address.optional(),
-    maxConnections: wholeNumber(1, 1_000_000).default(10_000),
-    headTimeout: duration({ minMs: 100, maxMs: 600_000 }).default(10_000),
-    idleTimeout: duration({ minMs: 100, maxMs: 86_400_000 }).default(75_000),
-  });
+    "further ports, each with a Route of its own",
+  ),
+  redirect: setting(flag.optional(), "redirect HTTP to HTTPS", {
+    default: "when there is a port for HTTPS",
+  }),
+  redirectPort: setting(
+    wholeNumber(1, 65_535).optional(),
+    "<n> where clients reach the port for HTTPS",
+    { default: "its own number" },
+  ),
+  probes: setting(
+    address.optional(),
+    "<host:port> serves only /ready and /metrics, in plaintext, while --admin stays private",
+  ),
+  maxConnections: setting(
+    wholeNumber(1, 1_000_000).default(10_000),
+    "<n> connections of clients, at most",
+  ),
+  headTimeout: setting(
+    duration({ minMs: 100, maxMs: 600_000 }).default(10_000),
+    "<duration> for a client to send the head of a request",
+  ),
+  idleTimeout: setting(
+    duration({ minMs: 100, maxMs: 86_400_000 }).default(75_000),
+    "<duration> for a client's connection without a request",
+  ),
+});
 
 type Settings = z.infer<typeof gatewaySchema>;
 

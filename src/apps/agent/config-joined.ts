@@ -1,6 +1,7 @@
 import { hostname } from "node:os";
 import { z } from "zod";
 import { parseSettings, settingsError } from "../../config/parse-settings.ts";
+import { setting } from "../../config/setting.ts";
 import { idField, oneOf, serviceField, wholeNumber } from "../../config/word-fields.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import type { InboundInstanceSettings } from "../../data-plane/inbound-settings.ts";
@@ -8,24 +9,33 @@ import { inboundField, inboundInstanceSchema } from "../../data-plane/inbound-se
 import type { AgentSettings } from "./config-schema.ts";
 
 /** The flags that describe one entry of `instances`. */
-const JOIN_FLAGS = [
-  "service",
-  "port",
-  "protocol",
-  "health",
-  "address",
-  "inbound",
-  "instance",
-] as const;
-
-const joinSchema = z.strictObject({
-  service: serviceField.optional(),
-  port: wholeNumber(1, 65_535).optional(),
-  protocol: oneOf(["http1", "http2", "grpc", "tcp"] as const).optional(),
-  health: z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
-  address: z.string().min(1).optional(),
-  inbound: inboundField.optional(),
-  instance: idField.optional(),
+export const joinSchema = z.strictObject({
+  service: setting(
+    serviceField.optional(),
+    "<name> register an instance of this service, which listens on --port",
+  ),
+  port: setting(wholeNumber(1, 65_535).optional(), "<n> port of that instance"),
+  protocol: setting(
+    oneOf(["http1", "http2", "grpc", "tcp"] as const).optional(),
+    "<http1|http2|grpc|tcp> what it speaks there",
+    { default: "http1" },
+  ),
+  health: setting(
+    z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
+    "<path> its HTTP health check",
+    { default: "whether the port accepts" },
+  ),
+  address: setting(
+    z.string().min(1).optional(),
+    "<host> its address for other agents, or auto: the interface that reaches the control plane",
+    { default: "127.0.0.1 if that runs here, else auto" },
+  ),
+  inbound: setting(
+    inboundField.optional(),
+    "<auto|host:port> take the requests for it here, and tell clients how busy it is; auto picks address and port",
+    { default: "auto once joined, else none" },
+  ),
+  instance: setting(idField.optional(), "<id> its id", { default: "host name and port" }),
 });
 
 /**
@@ -41,7 +51,7 @@ export function joinedInstance(
 ): InboundInstanceSettings | undefined {
   const { settings, placeOf } = parseSettings(joinSchema, { flags, env: {} });
   const { service, port, protocol, health, address, inbound, instance } = settings;
-  const isAsked = JOIN_FLAGS.some((name) => settings[name] !== undefined);
+  const isAsked = Object.values(settings).some((value) => value !== undefined);
   if (!isAsked) return undefined;
   if (service === undefined || port === undefined) {
     const [missing, example] = service === undefined ? ["service", "hello"] : ["port", "8080"];

@@ -4,6 +4,7 @@ import { address, duration, flag, words } from "../../config/fields.ts";
 import { controlPlaneAccessShape, identityShape } from "../../config/identity-fields.ts";
 import { logShape } from "../../config/log-fields.ts";
 import { filePath, securityShape } from "../../config/security-fields.ts";
+import { LIVE, setting } from "../../config/setting.ts";
 import { idField, oneOf, serviceField, wholeNumber } from "../../config/word-fields.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../core/model/signals.ts";
 import { inboundInstanceSchema } from "../../data-plane/inbound-settings.ts";
@@ -23,83 +24,149 @@ const networks = words.pipe(
   ),
 );
 
-/** The agent's settings, their defaults, and the reasons for them. */
-export const agentSchema = z.strictObject({
+/** What an agent and a gateway share. */
+export const proxyShape = {
   ...dataPlaneShape,
   // Empty means host name and port of the listener: unique, and the same after a restart.
-  id: z.union([z.literal(""), idField]).default(""),
-  listen: address.default("127.0.0.1:15001"),
-  admin: address.default("127.0.0.1:15000"),
-  stateDir: z.string().min(1).default(".weir/agent"),
+  id: setting(z.union([z.literal(""), idField]).default(""), "<id> unique name of this agent", {
+    default: "host name and port",
+  }),
+  admin: setting(address.default("127.0.0.1:15000"), "<host:port> metrics and readiness"),
+  stateDir: setting(
+    z.string().min(1).default(".weir/agent"),
+    "<folder> folder that keeps the last known endpoints",
+  ),
   // Proxies on this machine are trusted, because other machines cannot use a loopback address.
-  trustForwardedFor: networks.default(["127.0.0.0/8", "::1/128"]),
-  // Longer than a usual request, shorter than the time that supervisors allow for a stop.
-  drainDeadline: duration({ minMs: 0, maxMs: 600_000 }).default(20_000),
-  // With the drain before it and the agent's own requests after it, a stop takes at most 85 s; systemd allows 90 s.
-  stopTimeout: duration({ minMs: 100, maxMs: 86_400_000 }).default(45_000),
-  // Besides SIGTERM, SIGINT and SIGQUIT.
-  stopSignals: words.pipe(z.array(oneOf([...STOP_SIGNALS, ...OPTIONAL_STOP_SIGNALS]))).default([]),
-  // Off, because SIGHUP ends a program that does not handle it.
-  forwardSighup: flag.default(false),
-  // Default: when the agent is a terminal's foreground job and has no instances.
-  shareTerminal: flag.optional(),
-  // A secret that all agents share, so that no client can choose its instance. Default: a key that is no secret.
-  sessionKeyFile: filePath.optional(),
-  accessLog: oneOf(ACCESS_LOG_MODES).default("off"),
+  trustForwardedFor: setting(
+    networks.default(["127.0.0.0/8", "::1/128"]),
+    "<networks> proxies whose X-Forwarded-For counts",
+    LIVE,
+  ),
+  sessionKeyFile: setting(
+    filePath.optional(),
+    "<file> a secret that all agents share, so that no client can choose its instance",
+  ),
+  accessLog: setting(
+    oneOf(ACCESS_LOG_MODES).default("off"),
+    "<off|errors|all> the requests that are logged",
+    LIVE,
+  ),
   ...tracesShape,
   ...logShape,
   ...securityShape,
   ...identityShape,
   ...controlPlaneAccessShape,
-  // Keeps certificates and sockets there for programs that speak mutual TLS themselves.
-  workloadDir: z.string().min(1).optional(),
+  takeOver: setting(flag.default(false), "share the ports with a running one, to replace it"),
+  // Processes that take requests. One is enough for a sidecar, and each costs as much memory as the first.
+  workers: setting(
+    z
+      .preprocess(
+        (value) =>
+          value === "auto" ? Math.min(MAX_WORKERS, availableParallelism()) : Number(value) || value,
+        wholeNumber(1, MAX_WORKERS),
+      )
+      .refine((count) => count === 1 || platform() === "linux", {
+        error: "more than one needs Linux",
+      })
+      .default(1),
+    "<n|auto> processes that take requests; auto is one for each core",
+  ),
+};
+
+/** For the command of `weir agent -- COMMAND`. */
+export const commandShape = {
+  // With the drain before it and the agent's own requests after it, a stop takes at most 85 s; systemd allows 90 s.
+  stopTimeout: setting(
+    duration({ minMs: 100, maxMs: 86_400_000 }).default(45_000),
+    "<duration> time for the command to end before SIGKILL",
+  ),
+  stopSignals: setting(
+    words.pipe(z.array(oneOf([...STOP_SIGNALS, ...OPTIONAL_STOP_SIGNALS]))).default([]),
+    "<names> further signals that drain and stop it, like SIGWINCH",
+  ),
+  // Off, because SIGHUP ends a program that does not handle it.
+  forwardSighup: setting(
+    flag.default(false),
+    "pass SIGHUP on to the command, besides reloading the agent",
+  ),
+  shareTerminal: setting(
+    flag.optional(),
+    "give the command /dev/tty and Ctrl-C, without a drain before it",
+    { default: "in a terminal's foreground, without instances" },
+  ),
+};
+
+/** With the settings for the programs of an agent's machine. */
+export const agentSchema = z.strictObject({
+  listen: setting(
+    address.default("127.0.0.1:15001"),
+    "<host:port> port for requests of applications",
+  ),
+  ...proxyShape,
+  ...commandShape,
+  // Longer than a usual request, shorter than the time that supervisors allow for a stop.
+  drainDeadline: setting(
+    duration({ minMs: 0, maxMs: 600_000 }).default(20_000),
+    "<duration> how long a stop waits for other agents",
+    LIVE,
+  ),
+  workloadDir: setting(
+    z.string().min(1).optional(),
+    "<folder> keep certificates there for Envoy, gRPC and SPIFFE clients",
+  ),
   // Set by `weir inject`: the port for the kubelet's probes and hooks, and the file whose creation starts the drain.
   sidecar: z
-    .strictObject({ host: z.string().min(1), port: wholeNumber(1, 65_535), leaveFile: filePath })
-    .optional(),
-  takeOver: flag.default(false),
-  // Processes that take requests. One is enough for a sidecar, and each costs as much memory as the first.
-  workers: z
-    .preprocess(
-      (value) =>
-        value === "auto" ? Math.min(MAX_WORKERS, availableParallelism()) : Number(value) || value,
-      wholeNumber(1, MAX_WORKERS),
-    )
-    .refine((count) => count === 1 || platform() === "linux", {
-      error: "more than one needs Linux",
+    .strictObject({
+      host: setting(z.string().min(1), "<host> set by `weir inject`: the pod's address"),
+      port: setting(wholeNumber(1, 65_535), "<n> the port for the kubelet's probes and hooks"),
+      leaveFile: setting(filePath, "<file> its creation starts the drain"),
     })
-    .default(1),
-  routes: z
-    .array(
-      z.strictObject({
-        pathPrefix: z.string().regex(/^\//, { error: "must start with a slash, like /orders" }),
-        service: serviceField,
-        stripPrefix: z.boolean().default(false),
-      }),
-    )
-    .default([]),
-  // Names of this agent for its routes. Others are refused, because a web page could point its own domain here.
-  routeHosts: words
-    .pipe(
-      z.array(
-        z.string().regex(/^(\*|[A-Za-z0-9._-]+)$/, {
-          error: ({ input }) => `${input} is not a host name, like shop.example.com, or *`,
+    .optional(),
+  routes: setting(
+    z
+      .array(
+        z.strictObject({
+          pathPrefix: z.string().regex(/^\//, { error: "must start with a slash, like /orders" }),
+          service: serviceField,
+          stripPrefix: z.boolean().default(false),
         }),
-      ),
-    )
-    .default([]),
-  // Ports for programs that use neither HTTP nor a proxy, such as database clients.
-  tcp: z
-    .array(
-      z.strictObject({
-        listen: address,
-        service: serviceField,
-        acceptProxyProtocol: z.boolean().default(false),
-        sendProxyProtocol: z.boolean().default(false),
-      }),
-    )
-    .default([]),
-  instances: z.array(inboundInstanceSchema).default([]),
+      )
+      .default([]),
+    "services by the prefix of a path",
+    LIVE,
+  ),
+  // Names of this agent for its routes. Others are refused, because a web page could point its own domain here.
+  routeHosts: setting(
+    words
+      .pipe(
+        z.array(
+          z.string().regex(/^(\*|[A-Za-z0-9._-]+)$/, {
+            error: ({ input }) => `${input} is not a host name, like shop.example.com, or *`,
+          }),
+        ),
+      )
+      .default([]),
+    "<names> host names that `routes` accept beside IP addresses, localhost and *.weir",
+    LIVE,
+  ),
+  tcp: setting(
+    z
+      .array(
+        z.strictObject({
+          listen: address,
+          service: serviceField,
+          acceptProxyProtocol: z.boolean().default(false),
+          sendProxyProtocol: z.boolean().default(false),
+        }),
+      )
+      .default([]),
+    "ports for programs that use neither HTTP nor a proxy",
+  ),
+  instances: setting(
+    z.array(inboundInstanceSchema).default([]),
+    "local instances, which it registers and probes",
+    LIVE,
+  ),
 });
 
 /** All settings, with defaults filled in. */

@@ -1,23 +1,30 @@
 import { z } from "zod";
+import { setting } from "../../config/setting.ts";
 
 /** Where collectors take spans. Source: the specification of OTLP. */
 const SPANS_PATH = "v1/traces";
 
 export const tracesShape = {
-  // Where spans of requests go, as OTLP over HTTP. Default: what OTEL_EXPORTER_OTLP_ENDPOINT says, or nowhere.
-  traces: z
-    .string()
-    .refine(isHttpUrl, {
-      error: ({ input }) =>
-        `${String(input).includes("@") ? "it" : input} is not the URL of a collector; write http://HOST:PORT, for example http://127.0.0.1:4318`,
-    })
-    .optional(),
+  traces: setting(
+    z
+      .string()
+      .refine(isHttpUrl, {
+        error: ({ input }) =>
+          `${String(input).includes("@") ? "it" : input} is not the URL of a collector; write http://HOST:PORT, for example http://127.0.0.1:4318`,
+      })
+      .optional(),
+    "<url> send spans of traced requests to this collector (OTLP over HTTP)",
+    { default: "OTEL_EXPORTER_OTLP_ENDPOINT" },
+  ),
   // None, because only callers know which of their requests belong together.
-  traceRate: z
-    .number({ error: "must be a number from 0 to 1" })
-    .min(0, { error: "must be a number from 0 to 1" })
-    .max(1, { error: "must be a number from 0 to 1" })
-    .default(0),
+  traceRate: setting(
+    z
+      .number({ error: "must be a number from 0 to 1" })
+      .min(0, { error: "must be a number from 0 to 1" })
+      .max(1, { error: "must be a number from 0 to 1" })
+      .default(0),
+    "<0..1> share of the requests without a trace for which one is started",
+  ),
 };
 
 /** The complete URL for spans, and the name of the variable that it comes from. */

@@ -17,8 +17,8 @@ import { localInstances } from "../../data-plane/local-instances.ts";
 import { splitServiceName, type WatchPlan, watchPlan } from "../../data-plane/settings.ts";
 import type { GatewaySettings } from "../../ports/gateway.ts";
 import { gatewaySchema, gatewaySettings, gatewayViolations } from "./config-gateway.ts";
-import { joinedInstance, settingsBeside } from "./config-joined.ts";
-import { type AgentSettings, agentSchema } from "./config-schema.ts";
+import { joinedInstance, joinSchema, settingsBeside } from "./config-joined.ts";
+import { type AgentSettings, agentSchema, commandShape } from "./config-schema.ts";
 import { exposedTcpPorts, type TcpPort, tcpPorts } from "./config-tcp.ts";
 import { type SpansTarget, spansTarget } from "./config-traces.ts";
 
@@ -163,4 +163,14 @@ function withJoined(
   if (of.name !== "instances") return of;
   const source = of.source === "default" ? "--service" : `${of.source}, --service`;
   return { ...of, value: withoutSecrets(entries), source };
+}
+
+/** For the flags of `weir agent` and `weir gateway`. */
+export const SCHEMAS = { agent: [joinSchema, agentSchema], gateway: [gatewaySchema] } as const;
+
+/** The settings that were given, but have an effect only with a command. */
+export function settingsForCommand({ sources }: AgentConfig): string[] {
+  return sources.flatMap(({ name, source }) =>
+    source !== "default" && name in commandShape ? [name] : [],
+  );
 }

@@ -1,21 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
 import { withLabelsOf } from "../../client/local-instance.ts";
 import { planReload, type Reloaded } from "../../config/reload.ts";
+import { liveKeysOf } from "../../config/setting.ts";
 import type { InboundInstance } from "../../data-plane/inbound-address.ts";
 import type { AgentConfig } from "./config.ts";
+import { agentSchema } from "./config-schema.ts";
 
-const LIVE = [
-  ...(["routes", "routeHosts", "trustForwardedFor", "subscribe", "services", "instances"] as const),
-  ...([
-    "policy",
-    "hashOn",
-    "retries",
-    "timeouts",
-    "closeConnectionsOn",
-    "accessLog",
-    "drainDeadline",
-  ] as const),
-];
+const LIVE = liveKeysOf(agentSchema.shape);
 
 /** Fields that are derived from a setting. */
 const SETTING_OF: Readonly<Record<string, string>> = {

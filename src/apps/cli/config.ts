@@ -1,19 +1,9 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
+import { withOutput } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
-import {
-  withAgentFlags,
-  withGatewayFlags,
-  withKubernetesFlags,
-  withServerFlags,
-} from "./programs/program-flags.ts";
-import {
-  type Configured,
-  type Flags,
-  type Programs,
-  readSettings,
-  type Setting,
-} from "./programs/programs.ts";
+import { flagsOf } from "./programs/program-flags.ts";
+import { type Flags, type Programs, readSettings, type Setting } from "./programs/programs.ts";
 import { type Column, table } from "./table.ts";
 import type { Verdict } from "./verdict.ts";
 
@@ -23,39 +13,21 @@ const COLUMNS: readonly Column<Setting>[] = [
   { title: "SOURCE", text: ({ source }) => source },
 ];
 
+const NAMES = ["server", "agent", "gateway", "kubernetes"] as const;
+
 /** `weir config PROGRAM [flags]`: the effective settings, and where each comes from. */
-export function defineConfig(
-  config: Command,
-  context: CliContext,
-  verdict: Verdict,
-  programs: Programs,
-): void {
-  const add = (command: Command, configure: (flags: Flags) => Promise<Configured>): void => {
-    command
-      .addOption(
-        new Option("-o, --output <format>", "table for people, json for programs")
-          .choices(["table", "json"])
-          .default("table"),
-      )
-      .action(async ({ output, ...flags }: Flags) => {
-        const configured = await readSettings(context, verdict, () => configure(flags));
+export async function defineConfig() {
+  const all = await Promise.all(NAMES.map(async (name) => [name, await flagsOf(name)] as const));
+  return (config: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
+    for (const [name, withFlags] of all) {
+      const command = withFlags(config.command(name).description(`of \`weir ${name}\``));
+      withOutput(command).action(async ({ output, ...flags }: Flags) => {
+        const configured = await readSettings(context, verdict, () => programs[name](flags, []));
         if (configured === undefined) return;
         const { settings } = configured;
         if (output === "json") printJson(context, { settings });
         else context.terminal.out(table(COLUMNS, settings, context.terminal.hasColours));
       });
+    }
   };
-  add(withServerFlags(config.command("server").description("of `weir server`")), (flags) =>
-    programs.server(flags),
-  );
-  add(withAgentFlags(config.command("agent").description("of `weir agent`")), (flags) =>
-    programs.agent(flags, []),
-  );
-  add(withGatewayFlags(config.command("gateway").description("of `weir gateway`")), (flags) =>
-    programs.gateway(flags),
-  );
-  add(
-    withKubernetesFlags(config.command("kubernetes").description("of `weir kubernetes`")),
-    (flags) => programs.kubernetes(flags),
-  );
 }

@@ -31,7 +31,11 @@ export interface ConnectionOptions extends AccessOptions {
 
 /** Adds `--server`, the options for TLS and tokens, `--namespace` and `--output`. */
 export function withConnection(command: Command): Command {
-  return withControlPlane(command).addOption(
+  return withOutput(withControlPlane(command));
+}
+
+export function withOutput(command: Command): Command {
+  return command.addOption(
     new Option("-o, --output <format>", "table for people, json for programs")
       .choices(["table", "json"])
       .default("table"),
@@ -43,7 +47,7 @@ export function withControlPlane(command: Command): Command {
   return command
     .option(
       "--server <host:port,...>",
-      "replicas of the control plane; repeatable (WEIR_SERVER)",
+      "replicas of the control plane; repeatable; also --control-plane (WEIR_SERVER)",
       (text: string, former: readonly string[] = []) => [...former, ...parseServers(text)],
     )
     .option("--identity <folder>", "act as the identity kept there, or `none` (WEIR_IDENTITY)")

@@ -1,9 +1,10 @@
 import { type Command, InvalidArgumentError } from "commander";
+import { parseDuration } from "../../core/model/duration-text.ts";
 import type { LeaseName } from "../../ports/attach-source.ts";
 import type { DrainReport, PendingDrain } from "../../ports/control-plane-api.ts";
 import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
-import { formatDuration, parseDuration } from "./duration.ts";
+import { formatDuration } from "./duration.ts";
 import { EXIT } from "./exit-code.ts";
 import { counted, printJson } from "./output.ts";
 import { type Column, table } from "./table.ts";

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { formatDuration, parseDuration } from "./duration.ts";
+import { parseDuration } from "../../core/model/duration-text.ts";
+import { formatDuration } from "./duration.ts";
 
 test.each([
   ["0", 0],
@@ -8,12 +9,13 @@ test.each([
   ["1.5m", 90_000],
   ["1m30s", 90_000],
   ["2h", 7_200_000],
+  ["1d12h", 129_600_000],
   ["0s", 0],
 ])("%s is %i ms", (text, ms) => {
   expect(parseDuration(text)).toBe(ms);
 });
 
-test.each(["", "30", "s", "-5s", "5 s", "5d", "1e3s", "30sec", "s30"])(
+test.each(["", "30", "s", "-5s", "5 s", "5w", "1e3s", "30sec", "s30"])(
   "%j is no duration",
   (text) => {
     expect(parseDuration(text)).toBeUndefined();

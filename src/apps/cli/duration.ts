@@ -1,18 +1,3 @@
-/** Durations in the form that people write and read. */
-
-const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
-
-/** `1500ms`, `30s`, `1.5m`, `1m30s`, `1h`; `0` needs no unit. @returns `undefined` for anything else. */
-export function parseDuration(text: string): number | undefined {
-  if (text === "0") return 0;
-  if (!/^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text)) return undefined;
-  let totalMs = 0;
-  for (const [, figure, unit] of text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g)) {
-    totalMs += Number(figure) * (UNITS[unit ?? ""] ?? 0);
-  }
-  return totalMs;
-}
-
 /** Two units at most: `12ms`, `4.2s`, `3m12s`, `2h5m`, `3d4h`. */
 export function formatDuration(ms: number): string {
   if (ms < 0) return `-${formatDuration(-ms)}`;

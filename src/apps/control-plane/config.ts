@@ -17,6 +17,7 @@ import {
   securityShape,
   securityViolations,
 } from "../../config/security-fields.ts";
+import { LIVE, setting } from "../../config/setting.ts";
 import { idField } from "../../config/word-fields.ts";
 import { DEFAULT_SETTLE_AFTER_MS } from "../../core/discovery/settling.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
@@ -24,36 +25,62 @@ import { DEFAULT_RETENTION_MS } from "../../core/registry/retention.ts";
 import { kubernetesShape, kubernetesViolations } from "./identity/settings.ts";
 
 export const schema = z.object({
-  /** gRPC. Loopback by default, because the port is unprotected by default. */
-  listen: address.default("127.0.0.1:7400"),
-  /** HTTP: dashboard, health, metrics, JSON pages. */
-  admin: address.default("127.0.0.1:7401"),
-  /** Registrations survive a restart in this directory; without it they do not. */
-  stateDir: z.string().min(1).optional(),
-  /** Brings the cluster's CA into `stateDir`. */
-  join: joinToken.optional(),
-  /** DNS, by UDP and TCP; without it there is none. */
-  dns: address.optional(),
-  /** Consul's HTTP API, for programs that register or discover there; without it there is none. */
-  consul: address.optional(),
-  /** This replica's name. */
-  replicaId: idField.default(() => hostPartOfId(hostname(), "replica")),
-  /** Where clients reach this replica. Without it, other replicas send no clients here. */
-  advertise: address.optional(),
-  /** For this long after a start a missing instance may still exist: agents and sessions need three backoffs. */
-  settleAfter: duration({ minMs: 0, maxMs: 3_600_000 }).default(DEFAULT_SETTLE_AFTER_MS),
-  /** How long ended instances and services without instances are remembered. The same at all replicas. */
-  retention: duration({ minMs: 5_000, maxMs: 86_400_000 }).default(DEFAULT_RETENTION_MS),
-  /** HTTP for clients of Eureka, `127.0.0.1:8761` for example; without it there is none. */
-  eureka: address.optional(),
-  /** gRPC for clients of Nacos, which add 1000 to the port that they are given; without it there is none. */
-  nacos: address.optional(),
-  /** HTTP for clients of Nacos without gRPC; without it there is none. */
-  nacosHttp: address.optional(),
-  /** Public DNS names by which clients may reach the HTTP ports of Consul, Eureka and Nacos. */
-  registryHosts: words.pipe(z.array(z.string().toLowerCase())).default([]),
-  /** A file that says where alarms go; without it there are none. */
-  alarms: filePath.optional(),
+  listen: setting(address.default("127.0.0.1:7400"), "<host:port> gRPC API"),
+  admin: setting(
+    address.default("127.0.0.1:7401"),
+    "<host:port> dashboard, health, metrics, JSON pages",
+  ),
+  stateDir: setting(
+    z.string().min(1).optional(),
+    "<folder> folder that keeps registrations across restarts",
+  ),
+  join: setting(
+    joinToken.optional(),
+    "<token> get the cluster's CA from another replica; needed once (WEIR_JOIN)",
+  ),
+  dns: setting(address.optional(), "<host:port> answer DNS here, by UDP and TCP"),
+  consul: setting(
+    address.optional(),
+    "<host:port> Consul's HTTP API, for programs that use it (usually port 8500)",
+  ),
+  replicaId: setting(
+    idField.default(() => hostPartOfId(hostname(), "replica")),
+    "<id> unique name of this replica",
+    { default: "the host name" },
+  ),
+  advertise: setting(
+    address.optional(),
+    "<host:port> address of this replica for agents and clients; without it, other replicas send none here",
+  ),
+  settleAfter: setting(
+    duration({ minMs: 0, maxMs: 3_600_000 }).default(DEFAULT_SETTLE_AFTER_MS),
+    "<duration> time to let instances return after a start; until then, a missing one does not count as gone",
+  ),
+  retention: setting(
+    duration({ minMs: 5_000, maxMs: 86_400_000 }).default(DEFAULT_RETENTION_MS),
+    "<duration> time to remember what has ended; the same at all replicas",
+  ),
+  eureka: setting(
+    address.optional(),
+    "<host:port> serve clients of Eureka, for example on 127.0.0.1:8761",
+  ),
+  nacos: setting(
+    address.optional(),
+    "<host:port> serve clients of Nacos, for example on 127.0.0.1:9848; they add 1000 to the port that they are given",
+  ),
+  nacosHttp: setting(
+    address.optional(),
+    "<host:port> serve those that use its HTTP API (usually port 8848)",
+  ),
+  registryHosts: setting(
+    words.pipe(z.array(z.string().toLowerCase())).default([]),
+    "<names> public DNS names of the HTTP ports for Consul, Eureka and Nacos",
+  ),
+  alarms: setting(
+    filePath.optional(),
+    "<file> tell people of faults, as this file says (YAML)",
+    LIVE,
+  ),
   ...kubernetesShape,
   ...logShape,
   ...natsShape,

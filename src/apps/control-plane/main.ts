@@ -1,4 +1,5 @@
 import { planReload, type Reloaded } from "../../config/reload.ts";
+import { liveKeysOf } from "../../config/setting.ts";
 import type { DoorAddresses } from "../../core/model/door.ts";
 import { Tally } from "../../core/model/tally.ts";
 import { type ClusterBus, openClusterBus } from "../../io/cluster-bus.ts";
@@ -35,7 +36,7 @@ import { parseAlarmSettings } from "./alarms/settings.ts";
 import type { ControlPlaneOptions } from "./assemble.ts";
 import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
 import { openDoors } from "./compat/main.ts";
-import type { ServerConfig } from "./config.ts";
+import { type ServerConfig, schema } from "./config.ts";
 import { authorityStore, lackingIn } from "./identity/authority-store.ts";
 import type { ClusterCa } from "./identity/io/cluster-ca.ts";
 import { type IdentityServerOptions, identityService } from "./identity/io/identity-server.ts";
@@ -227,7 +228,10 @@ function alarmsOf(config: ServerConfig, stateFiles: StateFiles | undefined, log:
       const applied = next.text === file.text ? [] : ["alarms"];
       file = next;
       alarms.reconfigure(next.watch);
-      return { applied, needRestart: planReload(config, wanted, ["alarms"]).needRestart };
+      return {
+        applied,
+        needRestart: planReload(config, wanted, liveKeysOf(schema.shape)).needRestart,
+      };
     };
     return { alarms, reload };
   };

@@ -1,6 +1,12 @@
+import { z } from "zod";
 import type { SettingSource } from "../../config/parse-settings.ts";
-import { type AgentConfig, agentConfigFrom } from "../agent/config.ts";
-import { type ServerConfig, serverConfigFrom } from "../control-plane/config.ts";
+import { setting } from "../../config/setting.ts";
+import { type AgentConfig, agentConfigFrom, SCHEMAS } from "../agent/config.ts";
+import {
+  type ServerConfig,
+  serverConfigFrom,
+  schema as serverSchema,
+} from "../control-plane/config.ts";
 
 /** The configuration of `weir dev`: a control plane, and an agent that uses it. */
 export interface DevConfig {
@@ -20,6 +26,28 @@ const DEFAULT_STATE_DIR = ".weir";
 
 /** Short, because the only agent connects within a moment. */
 const SETTLE_AFTER = "2s";
+
+const { shape: ofServer } = serverSchema;
+const { shape: ofAgent } = SCHEMAS.agent[1];
+
+/** Only for the flags of `weir dev`: the two programs check the values. */
+export const devSchema = z.object({
+  stateDir: setting(ofServer.stateDir, "<folder> folder for the state of both", {
+    default: DEFAULT_STATE_DIR,
+  }),
+  serverListen: setting(ofServer.listen, "<host:port> gRPC API of the control plane"),
+  serverAdmin: setting(ofServer.admin, "<host:port> its health and metrics"),
+  ...serverSchema.pick({ dns: true, consul: true, eureka: true, nacos: true, nacosHttp: true })
+    .shape,
+  listen: ofAgent.listen,
+  admin: setting(ofAgent.admin, "<host:port> the agent's metrics and readiness"),
+  settleAfter: setting(
+    ofServer.settleAfter,
+    "<duration> time to let instances return after a start",
+    { default: SETTLE_AFTER },
+  ),
+  ...serverSchema.pick({ tokenFile: true, insecure: true, logFormat: true }).shape,
+});
 
 /** @throws MeshError INVALID_ARGUMENT */
 export function devConfigFrom({ flags, env, file }: DevConfigInput): DevConfig {

@@ -14,18 +14,27 @@ import {
   settingsError,
 } from "../../config/parse-settings.ts";
 import { filePath, securityShape, securityViolations } from "../../config/security-fields.ts";
+import { setting } from "../../config/setting.ts";
 import { gatewayApiShape, gatewayApiViolations } from "./gateways/settings.ts";
 import { injectionShape, injectionViolations } from "./injection/settings.ts";
 import { servicesShape } from "./services/settings.ts";
 
-const controllerSchema = z.strictObject({
-  controlPlane: addresses.default(["127.0.0.1:7400"]),
-  // Default: KUBECONFIG, then the cluster of this pod, then ~/.kube/config.
-  kubeconfig: filePath.optional(),
-  context: z.string().min(1).optional(),
-  admin: address.default("127.0.0.1:15003"),
-  // Holds only the identity.
-  stateDir: z.string().min(1).default(".weir/kubernetes"),
+export const controllerSchema = z.strictObject({
+  controlPlane: setting(
+    addresses.default(["127.0.0.1:7400"]),
+    "<host:port,...> control planes, tried in turn; also --server",
+  ),
+  kubeconfig: setting(filePath.optional(), "<file> the cluster", {
+    default: "KUBECONFIG, this pod's, or ~/.kube/config",
+  }),
+  context: setting(z.string().min(1).optional(), "<name> context of that file", {
+    default: "its current one",
+  }),
+  admin: setting(address.default("127.0.0.1:15003"), "<host:port> metrics and readiness"),
+  stateDir: setting(
+    z.string().min(1).default(".weir/kubernetes"),
+    "<folder> folder that keeps its identity",
+  ),
   ...servicesShape,
   ...injectionShape,
   ...gatewayApiShape,

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
+import { parseDuration } from "../../../core/model/duration-text.ts";
 import { NO_METADATA } from "../../../core/model/instance.ts";
 import {
   accessOf,
@@ -9,7 +10,6 @@ import {
   withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { parseDuration } from "../duration.ts";
 import { EXIT } from "../exit-code.ts";
 import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";

@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { whyAway } from "../../../client/failover.ts";
 import { CONTROL_PLANE_NAME } from "../../../core/identity/trust.ts";
+import { parseDuration } from "../../../core/model/duration-text.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { pause } from "../../../timing/pause.ts";
 import { DEFAULT_AGENT } from "../ask-agent.ts";
@@ -15,7 +16,6 @@ import {
   withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { parseDuration } from "../duration.ts";
 import { EXIT } from "../exit-code.ts";
 import { counted, printJson } from "../output.ts";
 import type { Verdict } from "../verdict.ts";

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
+import { parseDuration } from "../../../core/model/duration-text.ts";
 import type { CliContext } from "../context.ts";
-import { parseDuration } from "../duration.ts";
 import { UsageError } from "../exit-code.ts";
 import type { CaFiles } from "./ports/local-identity.ts";
 
@@ -18,9 +18,9 @@ export function withCaOptions(command: Command): Command {
     .option("--certificate-ttl <duration>", "life of certificates (at first 24h)", parseLife);
 }
 
-/** Also takes days: `30d`. @throws InvalidArgumentError */
+/** @throws InvalidArgumentError */
 export function parseLife(text: string): number {
-  const ms = /^\d{1,6}d$/.test(text) ? Number.parseInt(text, 10) * 86_400_000 : parseDuration(text);
+  const ms = parseDuration(text);
   if (ms === undefined || ms % 1_000 !== 0 || ms < 1_000 || ms > 1e12)
     throw new InvalidArgumentError("Write whole seconds, like 90s, 1h or 30d.");
   return ms;

@@ -124,11 +124,12 @@ function loadableAgent(
   const hasCommand = command.length > 0;
   const startAgent = async () => {
     const { runAgent } = await import("../../agent/main.ts");
+    const { settingsForCommand } = await import("../../agent/config.ts");
     const isProxy = hasCommand || config.sidecar !== undefined;
     // The other containers of a pod know the default ports only.
     const movable = movablePorts(config.sidecar ? [] : config.sources, hasCommand);
     const agent = await runAgent(config, context.version, { movable, hasCommand: isProxy });
-    const unused = hasCommand ? [] : config.sources.filter(isForCommand).map(({ name }) => name);
+    const unused = hasCommand ? [] : settingsForCommand(config);
     if (unused.length > 0)
       agent.log.warn({ unused }, "these settings apply only to a command: weir agent -- COMMAND");
     const running = {
@@ -177,11 +178,6 @@ async function identified<Settings extends Pick<MirrorConfig, "servers" | "acces
   withIdentity: CliContext["withIdentity"],
 ): Promise<Settings> {
   return { ...settings, access: await withIdentity(settings.servers, settings.access) };
-}
-
-function isForCommand({ name, source }: SettingSource): boolean {
-  const names = ["stopTimeout", "stopSignals", "forwardSighup", "shareTerminal"];
-  return source !== "default" && names.includes(name);
 }
 
 async function loadableDemo({ version, terminal }: CliContext): Promise<Configured> {

@@ -1,10 +1,11 @@
-import { Command, CommanderError } from "commander";
+import type { EventEmitter } from "node:events";
+import { Command, CommanderError, Option } from "commander";
 import { textWithoutSecrets } from "../../../config/without-secrets.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf } from "../exit-code.ts";
 import { printable } from "../table.ts";
-import { VERBS, verbsFor } from "../verbs.ts";
+import { VERB_GROUPS, verbsFor } from "../verbs.ts";
 import type { Verdict } from "../verdict.ts";
 import type { Programs } from "./programs.ts";
 
@@ -25,6 +26,7 @@ export async function runCli(
       const command = program.commands.find((one) => one.name() === name);
       if (command !== undefined) (await load())(command, context, verdict, programs);
     }
+    addSynonyms(program);
     await program.parseAsync(args, { from: "user" });
     return verdict.exitCode;
   } catch (error) {
@@ -48,15 +50,36 @@ function newProgram({ version, terminal }: CliContext): Command {
     })
     .showHelpAfterError("(run with --help for usage)")
     .exitOverride();
-  for (const { name, description } of VERBS) {
-    program.command(name, { hidden: description === "" }).description(description);
+  for (const [task, verbs] of Object.entries(VERB_GROUPS)) {
+    program.commandsGroup(`${task}:`);
+    for (const { name, description } of verbs)
+      program.command(name, { hidden: description === "" }).description(description);
   }
+  program.helpCommand(true);
   program.option("-V, --version", "print the version");
   program.on("option:version", () => {
     terminal.out(`${version}\n`);
     throw new CommanderError(EXIT.ok, "commander.version", version);
   });
   return program;
+}
+
+/** Commands and programs name the control plane and its CA differently, and each accepts the other's flag. */
+const SYNONYMS = [
+  ["--server", "--control-plane"],
+  ["--ca", "--control-plane-tls-ca"],
+] as const;
+
+function addSynonyms(command: Command): void {
+  for (const child of command.commands) addSynonyms(child);
+  for (const pair of SYNONYMS) {
+    const [own, ...more] = command.options.filter(({ long }) => pair.some((one) => one === long));
+    if (own === undefined || more.length > 0) continue;
+    const synonym = new Option(`${pair.find((one) => one !== own.long)} <value>`).hideHelp();
+    command.addOption(synonym);
+    const emitter = command as Command & EventEmitter;
+    command.on(`option:${synonym.name()}`, (text) => emitter.emit(`option:${own.name()}`, text));
+  }
 }
 
 /** The parser has already printed its own errors, but not those that an action threw. */

@@ -8,13 +8,7 @@ import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
-import {
-  withAgentFlags,
-  withDevFlags,
-  withGatewayFlags,
-  withKubernetesFlags,
-  withServerFlags,
-} from "./program-flags.ts";
+import { flagsOf, type ProgramName } from "./program-flags.ts";
 
 /** The options of a program that were given on the command line. */
 export type Flags = Readonly<Record<string, string | boolean>>;
@@ -64,66 +58,16 @@ export interface Programs {
   planMigration(config: MigrationConfig): Promise<MigrationPlan>;
 }
 
-/** `weir server`. */
-export function defineServer(
-  command: Command,
-  context: CliContext,
-  verdict: Verdict,
-  programs: Programs,
-): void {
-  withServerFlags(command).action((flags: Flags) =>
-    runProgram(context, verdict, () => programs.server(flags)),
-  );
-}
-
-/** `weir agent`, with or without a command to start. */
-export function defineAgent(
-  command: Command,
-  context: CliContext,
-  verdict: Verdict,
-  programs: Programs,
-): void {
-  withAgentFlags(command)
-    .argument("[command...]", "program to start once the agent is ready")
-    .action((words: readonly string[], flags: Flags) =>
-      runProgram(context, verdict, () => programs.agent(flags, words)),
+/** `weir server`, `weir agent` with or without a command to start, and the other programs that have settings. */
+export async function defineProgram(name: ProgramName) {
+  const withFlags = await flagsOf(name);
+  return (command: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
+    if (name === "agent")
+      command.argument("[command...]", "program to start once the agent is ready");
+    withFlags(command).action(() =>
+      runProgram(context, verdict, () => programs[name](command.opts<Flags>(), command.args)),
     );
-}
-
-/** `weir gateway`. */
-export function defineGateway(
-  command: Command,
-  context: CliContext,
-  verdict: Verdict,
-  programs: Programs,
-): void {
-  withGatewayFlags(command).action((flags: Flags) =>
-    runProgram(context, verdict, () => programs.gateway(flags)),
-  );
-}
-
-/** `weir kubernetes`. */
-export function defineKubernetes(
-  command: Command,
-  context: CliContext,
-  verdict: Verdict,
-  programs: Programs,
-): void {
-  withKubernetesFlags(command).action((flags: Flags) =>
-    runProgram(context, verdict, () => programs.kubernetes(flags)),
-  );
-}
-
-/** `weir dev`. */
-export function defineDev(
-  command: Command,
-  context: CliContext,
-  verdict: Verdict,
-  programs: Programs,
-): void {
-  withDevFlags(command).action((flags: Flags) =>
-    runProgram(context, verdict, () => programs.dev(flags)),
-  );
+  };
 }
 
 /** `weir demo`. */

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { parseDuration } from "../../../core/model/duration-text.ts";
 import type { Metadata } from "../../../core/model/instance.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { RolloutStatus } from "../../../gen/weir/v1/route.ts";
@@ -12,7 +13,6 @@ import {
   withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { parseDuration } from "../duration.ts";
 import { EXIT, exitCodeOf, UsageError } from "../exit-code.ts";
 import { collectPair } from "../filters.ts";
 import { printJson } from "../output.ts";

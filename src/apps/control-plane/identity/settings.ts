@@ -2,6 +2,7 @@ import { z } from "zod";
 import { addresses, flag, words } from "../../../config/fields.ts";
 import type { SettingViolation } from "../../../config/parse-settings.ts";
 import { filePath } from "../../../config/security-fields.ts";
+import { setting } from "../../../config/setting.ts";
 import { idField } from "../../../config/word-fields.ts";
 import { ROLE_RULE } from "./core/accounts.ts";
 
@@ -11,19 +12,34 @@ const roleRule = z.string().regex(ROLE_RULE, {
 
 /** How a replica uses the service accounts of a Kubernetes cluster. */
 export const kubernetesShape = {
-  kubernetesAccounts: flag.default(false),
-  /** Default: the credentials of this pod. */
-  kubeconfig: filePath.optional(),
-  kubernetesRoles: words.pipe(z.array(roleRule)).optional(),
-  /** The ConfigMap whose key `pin` tells pods and new replicas which CA to trust. */
-  kubernetesPinMap: z
-    .string()
-    .regex(/^[a-z0-9-]+\/[a-z0-9.-]+$/, { error: "must be NAMESPACE/NAME of a ConfigMap" })
-    .optional(),
+  kubernetesAccounts: setting(flag.default(false), "let pods join by their service account"),
+  kubeconfig: setting(filePath.optional(), "<file> how to reach Kubernetes", {
+    default: "as this pod",
+  }),
+  kubernetesRoles: setting(
+    words.pipe(z.array(roleRule)).optional(),
+    "<rules> accounts that are no services: NAMESPACE/ACCOUNT=ROLE,...",
+  ),
+  kubernetesPinMap: setting(
+    z
+      .string()
+      .regex(/^[a-z0-9-]+\/[a-z0-9.-]+$/, { error: "must be NAMESPACE/NAME of a ConfigMap" })
+      .optional(),
+    "<namespace/name> publish the CA's pin in this ConfigMap",
+  ),
   /** Only one replica may make the CA, so that two that start together do not make two. */
-  kubernetesFounder: idField.optional(),
-  kubernetesPeers: addresses.optional(),
-  joinTokenFile: filePath.optional(),
+  kubernetesFounder: setting(
+    idField.optional(),
+    "<id> the replica that makes the CA while that has no pin",
+  ),
+  kubernetesPeers: setting(
+    addresses.optional(),
+    "<host:port,...> where the other replicas get the CA",
+  ),
+  joinTokenFile: setting(
+    filePath.optional(),
+    "<file> the token of their service account, for that",
+  ),
 };
 
 const schema = z.object(kubernetesShape);

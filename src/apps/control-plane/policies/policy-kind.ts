@@ -1,8 +1,9 @@
 import { z } from "zod";
-import { duration, durationText } from "../../../config/fields.ts";
+import { duration } from "../../../config/fields.ts";
 import { balancingText } from "../../../config/policy-document.ts";
 import { readBalancing } from "../../../core/balancing/balancing.ts";
 import { POLICY_NAMES } from "../../../core/balancing/policy.ts";
+import { durationText } from "../../../core/model/duration-text.ts";
 import { POLICY_KIND } from "../resources/core/revision.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 

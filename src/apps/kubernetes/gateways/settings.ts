@@ -1,20 +1,22 @@
 import { z } from "zod";
 import { flag } from "../../../config/fields.ts";
 import type { SettingViolation } from "../../../config/parse-settings.ts";
+import { setting } from "../../../config/setting.ts";
 import { wholeNumber } from "../../../config/word-fields.ts";
 
 /** The controller's settings for the Gateway API. */
 export const gatewayApiShape = {
   // Off, because it needs far more rights than the rest.
-  gatewayApi: flag.default(false),
-  // It serves the GatewayClasses that have this controllerName.
-  gatewayController: z
-    .string()
-    .max(128)
-    .regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?\/[\w./-]+$/, { error: "must be DOMAIN/PATH" })
-    .default("weir.mesh/gateway"),
-  // Of a new Gateway.
-  gatewayReplicas: wholeNumber(1, 100).default(2),
+  gatewayApi: setting(flag.default(false), "serve Gateways, HTTPRoutes and GRPCRoutes"),
+  gatewayController: setting(
+    z
+      .string()
+      .max(128)
+      .regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?\/[\w./-]+$/, { error: "must be DOMAIN/PATH" })
+      .default("weir.mesh/gateway"),
+    "<name> controllerName of its classes",
+  ),
+  gatewayReplicas: setting(wholeNumber(1, 100).default(2), "<n> pods of a new Gateway"),
 };
 
 /** Finds settings that would have no effect. */

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { words } from "../../../config/fields.ts";
+import { setting } from "../../../config/setting.ts";
 import { isName } from "../../../core/model/names.ts";
 
 function isPattern(text: string): boolean {
@@ -13,12 +14,18 @@ const pattern = z.string().refine(isPattern, {
 
 /** The settings of `weir kubernetes` that concern services. */
 export const servicesShape = {
-  exportServices: words.pipe(z.array(pattern)).default([]),
-  // Default: the start of the uid of the Service `kubernetes`.
-  clusterName: z
-    .string()
-    .refine(isName, {
-      error: ({ input }) => `${input} is no name; use at most 63 of a-z, 0-9 and -`,
-    })
-    .optional(),
+  exportServices: setting(
+    words.pipe(z.array(pattern)).default([]),
+    "<namespace/service,...> create Services for these; NAMESPACE/* for all",
+  ),
+  clusterName: setting(
+    z
+      .string()
+      .refine(isName, {
+        error: ({ input }) => `${input} is no name; use at most 63 of a-z, 0-9 and -`,
+      })
+      .optional(),
+    "<name> marks the instances of this cluster",
+    { default: "from the uid of the Service `kubernetes`" },
+  ),
 };

@@ -1,0 +1,20 @@
+const UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const;
+
+const PART = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/g;
+
+/** The one grammar of flags, settings and resources: `1500ms`, `30s`, `1.5m`, `1m30s`, `30d`, `0`. @returns `undefined` for anything else */
+export function parseDuration(text: string): number | undefined {
+  if (text === "0") return 0;
+  if (text === "" || text.replace(PART, "") !== "") return undefined;
+  let totalMs = 0;
+  for (const [, figure, unit] of text.matchAll(PART))
+    totalMs += Number(figure) * UNITS_MS[unit as keyof typeof UNITS_MS];
+  return totalMs;
+}
+
+/** `15000` as `15s`. Exact, and in one of the units that every release reads. */
+export function durationText(ms: number): string {
+  for (const unit of ["h", "m", "s"] as const)
+    if (ms >= UNITS_MS[unit] && ms % UNITS_MS[unit] === 0) return `${ms / UNITS_MS[unit]}${unit}`;
+  return `${ms}ms`;
+}
