@@ -117,6 +117,7 @@ export class Keeper {
     if (isTakenOver) kept.isProvisional = !contact.hearsEveryone;
     else kept.changedAtMs = clock.nowMs();
     const former = records.records.find({ ...place, registrationId: "" });
+    if (former?.isOwn === false) kept.takenAtMs = clock.nowMs();
     const replaced = former && this.#kept.get(former);
     // Before the write, which must not be taken for another machine's.
     if (former !== undefined) this.#kept.delete(former);
@@ -183,6 +184,10 @@ export class Keeper {
     const { clock, contact } = this.#options;
     const [nowMs, { hearsEveryone }] = [clock.nowMs(), contact];
     for (const kept of this.#kept.values()) {
+      if (kept.takenAtMs !== undefined && contact.isShared(kept.takenAtMs)) {
+        kept.takenAtMs = undefined;
+        for (const check of kept.checks.values()) check.expireLater();
+      }
       if (hearsEveryone) this.#setProvisional(kept, false);
       if (kept.hasNewOutput && nowMs - kept.writtenAtMs >= OUTPUT_DELAY_MS) this.#rewrite(kept);
     }
@@ -191,7 +196,8 @@ export class Keeper {
 
   /** Silence proves nothing while a replica is out of reach: the program may be speaking to that one. */
   #countsSilence(kept: KeptService): boolean {
-    if (!kept.isProvisional && this.#options.contact.hearsAll) return true;
+    const isSure = !kept.isProvisional && kept.takenAtMs === undefined;
+    if (isSure && this.#options.contact.hearsAll) return true;
     this.#setProvisional(kept, true);
     return false;
   }

@@ -24,6 +24,8 @@ export class KeptService {
   changedAtMs = Number.NEGATIVE_INFINITY;
   /** Its program may be speaking to a replica that this one does not hear: see `Attachment.isProvisional`. */
   isProvisional = false;
+  /** When it was taken from another replica, until all know that: reports may still go to that one. */
+  takenAtMs: number | undefined;
   /** The output of a check has changed since. */
   hasNewOutput = false;
   readonly #registration: Registration;
