@@ -1,6 +1,8 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { PROGRAM_SCHEMAS } from "../../../src/apps/cli/programs/program-flags.ts";
 import { type DeclaredSetting, settingsOf } from "../../../src/config/setting.ts";
+import { CALLERS, type Caller, ROUTE_FIELDS } from "../../../src/core/routing/route-fields.ts";
 
 const HEAD = `# Settings
 
@@ -10,6 +12,10 @@ Durations are written like \`250ms\`, \`5s\`, \`1m30s\`, \`2h\` or \`30d\`, and 
 
 <!-- Generated from the schemas: npx vitest run reference.test -u -->
 `;
+
+const WORDS = { applies: "yes", ignores: "no" };
+
+const FIELD_TABLE = /^\| field \| agent.*\n(\|.*\n)+/m;
 
 const cell = (text: string) => text.replaceAll("|", "\\|");
 const code = (text: string) => (text === "" ? "" : `\`${cell(text)}\``);
@@ -40,4 +46,17 @@ test("docs/settings.md lists every setting", async () => {
     page += `\n## weir ${name}\n\n${note}| key | flag | default | meaning |\n|---|---|---|---|\n${rows.join("")}`;
   }
   await expect(page).toMatchFileSnapshot("../../../docs/settings.md");
+});
+
+test("docs/routes.md says what each caller does with each field", async () => {
+  const callers = Object.keys(CALLERS) as Caller[];
+  const rows = Object.entries(ROUTE_FIELDS).map(([field, support]) => {
+    const cells = callers.map((caller) => support[caller]);
+    const words = cells.map((one) => (typeof one === "string" ? WORDS[one] : one.but));
+    return `| \`${field}\` | ${words.join(" | ")} |\n`;
+  });
+  const table = `| field | ${Object.values(CALLERS).join(" | ")} |\n|${"---|".repeat(callers.length + 1)}\n${rows.join("")}`;
+  const page = readFileSync(new URL("../../../docs/routes.md", import.meta.url), "utf8");
+  expect(page).toMatch(FIELD_TABLE);
+  await expect(page.replace(FIELD_TABLE, table)).toMatchFileSnapshot("../../../docs/routes.md");
 });

@@ -1,4 +1,5 @@
 import type { Condition, Match } from "../../../../core/routing/request-match.ts";
+import { ignoredFields } from "../../../../core/routing/route-fields.ts";
 import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
 import { clusterName, type NamedPort } from "../../../../core/xds/resource-name.ts";
 import { isEnvoy, type XdsClientKind } from "./client-kind.ts";
@@ -112,16 +113,23 @@ function ofSplit({ split }: Rule, { service: own }: ServiceRules): string[] {
 
 function ofHandling(client: XdsClientKind, rule: Rule, rules: ServiceRules): string[] {
   const { spec, handling } = rule;
+  // `sticky` matters only for a split, which `ofSplit` judges.
+  const whole = ignoredFields(isEnvoy(client) ? "envoy" : "xdsGrpc", {
+    ...spec,
+    sticky: undefined,
+  });
+  const ignored = Object.fromEntries(whole.map((field) => [field, true]));
   if (isEnvoy(client)) {
     return present({
+      ...ignored,
       "a mirror that is a subset": !hasPlainMirror(rule, rules) && spec.mirror !== undefined,
       "retries of injected faults": spec.fault && spec.retries,
     });
   }
   if (spec.redirect !== undefined) return [];
-  const { attemptTimeout, requestHeaders, responseHeaders, rewrite, mirror, retries } = spec;
+  const { retries } = spec;
   return present({
-    ...{ attemptTimeout, requestHeaders, responseHeaders, rewrite, mirror },
+    ...ignored,
     "a timeout below 5s": timeoutFor(client, rule) !== handling.timeoutMs,
     "retries of other statuses than 429, 500, 503 and 504": retries?.on?.some(
       (status) => !GRPC_RETRY_NAMES[status],

@@ -1,0 +1,72 @@
+import type { RuleSpec } from "./route-spec.ts";
+
+/** Those that route requests, each with code of its own. */
+export const CALLERS = {
+  proxy: "agent, gateway, library `fetch`",
+  libraryGrpc: "library gRPC",
+  pick: "library `pick`",
+  xdsGrpc: "gRPC by xDS",
+  envoy: "Envoy with `rules_of`",
+} as const;
+
+export type Caller = keyof typeof CALLERS;
+
+/** `ignores` a field silently at run time, so `weir apply` warns of it. `but` names the part that does not hold. */
+export type FieldSupport = "applies" | "ignores" | { readonly but: string };
+
+const ALL = {
+  proxy: "applies",
+  libraryGrpc: "applies",
+  pick: "applies",
+  xdsGrpc: "applies",
+  envoy: "applies",
+} as const;
+
+/** `pick` sends nothing, and gRPC's xDS clients change no message. */
+const CHANGES_MESSAGES = { ...ALL, pick: "ignores", xdsGrpc: "ignores" } as const;
+
+const XDS_BACKENDS = { but: "no `port`; of another service only its `backends` and rollout" };
+const XDS_WHEN_EMPTY = { but: "fails only when all are empty, or another service is" };
+
+/** What each caller does with each field of a rule. A new field does not compile without its row, nor a new caller without its column. */
+export const ROUTE_FIELDS: Readonly<
+  Record<Exclude<keyof RuleSpec, "name">, Readonly<Record<Caller, FieldSupport>>>
+> = {
+  matches: {
+    ...ALL,
+    pick: { but: "only by its `request` option" },
+    xdsGrpc: { but: "not by `host` or `caller`" },
+    envoy: { but: "not by `caller` or an absent query parameter" },
+  },
+  backends: {
+    ...ALL,
+    libraryGrpc: { but: "no `port`" },
+    xdsGrpc: XDS_BACKENDS,
+    envoy: XDS_BACKENDS,
+  },
+  sticky: { ...ALL, xdsGrpc: "ignores", envoy: "ignores" },
+  whenEmpty: { ...ALL, xdsGrpc: XDS_WHEN_EMPTY, envoy: XDS_WHEN_EMPTY },
+  timeout: { ...ALL, pick: "ignores", xdsGrpc: { but: "none below 5 s in Python and C++" } },
+  attemptTimeout: CHANGES_MESSAGES,
+  retries: {
+    ...ALL,
+    libraryGrpc: { but: "at most 5 attempts" },
+    pick: "ignores",
+    xdsGrpc: { but: "only on 429, 500, 503 and 504; not of injected faults" },
+    envoy: { but: "not of injected faults" },
+  },
+  requestHeaders: CHANGES_MESSAGES,
+  responseHeaders: CHANGES_MESSAGES,
+  rewrite: CHANGES_MESSAGES,
+  redirect: { ...ALL, pick: "ignores", xdsGrpc: { but: "the whole rule is skipped" } },
+  mirror: { ...CHANGES_MESSAGES, libraryGrpc: "ignores", envoy: { but: "not to a subset" } },
+  fault: { ...ALL, pick: "ignores" },
+};
+
+/** The fields of a rule that a caller ignores as a whole. */
+export function ignoredFields(caller: Caller, spec: RuleSpec): string[] {
+  const fields = Object.keys(ROUTE_FIELDS) as (keyof typeof ROUTE_FIELDS)[];
+  return fields.filter(
+    (field) => ROUTE_FIELDS[field][caller] === "ignores" && spec[field] !== undefined,
+  );
+}
