@@ -5,6 +5,7 @@ import type { Leadership } from "../../../ports/leadership.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { SavedBody } from "../../../ports/saved-body.ts";
 import { repeat } from "../../../timing/repeat.ts";
+import { jsonBytes, Topic } from "../topic.ts";
 import { AlarmSight, seenAgents, type WatchedPlane } from "./alarm-facts.ts";
 import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
 import { AlarmBook, type RuleSettings } from "./core/alarm-book.ts";
@@ -12,7 +13,14 @@ import { ALARM_RULES } from "./core/alarm-rules.ts";
 import { MissingAgents } from "./core/missing-agents.ts";
 import type { AlarmChannel } from "./ports/alarm-channel.ts";
 import { SendingReplica } from "./sending-replica.ts";
-import { decodeAlarms, encodeAlarms, type SharedAlarms } from "./shared-alarms.ts";
+import {
+  type AlarmsMessage,
+  alarmsMessage,
+  alarmsSchema,
+  decodeAlarms,
+  type SharedAlarms,
+  sharedAlarms,
+} from "./shared-alarms.ts";
 import { ToldAlarms } from "./told-alarms.ts";
 
 const LOOK_MS = 5_000;
@@ -58,6 +66,7 @@ export type AlarmWatch = Pick<
  */
 export class Alarms {
   readonly #options: AlarmsOptions;
+  readonly #topic: Topic<AlarmsMessage>;
   readonly #book: AlarmBook;
   readonly #sight: AlarmSight;
   readonly #missing = new MissingAgents();
@@ -76,6 +85,10 @@ export class Alarms {
 
   constructor(options: AlarmsOptions) {
     this.#options = options;
+    this.#topic = new Topic("alarms", alarmsSchema, {
+      ...options,
+      replicaId: options.plane.admin.replicaId,
+    });
     const { plane, clock, rules: settings, resolveAfterMs } = options;
     this.#book = new AlarmBook({ rules: ALARM_RULES, settings, resolveAfterMs });
     this.#sight = new AlarmSight(plane, clock);
@@ -116,17 +129,14 @@ export class Alarms {
 
   /** @returns how to stop */
   start(): () => void {
-    const { clock, peers, memory } = this.#options;
+    const { clock, memory } = this.#options;
     const kept = memory?.load();
     this.#toldBefore = kept && decodeAlarms(kept)?.told;
-    const subscription = peers?.bus.subscribe(peers.subjects.all("alarms"), ({ payload }) => {
-      const shared = decodeAlarms(payload);
-      if (shared !== undefined) this.#hear(shared);
-    });
+    const unsubscribe = this.#topic.subscribe((message) => this.#hear(sharedAlarms(message)));
     const end = repeat(clock, LOOK_MS, () => this.#look());
     return () => {
       end();
-      subscription?.close();
+      unsubscribe();
     };
   }
 
@@ -194,7 +204,7 @@ export class Alarms {
     const keys = JSON.stringify(Array.from(told, ([name, alarms]) => [name, alarms.map(alarmKey)]));
     if (memory === undefined || keys === this.#saved) return;
     this.#saved = keys;
-    const body = encodeAlarms({ ...NOTHING, told });
+    const body = jsonBytes(alarmsMessage({ ...NOTHING, told }));
     memory.save(body).catch((error: unknown) => {
       log.warn(
         { err: error },
@@ -207,13 +217,13 @@ export class Alarms {
     const { peers, plane } = this.#options;
     if (peers === undefined) return;
     const replica = plane.admin.replicaId;
-    const message = encodeAlarms({
+    const message = alarmsMessage({
       replica,
       problems: this.#ownProblems,
       missing: this.#missing.list().map(({ id }) => id),
       present: this.#missing.answer(),
       ...(isTelling && { told: this.#told }),
     });
-    peers.bus.publish(peers.subjects.of("alarms", replica), message);
+    this.#topic.publish(message);
   }
 }

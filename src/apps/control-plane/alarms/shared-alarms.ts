@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { fromJsonBytes } from "../topic.ts";
 import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
 
 /** Keeps a message far below the limits of NATS; what is left out may be told twice after a change of leader. */
@@ -17,7 +18,7 @@ const alarm = problem.extend({
   startedAtMs: z.number(),
 });
 
-const schema = z.object({
+export const alarmsSchema = z.object({
   replica: z.string(),
   problems: z.array(problem),
   missing: z.array(z.string()),
@@ -38,10 +39,12 @@ export interface SharedAlarms {
   readonly told?: ReadonlyMap<string, readonly Alarm[]>;
 }
 
-export function encodeAlarms({ told, ...shared }: SharedAlarms): Uint8Array {
+export type AlarmsMessage = z.infer<typeof alarmsSchema>;
+
+export function alarmsMessage({ told, ...shared }: SharedAlarms): AlarmsMessage {
   const alarms = new Map([...(told?.values() ?? [])].flat().map((one) => [alarmKey(one), one]));
   const keys = told && Array.from(told, ([name, ones]) => [name, ones.map(alarmKey)]);
-  const message: z.infer<typeof schema> = {
+  return {
     replica: shared.replica,
     problems: shared.problems.slice(0, MAX_ITEMS),
     missing: shared.missing.slice(0, MAX_ITEMS),
@@ -49,20 +52,15 @@ export function encodeAlarms({ told, ...shared }: SharedAlarms): Uint8Array {
     alarms: [...alarms.values()].slice(0, MAX_ITEMS),
     ...(keys && { told: Object.fromEntries(keys) }),
   };
-  return new TextEncoder().encode(JSON.stringify(message));
 }
 
-/** @returns `undefined` for a damaged message, or one of another version. */
+/** Of the file `alarms`. @returns `undefined` for a damaged one, or one of another version. */
 export function decodeAlarms(bytes: Uint8Array): SharedAlarms | undefined {
-  let message: unknown;
-  try {
-    message = JSON.parse(new TextDecoder().decode(bytes));
-  } catch {
-    return undefined;
-  }
-  const { data } = schema.safeParse(message);
-  if (data === undefined) return undefined;
-  const { alarms, told, ...shared } = data;
+  const message = fromJsonBytes(alarmsSchema, bytes);
+  return message && sharedAlarms(message);
+}
+
+export function sharedAlarms({ alarms, told, ...shared }: AlarmsMessage): SharedAlarms {
   if (told === undefined) return shared;
   const byKey = new Map(alarms.map((one) => [alarmKey(one), one]));
   const lists = Object.entries(told).map(([name, keys]): [string, Alarm[]] => [

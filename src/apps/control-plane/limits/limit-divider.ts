@@ -3,11 +3,10 @@ import { type Demand, shareOf } from "../../../core/limits/division.ts";
 import type { LimitDemand, LimitShare, LimitsSpec } from "../../../core/limits/limit-spec.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { SUSPECT_AFTER_MS } from "../../../core/replication/membership.ts";
-import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
-import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import type { Delivery } from "../resources/delivery.ts";
+import { Topic, type TopicPeers } from "../topic.ts";
 import { LIMITS } from "./limits-kind.ts";
 
 /** Twice as often as agents report. */
@@ -34,6 +33,8 @@ const message = z.object({
   sums: z.array(z.tuple([z.string(), z.number().min(0), z.int().min(1)])).max(MAX_SUMS),
 });
 
+type Sums = z.infer<typeof message>;
+
 interface Report<Value> {
   readonly atMs: number;
   /** By `SERVICE LIMIT KEY`. */
@@ -45,7 +46,7 @@ export interface LimitDividerOptions {
   readonly clock: Clock;
   /** False after a start, and while this replica is cut off: it may not know of all demand then. */
   readonly isComplete: () => boolean;
-  readonly peers: { readonly bus: Bus; readonly subjects: ClusterSubjects } | undefined;
+  readonly peers: TopicPeers | undefined;
 }
 
 /** Divides shared rates between agents. Replicas exchange the sums of their agents' demand, so each can answer its own. */
@@ -56,10 +57,12 @@ export class LimitDivider {
   readonly #agents = new Map<object, Report<number>>();
   readonly #sums = new Map<string, Demand>();
   readonly #others = new Map<string, Report<Demand>>();
+  readonly #topic: Topic<Sums>;
   #hasSaidSums = false;
 
   constructor(options: LimitDividerOptions) {
     this.#options = options;
+    this.#topic = new Topic("limits", message, options);
   }
 
   follow(delivery: Delivery): void {
@@ -71,15 +74,12 @@ export class LimitDivider {
 
   /** @returns how to stop */
   start(): () => void {
-    const { clock, peers } = this.#options;
-    const subscription = peers?.bus.subscribe(peers.subjects.all("limits"), ({ payload }) =>
-      this.#heard(payload),
-    );
-    const cancel = repeat(clock, SHARE_MS, () => this.#share());
+    const unsubscribe = this.#topic.subscribe((heard) => this.#heard(heard));
+    const cancel = repeat(this.#options.clock, SHARE_MS, () => this.#share());
     return () => {
       cancel();
       this.#publish([]);
-      subscription?.close();
+      unsubscribe();
     };
   }
 
@@ -145,35 +145,27 @@ export class LimitDivider {
     for (const [id, { atMs }] of this.#others)
       if (nowMs - atMs > FORGET_REPLICA_MS) this.#others.delete(id);
     if (this.#options.peers === undefined) return;
-    const sums = Array.from(this.#sums, ([id, one]) => [id, one.total, one.agentCount] as const)
+    const sums = Array.from(
+      this.#sums,
+      ([id, one]) => [id, one.total, one.agentCount] as Sums["sums"][number],
+    )
       .sort((a, b) => b[1] - a[1])
       .slice(0, MAX_SUMS);
     this.#publish(sums);
   }
 
   /** The end of all demand is said once, so that silence means a fault. */
-  #publish(sums: readonly (readonly [string, number, number])[]): void {
-    const { peers, replicaId: replica } = this.#options;
-    if (peers === undefined || (sums.length === 0 && !this.#hasSaidSums)) return;
+  #publish(sums: Sums["sums"]): void {
+    if (sums.length === 0 && !this.#hasSaidSums) return;
     this.#hasSaidSums = sums.length > 0;
-    const payload = new TextEncoder().encode(JSON.stringify({ format: 1, replica, sums }));
-    peers.bus.publish(peers.subjects.of("limits", replica), payload);
+    this.#topic.publish({ format: 1, replica: this.#options.replicaId, sums });
   }
 
-  #heard(payload: Uint8Array): void {
-    const heard = decoded(payload);
-    if (heard === undefined || heard.replica === this.#options.replicaId) return;
+  #heard(heard: Sums): void {
+    if (heard.replica === this.#options.replicaId) return;
     const values = new Map(
       heard.sums.map(([id, total, agentCount]) => [id, { total, agentCount }]),
     );
     this.#others.set(heard.replica, { atMs: this.#options.clock.nowMs(), values });
-  }
-}
-
-function decoded(payload: Uint8Array): z.infer<typeof message> | undefined {
-  try {
-    return message.safeParse(JSON.parse(new TextDecoder().decode(payload))).data;
-  } catch {
-    return undefined;
   }
 }

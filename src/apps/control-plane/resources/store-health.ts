@@ -1,9 +1,8 @@
 import { z } from "zod";
-import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
-import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { PolicyStoreState } from "../../../ports/policy-store.ts";
 import { repeat } from "../../../timing/repeat.ts";
+import { Topic, type TopicPeers } from "../topic.ts";
 import type { ResourceStore } from "./ports/resource-store.ts";
 
 export const DIGEST_INTERVAL_MS = 10_000;
@@ -26,7 +25,7 @@ export interface StoreHealthOptions {
   readonly store: ResourceStore;
   readonly delivery: { readonly problem: string };
   readonly clock: Clock;
-  readonly peers: { readonly bus: Bus; readonly subjects: ClusterSubjects } | undefined;
+  readonly peers: TopicPeers | undefined;
 }
 
 /** The state of the store, with what it cannot see itself: whether other replicas have the same resources. */
@@ -56,27 +55,23 @@ export class StoreHealth {
   start(): () => void {
     const { peers, store, clock, replicaId } = this.#options;
     if (peers === undefined || store.shared === undefined) return () => undefined;
-    const { bus, subjects } = peers;
-    const subscription = bus.subscribe(subjects.all("resources"), ({ payload }) =>
-      this.#compare(payload),
-    );
+    const topic = new Topic("resources", report, this.#options);
+    const unsubscribe = topic.subscribe((heard) => this.#compare(heard));
     const stop = repeat(clock, DIGEST_INTERVAL_MS, () => {
       for (const [id, { atMs }] of this.#differences) {
         if (clock.nowMs() - atMs > FORGET_AFTER_MS) this.#differences.delete(id);
       }
       if (store.history.lastRevision === 0) return;
-      const text = JSON.stringify({ replicaId, digest: store.history.digest() });
-      bus.publish(subjects.of("resources", replicaId), new TextEncoder().encode(text));
+      topic.publish({ replicaId, digest: store.history.digest() });
     });
     return () => {
-      subscription.close();
+      unsubscribe();
       stop();
     };
   }
 
-  #compare(payload: Uint8Array): void {
+  #compare({ replicaId, digest }: z.infer<typeof report>): void {
     const { store, clock } = this.#options;
-    const { replicaId, digest } = report.parse(JSON.parse(new TextDecoder().decode(payload)));
     const own = store.history.digest();
     const digests = `${own} ${digest}`;
     const former = this.#differences.get(replicaId);

@@ -15,7 +15,7 @@ const entry = z.object({
   ageMs: z.number().min(0),
 });
 
-const schema = z.object({
+export const factorSchema = z.object({
   format: z.literal(1),
   replica: z.string(),
   /** Of the whole round, which may take several messages. */
@@ -26,21 +26,12 @@ const schema = z.object({
 export type FactorEntry = z.infer<typeof entry>;
 
 /** The state of the controller, as the replica that runs it sends it to the others. */
-export type FactorMessage = z.infer<typeof schema>;
+export type FactorMessage = z.infer<typeof factorSchema>;
 
-export function* encodeFactors(replica: string, all: readonly FactorEntry[]): Iterable<Uint8Array> {
-  for (let i = 0; i < all.length; i += MAX_ENTRIES) {
-    const entries = all.slice(i, i + MAX_ENTRIES);
-    const message: FactorMessage = { format: 1, replica, count: all.length, entries };
-    yield new TextEncoder().encode(JSON.stringify(message));
-  }
-}
-
-/** @returns `undefined` for a damaged message, or one of another format. */
-export function decodeFactors(bytes: Uint8Array): FactorMessage | undefined {
-  try {
-    return schema.safeParse(JSON.parse(new TextDecoder().decode(bytes))).data;
-  } catch {
-    return undefined;
-  }
+export function* factorMessages(
+  replica: string,
+  all: readonly FactorEntry[],
+): Iterable<FactorMessage> {
+  for (let i = 0; i < all.length; i += MAX_ENTRIES)
+    yield { format: 1, replica, count: all.length, entries: all.slice(i, i + MAX_ENTRIES) };
 }

@@ -6,9 +6,15 @@ import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { repeat } from "../../../timing/repeat.ts";
+import { Topic } from "../topic.ts";
 import { type LoadFactor, nextFactors } from "./core/load-factors.ts";
 import { type Cost, RequestCosts, STALE_AFTER_MS } from "./core/request-costs.ts";
-import { decodeFactors, encodeFactors, type FactorEntry } from "./factor-messages.ts";
+import {
+  type FactorEntry,
+  type FactorMessage,
+  factorMessages,
+  factorSchema,
+} from "./factor-messages.ts";
 
 /** Figures take up to two seconds to arrive: a faster controller would not see what it did. */
 const ROUND_MS = 2_000;
@@ -37,6 +43,7 @@ interface Kept extends LoadFactor {
  */
 export class LoadController {
   readonly #options: LoadControllerOptions;
+  readonly #topic: Topic<FactorMessage>;
   readonly #costs = new Map<ServiceKey, RequestCosts>();
   readonly #factors = new Map<ServiceKey, Map<string, Kept>>();
   /** When another replica last computed. A replica that starts listens first. */
@@ -46,6 +53,7 @@ export class LoadController {
 
   constructor(options: LoadControllerOptions) {
     this.#options = options;
+    this.#topic = new Topic("weights", factorSchema, options);
     this.#yieldedAtMs = options.peers ? options.clock.nowMs() : Number.NEGATIVE_INFINITY;
   }
 
@@ -56,14 +64,11 @@ export class LoadController {
 
   /** @returns how to stop */
   start(): () => void {
-    const { clock, peers } = this.#options;
-    const cancel = repeat(clock, ROUND_MS, () => this.#round());
-    const subscription = peers?.bus.subscribe(peers.subjects.all("weights"), ({ payload }) =>
-      this.#received(payload),
-    );
+    const cancel = repeat(this.#options.clock, ROUND_MS, () => this.#round());
+    const unsubscribe = this.#topic.subscribe((message) => this.#received(message));
     return () => {
       cancel();
-      subscription?.close();
+      unsubscribe();
     };
   }
 
@@ -137,14 +142,10 @@ export class LoadController {
       }),
     );
     this.#sentCount = entries.length;
-    const subject = peers.subjects.of("weights", replicaId);
-    for (const message of encodeFactors(replicaId, entries)) peers.bus.publish(subject, message);
+    for (const message of factorMessages(replicaId, entries)) this.#topic.publish(message);
   }
 
-  #received(payload: Uint8Array): void {
-    const message = decodeFactors(payload);
-    if (message === undefined) return;
-    const { replica, count, entries } = message;
+  #received({ replica, count, entries }: FactorMessage): void {
     // Two compute after a failure or a partition: the one that knows more instances continues.
     const isOursBetter =
       this.#sentCount > count || (this.#sentCount === count && this.#options.replicaId < replica);

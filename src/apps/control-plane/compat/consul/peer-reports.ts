@@ -4,6 +4,7 @@ import type { LeaseKey } from "../../../../core/registry/registry.ts";
 import type { ClusterSubjects } from "../../../../core/replication/subjects.ts";
 import type { Bus, BusMessage } from "../../../../ports/bus.ts";
 import { leaseOf } from "../../registry/attach-sessions.ts";
+import { fromJsonBytes, jsonBytes } from "../../topic.ts";
 import { STATUSES } from "./check-definition.ts";
 import type { Keeper, KeeperOptions } from "./keeper.ts";
 import type { CheckResult } from "./running-check.ts";
@@ -36,9 +37,9 @@ export class PeerReports {
   ) {
     this.#peers = peers;
     const take = (message: BusMessage): void => {
-      const { lease, checkId, result } = report.parse(
-        JSON.parse(new TextDecoder().decode(message.payload)),
-      );
+      const given = fromJsonBytes(report, message.payload);
+      if (given === undefined) return;
+      const { lease, checkId, result } = given;
       const record = records.records.find(lease as LeaseKey);
       const kept = record && keeper.report(record, checkId, result);
       message.reply(kept === undefined ? new Uint8Array() : TAKEN);
@@ -54,9 +55,7 @@ export class PeerReports {
   async forward(record: InstanceRecord, checkId: string, result: CheckResult): Promise<boolean> {
     if (this.#peers === undefined || record.isOwn) return false;
     const { bus, subjects } = this.#peers;
-    const payload = new TextEncoder().encode(
-      JSON.stringify({ lease: leaseOf(record), checkId, result }),
-    );
+    const payload = jsonBytes({ lease: leaseOf(record), checkId, result });
     const subject = subjects.of("consul", record.group.ownerId);
     const reply = await bus.request(subject, payload, TIMEOUT_MS).catch(() => undefined);
     return reply?.[0] === TAKEN[0];

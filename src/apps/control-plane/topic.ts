@@ -1,0 +1,55 @@
+import type { z } from "zod";
+import type { ClusterSubjects, SubjectKind } from "../../core/replication/subjects.ts";
+import type { Bus } from "../../ports/bus.ts";
+
+export interface TopicPeers {
+  readonly bus: Bus;
+  readonly subjects: ClusterSubjects;
+}
+
+export function jsonBytes(message: unknown): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify(message));
+}
+
+/** @returns `undefined` for a damaged message, or one that the schema refuses */
+export function fromJsonBytes<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | undefined {
+  try {
+    return schema.safeParse(JSON.parse(new TextDecoder().decode(bytes))).data;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Soft state, which each replica repeats to all others as JSON; a replica that runs alone sends and receives nothing.
+ * The rule for upgrades: unknown fields are dropped, and so is a message that the schema refuses.
+ */
+export class Topic<Message> {
+  readonly #kind: SubjectKind;
+  readonly #schema: z.ZodType<Message>;
+  readonly #replicaId: string;
+  readonly #peers: TopicPeers | undefined;
+
+  constructor(
+    kind: SubjectKind,
+    schema: z.ZodType<Message>,
+    { replicaId, peers }: { readonly replicaId: string; readonly peers?: TopicPeers | undefined },
+  ) {
+    [this.#kind, this.#schema, this.#replicaId, this.#peers] = [kind, schema, replicaId, peers];
+  }
+
+  publish(message: Message): void {
+    const peers = this.#peers;
+    peers?.bus.publish(peers.subjects.of(this.#kind, this.#replicaId), jsonBytes(message));
+  }
+
+  /** @returns a function that unsubscribes */
+  subscribe(listener: (message: Message) => void): () => void {
+    const peers = this.#peers;
+    const subscription = peers?.bus.subscribe(peers.subjects.all(this.#kind), ({ payload }) => {
+      const message = fromJsonBytes(this.#schema, payload);
+      if (message !== undefined) listener(message);
+    });
+    return () => subscription?.close();
+  }
+}
