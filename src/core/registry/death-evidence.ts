@@ -43,9 +43,8 @@ export function replacedAtAddress(
     const heardAtMs = unowned.has(record) ? unowned.heardAtMs.get(record) : record.group.heardAtMs;
     if (heardAtMs !== undefined) return other.firstRegisteredHlc > hlcOf(heardAtMs + 1);
     const missedAtMs = unowned.missedAtMs.get(record) ?? nowMs;
-    if (other.service === record.service || other.firstRegisteredHlc >= hlcOf(missedAtMs))
-      return true;
-    // After a restart it is not known whether the two ran side by side; if so, its client is back within a lease.
+    if (other.firstRegisteredHlc >= hlcOf(missedAtMs)) return true;
+    // After a restart it is not known whether the two ran side by side, as behind one router; if so, its client is back within a lease.
     return nowMs - missedAtMs >= record.instance.leaseMs;
   };
   const replacedBy = (other: InstanceRecord) =>

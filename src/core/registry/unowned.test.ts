@@ -142,12 +142,14 @@ test.each([
   },
 );
 
-test("after a restart, a younger instance of the same service at its port ends a registration at once", () => {
+test("after a restart, instances of one service behind one address each have their lease", () => {
   adopted(1);
   const group = new LeaseGroup<InstanceRecord>(15_000, "", 0);
   const input = { instance: anInstance({ id: "younger" }), defaults: undefined };
   registry.register(input, () => group, { nowMs: 0, wallMs: WALL_MS });
-  rounds(1_000, 1_000);
+  rounds(1_000, 15_000);
+  expect(removed).toEqual([]);
+  rounds(16_000, 16_000);
   expect(removed).toEqual(["i0 expired"]);
 });
 
