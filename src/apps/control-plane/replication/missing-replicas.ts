@@ -72,7 +72,7 @@ export class MissingReplicas {
 
   /** For operators: one that runs again after its goodbye, or has not come back since this one started, needs them as a dead one does. */
   shown(): MemberView[] {
-    const members = this.#members().map((one): MemberView => {
+    const members = this.#options.members.list().map((one): MemberView => {
       const isBack = one.state === "left" && !this.isDown(one.origin.replicaId);
       return isBack && one.silentMs >= DEAD_AFTER_MS ? { ...one, state: "dead" } : one;
     });

@@ -56,9 +56,11 @@ test.each([
   expect(again.map(countAt)).toEqual([1, 1]);
   await cluster.pass(120_000, 250);
   expect(again.map(countAt)).toEqual([1, 1]);
-  expect(again[0]?.admin.cluster()?.members).toContainEqual(
-    expect.objectContaining({ id: "three", state: "dead" }),
-  );
+  expect(again[0]?.admin.cluster()?.members).toMatchObject([
+    { id: "one" },
+    { id: "three", state: "dead" },
+    { id: "two", state: "alive", clockOffsetMs: expect.closeTo(0, -2) },
+  ]);
 });
 
 test("an owner that starts with them, and without its disk, gets its instances back", async () => {
