@@ -13,6 +13,8 @@ export class FakeCluster {
   readonly network = new FakeBusNetwork({ clock: this.clock, random: seededRandom(1) });
   /** Where nobody listens any more, `HOST:PORT`; everywhere else somebody does. */
   readonly refused = new Set<string>();
+  /** Where no response comes from. */
+  readonly silent = new Set<string>();
   /** Why replicas ended. */
   readonly fenced: string[] = [];
 
@@ -38,7 +40,7 @@ export class FakeCluster {
           probe: async ({ host, port }) =>
             this.refused.has(`${host}:${port}`)
               ? { ok: false, detail: "refused", isRefused: true }
-              : { ok: true, detail: "" },
+              : { ok: !this.silent.has(`${host}:${port}`), detail: "" },
         },
       },
     });

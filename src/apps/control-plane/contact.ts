@@ -4,6 +4,8 @@ export interface Contact {
   readonly isCutOff: boolean;
   /** It has just started, and has met neither a peer nor JetStream: its NATS server may be the one that is cut off. */
   readonly mayBeApart: boolean;
+  /** It is cut off, and no other replica's port responds either: what else it cannot reach may be well. */
+  readonly isOffline: boolean;
   /** For how long it has been cut off; 0 while it is not. */
   readonly cutOffMs: number;
   /**
@@ -21,6 +23,7 @@ export interface Contact {
 export const ALONE: Contact = {
   isCutOff: false,
   mayBeApart: false,
+  isOffline: false,
   cutOffMs: 0,
   hearsAll: true,
   hearsEveryone: true,

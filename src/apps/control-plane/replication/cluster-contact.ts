@@ -63,6 +63,10 @@ export class ClusterContact implements Contact {
     return hasWitness && isNew && !members.hearsAny && members.membership.witness !== "here";
   }
 
+  get isOffline(): boolean {
+    return this.isCutOff && this.#options.missing.isNoneInReach;
+  }
+
   get cutOffMs(): number {
     return this.isCutOff ? Math.ceil(this.#options.clock.nowMs() - this.#inContactAtMs) : 0;
   }

@@ -84,6 +84,12 @@ export class MissingReplicas {
     return [...members, ...unmet];
   }
 
+  /** Some are missing, and no port of theirs accepts or refuses a connection. */
+  get isNoneInReach(): boolean {
+    const states = this.list().map(({ replicaId }) => this.#ports.stateOf(replicaId));
+    return states.length > 0 && states.every((state) => state === undefined);
+  }
+
   /** Whether a replica is known to have no clients. */
   isDown(replicaId: string): boolean {
     const port = this.#ports.stateOf(replicaId);

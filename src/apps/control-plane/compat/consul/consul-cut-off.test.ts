@@ -102,6 +102,21 @@ test("adopted services that are all out of reach stay passing, by self-preservat
   expect(await passing(two)).toHaveLength(6);
 });
 
+test.each([
+  ["reaches no other one fails no service that it cannot reach", true, 6],
+  ["has only lost NATS still does", false, 3],
+])("a replica that %s", async (_, isOffline, count) => {
+  for (const n of [1, 2, 3, 4, 5, 6])
+    await register(n < 4 ? one : two, n, { TCP: `10.0.0.${n}:80`, Interval: "5s" });
+  await cluster.pass(6_000, 250);
+  await cutOff();
+  if (isOffline) for (const id of ["two", "three"]) cluster.silent.add(`${id}:7400`);
+  await cluster.pass(10_000, 250);
+  one.result = SILENT;
+  await cluster.pass(60_000, 250);
+  expect(await passing(one)).toHaveLength(count);
+});
+
 test("a replica that is cut off applies a change of status, but does not confirm it", async () => {
   await register(one, 1);
   await cutOff();

@@ -6,6 +6,7 @@ import { UNREACHABLE_AFTER_MS } from "../../../../core/registry/unowned.ts";
 import { doorOf, type ProbeAddress } from "../../../../core/replication/orphan-probe.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Prober } from "../../../../ports/prober.ts";
+import type { Contact } from "../../contact.ts";
 import type { KeptService } from "./kept-service.ts";
 import type { RunningCheck } from "./running-check.ts";
 
@@ -16,6 +17,7 @@ const PROBE_TIMEOUT_MS = 2_000;
 export interface SilentChecksOptions {
   readonly clock: Clock;
   readonly prober: Prober;
+  readonly contact: Pick<Contact, "isOffline">;
   readonly kept: ReadonlyMap<InstanceRecord, KeptService>;
   /** Where others reach this machine: a loopback address that was registered from there can be probed. */
   readonly host: string;
@@ -55,7 +57,8 @@ export class SilentChecks {
       }
     };
     await Promise.all(Array.from({ length: Math.min(MAX_PROBES, waiting.length) }, work));
-    this.#judgeUnreachable(unreachable.filter((one) => this.#isKept(one)));
+    const isEvidence = !this.#options.contact.isOffline;
+    this.#judgeUnreachable(unreachable.filter((one) => isEvidence && this.#isKept(one)));
     this.#isAtWork = false;
   }
 
