@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { z } from "zod";
-import { address, duration, words } from "../../config/fields.ts";
+import { address, duration, flag, words } from "../../config/fields.ts";
 import { joinToken } from "../../config/identity-fields.ts";
 import { logShape } from "../../config/log-fields.ts";
 import { natsShape, natsViolations } from "../../config/nats-fields.ts";
@@ -37,6 +37,10 @@ export const schema = z.object({
   join: setting(
     joinToken.optional(),
     "<token> get the cluster's CA from another replica; needed once (WEIR_JOIN)",
+  ),
+  requireCa: setting(
+    flag.default(false),
+    "do not start without a CA in --state-dir, as after a lost disk",
   ),
   dns: setting(address.optional(), "<host:port> answer DNS here, by UDP and TCP"),
   consul: setting(
@@ -87,6 +91,9 @@ export const schema = z.object({
   ...securityShape,
 });
 
+const NO_CA =
+  "--state-dir holds no CA; start with --join and a token of `weir token create --role replica`, restore a backup, or run `weir init` for a new cluster";
+
 export type ServerConfig = z.infer<typeof schema>;
 
 /**
@@ -113,6 +120,7 @@ export function serverConfigFrom(
     ((join ?? settings.kubernetesFounder) !== undefined || isInitialised(stateDir));
   const violations = [
     ...securityViolations(settings, hasCa ? {} : { listen, admin, ...doors }),
+    ...(settings.requireCa && !hasCa ? [{ path: ["requireCa"], description: NO_CA }] : []),
     ...joinViolations(settings),
     ...kubernetesViolations(settings, hasCa),
     ...openPortViolations(settings, { dns }),

@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { isForAnotherIdentity } from "../../core/identity/token-text.ts";
-import { laterTrust, type MemberTrust } from "../../core/identity/trust.ts";
+import { BACKDATE_MS, laterTrust, type MemberTrust } from "../../core/identity/trust.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
@@ -92,7 +92,8 @@ export class KeptIdentity implements MeshIdentity {
     const { issuedAtMs } = this.#saved;
     const halfMs = (this.#svids[0].expiresAtMs - issuedAtMs) * this.#dueShare;
     const ageMs = this.#options.clock.wallMs() - issuedAtMs;
-    return this.#isRefused || Math.abs(ageMs) >= halfMs;
+    // After the clock was set back, the certificate may not be valid yet.
+    return this.#isRefused || ageMs >= halfMs || ageMs < -Math.min(halfMs, BACKDATE_MS / 2);
   }
 
   /** Renews whenever it is due. @returns stops that, and resolves when all is saved */

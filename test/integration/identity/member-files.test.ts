@@ -1,3 +1,4 @@
+import { X509Certificate } from "node:crypto";
 import { chmodSync, chownSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -9,7 +10,7 @@ import { joinedIdentity } from "../../../src/io/joined-identity.ts";
 import { namesOf, readIdentity } from "../../../src/io/member/identity-folder.ts";
 import { joinInto, loadIdentity } from "../../../src/io/member/open-identity.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { QUIET, secureCluster } from "../../support/secure-cluster.ts";
+import { QUIET, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
 
 const WEB = ["default/web"];
 
@@ -89,4 +90,24 @@ test("a member keeps its certificate when a renewal brings one that is over", as
   const former = member.svids();
   await expect(member.renew()).rejects.toThrow("compare the clocks");
   expect(member.svids()).toBe(former);
+});
+
+test("a member renews at once when its clock is set back, and a root outlasts the wrong clock that made it", async () => {
+  const cluster = await secureCluster();
+  const folder = join(cluster.folder, "agent");
+  await cluster.joinWith(await cluster.token("service", WEB), folder);
+  let offsetMs = 0;
+  const clock = { ...systemClock, wallMs: () => Date.now() + offsetMs };
+  const member = await loadIdentity({ ...cluster.around, clock, folder });
+  expect(member.isDue).toBe(false);
+  offsetMs = -3_600_000;
+  expect(member.isDue).toBe(true);
+  const { validFrom } = new X509Certificate(member.trust().roots);
+  expect(Date.parse(validFrom)).toBeLessThan(Date.now() - 300 * 86_400_000);
+});
+
+test("with --require-ca, a server without one does not start", async () => {
+  const cluster = await secureCluster({}, { requireCa: true });
+  const emptied = replicaIn(join(cluster.folder, "empty"), { requireCa: true });
+  await expect(emptied).rejects.toThrow("--state-dir holds no CA");
 });

@@ -35,6 +35,12 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
     mends: /--join/,
   },
   {
+    id: "identity-copied",
+    change: (well) => ({ ...well, sharedHolders: ["8c06872964.91c2f53649f58246"] }),
+    says: /two hosts/,
+    mends: /token of its own/,
+  },
+  {
     id: "cluster-isolated",
     change: member({ isIsolated: true }),
     says: /isolated/,

@@ -65,6 +65,18 @@ export const CLUSTER_RULES: readonly Rule[] = [
       })),
   },
   {
+    id: "identity-copied",
+    severity: "warning",
+    title: "One holder is connected to this replica from two hosts",
+    why: "A machine was copied with its identity, or that was stolen. Neither can be revoked without the other.",
+    find: ({ sharedHolders = [] }) =>
+      sharedHolders.map((holder) => ({
+        subject: `holder ${holder}`,
+        what: "It calls from two hosts in turn.",
+        fix: "weir holders    # then join each machine with a token of its own, and revoke this holder",
+      })),
+  },
+  {
     id: "cluster-isolated",
     severity: "error",
     title: "A replica hears too few of the others to declare any of them dead",

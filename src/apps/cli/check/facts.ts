@@ -36,6 +36,7 @@ export interface CheckFacts {
   readonly callers: readonly ServiceCallers[] | undefined;
   /** Replicas that run on a copy of another one's key; `undefined` without a CA. */
   readonly clonedReplicaIds?: readonly string[] | undefined;
+  readonly sharedHolders?: readonly string[] | undefined;
   readonly agent: LocalAgentFacts | undefined;
   /** Default ports on this machine that another program uses; checked where Weir does not answer. */
   readonly takenPorts: readonly TakenPort[] | undefined;

@@ -90,6 +90,7 @@ export async function gather(
     alarms: plane.alarms,
     callers: plane.callers,
     clonedReplicaIds: plane.clonedReplicaIds,
+    sharedHolders: plane.sharedHolders,
     agent,
     takenPorts,
   };
@@ -106,6 +107,7 @@ interface PlaneFacts
     | "alarms"
     | "callers"
     | "clonedReplicaIds"
+    | "sharedHolders"
   > {
   readonly failure: MeshError | undefined;
 }
@@ -132,7 +134,7 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
     facts.services = await gatherServices(api, question.namespace);
     facts.alarms = await gatherAlarms(api, question.namespace);
     facts.callers = (await unlessTooOld(api.traffic.callers(question.namespace)))?.services;
-    if (question.target.usesTls) facts.clonedReplicaIds = await gatherClones(api, facts.cluster);
+    if (question.target.usesTls) Object.assign(facts, await gatherClones(api));
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     facts.failure = error;
@@ -143,13 +145,12 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
 }
 
 /** A replica without a CA refuses the call. */
-async function gatherClones(api: ControlPlaneApi, cluster: CheckFacts["cluster"]) {
-  if ((cluster?.members.length ?? 0) < 2) return undefined;
+async function gatherClones(api: ControlPlaneApi) {
   const authority = await api.identity.getAuthority({}).catch((error: unknown) => {
     if (error instanceof MeshError) return undefined;
     throw error;
   });
-  return authority?.clonedReplicaIds;
+  return { clonedReplicaIds: authority?.clonedReplicaIds, sharedHolders: authority?.sharedHolders };
 }
 
 /** @param namespace alarms of services in other ones are left out; empty for all */

@@ -317,6 +317,8 @@ export interface GetAuthorityResponse {
   problem: string;
   /** Running replicas without an entry in `replicas` of a strict cluster: each is a copy of another one's state directory. */
   clonedReplicaIds: string[];
+  /** Holders that are connected to this replica from two hosts: their identity was copied. */
+  sharedHolders: string[];
 }
 
 function createBaseRootLink(): RootLink {
@@ -2126,6 +2128,7 @@ function createBaseGetAuthorityResponse(): GetAuthorityResponse {
     tokens: [],
     problem: "",
     clonedReplicaIds: [],
+    sharedHolders: [],
   };
 }
 
@@ -2151,6 +2154,9 @@ export const GetAuthorityResponse: MessageFns<GetAuthorityResponse> = {
     }
     for (const v of message.clonedReplicaIds) {
       writer.uint32(58).string(v!);
+    }
+    for (const v of message.sharedHolders) {
+      writer.uint32(66).string(v!);
     }
     return writer;
   },
@@ -2222,6 +2228,14 @@ export const GetAuthorityResponse: MessageFns<GetAuthorityResponse> = {
             }
 
             message.clonedReplicaIds.push(reader.string());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.sharedHolders.push(reader.string());
             continue;
           }
         }

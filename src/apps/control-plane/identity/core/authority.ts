@@ -111,6 +111,8 @@ export interface Authority {
   readonly strictSinceMs?: number;
   /** A time that has surely come; see `RunningTime`. */
   readonly passedMs?: number;
+  /** How far `passedMs` was behind the wall clock when the roots last changed. */
+  readonly lagMs?: number;
   /** The latest end of a token or revocation that has surely come; see `leastNowMs`. */
   readonly endedMs?: number;
   /** Lets a replica without a copy of the resources tell that the store lacks none of their guards. */
@@ -161,7 +163,9 @@ export function numbered(next: Authority, former: Authority, least = 0, knownTru
   const version = Math.max(former.version + 1, knownTrust + 1, Math.floor(least));
   const news = (one: Authority) => JSON.stringify([trustOf(one), one.deleted ?? []]);
   const isSameTrust = news(next) === news(former) && knownTrust <= former.trustVersion;
-  return { ...next, version, trustVersion: isSameTrust ? former.trustVersion : version };
+  const isRotated = JSON.stringify(next.roots) !== JSON.stringify(former.roots) && least > 0;
+  const lag = isRotated && { lagMs: Math.max(0, Math.floor(least - (next.passedMs ?? least))) };
+  return { ...next, ...lag, version, trustVersion: isSameTrust ? former.trustVersion : version };
 }
 
 /** What the deadlines of a change count from: by a clock that is behind, they would be over at once. */
@@ -227,15 +231,16 @@ export function withReplica(authority: Authority, replica: Replica): Authority {
 }
 
 /**
- * Drops what has ended. Only the end of a rotation goes by the wall clock, as members recover from that by themselves.
+ * Drops what has ended. A rotation ends by the wall clock, but not before replicas have run for as long as it was to last.
  * @param passedMs a time that has surely come
  * @returns `authority` itself when nothing has
  */
 export function tidied(authority: Authority, nowMs: number, passedMs: number): Authority {
   const isCurrent = ({ untilMs }: Ended) => untilMs > passedMs;
+  const rotatedMs = Math.min(nowMs, passedMs + (authority.lagMs ?? Number.POSITIVE_INFINITY));
   const lists = {
     roots: authority.roots.map((root): Root => {
-      if (root.state === "trusted" && root.untilMs <= nowMs) return retired(root);
+      if (root.state === "trusted" && root.untilMs <= rotatedMs) return retired(root);
       const isOver = root.state === "retired" && root.untilMs <= passedMs;
       return isOver ? { ...root, state: "dead" } : root;
     }),

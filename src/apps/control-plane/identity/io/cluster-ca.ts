@@ -18,6 +18,7 @@ import {
   withGuardCount,
 } from "../core/authority.ts";
 import { UNKNOWN_JOIN, withHolder } from "../core/holders.ts";
+import { SharedHolders } from "../core/shared-holders.ts";
 import type { Accounts } from "../ports/accounts.ts";
 import type { AuthorityStore, SharedGuards } from "../ports/authority-store.ts";
 import type { Signer } from "../ports/signer.ts";
@@ -74,6 +75,7 @@ export class ClusterCa {
   readonly #failures = { certificate: "", store: "", guards: "" };
   readonly #unrenewed = new Map<string, { readonly problem: string; readonly atMs: number }>();
   readonly #unrecorded = new Map<string, Holder>();
+  readonly #sharedHolders = new SharedHolders();
   readonly #running = new Set<string>();
   #guards: SharedGuards | undefined;
   #replicas: AdministrationOptions["replicas"] = () => ({ ids: [], addresses: [] });
@@ -130,8 +132,15 @@ export class ClusterCa {
     return mode === "strict" ? running.filter((id) => !isJoined(id) && !isRenamed(id)) : [];
   }
 
+  /** Those that follow the trust at this replica from two hosts. */
+  get sharedHolders(): string[] {
+    return this.#sharedHolders.list(this.#clock.nowMs());
+  }
+
   /** Records a member that joined without a record: by `weir init`, or before a backup or an upgrade. */
-  noteHolder({ name, holder = "", services = [] }: Principal): void {
+  noteHolder({ name, peer, holder = "", services = [] }: Principal): void {
+    if (holder.includes("."))
+      this.#sharedHolders.seen(holder, peer.slice(0, peer.lastIndexOf(":")), this.#clock.nowMs());
     const { role = "replica", name: own = "" } = parseSpiffeId(name) ?? {};
     const { authority } = this.shared.current;
     if (role === "replica" || !holder.includes(".") || isAccountHolder(holder)) return;

@@ -36,6 +36,7 @@ export function authorityToWire({
   members,
   problem,
   clonedIds,
+  sharedHolders,
 }: ClusterCa): GetAuthorityResponse {
   const { roots, replicas, tokens, leafLifeMs } = shared.current.authority;
   return {
@@ -51,6 +52,7 @@ export function authorityToWire({
     tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs > Date.now()).map(tokenToWire),
     problem,
     clonedReplicaIds: clonedIds,
+    sharedHolders,
   };
 }
 

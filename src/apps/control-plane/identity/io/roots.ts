@@ -1,10 +1,6 @@
 import { createPrivateKey, randomBytes, type X509Certificate } from "node:crypto";
 import { spiffeId } from "../../../../core/identity/spiffe-id.ts";
-import {
-  BACKDATE_MS,
-  CONTROL_PLANE_NAME,
-  type SecurityMode,
-} from "../../../../core/identity/trust.ts";
+import { CONTROL_PLANE_NAME, type SecurityMode } from "../../../../core/identity/trust.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { certificatesIn, newKey, publicKeyOf, signText } from "../../../../io/identity/keys.ts";
 import { pinOf, SUCCESSION } from "../../../../io/identity/root-succession.ts";
@@ -17,6 +13,9 @@ import { holderOf, newTokenId } from "./names.ts";
 import { type OpenAuthority, seal } from "./sealed-secrets.ts";
 
 const ROOT_LIFE_MS = 3_650 * DAY_MS;
+
+/** Leaves of a clock that was ahead are soon replaced, but its root would lock all members out. */
+const ROOT_BACKDATE_MS = 366 * 86_400_000;
 
 /** A CA with its chain, as PEM: four tiers of RSA 4096. Six such CAs must fit into one resource, and peers follow no longer chain. */
 const MAX_OWN_CA = { characters: 12_000, certificates: 5 };
@@ -139,7 +138,7 @@ async function newRoot(
     (await sign({
       ...{ type: "root", trustDomain, by: { cert: "", key }, publicKey: publicKeyOf(key) },
       commonName: `root ${newTokenId()}`,
-      notBeforeMs: Math.min(nowMs, passedMs) - BACKDATE_MS,
+      notBeforeMs: Math.min(nowMs, passedMs) - ROOT_BACKDATE_MS,
       notAfterMs: nowMs + ROOT_LIFE_MS,
     }));
   const path = checkedPath(pem, key, nowMs);

@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { SharedHolders } from "./shared-holders.ts";
+
+test.each([
+  ["one host", "aaaa", []],
+  ["a move", "aabb", []],
+  ["two hosts in turn", "abab", ["h"]],
+  ["a copy that was stopped", "abaaaaaaaaaa", []],
+])("%s", (_, hosts, shared) => {
+  const holders = new SharedHolders();
+  for (const [i, host] of [...hosts].entries()) holders.seen("h", host, i * 12_000);
+  expect(holders.list(hosts.length * 12_000)).toEqual(shared);
+});
