@@ -34,4 +34,5 @@ export const KEPT_SEEDS: readonly { readonly seed: number; readonly found: strin
   { seed: 3536, found: "an old heartbeat showed a replica as out of contact" },
   { seed: 156, found: "a TTL ran out while reports still went to the former owner" },
   { seed: 358, found: "a clock that was ahead ended a rotation as it began" },
+  { seed: 688, found: "two replicas filled the store while one had released the reserve" },
 ];
