@@ -105,7 +105,7 @@ export class Replicator {
         return own.log.origin;
       },
       entriesFor: (want) => this.#entriesFor(want),
-      known: () => (this.#absence.isOpen ? this.positions().slice(0, 1) : this.positions()),
+      known: () => this.#listedPositions(),
     });
   }
 
@@ -152,6 +152,13 @@ export class Replicator {
     const { origin, seq } = this.own.log;
     const loaded = [...this.peers.values()].filter(({ received }) => received.isLoaded);
     return [{ ...origin, sequence: seq }, ...loaded.map(({ received }) => received.position)];
+  }
+
+  /** What a list of this replica's instances covers: not the changes that it holds back. */
+  #listedPositions(): OriginPosition[] {
+    const [own, ...others] = this.positions() as [OriginPosition, ...OriginPosition[]];
+    if (this.#absence.isOpen) return [own];
+    return [own, ...others.filter(({ replicaId }) => !this.incoming.holdsBack(replicaId))];
   }
 
   /** True when no change of a replica that is heard is known to be missing. */
