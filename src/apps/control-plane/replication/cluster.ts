@@ -382,7 +382,7 @@ export class Cluster {
       isAdopter: (key, formerId) => membership.isAdopter(key, formerId),
       stateOf: (replicaId) => membership.stateOf(replicaId),
       hasNoClients: (replicaId) => this.missing.isDown(replicaId) || this.contact.hearsEveryone,
-      mayJudge: () => discovery.isSettled && !membership.isIsolated,
+      mayJudge: () => discovery.isSettled && !membership.isIsolated && this.replicator.isSynced,
       isOneMachine: () => this.#isOneMachine(),
       publish: () => registry.publish(),
     });

@@ -51,7 +51,7 @@ export interface OrphanKeeperOptions {
   readonly stateOf: (replicaId: string) => ReplicaState | undefined;
   /** Whether a replica that is not heard can have no clients, or all are heard again. */
   readonly hasNoClients: (replicaId: string) => boolean;
-  /** False before this replica has settled, while it hears too few others, and just after a pause. */
+  /** False before this replica has settled, while it hears too few others or lacks their changes, and just after a pause. */
   readonly mayJudge: () => boolean;
   /** Replicas and instances share this machine: loopback addresses can be probed. */
   readonly isOneMachine: () => boolean;
