@@ -35,7 +35,14 @@ async function main(): Promise<number> {
   if (values.seed !== undefined) return explain(wholePlanOf(seed, replicas), values.break);
 
   const startedMs = performance.now();
-  const outcomes = await runAll({ first, count: seeds, every: 1, planted: values.break, replicas });
+  const outcomes = await runAll({
+    first,
+    count: seeds,
+    every: 1,
+    place: 0,
+    planted: values.break,
+    replicas,
+  });
   const seconds = (performance.now() - startedMs) / 1_000;
   const failed = outcomes.filter(({ violation }) => violation !== undefined);
   for (const [kind, seedsOf] of kindsOf(failed)) {
@@ -90,7 +97,7 @@ async function runAll(whole: Order): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
   await Promise.all(
     Array.from({ length: every }, (_, i) => {
-      const order = { ...whole, first: whole.first + i, count: whole.count - i, every };
+      const order = { ...whole, every, place: i };
       return runWorker(order, (outcome) => {
         outcomes.push(outcome);
         const { seed, violation } = outcome;

@@ -3,11 +3,12 @@
 import { ALL_BREAKS, wholePlanOf } from "./features/all.ts";
 import { run } from "./run.ts";
 
-/** What a worker is asked: a range of seeds, and how far apart they are. */
+/** What a worker is asked: a range of seeds, the number of workers that share it, and its place among them. */
 export interface Order {
   readonly first: number;
   readonly count: number;
   readonly every: number;
+  readonly place: number;
   readonly planted: string;
   /** 0: as each seed says. */
   readonly replicas: number;
@@ -36,8 +37,10 @@ process.once("message", (order: Order) => {
   );
 });
 
-async function work({ first, count, every, planted, replicas }: Order): Promise<void> {
-  for (let seed = first; seed < first + count; seed += every) {
+async function work({ first, count, every, place, planted, replicas }: Order): Promise<void> {
+  for (let seed = first; seed < first + count; seed++) {
+    // In pairs, since every other seed takes twice as long.
+    if (Math.floor((seed - first) / 2) % every !== place) continue;
     const result = await run(wholePlanOf(seed, replicas), { planted: ALL_BREAKS[planted] });
     const { violation, stepCount, fired, convergedMs, wronglyAllowed } = result;
     const outcome: Outcome = {
