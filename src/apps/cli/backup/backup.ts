@@ -14,6 +14,9 @@ const LONG_CALL_MS = 600_000;
 const REVIVES =
   "the restored CA accepts the following. What was revoked or deleted since the backup ends again when a replica or a member that knew it connects; compare with `weir holders` and `weir token list`:";
 
+const EARLIER_RULES =
+  "Access and Rights are those of the backup: a service that was restricted later is open until its rules are applied again";
+
 interface RestoreOptions extends ConnectionOptions {
   readonly stateDir?: string;
   readonly replicaId?: string;
@@ -82,7 +85,10 @@ async function restoreFiles(
     terminal.out(`${printable(done)}\n`);
     if (hasCa) terminal.say([REVIVES, ...accepted.map(printable)].join("\n  "));
   }
-  if (!restored.files.includes("policies-last-good")) return;
+  if (!restored.files.includes("policies-last-good")) {
+    if (hasCa && output !== "json") terminal.say(EARLIER_RULES);
+    return;
+  }
   terminal.say(
     "if JetStream was lost too, start the replicas, then run: weir restore --to-nats --server ADDRESS",
   );

@@ -42,6 +42,25 @@ test.each([
   expect(readResourceFile(path)).toMatchObject([{ key: policyOf(key), changeId: "2" }]);
 });
 
+test.each([
+  ["missing", () => rmSync(path)],
+  ["empty", () => writeFileSync(path, "")],
+])("guards stay in force when the file is %s, also after a second start", async (_, damage) => {
+  const [kept, deleted] = ["orders", "cart"].map((name) =>
+    resourceKey("Access", serviceKey("default", name)),
+  );
+  const first = open();
+  await write(first, "1");
+  for (const key of [kept, deleted])
+    await first.write({ key, spec: '{"allow":[]}', expected: "", changedBy: "ann", changeId: key });
+  await first.write({ key: deleted, expected: "", changedBy: "ann", changeId: "gone" });
+  damage();
+  for (const store of [open(), open()]) {
+    expect(store.history.list().map(({ key }) => key)).toEqual([kept]);
+    expect(store.state.problem).toContain(`Rights were read from ${path}-guards`);
+  }
+});
+
 test("an etag from before the store was recreated does not match", async () => {
   const clock = new FakeClock();
   const first = openFileStore(path, clock);

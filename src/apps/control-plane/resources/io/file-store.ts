@@ -10,6 +10,7 @@ import {
 import { type FileFormat, POLICY_FILE } from "../../../../io/file/formats.ts";
 import { isOutOfRoom, storageFailed } from "../../../../io/file/storage-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
+import { isGuard } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import { isPlainPolicy, type Revision } from "../core/revision.ts";
 import type { LastGoodCopy, ResourceStore, SavedResources } from "../ports/resource-store.ts";
@@ -19,20 +20,60 @@ import { fileChunks, fileFromJson } from "./stored-json.ts";
 /**
  * Resources of a single server in one file, which each change replaces. Only the process that holds the
  * folder's lock may write it. An unusable file is set aside and named in the store's `problem`.
+ * Guards are kept in a second file too, since their loss would let callers in.
  *
  * @throws MeshError STORAGE_FAILED when the file exists but cannot be read.
  */
 export function openFileStore(path: string, clock: Clock): ResourceStore {
   let problem = "";
-  const saved = load(path, (reason) => {
+  let damage: string | undefined;
+  const found = load(path, (reason) => {
+    damage = reason;
     problem = `${reason}, and there are no policies until they are applied again`;
   });
+  const sparePath = `${path}-guards`;
+  const spare = read(sparePath);
+  const guards = typeof spare === "object" ? spare.revisions : [];
+  const saved = found ?? { identity: clock.wallMs(), revisions: guards };
+  if (found === undefined && saved.revisions.length > 0) {
+    const reason = damage ?? `${path} is missing`;
+    problem = `${reason}; Access, BackendTls and Rights were read from ${sparePath}, and other resources must be applied again`;
+  }
+  const saveGuards = guardWriter(sparePath, guards);
+  // After a failure, the next change tries again and reports it.
+  saveGuards(saved).catch(() => {});
   return new LocalStore({
     clock,
-    saved: saved ?? { identity: clock.wallMs(), revisions: [] },
+    saved,
     state: { kind: "file", where: path, isWritable: true, problem, note: "" },
-    persist: (content) => save(path, content()),
+    async persist(content) {
+      const next = content();
+      await saveGuards(next);
+      await save(path, next);
+    },
   });
+}
+
+/** Writes the latest revision of each guard, unless the file has them. */
+function guardWriter(
+  path: string,
+  inFile: readonly Revision[],
+): (content: SavedResources) => Promise<void> {
+  const etagsOf = (guards: readonly Revision[]): string => guards.map(({ etag }) => etag).join();
+  let written = etagsOf(inFile);
+  let writing = Promise.resolve();
+  return ({ identity, revisions }) => {
+    const all = revisions.filter(({ key }) => isGuard(key));
+    const latest = new Map(all.map((revision) => [revision.key, revision]));
+    const guards = all.filter((revision) => latest.get(revision.key) === revision);
+    const write = async (): Promise<void> => {
+      if (etagsOf(guards) === written) return;
+      await save(path, { identity, revisions: guards });
+      written = etagsOf(guards);
+    };
+    writing = writing.then(write, write);
+    return writing;
+  };
 }
 
 /**
