@@ -120,6 +120,8 @@ export interface RegistryService {
   readonly isComplete: boolean;
   /** It has not had the instances of the other replicas since its start, so every list is likely to be short. */
   readonly awaitsPeers: boolean;
+  /** It has not settled, but has all that a settled replica has. */
+  readonly isRestored: boolean;
   /** @param read makes the registration ready; what it throws counts as a refusal, too */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
   /** For a protocol that acts on a registration without another of these methods. */

@@ -56,6 +56,10 @@ export class RegistryAccess implements RegistryService {
     return this.#discovery.isComplete;
   }
 
+  get isRestored(): boolean {
+    return this.#discovery.isRestored;
+  }
+
   get awaitsPeers(): boolean {
     return this.#discovery.awaitsPeers;
   }

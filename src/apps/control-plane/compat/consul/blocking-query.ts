@@ -22,7 +22,7 @@ const CUT_OFF_WAIT_MS = 8_000;
 interface QueryContext {
   readonly clock: Clock;
   readonly waiting: WaitingQueries;
-  readonly registry: Pick<RegistryService, "awaitsPeers">;
+  readonly registry: Pick<RegistryService, "awaitsPeers" | "isRestored">;
   readonly contact: Pick<Contact, "isCutOff" | "cutOffMs">;
 }
 
@@ -31,7 +31,7 @@ interface QueryContext {
  *
  * Until this replica has settled it may lack instances, and Consul's clients take every list for the truth: an empty one ends
  * their traffic, but after an error or without an answer they keep what they have. So a query that can wait waits for that, if it
- * would get an empty list, or has a body that this replica never had; and an empty list is an error, as is any before it
+ * would get an empty list, or has a body that this replica never had while it lacks a settled peer's list; and an empty list is an error, as is any before it
  * has met its peers.
  */
 export async function answerQuery(
@@ -51,7 +51,7 @@ export async function answerQuery(
     for (let turn = 0; ; turn++) {
       await answer.refresh(caller, known, signal);
       if (late.signal.aborted || !canWait) break;
-      const isNews = isNewsFor(answer, known);
+      const isNews = isNewsFor(answer, known, registry.isRestored && !contact.isCutOff);
       if (isNews && (turn > 0 || !answer.mayBeBehind(known))) break;
       const catchUp = isNews ? clock.after(CATCH_UP_MS, end) : undefined;
       await waiting.run(() => answer.change(caller, late.signal)).finally(catchUp);
@@ -106,8 +106,8 @@ function mayMislead(
   return answer.isEmpty || registry.awaitsPeers || (mustBeCurrent && contact.isCutOff);
 }
 
-function isNewsFor(answer: SharedAnswer, known: number): boolean {
-  const isSure = answer.isComplete || (!answer.isEmpty && answer.hasHad(known));
+function isNewsFor(answer: SharedAnswer, known: number, isWhole: boolean): boolean {
+  const isSure = answer.isComplete || (!answer.isEmpty && (isWhole || answer.hasHad(known)));
   return isSure && !answer.isAt(known);
 }
 

@@ -179,6 +179,14 @@ test("until it has settled, an empty list is no answer, and a query that can wai
   expect((await consul.get("/v1/health/service/web")).body).toEqual([]);
 });
 
+test("with a settled peer's instances, a query that has another replica's list does not wait to settle", async () => {
+  plane = aControlPlane(clock, { settleAfterMs: 30_000 });
+  consul = new TestConsul(plane, clock);
+  plane.replica.register(anInput({ service: "shop" }));
+  plane.discovery.restored();
+  expect((await consul.get("/v1/health/service/shop?index=7")).body).toHaveLength(1);
+});
+
 test("a program that registers at another replica is kept there, and can leave at any", async () => {
   const pair = new ReplicaPair();
   const [one, two] = ["one", "two"].map((id) => new TestConsul(pair.start(id), pair.clock)) as [

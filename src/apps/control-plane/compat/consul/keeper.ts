@@ -63,6 +63,7 @@ export class Keeper {
   readonly #silent: SilentChecks;
   readonly #stopBeats: () => void;
   #isStopped = false;
+  #heardAll = true;
 
   constructor(options: KeeperOptions) {
     this.#options = options;
@@ -117,7 +118,8 @@ export class Keeper {
     if (isTakenOver) kept.isProvisional = !contact.hearsEveryone;
     else kept.changedAtMs = clock.nowMs();
     const former = records.records.find({ ...place, registrationId: "" });
-    if (former?.isOwn === false) kept.takenAtMs = clock.nowMs();
+    const isTaken = isTakenOver ? !contact.isShared(clock.nowMs()) : former?.isOwn === false;
+    if (isTaken) kept.takenAtMs = clock.nowMs();
     const replaced = former && this.#kept.get(former);
     // Before the write, which must not be taken for another machine's.
     if (former !== undefined) this.#kept.delete(former);
@@ -153,10 +155,7 @@ export class Keeper {
   repeat(kept: KeptService): void {
     kept.isProvisional = false;
     this.#write(kept, { ...kept.place, registrationId: "" });
-    for (const check of kept.checks.values()) {
-      check.endDoubt();
-      check.expireLater();
-    }
+    for (const check of kept.checks.values()) check.renew();
   }
 
   /** Its services stay registered until their leases run out, or another replica adopts them. */
@@ -181,6 +180,7 @@ export class Keeper {
   #beat(): void {
     for (const session of this.#sessions.values()) session.beat();
     this.#takeUnkept();
+    this.#noteContact();
     const { clock, contact } = this.#options;
     const [nowMs, { hearsEveryone }] = [clock.nowMs(), contact];
     for (const kept of this.#kept.values()) {
@@ -197,9 +197,21 @@ export class Keeper {
   /** Silence proves nothing while a replica is out of reach: the program may be speaking to that one. */
   #countsSilence(kept: KeptService): boolean {
     const isSure = !kept.isProvisional && kept.takenAtMs === undefined;
-    if (isSure && this.#options.contact.hearsAll) return true;
+    const isSteady = this.#noteContact();
+    if (isSure && isSteady) return true;
     this.#setProvisional(kept, true);
     return false;
+  }
+
+  /** @returns whether this replica hears all others, and did when it last looked */
+  #noteContact(): boolean {
+    const heardAll = this.#heardAll;
+    this.#heardAll = this.#options.contact.hearsAll;
+    if (this.#heardAll && !heardAll) {
+      for (const kept of this.#kept.values())
+        for (const check of kept.checks.values()) check.extend();
+    }
+    return heardAll && this.#heardAll;
   }
 
   #setProvisional(kept: KeptService, isProvisional: boolean): void {

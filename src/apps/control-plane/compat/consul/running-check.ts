@@ -41,6 +41,7 @@ export class RunningCheck {
   #result: CheckResult;
   /** Set while silence does not count: the result that it would give, and the one before. */
   #doubt: { readonly failure: CheckResult; readonly before: CheckResult } | undefined;
+  #wasExtended = false;
   #cancelStart = () => {};
   #cancelExpiry = () => {};
   #cancelEnd = () => {};
@@ -83,8 +84,22 @@ export class RunningCheck {
 
   /** What the program says, which holds for the TTL. */
   report(result: CheckResult): void {
+    this.#wasExtended = false;
     this.expireLater();
     this.#heard(result);
+  }
+
+  /** Its program has registered it again, and may be a new process: its TTL and its time in `critical` start anew. */
+  renew(): void {
+    this.#doubt = undefined;
+    this.expireLater();
+    this.#endLater();
+  }
+
+  /** Gives reports that went elsewhere time to arrive: once, so that a link that flaps cannot keep a dead program passing. */
+  extend(): void {
+    if (!this.#wasExtended) this.expireLater();
+    this.#wasExtended = true;
   }
 
   get isInDoubt(): boolean {
