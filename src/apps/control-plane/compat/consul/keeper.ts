@@ -118,8 +118,7 @@ export class Keeper {
     if (isTakenOver) kept.isProvisional = !contact.hearsEveryone;
     else kept.changedAtMs = clock.nowMs();
     const former = records.records.find({ ...place, registrationId: "" });
-    const isTaken = isTakenOver ? !contact.isShared(clock.nowMs()) : former?.isOwn === false;
-    if (isTaken) kept.takenAtMs = clock.nowMs();
+    if (former?.isOwn === false) kept.takenAtMs = clock.nowMs();
     const replaced = former && this.#kept.get(former);
     // Before the write, which must not be taken for another machine's.
     if (former !== undefined) this.#kept.delete(former);

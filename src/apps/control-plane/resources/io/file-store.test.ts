@@ -46,9 +46,8 @@ test.each([
   ["missing", () => rmSync(path)],
   ["empty", () => writeFileSync(path, "")],
 ])("guards stay in force when the file is %s, also after a second start", async (_, damage) => {
-  const [kept, deleted] = ["orders", "cart"].map((name) =>
-    resourceKey("Access", serviceKey("default", name)),
-  );
+  const kept = resourceKey("Access", serviceKey("default", "orders"));
+  const deleted = resourceKey("Access", serviceKey("default", "cart"));
   const first = open();
   await write(first, "1");
   for (const key of [kept, deleted])
