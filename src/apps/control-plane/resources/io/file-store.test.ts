@@ -52,7 +52,13 @@ test.each([
   await write(first, "1");
   for (const key of [kept, deleted])
     await first.write({ key, spec: '{"allow":[]}', expected: "", changedBy: "ann", changeId: key });
-  await first.write({ key: deleted, expected: "", changedBy: "ann", changeId: "gone" });
+  await first.write({
+    key: deleted,
+    spec: undefined,
+    expected: "",
+    changedBy: "ann",
+    changeId: "gone",
+  });
   damage();
   for (const store of [open(), open()]) {
     expect(store.history.list().map(({ key }) => key)).toEqual([kept]);
