@@ -187,7 +187,9 @@ export class Keeper {
         kept.takenAtMs = undefined;
         for (const check of kept.checks.values()) check.expireLater();
       }
-      if (hearsEveryone) this.#setProvisional(kept, false);
+      // A replica that lacks the last write may take itself for the owner, and receive the reports.
+      if (kept.isProvisional && hearsEveryone && contact.isShared(kept.writtenAtMs))
+        this.#setProvisional(kept, false);
       if (kept.hasNewOutput && nowMs - kept.writtenAtMs >= OUTPUT_DELAY_MS) this.#rewrite(kept);
     }
     void this.#silent.review();
