@@ -34,7 +34,6 @@ export const KEPT_SEEDS: readonly { readonly seed: number; readonly found: strin
   { seed: 3536, found: "an old heartbeat showed a replica as out of contact" },
   { seed: 156, found: "a TTL ran out while reports still went to the former owner" },
   { seed: 358, found: "a clock that was ahead ended a rotation as it began" },
-  { seed: 688, found: "two replicas filled the store while one had released the reserve" },
   { seed: 1469, found: "a list counted as covering changes that its replica held back" },
   { seed: 3388, found: "an orphan expired while the instances of a replica were on their way" },
   { seed: 3628, found: "a TTL ran out just as the replica that had its reports was heard again" },

@@ -33,12 +33,6 @@ export class StreamUsage {
     return this.#keys.get(key)?.[0];
   }
 
-  /** The latest message of all. */
-  get last(): Stored | undefined {
-    const all = [...this.#keys.values()].flatMap(([latest]) => latest ?? []);
-    return all.sort((a, b) => b.revision - a.revision)[0];
-  }
-
   forget(key: string): void {
     this.#set(key, []);
   }

@@ -16,7 +16,7 @@ import {
   POLICY_KIND,
   type Revision,
 } from "../core/revision.ts";
-import { type Stored, StreamUsage } from "../core/stream-usage.ts";
+import { StreamUsage } from "../core/stream-usage.ts";
 import type {
   BucketStream,
   PublishOptions,
@@ -138,16 +138,6 @@ export class NatsBucket {
     const value = revisionToJson(change, this.#options.signer);
     const revision = await this.#publish(entryKey(change.key), value, { previous, isAlone });
     return revision === undefined ? undefined : numbered(change, revision, this.#identity);
-  }
-
-  storedOf(key: ResourceKey): Stored | undefined {
-    return this.usage.latest(entryKey(key));
-  }
-
-  /** Removes all messages of a resource, without a mark. */
-  async drop(key: ResourceKey): Promise<void> {
-    await this.stream.purge({ key: entryKey(key) });
-    this.usage.forget(entryKey(key));
   }
 
   /** Takes up storage that counts for no resource, in place of what was taken before. */

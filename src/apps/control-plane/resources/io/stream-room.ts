@@ -12,9 +12,6 @@ const NEGLIGIBLE_BYTES = 8 * 1024;
 /** What a change takes beside its spec, and then a deletion or two. */
 const RESERVE_SLACK_BYTES = 2 * 1024;
 
-/** By which two messages with the same spec may differ. */
-const NAME_BYTES = 64;
-
 /** For a store of which only this is known: it has little room left. */
 const TIGHT_BUDGET_BYTES = 1024 * 1024;
 
@@ -74,26 +71,8 @@ export class StreamRoom {
       // Also for a change that stays refused: the leader's lease needs the room.
       await this.#release();
       if (change.spec !== undefined) throw error;
-      return write().catch((again: unknown) => this.#inPlaceOfValue(change, previous, again));
+      return write();
     }
-  }
-
-  /**
-   * In a store too small to be measured, one replica may release the reserve while another one writes, and takes the
-   * server over its limit. It is over by less than that last message, so a value of that size makes room for its own deletion.
-   */
-  async #inPlaceOfValue(
-    deletion: NewRevision,
-    previous: number,
-    error: unknown,
-  ): Promise<Revision | undefined> {
-    const bucket = this.#bucket;
-    const { revision, bytes = 0 } = bucket.storedOf(deletion.key) ?? {};
-    const lastBytes = Math.max(RESERVE_SLACK_BYTES, bucket.usage.last?.bytes ?? 0);
-    const isEnough = revision === previous && bytes + NAME_BYTES >= lastBytes;
-    if (!isStorageFull(error) || !this.#capacity.isTight || !isEnough) throw error;
-    await bucket.drop(deletion.key);
-    return bucket.put(deletion, 0);
   }
 
   /** Rejects unless NATS has room for a change of this size now. */
