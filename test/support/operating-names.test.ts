@@ -2,6 +2,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ALL_RULES } from "../../src/apps/cli/check/rules.ts";
+import { PROGRAM_SCHEMAS } from "../../src/apps/cli/programs/program-flags.ts";
+import { settingsOf } from "../../src/config/setting.ts";
 import { repositoryFile } from "./text-fences.ts";
 
 /** Metrics, findings and flags in docs/operating.md, and metrics in the alerts, must exist under their names. */
@@ -39,9 +41,12 @@ test("every finding of weir check is a rule", () => {
   expect(named.filter((name) => !ids.has(name) && !others.has(name))).toEqual([]);
 });
 
-test("every flag of weir server exists", () => {
+test("every flag of weir server exists", async () => {
   const flags = found(/(--(?:nats|policy|cluster|advertise|replica|settle|state)[a-z-]*)/g);
   const others = new Set(["--nats-monitor"]);
   expect(flags.length).toBeGreaterThan(8);
-  expect(flags.filter((flag) => !others.has(flag) && !sources.includes(`"${flag} <`))).toEqual([]);
+  const declared = (await PROGRAM_SCHEMAS.server())
+    .flatMap((schema) => settingsOf(schema))
+    .map(({ flag }) => flag);
+  expect(flags.filter((flag) => !others.has(flag) && !declared.includes(flag))).toEqual([]);
 });
