@@ -40,7 +40,8 @@ export function isRecordGone(
 ): boolean {
   const isHeld = (record.defaults ?? record.resources) !== undefined;
   // A replica makes the record with the first registration.
-  return isHeld && update.settled && update.kind !== "absent" && record.recordEpoch !== epoch;
+  const exists = update.kind !== "absent" || update.exists;
+  return isHeld && update.settled && exists && record.recordEpoch !== epoch;
 }
 
 /** Balances as the service's defaults say. @returns why this agent cannot; `""` when it can. */
