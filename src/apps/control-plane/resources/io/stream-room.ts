@@ -205,6 +205,9 @@ export class StreamRoom {
 
   async #reserveFor(bytes: number): Promise<void> {
     if (this.#bucket.usage.latestBytes + bytes < NEGLIGIBLE_BYTES) return;
+    // A watch does not report that another replica has released it. Only a store of unknown size relies on it.
+    if (this.#capacity.isTight && (await this.#bucket.stream.last(RESERVE_KEY)) === undefined)
+      this.#bucket.usage.forget(RESERVE_KEY);
     while (this.#reserving !== undefined) await this.#reserving;
     if (this.#reservedBytes >= bytes) return;
     // With a margin, so that a spec that grows does not write it each time.
