@@ -19,6 +19,8 @@ import type { Feature } from "./feature.ts";
 /** Of the storage, for one large Route. */
 const LARGE_SHARE = 0.03;
 
+const FLOOD = Array.from({ length: 1.2 / LARGE_SHARE }, (_, n) => `flood-${n}`);
+
 /** A replica tries again to make room at its next check. */
 const CALM_AFTER_MS = 20_000;
 
@@ -79,7 +81,10 @@ export const STORE: Feature<(typeof FAULTS)[number] | "change_route" | "release"
         store_loses_answers: fail("answers"),
         store_fills: fail("storage"),
       },
-      heal: () => Object.assign(jetStream.faultsUntilMs, { election: 0, answers: 0, storage: 0 }),
+      heal() {
+        Object.assign(jetStream.faultsUntilMs, { election: 0, answers: 0, storage: 0 });
+        world.timeline.after(3 * CALM_AFTER_MS, () => void clearIfFull(world));
+      },
       whyNotConverged() {
         if (leases.size > 0 && leaderCount() !== 1) return `${leaderCount()} replicas lead`;
         return laws.whyNotConverged();
@@ -90,9 +95,17 @@ export const STORE: Feature<(typeof FAULTS)[number] | "change_route" | "release"
 
 /** Fills the store with resources in force, and deletes them again. */
 async function flood(world: World, replica: SimReplica, bytes: number): Promise<void> {
-  const names = Array.from({ length: 1.2 / LARGE_SHARE }, (_, n) => `flood-${n}`);
-  for (const name of names) if (!(await change(world, replica, name, bytes))) break;
-  for (const name of names) await change(world, replica, name, undefined);
+  for (const name of FLOOD) if (!(await change(world, replica, name, bytes))) break;
+  for (const name of FLOOD) await change(world, replica, name, undefined);
+}
+
+/** A flood whose deletions met an outage leaves the store rightly full. */
+async function clearIfFull(world: World): Promise<void> {
+  const replica = world.replicas.find(({ plane }) =>
+    plane?.resources.store.state.problem.includes("storage is used up"),
+  );
+  if (replica !== undefined)
+    for (const name of FLOOD) await change(world, replica, name, undefined);
 }
 
 /** @param bytes about the size of the Route; `undefined` deletes it. @returns whether it was confirmed */
