@@ -1,3 +1,4 @@
+import type { RemovalReason } from "../../../core/model/endpoint.ts";
 import type { Health } from "../../../core/model/instance.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
 import { LeaseGroup } from "../../../core/registry/lease.ts";
@@ -32,6 +33,8 @@ export class JournaledRegistry {
   readonly #store: RegistryStore;
   readonly #observers: RegistryObserver[] = [];
   #isClosed = false;
+  /** Its end is about to be journaled for a caller that waits. */
+  #ending: InstanceRecord | undefined;
 
   constructor({ clock, log, store, ...options }: JournaledRegistryOptions) {
     this.replicaId = options.self.replicaId;
@@ -164,10 +167,11 @@ export class JournaledRegistry {
       },
       removed: (record, reason, process) => {
         for (const observer of observers) observer.removed?.(record, reason, process);
-        // No caller waits for this write: the new registration is valid without it.
+        // Also for an end that another replica confirmed: on a busy machine the next snapshot may be far off.
+        const kind = JOURNALED_ENDS[reason];
         const fence = savedEnd(record.service.key, record.id, process);
-        if (reason === "superseded" && record.isOwn && fence !== undefined)
-          void this.#journal({ kind: "supersede", fence }).catch(() => undefined);
+        if (kind !== undefined && record.isOwn && record !== this.#ending && fence !== undefined)
+          void this.#journal({ kind, fence }).catch(() => undefined);
       },
       serviceChanged(service) {
         for (const observer of observers) observer.serviceChanged?.(service);
@@ -191,7 +195,9 @@ export class JournaledRegistry {
     atHlc?: number,
   ): Promise<void> {
     const { service, id, instance } = record;
+    this.#ending = record;
     this.records.remove(record, reason, this.#clock.wallMs(), atHlc);
+    this.#ending = undefined;
     const lease = { service: service.key, instanceId: id, registrationId: instance.registrationId };
     return this.#journalEnd(reason === "evicted" ? "evict" : "deregister", lease);
   }
@@ -219,6 +225,12 @@ export class JournaledRegistry {
     return written;
   }
 }
+
+const JOURNALED_ENDS: Partial<Record<RemovalReason, "deregister" | "evict" | "supersede">> = {
+  deregistered: "deregister",
+  evicted: "evict",
+  superseded: "supersede",
+};
 
 /**
  * The time of a batch of registrations. The clock is read once for the batch, and only when a registration
