@@ -120,7 +120,7 @@ export interface RegistryService {
   readonly isComplete: boolean;
   /** It has not had the instances of the other replicas since its start, so every list is likely to be short. */
   readonly awaitsPeers: boolean;
-  /** It has not settled, but has all that a settled replica has. */
+  /** Since its start, it has had the instances of a settled peer, or those on its disk if it runs alone. */
   readonly isRestored: boolean;
   /** @param read makes the registration ready; what it throws counts as a refusal, too */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;

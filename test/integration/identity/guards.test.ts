@@ -112,7 +112,7 @@ test("a new replica serves no service from a stream that lacks an Access, until 
   await expect(list()).resolves.toEqual([]);
 }, 180_000);
 
-test("a restored replica serves nobody until it has read what was revoked since", async () => {
+test("a restored replica serves no caller until it has read what was revoked since", async () => {
   const consul = `127.0.0.1:${await freePort()}`;
   const { nats, cluster } = await guardedMesh({ consul });
   const token = await cluster.token("reader", ["consul"], { bearer: true });

@@ -1,7 +1,7 @@
 import { NO_IDENTITY, type ProbeRecord } from "../history.ts";
 import { overlap, SPREAD_MS, type Timeline, type Violation } from "./timeline.ts";
 
-/** Nobody accepts a caller without an identity, nor a credential that it has refused, or whose end is due. */
+/** No replica or agent accepts a caller without an identity, nor a credential that it has refused, or whose end is due. */
 export function wronglyAllowed(timeline: Timeline): Violation[] {
   const groups = Map.groupBy(timeline.history.probes, (one) => `${one.viewer} ${one.credential}`);
   return [...groups.values()].flatMap((probes) => {
