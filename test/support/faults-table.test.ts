@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ALL_FAULTS } from "../simulation/features/all.ts";
 import { repositoryFile } from "./text-fences.ts";
 
-/** docs/faults.md names the test of each fault. Every named test must exist. */
+/** test/faults.md names the tests of each fault in docs/faults.md. Every named test must exist. */
 
 const WANTED = [
   ...["A1", "A2", "A3", "A4", "A5", "A6", "A7", "A8", "A10"],
@@ -13,18 +13,17 @@ const WANTED = [
   ...["F1", "F3", "F4", "F5", "F6"],
 ];
 
-interface Row {
-  readonly id: string;
-  readonly cells: readonly string[];
-  readonly references: readonly string[];
-}
-
-const rows: readonly Row[] = read("docs/faults.md")
+const rows = read("docs/faults.md")
   .split("\n")
   .filter((line) => /^\| [A-Z]\d+ \|/.test(line))
-  .map((line) => {
-    const cells = line.split("|").slice(1, -1).map(trimmed);
-    return { id: cells[0] ?? "", cells, references: (cells[3] ?? "").split("<br>") };
+  .map((line) => line.split("|").slice(1, -1).map(trimmed));
+
+const sections = read("test/faults.md")
+  .split(/^## /m)
+  .slice(1)
+  .map((section) => {
+    const [id = "", ...lines] = section.split("\n").filter((line) => line !== "");
+    return { id, references: lines.map((line) => line.replace(/^- /, "")) };
   });
 
 function trimmed(text: string): string {
@@ -55,16 +54,20 @@ function exists(reference: string): boolean {
   return KINDS[kind]?.(what) ?? false;
 }
 
-test("every fault has a row of five columns, a promise and a test", () => {
-  expect(rows.map(({ id }) => id)).toEqual(WANTED);
-  for (const { id, cells, references } of rows) {
-    expect([id, cells.length]).toEqual([id, 5]);
-    expect(cells[2], id).not.toBe("");
-    expect(references.length, id).toBeGreaterThan(0);
+test("every fault has a row of four columns with a guarantee", () => {
+  expect(rows.map(([id]) => id)).toEqual(WANTED);
+  for (const cells of rows) {
+    expect(cells, cells[0]).toHaveLength(4);
+    expect(cells[2], cells[0]).not.toBe("");
   }
 });
 
-test.each(rows)("what $id names exists", ({ references }) => {
+test("every fault has a test", () => {
+  const tested = sections.filter(({ references }) => references.length > 0);
+  expect(tested.map(({ id }) => id)).toEqual(WANTED);
+});
+
+test.each(sections)("what $id names exists", ({ references }) => {
   expect(references.filter((reference) => !exists(reference))).toEqual([]);
 });
 
