@@ -1,7 +1,10 @@
 /** Seeds that found something once: what they found must stay found. */
 export const KEPT_SEEDS: readonly { readonly seed: number; readonly found: string }[] = [
   { seed: 5, found: "a wall clock that was set right dated registrations an hour ahead" },
-  { seed: 22, found: "a known process was refused for its time, and its instance ended" },
+  {
+    seed: 22,
+    found: "a known process was refused for its time; a late response undid a member's receipt",
+  },
   { seed: 52, found: "an earlier expiry that was told late undid a deregistration" },
   { seed: 66, found: "an operator's decision never reached the owner" },
   { seed: 107, found: "a restarted replica was to adopt what it had lost" },

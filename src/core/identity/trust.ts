@@ -36,8 +36,13 @@ export interface MemberTrust extends Trust {
   readonly receipt?: string | undefined;
 }
 
-/** What a member keeps of the trust that a replica sent. @returns `former` itself when that is no news */
-export function laterTrust(former: MemberTrust, sent: MemberTrust): MemberTrust {
+/**
+ * What a member keeps of the trust that a replica sent.
+ * @param asked its trust at the time of the request: the response may lack what it has learned elsewhere since
+ * @returns `former` itself when that is no news
+ */
+export function laterTrust(former: MemberTrust, sent: MemberTrust, asked = former): MemberTrust {
+  if (asked.receipt !== former.receipt) return former;
   const isReceipt = sent.version === former.version && !former.receipt && Boolean(sent.receipt);
   if (sent.version <= former.version && !isReceipt) return former;
   // A replica of an earlier release sends none.

@@ -35,14 +35,18 @@ export function followTrust(
   const follow = async (): Promise<void> => {
     const { addresses } = identity;
     connection = dial(addresses[turn++ % addresses.length] ?? "");
+    let atReplica = "";
     for (let known = 0; !isStopped; known = identity.trust().version) {
       const timeoutMs = known === 0 ? undefined : POLL_TIMEOUT_MS;
-      const receipt = known === 0 ? (identity.trust().receipt ?? "") : "";
+      const asked = identity.trust();
+      const receipt = asked.receipt === atReplica ? "" : (asked.receipt ?? "");
       const response = await connection.api.getTrust(
         { knownVersion: BigInt(known), problem: identity.problem, receipt },
         timeoutMs,
       );
-      identity.learn(trustFromWire(response.trust), response.replicas);
+      const sent = trustFromWire(response.trust);
+      atReplica = sent.receipt || (asked.receipt ?? "");
+      identity.learn(sent, response.replicas, asked);
       backoff.reset();
     }
   };

@@ -123,10 +123,13 @@ export class KeptIdentity implements MeshIdentity {
     this.#isRefused = true;
   }
 
-  /** Takes what a replica said, unless it is older. */
-  learn(sent: MemberTrust, replicas: readonly string[]): void {
+  /**
+   * Takes what a replica said, unless it is older.
+   * @param asked the member's trust when it sent the request
+   */
+  learn(sent: MemberTrust, replicas: readonly string[], asked = this.trust()): void {
     const former = this.#saved;
-    const trust = laterTrust(former.trust, sent);
+    const trust = laterTrust(former.trust, sent, asked);
     const isNewer = trust !== former.trust;
     if (!isNewer && (replicas.length === 0 || isSameSet(replicas, former.replicas))) return;
     if (isNewer && trust.generation > former.trust.generation) {
@@ -140,6 +143,7 @@ export class KeptIdentity implements MeshIdentity {
 
   async #renew(): Promise<void> {
     try {
+      const asked = this.trust();
       const next = await this.#next();
       const { trust, joinedAt } = this.#saved;
       // A join may lead to a cluster that was initialised again, whose versions start anew.
@@ -151,7 +155,7 @@ export class KeptIdentity implements MeshIdentity {
       this.#replace({
         ...next,
         joinedAt,
-        trust: isJoin ? next.trust : laterTrust(trust, next.trust),
+        trust: isJoin ? next.trust : laterTrust(trust, next.trust, asked),
       });
       this.#succeeded();
     } catch (error) {

@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { laterTrust, type MemberTrust } from "./trust.ts";
+
+function trust(version: number, receipt: string): MemberTrust {
+  const same = { trustDomain: "d", roots: "", mode: "strict", pin: "p", generation: 1 } as const;
+  return { ...same, revoked: [], version, receipt };
+}
+
+test("a response replaces a member's receipt only when its replica has seen that receipt", () => {
+  const [asked, learned, late] = [trust(1, "first"), trust(2, "second"), trust(3, "third")];
+  expect(laterTrust(learned, late, asked)).toBe(learned);
+  expect(laterTrust(learned, late, learned)).toEqual(late);
+});
