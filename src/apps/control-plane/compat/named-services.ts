@@ -23,7 +23,7 @@ export function serviceFor(
 export interface NamedViews {
   /** Of those that exist; none while the replica awaits its peers, because a short list would replace a client's whole one. */
   readonly views: readonly ServiceView[];
-  /** Changes whenever one of them does, or `isComplete`. */
+  /** Changes whenever one of them does, or what the replica can vouch for. */
   readonly version: number;
   readonly isComplete: boolean;
 }
@@ -45,7 +45,10 @@ export async function viewsSince(
   const present = (): Promise<States> => Promise.all(keys.map((key) => since(key, -1, signal)));
   let states = await present();
   const version = (): number =>
-    4 * versionOf(states) + 2 * Number(!registry.awaitsPeers) + Number(registry.isComplete);
+    8 * versionOf(states) +
+    4 * Number(registry.isRestored) +
+    2 * Number(!registry.awaitsPeers) +
+    Number(registry.isComplete);
   if (version() === known && !signal.aborted) {
     const done = new AbortController();
     const end = (): void => done.abort("the wait is over");

@@ -183,7 +183,10 @@ test("with a settled peer's instances, a query that has another replica's list d
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   consul = new TestConsul(plane, clock);
   plane.replica.register(anInput({ service: "shop" }));
+  const waiting = consul.get("/v1/health/service/shop?index=7");
+  await settle();
   plane.discovery.restored();
+  expect((await waiting).body).toHaveLength(1);
   expect((await consul.get("/v1/health/service/shop?index=7")).body).toHaveLength(1);
 });
 

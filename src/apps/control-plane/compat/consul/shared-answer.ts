@@ -116,20 +116,20 @@ export class SharedAnswer {
     });
   }
 
-  /** Looks at each change until one concerns the answer. */
+  /** Looks at each change until one concerns the answer. Any may while it is incomplete: the replica may have caught up. */
   async #follow(caller: Principal): Promise<void> {
     const stop = new AbortController();
     this.#stop = stop.signal;
     this.#giveUp = () => stop.abort(UNWANTED);
     const [index, { isComplete }] = [this.#index, this];
     try {
-      while (this.#index === index && this.isComplete === isComplete) {
+      do {
         await this.#source.since(caller, this.#version, stop.signal);
         await this.#rest();
         if (stop.signal.aborted) return;
         const state = await this.#source.since(caller, -1, stop.signal);
         await this.#updates.run(state);
-      }
+      } while (this.#index === index && isComplete && this.isComplete);
     } catch {
       // This caller may not see them any more; each of the others finds out for itself.
     }

@@ -30,7 +30,7 @@ const TCP_ROOM: ResponseRoom = { maxBytes: 65_535, asksAgain: false };
 const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 65_535]);
 
 /** What DNS needs of the registry. */
-export type ListedServices = Pick<RegistryService, "resolve" | "isComplete">;
+export type ListedServices = Pick<RegistryService, "resolve" | "isComplete" | "awaitsPeers">;
 
 export type Replicas = () => readonly ReplicaAddress[];
 
@@ -102,6 +102,8 @@ export class DnsResponder {
   #endpointsOf(service: ServiceKey, peer: string): readonly DnsEndpoint[] {
     try {
       const { view } = this.#registry.resolve({ name: "dns", peer, port: "dns" }, service);
+      // A resolver would keep a short list, whereas after SERVFAIL it asks another server.
+      if (this.#registry.awaitsPeers) return [];
       const known = this.#listed.get(view);
       if (known?.version === view.version) return known.endpoints;
       const endpoints = dnsEndpoints(view.endpoints());

@@ -15,12 +15,13 @@ const INSTANCES = 600;
 
 const FIRST_ID = 7;
 
+let plane: ReturnType<typeof aControlPlane>;
 let port: number;
 let answers: Tally<DnsCode>;
 
 beforeEach(async () => {
   const clock = new FakeClock();
-  const plane = aControlPlane(clock);
+  plane = aControlPlane(clock);
   for (let i = 0; i < INSTANCES; i++) {
     const value = `10.0.${i >> 8}.${i & 255}`;
     plane.replica.register(anInput({ id: `i${i}`, address: { kind: "ip", value } }));
@@ -198,4 +199,14 @@ describe("bytes that are no query", () => {
 test("an IPv6 address is complete, however it was written", async () => {
   const { answers } = decode(await askUdp(query("six.weir", "AAAA")));
   expect(answers).toMatchObject([{ data: "0:2:3:4:5:6:7:8" }]);
+});
+
+test("a replica that awaits its peers gives SERVFAIL, not a list that may be short", async () => {
+  Object.assign(plane.discovery, { awaitsPeers: true, isSettled: false });
+  expect(decode(await askUdp(query("small.weir")))).toMatchObject({
+    rcode: "SERVFAIL",
+    answers: [],
+  });
+  plane.discovery.metPeers();
+  expect(decode(await askUdp(query("small.weir"))).answers).toHaveLength(1);
 });
