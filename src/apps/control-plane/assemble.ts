@@ -35,6 +35,7 @@ import { Delivery } from "./resources/delivery.ts";
 import type { ResourceKind } from "./resources/kind.ts";
 import type { ResourceStore } from "./resources/ports/resource-store.ts";
 import { Resources } from "./resources/resources.ts";
+import { StoreHealth } from "./resources/store-health.ts";
 import { followRights } from "./rights/follow-rights.ts";
 import { StreamTurnover } from "./stream-turnover.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
@@ -129,7 +130,7 @@ export function assemble(
   const limits = limitsOf(options, discovery, () => others.hearsAll() && contact.hearsAll);
   const watches = new WatchSessions({ ...streams, ...others, limits });
   const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover, trust: options.trust });
-  const { resources, delivery } = resourcesOf(options, discovery, cluster);
+  const { resources, delivery, storeHealth } = resourcesOf(options, discovery, cluster);
   followResources(delivery, weights);
   limits.follow(delivery);
   const peers = cluster?.calls ?? NO_PEERS;
@@ -154,6 +155,7 @@ export function assemble(
     xds,
     resources,
     delivery,
+    storeHealth,
     rights: followRights(options, delivery, registry),
     replica,
   };
@@ -170,17 +172,38 @@ function othersIn(cluster: () => Cluster | undefined): OtherReplicas {
 }
 
 function resourcesOf(
-  { resourceStore: store, kinds = RESOURCE_KINDS }: ControlPlaneOptions,
+  {
+    resourceStore: store,
+    kinds = RESOURCE_KINDS,
+    replicaId,
+    clock,
+    cluster: peers,
+  }: ControlPlaneOptions,
   discovery: Discovery,
   cluster: Cluster | undefined,
-): { resources: Resources; delivery: Delivery } {
+): { resources: Resources; delivery: Delivery; storeHealth: StoreHealth } {
   const waitingFor = (name: ReplicaCapability) => cluster?.releases.waitingFor(name)?.message;
   const delivery = new Delivery(store, kinds, discovery);
   delivery.follow(POLICY, (service, spec) => {
     const balancing = spec?.balancing;
     discovery.overrule(service, balancing === undefined ? undefined : { balancing });
   });
-  return { resources: new Resources({ store, kinds, waitingFor }), delivery };
+  const hearsSettledPeer = () => cluster?.list().some(({ flags }) => flags.isSettled) === true;
+  const storeHealth = new StoreHealth({
+    replicaId,
+    clock,
+    store,
+    delivery,
+    discovery,
+    peers,
+    hearsSettledPeer,
+  });
+  const whyLacking = () => storeHealth.whyLacking;
+  return {
+    resources: new Resources({ store, kinds, waitingFor, whyLacking }),
+    delivery,
+    storeHealth,
+  };
 }
 
 function limitsOf(options: ControlPlaneOptions, discovery: Discovery, hearsAll: () => boolean) {

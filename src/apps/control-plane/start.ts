@@ -22,7 +22,6 @@ import { longestLeaseMs, nextEpoch, restore } from "./registry/restore.ts";
 import { SnapshotKeeper } from "./registry/snapshot-keeper.ts";
 import type { RegistryReplica } from "./registry-replica.ts";
 import type { Resources } from "./resources/resources.ts";
-import { StoreHealth } from "./resources/store-health.ts";
 import { Guard, type GuardOptions } from "./rights/guard.ts";
 import type { Rights } from "./rights/rights.ts";
 import type { StreamTurnover } from "./stream-turnover.ts";
@@ -64,14 +63,14 @@ export interface ControlPlane {
 
 /** Starts a replica with the state of its last run. */
 export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
-  const { replicaId, clock, log, store, settleAfterMs = DEFAULT_SETTLE_AFTER_MS } = options;
+  const { clock, log, store, settleAfterMs = DEFAULT_SETTLE_AFTER_MS } = options;
   const startedAtMs = clock.nowMs();
   const loaded = store.load();
   for (const problem of loaded.problems) log.warn({}, problem);
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
   const parts = assemble(options, epoch, settlesAtMs, loaded);
-  const { cluster, resources, traffic, weights, rights, limits } = parts;
+  const { cluster, resources, traffic, weights, rights, limits, storeHealth } = parts;
   restoreLastRun(parts, loaded, options, { epoch, settlesAtMs });
 
   const snapshots = keepSnapshots(options, parts, loaded, epoch);
@@ -80,13 +79,6 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const rebalancer = newRebalancer(parts, clock, log);
   joinCluster(parts, rebalancer, (reason) => void stop().then(() => options.fenced?.(reason)));
   const endLeaderWork = startLeaderWork({ ...options, clock: parts.sharedClock });
-  const storeHealth = new StoreHealth({
-    ...parts,
-    replicaId,
-    clock,
-    store: resources.store,
-    peers: options.cluster,
-  });
   const ends = [
     storeHealth.start(),
     parts.delivery.stop,
@@ -184,12 +176,12 @@ function joinCluster(
   rebalancer: Rebalancer,
   fenced: (reason: string) => void,
 ): void {
-  const { cluster, renewals, drains, turnover } = parts;
+  const { cluster, renewals, drains, turnover, storeHealth } = parts;
   cluster?.start({
     renew: (leases) => renewals.renewOwn(leases),
     pending: (question) => drains.answer(question),
     rebalance: (share, reason, moveTo) => void turnover.rebalance(share, reason, moveTo),
-    sendAway: (isCutOff) => turnover.setCutOff(isCutOff),
+    sendAway: (isCutOff) => turnover.setCutOff(isCutOff || storeHealth.whyLacking !== undefined),
     streams: () => turnover.counts,
     balance: () => rebalancer.tick(),
     fenced,

@@ -45,11 +45,13 @@ export function resourceAccess(
       guard.rights.checkKnown(caller);
       const action = change.isValidateOnly ? "validate" : "apply";
       for (const one of wanted) allow(caller, "policy", one, action);
+      resources.checkWhole();
       return resources.apply(wanted, { ...change, changedBy: caller.name });
     },
     get: (caller, name) => resources.get(allowed(caller, name)),
     list(caller, kindText, namespace, page) {
       guard.allowAll(caller, "list", namespace);
+      resources.checkWhole();
       const kind = kindText && resources.kindOf(kindText).name;
       const hidden = hiddenKinds(guard, caller, resources);
       const asked = resources.store.history.list().filter(({ key }) => {

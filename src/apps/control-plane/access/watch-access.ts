@@ -50,6 +50,7 @@ export class WatchAccess implements WatchService {
       const description = `${echo(runId)} is not a run id: 1..${MAX_RUN_ID_LENGTH} of letters, digits and . _ : @ -`;
       throw invalidArgument([{ field: "hello.run_id", description }]);
     }
+    this.#guard.checkResources();
     const profile = this.#guard.rights.rules?.profileOf(caller);
     // Drains know an agent by its run. With the identity in it, no other identity can stand in for a lost agent, at any replica.
     const bound = profile?.role && {

@@ -42,7 +42,15 @@ export function probePages(
     "/readyz": ({ query }) => {
       const isGoing = isDraining() || admin.isDraining;
       const [own, cluster] = [admin.status(), admin.cluster()];
-      const facts = { isDraining: isGoing, whyUnsure: admin.whyUnsure, status: own, cluster };
+      const { whyUnsure, whyLacking, awaitsPeers } = admin;
+      const facts = {
+        isDraining: isGoing,
+        whyUnsure,
+        whyLacking,
+        awaitsPeers,
+        status: own,
+        cluster,
+      };
       const gates = readiness.gates(facts);
       const failing = gates.find(({ state }) => state === "failing");
       const status = failing === undefined ? 200 : 503;

@@ -46,7 +46,10 @@ interface AdminParts {
   readonly host: ServerHost;
   readonly isDraining: () => boolean;
   readonly authorizer?: Authorizer;
-  readonly resourceStore: { readonly state: PolicyStoreState };
+  readonly resourceStore: {
+    readonly state: PolicyStoreState;
+    readonly whyLacking: string | undefined;
+  };
   /** Default: the replica runs alone. */
   readonly cluster?: ClusterView | undefined;
 }
@@ -79,6 +82,14 @@ export class AdminViews {
 
   get whyUnsure(): string | undefined {
     return this.#parts.authorizer?.whyUnsure?.();
+  }
+
+  get whyLacking(): string | undefined {
+    return this.#parts.resourceStore.whyLacking;
+  }
+
+  get awaitsPeers(): boolean {
+    return this.#parts.discovery.awaitsPeers;
   }
 
   get isDraining(): boolean {

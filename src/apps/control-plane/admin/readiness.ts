@@ -21,6 +21,10 @@ export interface ReadinessFacts {
   readonly isDraining: boolean;
   /** Why it refuses its callers for now. */
   readonly whyUnsure?: string | undefined;
+  /** Why it refuses agents for now. */
+  readonly whyLacking?: string | undefined;
+  /** It gives no lists to clients of other registries yet. */
+  readonly awaitsPeers?: boolean;
   readonly status: ServerStatus;
   /** `undefined` for a replica that runs alone. */
   readonly cluster: ClusterStatus | undefined;
@@ -35,8 +39,9 @@ export class Readiness {
   #wasSynced = false;
 
   /** The checks that decide. They are cheap, because probes come every second. */
-  gates({ isDraining, whyUnsure, status, cluster }: ReadinessFacts): ReadinessCheck[] {
-    const isSynced = cluster?.isSynced ?? true;
+  gates(facts: ReadinessFacts): ReadinessCheck[] {
+    const { isDraining, whyUnsure, whyLacking, awaitsPeers, status, cluster } = facts;
+    const isSynced = (cluster?.isSynced ?? true) && (!awaitsPeers || isIsolated(cluster));
     this.#wasSynced ||= isSynced || status.isSettled || status.uptimeMs >= READY_AT_LATEST_MS;
     return [
       readinessCheck(
@@ -50,6 +55,7 @@ export class Readiness {
         isSynced ? "" : "records of its peers are missing",
       ),
       ...(whyUnsure === undefined ? [] : [readinessCheck("trust", "failing", whyUnsure)]),
+      ...(whyLacking === undefined ? [] : [readinessCheck("resources", "failing", whyLacking)]),
     ];
   }
 
@@ -79,7 +85,11 @@ export class Readiness {
 function whyUnsettled(cluster: ClusterStatus | undefined): string {
   const [stray] = cluster?.strays ?? [];
   if (stray !== undefined) return strayText(stray);
-  return cluster?.members.some(({ isSelf, isIsolated }) => isSelf && isIsolated) ? LONE : UNSETTLED;
+  return isIsolated(cluster) ? LONE : UNSETTLED;
+}
+
+function isIsolated(cluster: ClusterStatus | undefined): boolean {
+  return cluster?.members.some((one) => one.isSelf && one.isIsolated) === true;
 }
 
 const LONE =

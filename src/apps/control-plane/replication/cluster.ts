@@ -291,9 +291,16 @@ export class Cluster {
     if (this.contact.isCutOff) discovery.setCutOff(true);
     else if (this.isSynced) {
       discovery.setCutOff(false);
-      if (discovery.awaitsPeers) discovery.metPeers();
+      if (discovery.awaitsPeers && !this.#mayHaveUnknownPeers()) discovery.metPeers();
       if (!discovery.isRestored && this.#hasAllOfSettledPeer()) discovery.restored();
     }
+  }
+
+  /** With an empty disk, silence proves nothing unless this is the cluster's first leader. */
+  #mayHaveUnknownPeers(): boolean {
+    const { leadership } = this.#options;
+    if (this.members.hearsAny || this.#context.loaded.header?.peers !== undefined) return false;
+    return leadership !== undefined && leadership.term() !== 1;
   }
 
   #restoreCopies(): void {

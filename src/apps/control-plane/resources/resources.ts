@@ -42,6 +42,8 @@ export interface ResourcesOptions {
   readonly kinds: readonly ResourceKind[];
   /** Why not all replicas have a capability yet; `undefined` when they do. */
   readonly waitingFor: (capability: ReplicaCapability) => string | undefined;
+  /** Why other replicas have resources that this one lacks. Default: none has. */
+  readonly whyLacking?: () => string | undefined;
 }
 
 /** Changes of resources: validated by their kind, checked against the limits, and stored. */
@@ -51,8 +53,10 @@ export class Resources {
   readonly kinds: readonly ResourceKind[];
   readonly internalKinds: readonly string[];
   readonly #waitingFor: ResourcesOptions["waitingFor"];
+  readonly #whyLacking: ResourcesOptions["whyLacking"];
 
-  constructor({ store, kinds, waitingFor }: ResourcesOptions) {
+  constructor({ store, kinds, waitingFor, whyLacking }: ResourcesOptions) {
+    this.#whyLacking = whyLacking;
     this.store = store;
     this.kinds = kinds.filter(({ scope }) => scope !== "internal");
     this.internalKinds = kinds.flatMap(({ name, scope }) => (scope === "internal" ? [name] : []));
@@ -129,8 +133,15 @@ export class Resources {
     return history.length > 0 ? history : this.#missing(key);
   }
 
+  /** @throws MeshError NOT_SYNCED while clients would act without resources that are in force elsewhere */
+  checkWhole(): void {
+    const why = this.#whyLacking?.();
+    if (why !== undefined) throw new MeshError("NOT_SYNCED", why, { retryAfterMs: 2_000 });
+  }
+
   /** To be called before a resource is reported as missing. @throws MeshError NOT_SYNCED while it may exist elsewhere */
   checkMissing(key: ResourceKey): void {
+    this.checkWhole();
     if (this.store.state.problemKind !== "disconnected") return;
     const message = `${described(key)} is not in this replica's copy, which may be out of date because it cannot reach NATS; ask another replica, or try again later`;
     throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });

@@ -27,7 +27,15 @@ test("replicas report resources that differ for good, but not a change under way
     const shared = { markSuspect: vi.fn(), clear: vi.fn(), repair: vi.fn() };
     const store = Object.assign(memoryStore(clock), { shared });
     const peers = { bus, subjects: new ClusterSubjects("test") };
-    const health = new StoreHealth({ replicaId, store, delivery: { problem: "" }, clock, peers });
+    const settled = { discovery: { isSettled: true }, hearsSettledPeer: () => true };
+    const health = new StoreHealth({
+      replicaId,
+      store,
+      delivery: { problem: "" },
+      clock,
+      peers,
+      ...settled,
+    });
     return { store, health, stop: health.start() };
   };
   const [a, b] = [replica("a"), replica("b")];

@@ -10,7 +10,19 @@ export const DIGEST_INTERVAL_MS = 10_000;
 /** A replica that has missed three digests is gone, or has no resources. */
 const FORGET_AFTER_MS = 3.5 * DIGEST_INTERVAL_MS;
 
-const report = z.object({ replicaId: z.string().max(128), digest: z.string().max(16) });
+/** A new replica asks within this time of hearing a peer, which is before it becomes ready. */
+const ASK_WITHIN_MS = 250;
+
+const report = z.object({
+  replicaId: z.string().max(128),
+  digest: z.string().max(16),
+  /** JetStream lacks what the sender has. */
+  isUntrusted: z.boolean().optional(),
+  /** Asks for the digests of the others now. */
+  isRequest: z.boolean().optional(),
+});
+
+type Report = z.infer<typeof report>;
 
 /** Another replica's last digest, which was not this one's. */
 interface Difference {
@@ -18,6 +30,7 @@ interface Difference {
   readonly atMs: number;
   /** The same two digests met twice, so no change was merely under way. */
   readonly isLasting: boolean;
+  readonly isUntrusted: boolean;
 }
 
 export interface StoreHealthOptions {
@@ -26,15 +39,31 @@ export interface StoreHealthOptions {
   readonly delivery: { readonly problem: string };
   readonly clock: Clock;
   readonly peers: TopicPeers | undefined;
+  readonly hearsSettledPeer: () => boolean;
+  readonly discovery: { readonly isSettled: boolean };
 }
 
 /** The state of the store, with what it cannot see itself: whether other replicas have the same resources. */
 export class StoreHealth {
   readonly #options: StoreHealthOptions;
   readonly #differences = new Map<string, Difference>();
+  /** It started without a copy, so it cannot tell by itself that JetStream has lost something. */
+  #isUnconfirmed: boolean;
 
   constructor(options: StoreHealthOptions) {
     this.#options = options;
+    this.#isUnconfirmed = options.store.history.lastRevision === 0;
+  }
+
+  /** Why this replica must not tell clients what resources there are; `undefined` when it may. */
+  get whyLacking(): string | undefined {
+    if (!this.#isUnconfirmed) return undefined;
+    const wasRead = this.#options.store.shared?.wasRead;
+    const others = [...this.#differences].flatMap(([id, one]) =>
+      one.isUntrusted || !wasRead ? [id] : [],
+    );
+    if (others.length === 0) return undefined;
+    return `this replica started with an empty disk, and JetStream has not given it the resources of ${others.join(", ")}; ask one of those, where \`weir check\` says whether JetStream must be repaired`;
   }
 
   get state(): PolicyStoreState {
@@ -56,28 +85,54 @@ export class StoreHealth {
     const { peers, store, clock, replicaId } = this.#options;
     if (peers === undefined || store.shared === undefined) return () => undefined;
     const topic = new Topic("resources", report, this.#options);
-    const unsubscribe = topic.subscribe((heard) => this.#compare(heard));
+    const publish = (): void => {
+      if (store.history.lastRevision === 0) return;
+      const isUntrusted = store.state.problemKind === "replaced";
+      topic.publish({ replicaId, digest: store.history.digest(), isUntrusted });
+    };
+    const unsubscribe = topic.subscribe((heard) =>
+      heard.isRequest ? publish() : this.#compare(heard),
+    );
+    const stopAsking = this.#askPeers(topic);
     const stop = repeat(clock, DIGEST_INTERVAL_MS, () => {
       for (const [id, { atMs }] of this.#differences) {
         if (clock.nowMs() - atMs > FORGET_AFTER_MS) this.#differences.delete(id);
       }
-      if (store.history.lastRevision === 0) return;
-      topic.publish({ replicaId, digest: store.history.digest() });
+      publish();
     });
     return () => {
       unsubscribe();
+      stopAsking();
       stop();
     };
   }
 
-  #compare({ replicaId, digest }: z.infer<typeof report>): void {
+  /** A peer with the same resources confirms this replica; so does settling without a difference. */
+  #askPeers(topic: Topic<Report>): () => void {
+    const { store, clock, replicaId, discovery, hearsSettledPeer } = this.#options;
+    let hasAsked = false;
+    const stop = repeat(clock, ASK_WITHIN_MS, () => {
+      if (discovery.isSettled && this.#differences.size === 0) this.#isUnconfirmed = false;
+      if (!this.#isUnconfirmed) return stop();
+      if (hasAsked || !hearsSettledPeer()) return;
+      hasAsked = true;
+      topic.publish({ replicaId, digest: store.history.digest(), isRequest: true });
+    });
+    return stop;
+  }
+
+  #compare({ replicaId, digest, isUntrusted = false }: Report): void {
     const { store, clock } = this.#options;
     const own = store.history.digest();
     const digests = `${own} ${digest}`;
     const former = this.#differences.get(replicaId);
-    const isLasting = former?.digests === digests;
+    const atMs = clock.nowMs();
+    const isLasting =
+      former?.digests === digests &&
+      (former.isLasting || atMs - former.atMs > DIGEST_INTERVAL_MS / 2);
     if (isLasting && !former.isLasting) store.shared?.markSuspect();
+    if (own === digest) this.#isUnconfirmed = false;
     if (own === digest) this.#differences.delete(replicaId);
-    else this.#differences.set(replicaId, { digests, atMs: clock.nowMs(), isLasting });
+    else this.#differences.set(replicaId, { digests, atMs, isLasting, isUntrusted });
   }
 }

@@ -15,6 +15,7 @@ export interface GuardOptions {
   /** Counts refused registrations. */
   readonly refusals: Tally<MeshErrorCode>;
   readonly replica: { readonly registry: Pick<Registry, "find"> };
+  readonly resources: { checkWhole(): void };
 }
 
 /** The checks that every request passes, whatever its protocol. Methods named `allow` throw MeshError. */
@@ -75,6 +76,11 @@ export class Guard {
   checkSure(caller: Principal): void {
     const why = this.#options.authorizer?.whyUnsure?.(caller);
     if (why !== undefined) throw unsureOfCaller(why);
+  }
+
+  /** For a stream whose client routes by it. @throws MeshError NOT_SYNCED */
+  checkResources(): void {
+    this.#options.resources.checkWhole();
   }
 
   /** Joining needs no right, but its failures belong in the audit log. */

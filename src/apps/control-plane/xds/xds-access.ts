@@ -25,6 +25,7 @@ export class XdsAccess implements XdsService {
   }
 
   open(caller: Principal, node: XdsNode, variant: XdsVariant, sink: XdsSink): XdsSession {
+    this.#guard.checkResources();
     const decisions = new Decisions(this.#guard, caller, (error) => sink.end(error));
     // One stream may carry the services of a whole process: a refusal must not end it.
     const refusal = (key: ServiceKey): string | undefined => {
