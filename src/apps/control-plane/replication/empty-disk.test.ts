@@ -10,7 +10,7 @@ import { memoryStore } from "../resources/io/local-store.ts";
 const orders = serviceKey("default", "orders");
 const caller = { name: "anonymous", peer: "p" };
 
-function replica(pair: ReplicaPair, replicaId: string, leadership?) {
+function replica(pair: ReplicaPair, replicaId: string, leadership?: object) {
   const shared = { wasRead: true, markSuspect() {}, isCovered: () => false, identity: 1 };
   const store = Object.assign(memoryStore(pair.clock), { shared });
   const state = { ...store.state };
@@ -45,7 +45,7 @@ test.each([
       expect(fresh.ready()?.status).toBe(503);
       expect(fresh.watch).toThrow(/empty disk.* resources of old/);
       expect(() =>
-        fresh.plane.access.resources.list(caller, "", "", { pageSize: 1, pageToken: "" }),
+        fresh.plane.access.resources.list(caller, "", "", { size: 1, token: "" }),
       ).toThrow(/empty disk/);
     }
     expect(old.ready()?.status).toBe(200);
