@@ -5,7 +5,7 @@ import type { MeshPort } from "../identity/mesh-port.ts";
 import { type Listener, type ListenOptions, listen, sweepEvery } from "../listener/listen.ts";
 import { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
-import { ClientConnection, KEEP_ALIVE_SECONDS } from "./http1/client-connection.ts";
+import { ClientConnection, KEPT_IDLE_MS } from "./http1/client-connection.ts";
 import { Http2ClientConnection } from "./http2/client-connection.ts";
 import { MUX_PROTOCOL } from "./mux/frames.ts";
 import { MuxServer } from "./mux/mux-server.ts";
@@ -59,7 +59,7 @@ export class ProxyListener {
       tokens: security.tokens && new ClientTokens(security.tokens),
       isStopping: false,
       trusts: edge?.trusts,
-      maxIdleMs: edge?.idleTimeoutMs ?? KEEP_ALIVE_SECONDS * 1_000,
+      maxIdleMs: edge?.idleTimeoutMs ?? KEPT_IDLE_MS,
       speakHttp2: (socket, bytes, caller) => {
         this.#relays.set(socket, new Http2ClientConnection(this.#context, socket, bytes, caller));
       },

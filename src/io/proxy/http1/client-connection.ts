@@ -12,8 +12,11 @@ import { admit, badRequest } from "./admission.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 import { Http1Exchange } from "./http1-exchange.ts";
 
-/** How long idle connections are kept. Longer than most clients keep theirs, so that they close first. Source: nginx. */
-export const KEEP_ALIVE_SECONDS = 75;
+/** The idle timeout that clients are told. Longer than most clients keep connections, so that they close first. Source: nginx. */
+const KEEP_ALIVE_SECONDS = 75;
+
+/** A client that goes by the announced timeout may send just before it, and a busy machine delays that request. */
+export const KEPT_IDLE_MS = (KEEP_ALIVE_SECONDS + 10) * 1_000;
 
 /**
  * Closing the connection of a refused client that is still sending would lose its response. So the client is

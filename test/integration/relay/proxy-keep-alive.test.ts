@@ -1,0 +1,26 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { endpointAt, startProxy, startServer } from "../../support/proxy.ts";
+
+test("a connection outlasts the idle timeout that its client was told, and is closed later", async () => {
+  const server = await startServer((_request, response) => response.end());
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  const proxy = await startProxy([endpointAt("orders-0", server.port)]);
+  onTestFinished(async () => {
+    await proxy.stop();
+    vi.useRealTimers();
+    await server.stop();
+  });
+  const socket = connect(proxy.port, "127.0.0.1");
+  const closed = once(socket, "close");
+  const ask = async () => {
+    socket.write("GET / HTTP/1.1\r\nhost: orders.weir\r\n\r\n");
+    return String(await Promise.race([once(socket, "data"), closed]));
+  };
+  const toldSeconds = Number(/keep-alive: timeout=(\d+)/.exec(await ask())?.[1]);
+  vi.advanceTimersByTime((toldSeconds + 5) * 1_000);
+  expect(await ask()).toMatch(/^HTTP\/1.1 200/);
+  vi.advanceTimersByTime((toldSeconds + 15) * 1_000);
+  await closed;
+});
