@@ -6,9 +6,9 @@ import type { ExplainedWeight } from "../core/model/weight-source.ts";
 import type { TrafficFigures } from "../core/telemetry/recent-traffic.ts";
 import type { RouteFigures } from "../core/telemetry/route-book.ts";
 import type { RolloutStatus } from "../gen/weir/v1/route.ts";
+import type { Finding } from "./finding.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { AgentView, ServerResources, ServerStatus } from "./registry-service.ts";
-import type { CheckFinding } from "./server-check.ts";
 
 /** The bodies of the admin port's pages that the dashboard reads, by path. A `?` marks the page of one service. */
 export interface AdminPages {
@@ -22,7 +22,7 @@ export interface AdminPages {
       readonly startedAtMs: number;
     })[];
   };
-  readonly findings: readonly CheckFinding[];
+  readonly findings: readonly Finding[];
   readonly traffic: { readonly services: readonly ServiceRow[] };
   /** The minutes of the last hour, the newest last, by `NAMESPACE/NAME`. */
   readonly trends: Readonly<

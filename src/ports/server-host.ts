@@ -13,7 +13,13 @@ export interface ServerHost {
   /** Expiry of the current certificate, in milliseconds since 1970; `undefined` without TLS. */
   certificateExpiresAtMs(): number | undefined;
   /** `undefined` in a cluster that was never initialised. */
-  readonly ca?: { facts(): CaFacts } | undefined;
+  readonly ca?:
+    | {
+        facts(): CaFacts;
+        readonly clonedIds: readonly string[];
+        readonly sharedHolders: readonly string[];
+      }
+    | undefined;
 }
 
 /** The number of calls of one method that ended with one status. */

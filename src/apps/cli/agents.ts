@@ -1,13 +1,14 @@
 import type { Command } from "commander";
 import type { ClusterMember, ClusterSummary } from "../../api/cluster.ts";
+import { counted } from "../../core/model/counted.ts";
+import { formatDuration } from "../../core/model/duration-text.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { AgentSummary, ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import { clusterOf } from "./cluster-of.ts";
 import { accessOf, type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
-import { formatDuration } from "./duration.ts";
 import { EXIT } from "./exit-code.ts";
-import { counted, printJson } from "./output.ts";
+import { printJson } from "./output.ts";
 import { type Column, table } from "./table.ts";
 import type { Verdict } from "./verdict.ts";
 

@@ -1,12 +1,12 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { parseDuration } from "../../core/model/duration-text.ts";
+import { counted } from "../../core/model/counted.ts";
+import { formatDuration, parseDuration } from "../../core/model/duration-text.ts";
 import type { LeaseName } from "../../ports/attach-source.ts";
 import type { DrainReport, PendingDrain } from "../../ports/control-plane-api.ts";
 import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
-import { formatDuration } from "./duration.ts";
 import { EXIT } from "./exit-code.ts";
-import { counted, printJson } from "./output.ts";
+import { printJson } from "./output.ts";
 import { type Column, table } from "./table.ts";
 import type { Verdict } from "./verdict.ts";
 

@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError } from "commander";
+import { formatDuration } from "../../core/model/duration-text.ts";
 import { formatAddress, type Metadata, NO_METADATA } from "../../core/model/instance.ts";
 import type { InstanceListing } from "../../ports/control-plane-api.ts";
 import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
-import { formatDuration } from "./duration.ts";
 import { collectPair, formatPairs } from "./filters.ts";
 import { printJson } from "./output.ts";
 import { operatorPolicies } from "./policy/operator-policies.ts";

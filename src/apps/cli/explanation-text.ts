@@ -1,9 +1,9 @@
+import { formatDuration } from "../../core/model/duration-text.ts";
 import type {
   EndpointExplanation,
   ListSource,
   ServiceExplanation,
 } from "../../ports/service-explanation.ts";
-import { formatDuration } from "./duration.ts";
 import { type Column, printable, table } from "./table.ts";
 
 type ExplanationColumn = Column<EndpointExplanation>;

@@ -1,11 +1,12 @@
 import type { Command } from "commander";
+import { counted } from "../../core/model/counted.ts";
+import { formatDuration } from "../../core/model/duration-text.ts";
 import type { ServerState } from "../../ports/control-plane-api.ts";
 import { withAgent } from "./ask-agent.ts";
 import { accessOf, type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
-import { formatDuration } from "./duration.ts";
 import { EXIT } from "./exit-code.ts";
-import { counted, printJson } from "./output.ts";
+import { printJson } from "./output.ts";
 import type { Verdict } from "./verdict.ts";
 
 interface HealthOptions extends ConnectionOptions {

@@ -1,10 +1,11 @@
 import type { Command } from "commander";
 import type { BusSummary, ClusterMember, ClusterSummary } from "../../api/cluster.ts";
+import { counted } from "../../core/model/counted.ts";
+import { formatDuration } from "../../core/model/duration-text.ts";
 import { strayText } from "../../core/replication/strays.ts";
 import { type ConnectionOptions, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
-import { formatDuration } from "./duration.ts";
-import { counted, printJson } from "./output.ts";
+import { printJson } from "./output.ts";
 import { type Column, printable, table } from "./table.ts";
 
 /** A member, and whether it leads. */

@@ -15,8 +15,3 @@ export function printJson(context: CliContext, fields: object): void {
 export function printJsonLine(context: CliContext, fields: object): void {
   context.terminal.out(`${JSON.stringify({ apiVersion: API_VERSION, ...fields })}\n`);
 }
-
-/** `1 instance`, `2 instances`. */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
-}

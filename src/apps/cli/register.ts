@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { AUTO, ownAddress } from "../../client/own-address.ts";
 import { readBalancing } from "../../core/balancing/balancing.ts";
 import { POLICY_NAMES } from "../../core/balancing/policy.ts";
-import { parseDuration } from "../../core/model/duration-text.ts";
+import { formatDuration, parseDuration } from "../../core/model/duration-text.ts";
 import {
   DEFAULT_WEIGHT,
   formatAddress,
@@ -23,7 +23,6 @@ import {
   withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
-import { formatDuration } from "./duration.ts";
 import { collectPair } from "./filters.ts";
 import { printJson } from "./output.ts";
 import { stayRegistered } from "./stay-registered.ts";

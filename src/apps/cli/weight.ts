@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { counted } from "../../core/model/counted.ts";
 import type { Metadata } from "../../core/model/instance.ts";
 import { echo } from "../../core/model/text.ts";
 import { MAX_WEIGHT } from "../../core/model/validate-instance.ts";
@@ -7,7 +8,7 @@ import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./co
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { collectPair, formatPairs } from "./filters.ts";
-import { counted, printJson } from "./output.ts";
+import { printJson } from "./output.ts";
 import { printable } from "./table.ts";
 
 type Word = string | undefined;

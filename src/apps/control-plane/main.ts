@@ -25,7 +25,6 @@ import { trafficCodec } from "../../io/wire/traffic.ts";
 import { updateEncoder } from "../../io/wire/update.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { Log } from "../../ports/log.ts";
-import type { ServerCheck } from "../../ports/server-check.ts";
 import { repeat } from "../../timing/repeat.ts";
 import { adminChanges } from "./admin/admin-changes.ts";
 import { adminPages, probePages } from "./admin/admin-pages.ts";
@@ -71,13 +70,11 @@ export interface RunningServer {
 
 /**
  * Runs a control plane until it is stopped.
- * @param check for its dashboard
  * @throws MeshError when it cannot listen or use its state directory.
  */
 export async function runServer(
   config: ServerConfig,
   softwareVersion: string,
-  check?: ServerCheck,
 ): Promise<RunningServer> {
   const log = programLog({ env: process.env, name: "server", format: config.logFormat });
   const security = openListenerSecurity(
@@ -93,8 +90,7 @@ export async function runServer(
   try {
     ca = await openClusterCa(config, process.env, log);
     const secured = { ...security, mesh: ca?.callers, ca, stop };
-    const own: ServerCheck | undefined = check && ((at, isTls) => check(at, isTls, ca?.identity));
-    return await startServer(config, softwareVersion, log, secured, own);
+    return await startServer(config, softwareVersion, log, secured);
   } catch (error) {
     stop();
     throw error;
@@ -281,7 +277,6 @@ async function startServer(
   softwareVersion: string,
   log: Log,
   security: ServerSecurity,
-  check: ServerCheck | undefined,
 ): Promise<RunningServer> {
   const fence = Promise.withResolvers<string>();
   const stateFiles =
@@ -296,7 +291,7 @@ async function startServer(
   let isDraining = false;
   const probes = probePages(plane, () => isDraining);
   const { alarms, reload } = openAlarms(plane, peers, security);
-  const pages = { ...probes, ...adminPages(plane, alarmPages(alarms), check) };
+  const pages = { ...probes, ...adminPages(plane, alarmPages(alarms)) };
   const endAlarms = alarms.start();
   const stopHealth = sayHealth(probes, health);
   /** Those that are open so far, for when another one cannot be opened. */

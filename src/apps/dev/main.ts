@@ -1,6 +1,5 @@
 import type { Reloaded } from "../../config/reload.ts";
 import type { DoorAddresses } from "../../core/model/door.ts";
-import type { ServerCheck } from "../../ports/server-check.ts";
 import { runAgent } from "../agent/main.ts";
 import { runServer } from "../control-plane/main.ts";
 import type { DevConfig } from "./config.ts";
@@ -24,16 +23,9 @@ export interface RunningDev {
   stop(): Promise<void>;
 }
 
-/**
- * Starts a control plane, then an agent that uses it. When the agent cannot start, the control plane is stopped too.
- * @param check for the control plane's dashboard
- */
-export async function runDev(
-  config: DevConfig,
-  softwareVersion: string,
-  check?: ServerCheck,
-): Promise<RunningDev> {
-  const server = await runServer(config.server, softwareVersion, check);
+/** Starts a control plane, then an agent that uses it. When the agent cannot start, the control plane is stopped too. */
+export async function runDev(config: DevConfig, softwareVersion: string): Promise<RunningDev> {
+  const server = await runServer(config.server, softwareVersion);
   try {
     // With port 0, the address is known only once the server runs.
     const agent = await runAgent(

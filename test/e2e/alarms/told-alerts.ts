@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
-import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/core/alarm-rules.ts";
+import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/alarm-rules.ts";
 import { Prometheus } from "../../support/prometheus.ts";
 import { repositoryFile } from "../../support/text-fences.ts";
 import type { Stage } from "../harness/stage.ts";

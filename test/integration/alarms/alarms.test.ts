@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/core/alarm-rules.ts";
+import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/alarm-rules.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
 import { natsServer } from "../../support/nats-bus.ts";

@@ -1,6 +1,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { get } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { json } from "node:stream/consumers";
 import { createServer } from "node:tls";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
@@ -8,7 +11,8 @@ import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { type PairFiles, TestCa } from "../../support/certificates.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { VERSION } from "../../support/version.ts";
-import { weirCheck } from "../../support/weir-check.ts";
+import { type CheckFinding, CheckRun, weirCheck } from "../../support/weir-check.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
 
 /** Faults of certificates and tokens, made for real. */
 let folder: string;
@@ -23,13 +27,17 @@ beforeEach(() => {
   });
 });
 
-/** @returns its gRPC address. */
-async function aServer(flags: Record<string, string> = {}): Promise<string> {
+async function aRunningServer(flags: Record<string, string>) {
   const common = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s" };
   const { settings } = serverConfigFrom({ flags: { ...common, ...flags }, env: {} });
   const server = await runServer(settings, VERSION);
   onTestFinished(() => server.stop());
-  return server.grpcAddress;
+  return server;
+}
+
+/** @returns its gRPC address. */
+async function aServer(flags: Record<string, string> = {}): Promise<string> {
+  return (await aRunningServer(flags)).grpcAddress;
 }
 
 const tls = ({ cert, key }: PairFiles): Record<string, string> => ({ tlsCert: cert, tlsKey: key });
@@ -65,6 +73,39 @@ test("TLS with a good certificate and token is well, and says when a certificate
   const ending = await aServer(tls(ca.issue({ days: 5 })));
   const soon = await weirCheck("--server", ending, "--ca", ca.path);
   expect(soon.of("certificate-expires-soon")).toMatch(/expires in 4d|expires in 5d/);
+});
+
+test("a server with only a certificate shows in /findings what weir check finds", async () => {
+  const { grpcAddress, adminAddress } = await aRunningServer(tls(ca.issue({ days: 5 })));
+  const asked = ["--server", grpcAddress, "--ca", ca.path];
+  const register = [
+    "register",
+    "orders",
+    "127.0.0.1:9",
+    "--id",
+    "a",
+    "--lease",
+    "5m",
+    "--once",
+    "--priority",
+    "1",
+  ];
+  expect(await new WeirProcess([...register, ...asked]).exited).toBe(0);
+  const response = await new Promise<IncomingMessage>((resolve, reject) =>
+    get(
+      `https://${adminAddress}/findings`,
+      { ca: readFileSync(ca.path), agent: false },
+      resolve,
+    ).on("error", reject),
+  );
+  expect(response.statusCode).toBe(200);
+  const page = new CheckRun(0, (await json(response)) as CheckFinding[]);
+  const run = await weirCheck(...asked);
+  expect(page.of("certificate-expires-soon")).toMatch(/^server .*expires in [45]d/);
+  expect(page.of("backups-only")).toMatch(/^orders /);
+  for (const id of ["backups-only", "single-instance", "no-state-directory", "no-agents"])
+    expect([id, page.of(id)]).toEqual([id, run.of(id).replace(` --ca ${ca.path}`, "")]);
+  expect(run.ids.filter((id) => id === "certificate-expires-soon")).toHaveLength(1);
 });
 
 test("plaintext to a server that speaks TLS, and the reverse", async () => {

@@ -134,6 +134,7 @@ test.each([
     file: "src/timing/bad.ts",
     imports: "../core/model/noun.ts",
   },
+  { rule: "diagnosis-only-judges", file: "src/diagnosis/bad.ts", imports: "../io/grpc/server.ts" },
   { rule: "gen-only-through-wire", file: "src/io/http/bad.ts", imports: "../../gen/gen.ts" },
 ])("$rule: $file may not import $imports", async ({ rule, file, imports }) => {
   await plant({ [file]: `import * as bad from "${imports}";\nexport const used = bad;\n` });

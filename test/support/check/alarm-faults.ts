@@ -34,6 +34,20 @@ export const ALARM_FAULTS: readonly Fault[] = [
     says: /3 s/,
     mends: /weir endpoints/,
   },
+  ...[
+    "ca-expires-soon",
+    "token-expires-soon",
+    "certificate-not-renewed",
+    "rollout-rolled-back",
+    "rollout-stalled",
+  ].map((id) => ({
+    id,
+    change: alarms({
+      alarms: [anAlarm({ rule: id, what: "As reported.", fix: "weir ca status" })],
+    }),
+    says: /As reported/,
+    mends: /weir ca status/,
+  })),
   {
     id: "alarms-not-delivered",
     change: alarms({

@@ -1,12 +1,8 @@
 import type { BusSummary, ClusterMember, ClusterSummary } from "../../../src/api/cluster.ts";
 import type { ProcessState, StateDirectoryState } from "../../../src/api/server.ts";
-import type {
-  AgentPages,
-  CheckFacts,
-  NatsServerFacts,
-  TargetFacts,
-} from "../../../src/apps/cli/check/facts.ts";
+import type { AgentPages, CheckFacts, TargetFacts } from "../../../src/apps/cli/check/facts.ts";
 import type { MeshErrorCode } from "../../../src/core/model/mesh-error.ts";
+import type { NatsServerFacts } from "../../../src/diagnosis/facts.ts";
 import type { PortAnswer } from "../../../src/ports/check-probe.ts";
 import type { PolicyStoreState } from "../../../src/ports/policy-store.ts";
 import { aBus, aCluster, aMember } from "./cluster.ts";

@@ -1,10 +1,6 @@
-import type {
-  AgentPages,
-  CheckFacts,
-  NatsServerFacts,
-  ServiceFacts,
-} from "../../../src/apps/cli/check/facts.ts";
+import type { AgentPages, CheckFacts } from "../../../src/apps/cli/check/facts.ts";
 import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
+import type { NatsServerFacts, ServiceFacts } from "../../../src/diagnosis/facts.ts";
 import type { CertificateFacts } from "../../../src/ports/check-probe.ts";
 import type {
   AgentSummary,
@@ -86,7 +82,7 @@ export function policiesInNats(of: Partial<PolicyStoreState> = {}): PolicyStoreS
   return {
     kind: "nats",
     where: "weir-policies",
-    isWritable: true,
+    isWritable: of.problem === undefined,
     problem: "",
     note: "",
     copies: { wanted: 3, current: 3, serverCount: 3 },

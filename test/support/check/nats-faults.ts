@@ -1,4 +1,5 @@
-import { bus, cluster, type Fault, natsServers, policies } from "./changes.ts";
+import { bus, cluster, type Fault, natsServers, policies, server } from "./changes.ts";
+import { policiesInNats } from "./facts.ts";
 
 const lost = { isConnected: false, rttMs: undefined, lastProblem: "the server said no" };
 
@@ -7,7 +8,7 @@ export const NATS_FAULTS: readonly Fault[] = [
   {
     id: "nats-unreachable",
     change: bus({ ...lost, lastProblemKind: "unreachable" }),
-    says: /Not connected for 3m: the server said no\./,
+    says: /Not connected to nats:\/\/10\.0\.0\.9:4222 for 3m: the server said no\./,
     mends: /nc -vz 10\.0\.0\.9 4222/,
   },
   {
@@ -122,6 +123,19 @@ export const NATS_FAULTS: readonly Fault[] = [
     change: policies({ problem: "odd", problemKind: "other" }),
     says: /Odd/,
     mends: /stream info KV_weir-policies/,
+  },
+  {
+    id: "server-degraded",
+    change: server({
+      degraded: ["unreadable"],
+      policyStore: policiesInNats({
+        isWritable: true,
+        problem: "unreadable",
+        problemKind: "other",
+      }),
+    }),
+    says: /unreadable/,
+    mends: /weir apply/,
   },
   {
     id: "policy-copies-few",

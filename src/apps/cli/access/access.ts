@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { ServiceCallers } from "../../../api/callers.ts";
 import { ACCESS_KIND, callerPattern } from "../../../core/identity/access-rules.ts";
+import { formatDuration } from "../../../core/model/duration-text.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { MeshCallers } from "../../../ports/traffic-rates.ts";
 import {
@@ -11,7 +12,6 @@ import {
   withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { formatDuration } from "../duration.ts";
 import { printJson } from "../output.ts";
 import { type Column, table } from "../table.ts";
 

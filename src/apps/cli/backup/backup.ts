@@ -1,10 +1,11 @@
 import type { Command } from "commander";
+import { counted } from "../../../core/model/counted.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { type ConnectionOptions, serversOf, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";
-import { counted, printJson } from "../output.ts";
+import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
 

@@ -1,7 +1,7 @@
+import { formatDuration } from "../../../core/model/duration-text.ts";
 import { portOf } from "../../../core/model/host-port.ts";
-import { formatDuration } from "../duration.ts";
-import type { AgentPages, LocalAgentFacts } from "./facts.ts";
-import { type Found, onlyIf, type Rule } from "./rule.ts";
+import { type Found, onlyIf } from "../../../diagnosis/rule.ts";
+import type { AgentPages, CheckRule, LocalAgentFacts } from "./facts.ts";
 
 /** With fewer refusals, their share says nothing. */
 const MIN_REFUSED = 10;
@@ -11,7 +11,7 @@ const REFUSED_SHARE = 0.1;
 
 function ofAgent(
   find: (pages: AgentPages, agent: LocalAgentFacts) => readonly Found[],
-): Rule["find"] {
+): CheckRule["find"] {
   return ({ agent }) => agent?.pages && find(agent.pages, agent);
 }
 
@@ -23,7 +23,7 @@ const FINAL: Readonly<Record<string, string>> = {
   evicted: "restart the agent if the instance may serve again",
 };
 
-export const AGENT_RULES: readonly Rule[] = [
+export const AGENT_RULES: readonly CheckRule[] = [
   {
     id: "agent-unreachable",
     severity: "error",

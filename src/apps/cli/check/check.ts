@@ -1,8 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { whyAway } from "../../../client/failover.ts";
 import { CONTROL_PLANE_NAME } from "../../../core/identity/trust.ts";
+import { counted } from "../../../core/model/counted.ts";
 import { parseDuration } from "../../../core/model/duration-text.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
+import { judge, SEVERITIES, type Severity, type Verdicts } from "../../../diagnosis/rule.ts";
+import type { Finding } from "../../../ports/finding.ts";
 import { pause } from "../../../timing/pause.ts";
 import { DEFAULT_AGENT } from "../ask-agent.ts";
 import {
@@ -17,13 +20,12 @@ import {
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
-import { counted, printJson } from "../output.ts";
+import { printJson } from "../output.ts";
 import type { Verdict } from "../verdict.ts";
 import type { CheckFacts } from "./facts.ts";
 import { type CheckQuestion, gather } from "./gather.ts";
 import { gatherKubernetes } from "./gather-kubernetes.ts";
 import { reportFields, reportText } from "./report.ts";
-import { type Finding, judge, SEVERITIES, type Severity, type Verdicts } from "./rule.ts";
 import { ALL_RULES, RULES_WITHOUT_KUBERNETES } from "./rules.ts";
 
 /** Twice the time that a control plane needs to settle. */

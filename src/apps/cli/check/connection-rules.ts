@@ -1,9 +1,14 @@
+import { formatDuration } from "../../../core/model/duration-text.ts";
 import { portOf, withoutPort } from "../../../core/model/host-port.ts";
 import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
+import { type Found, onlyIf, weir } from "../../../diagnosis/rule.ts";
 import type { CertificateFacts, PortAnswer } from "../../../ports/check-probe.ts";
 import { DEFAULT_SERVER } from "../connection.ts";
-import type { CheckFacts, TargetFacts } from "./facts.ts";
-import { type Found, onlyIf, type Rule, weir } from "./rule.ts";
+import type { CheckFacts, CheckRule, TargetFacts } from "./facts.ts";
+
+/** Certificates tolerate 2 s; at 30 s, timestamps in logs contradict each other. */
+const CLOCK_WARNING_MS = 2_000;
+const CLOCK_ERROR_MS = 30_000;
 
 /** No connection was made. */
 const UNREACHABLE: readonly PortAnswer["kind"][] = ["closed", "no-host", "unroutable", "timeout"];
@@ -17,7 +22,7 @@ const EXPLAINED_CODES: readonly MeshErrorCode[] = [
 ];
 
 /** A rule about the connection; it applies when the first call failed. */
-function whenFailed(find: (target: TargetFacts, facts: CheckFacts) => Found[]): Rule["find"] {
+function whenFailed(find: (target: TargetFacts, facts: CheckFacts) => Found[]): CheckRule["find"] {
   return (facts) => (facts.target.failure === undefined ? [] : find(facts.target, facts));
 }
 
@@ -25,7 +30,7 @@ function whenCode(
   code: MeshErrorCode,
   isMeant: (target: TargetFacts) => boolean,
   found: (target: TargetFacts, facts: CheckFacts) => Omit<Found, "subject">,
-): Rule["find"] {
+): CheckRule["find"] {
   return whenFailed((target, facts) =>
     onlyIf(target.failure?.code === code && isMeant(target), () => ({
       subject: target.address,
@@ -38,7 +43,7 @@ function portIs(target: TargetFacts, ...kinds: readonly PortAnswer["kind"][]): b
   return target.port !== undefined && kinds.includes(target.port.kind);
 }
 
-export const CONNECTION_RULES: readonly Rule[] = [
+export const CONNECTION_RULES: readonly CheckRule[] = [
   {
     id: "control-plane-unreachable",
     severity: "error",
@@ -227,6 +232,23 @@ export const CONNECTION_RULES: readonly Rule[] = [
         what: `Another program answers on ${port}, ${use}: ${detail}.`,
         fix: `ss -ltnp 'sport = :${port}'    # shows the process; stop it, or use another port: ${flag} 127.0.0.1:${port + 100}`,
       })),
+  },
+  {
+    id: "clock-offset",
+    severity: "warning",
+    title: "The clocks of this machine and the control plane differ by more than 2 s (error: 30 s)",
+    why: "With a wrong clock, valid certificates are refused, saved state looks too old or too new, and logs show events in the wrong order.",
+    find: ({ clock }) => {
+      if (clock === undefined) return undefined;
+      const { offsetMs, uncertaintyMs } = clock;
+      const sureMs = Math.abs(offsetMs) - uncertaintyMs;
+      return onlyIf(sureMs > CLOCK_WARNING_MS, () => ({
+        subject: "clock",
+        severity: sureMs > CLOCK_ERROR_MS ? "error" : "warning",
+        what: `The server's clock is ${formatDuration(Math.abs(offsetMs))} ${offsetMs > 0 ? "ahead of" : "behind"} this machine's.`,
+        fix: "timedatectl set-ntp true    # on both machines; `chronyc tracking` shows which one is wrong",
+      }));
+    },
   },
 ];
 

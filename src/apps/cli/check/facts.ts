@@ -1,42 +1,16 @@
-import type { AlarmReport } from "../../../api/alarms.ts";
-import type { ServiceCallers } from "../../../api/callers.ts";
-import type { ClusterSummary } from "../../../api/cluster.ts";
 import type { MeshErrorCode } from "../../../core/model/mesh-error.ts";
+import type { MeshFacts, Target } from "../../../diagnosis/facts.ts";
+import type { Rule } from "../../../diagnosis/rule.ts";
 import type { CertificateFacts, PortAnswer } from "../../../ports/check-probe.ts";
-import type {
-  AgentSummary,
-  InstanceListing,
-  ServerState,
-  ServiceSummary,
-} from "../../../ports/control-plane-api.ts";
 import type { KubernetesRight } from "../../kubernetes/core/needed-rights.ts";
 
-/**
- * Everything that `weir check` collects before the rules judge it. What could not be read is
- * `undefined`, so that rules can tell "healthy" from "unknown".
- */
-export interface CheckFacts {
-  /** The version of the program that runs the check. */
-  readonly cliVersion: string;
-  /** The wall clock of this machine at the time of the check, milliseconds since 1970. */
-  readonly wallMs: number;
+export type CheckRule = Rule<CheckFacts>;
+
+/** The mesh as the API reports it, and what only the command's machine can see. */
+export interface CheckFacts extends MeshFacts {
   readonly target: TargetFacts;
   readonly clock: ClockFacts | undefined;
-  readonly server: ServerState | undefined;
-  /** Has no members when the server runs alone; `undefined` also when the server is too old to report it. */
-  readonly cluster: ClusterSummary | undefined;
-  /** NATS servers whose monitoring pages answered. */
-  readonly natsServers: readonly NatsServerFacts[] | undefined;
   readonly adminPort: AdminPortFacts | undefined;
-  readonly agents: readonly AgentSummary[] | undefined;
-  readonly services: readonly ServiceFacts[] | undefined;
-  /** `undefined` also when the server is too old to report them. */
-  readonly alarms: AlarmReport | undefined;
-  /** Likewise. */
-  readonly callers: readonly ServiceCallers[] | undefined;
-  /** Replicas that run on a copy of another one's key; `undefined` without a CA. */
-  readonly clonedReplicaIds?: readonly string[] | undefined;
-  readonly sharedHolders?: readonly string[] | undefined;
   readonly agent: LocalAgentFacts | undefined;
   /** Default ports on this machine that another program uses; checked where Weir does not answer. */
   readonly takenPorts: readonly TakenPort[] | undefined;
@@ -66,11 +40,7 @@ export interface KubernetesAccountFacts {
 }
 
 /** The control plane that was asked, and the outcome. */
-export interface TargetFacts {
-  /** `host:port`. */
-  readonly address: string;
-  /** Flags for other commands to reach the same control plane, with a leading space; empty for the default one. */
-  readonly flags: string;
+export interface TargetFacts extends Target {
   readonly usesTls: boolean;
   readonly hasToken: boolean;
   /** The command's own identity could not be loaded, which is then the failure. */
@@ -90,29 +60,10 @@ export interface ClockFacts {
   readonly uncertaintyMs: number;
 }
 
-export interface NatsServerFacts {
-  /** `host:port` of its monitoring pages. */
-  readonly address: string;
-  readonly version: string;
-  readonly hasJetStream: boolean;
-  readonly syncsAlways: boolean;
-  /** `undefined` when the server does not report it. */
-  readonly syncIntervalMs: number | undefined;
-  /** The used share of JetStream's file storage, from 0 to 1. */
-  readonly storageShare: number;
-}
-
 export interface AdminPortFacts {
   readonly address: string;
   readonly port: PortAnswer;
   readonly isWeir: boolean;
-}
-
-export interface ServiceFacts extends ServiceSummary {
-  /** `undefined` when there were too many services to list each. */
-  readonly instances: readonly InstanceListing[] | undefined;
-  /** Overrides `policy`, which is what the instances ask for. */
-  readonly operatorPolicy?: string | undefined;
 }
 
 export interface TakenPort {

@@ -1,8 +1,8 @@
 import type { ClusterSummary } from "../../../api/cluster.ts";
 import { withoutPort } from "../../../core/model/host-port.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
+import type { NatsServerFacts } from "../../../diagnosis/facts.ts";
 import type { CheckProbe } from "../../../ports/check-probe.ts";
-import type { NatsServerFacts } from "./facts.ts";
 
 /** The default port of NATS' monitoring pages. Source: docs.nats.io. */
 const MONITORING_PORT = 8222;

@@ -4,6 +4,7 @@ import { NO_METADATA } from "../../../core/model/instance.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { DEFAULT_NAMESPACE } from "../../../core/model/names.ts";
+import type { ServiceFacts } from "../../../diagnosis/facts.ts";
 import type { CheckProbe, ProbeTrust } from "../../../ports/check-probe.ts";
 import type {
   ControlPlaneApi,
@@ -18,7 +19,6 @@ import type {
   CheckFacts,
   ClockFacts,
   LocalAgentFacts,
-  ServiceFacts,
   TakenPort,
   TargetFacts,
 } from "./facts.ts";

@@ -1,9 +1,9 @@
-import { counted } from "../output.ts";
-import type { KubernetesAccountFacts, KubernetesFacts } from "./facts.ts";
-import { type Found, onlyIf, type Rule, sentence, someOf } from "./rule.ts";
+import { counted } from "../../../core/model/counted.ts";
+import { type Found, onlyIf, sentence, someOf } from "../../../diagnosis/rule.ts";
+import type { CheckRule, KubernetesAccountFacts, KubernetesFacts } from "./facts.ts";
 
 /** Applied only with `--kubernetes`. */
-export const KUBERNETES_RULES: readonly Rule[] = [
+export const KUBERNETES_RULES: readonly CheckRule[] = [
   {
     id: "kubernetes-unusable",
     severity: "error",

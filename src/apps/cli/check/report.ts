@@ -1,8 +1,9 @@
-import { formatDuration } from "../duration.ts";
-import { counted } from "../output.ts";
+import { counted } from "../../../core/model/counted.ts";
+import { formatDuration } from "../../../core/model/duration-text.ts";
+import type { Severity, Verdicts } from "../../../diagnosis/rule.ts";
+import type { Finding } from "../../../ports/finding.ts";
 import { printable, styled } from "../table.ts";
 import type { CheckFacts } from "./facts.ts";
-import type { Finding, Severity, Verdicts } from "./rule.ts";
 
 const COLOURS = { error: "red", warning: "yellow", info: "green" } as const;
 

@@ -18,8 +18,9 @@ import { KUBERNETES_FAULTS } from "../../../../test/support/check/kubernetes-fau
 import { NATS_FAULTS } from "../../../../test/support/check/nats-faults.ts";
 import { SERVER_FAULTS } from "../../../../test/support/check/server-faults.ts";
 import { SERVICES_FAULTS } from "../../../../test/support/check/services-faults.ts";
+import { judge } from "../../../diagnosis/rule.ts";
+import type { Finding } from "../../../ports/finding.ts";
 import type { CheckFacts } from "./facts.ts";
-import { type Finding, judge } from "./rule.ts";
 import { ALL_RULES } from "./rules.ts";
 
 /** At least one record of facts for every rule, and one for every severity of it. */
@@ -134,6 +135,23 @@ test("an alarm that a rule has found is listed once", () => {
     fired(cluster({ members: [...aCluster().members, dead] })(well)),
   );
   expect(found.filter(({ id }) => id === "member-dead")).toMatchObject([{ severity: "error" }]);
+});
+
+test("a finding stands for the more general alarm that it raises", () => {
+  const fired = alarms({
+    alarms: [anAlarm({ rule: "nats-unreachable", subject: "server one", isFiring: true })],
+  });
+  const refused = cluster({ bus: aBus({ isConnected: false, lastProblemKind: "auth" }) });
+  expect(findings((well) => fired(refused(well))).map(({ id }) => id)).toEqual(["nats-auth"]);
+});
+
+test("a rule raises only an alarm that exists, and has none of its own", () => {
+  const alarmIds = ALL_RULES.filter(({ alarm }) => alarm !== undefined).map(({ id }) => id);
+  const wrong = ALL_RULES.filter(
+    ({ raises, alarm }) =>
+      raises !== undefined && (alarm !== undefined || !alarmIds.includes(raises)),
+  );
+  expect(wrong).toEqual([]);
 });
 
 test("errors come first", () => {

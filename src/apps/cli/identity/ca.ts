@@ -1,8 +1,8 @@
 import { type Command, Option } from "commander";
+import { formatDuration } from "../../../core/model/duration-text.ts";
 import type { GetAuthorityResponse, RootView } from "../../../gen/weir/v1/identity.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { formatDuration } from "../duration.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 import { type CaOptions, caFilesOf, withCaOptions } from "./ca-options.ts";

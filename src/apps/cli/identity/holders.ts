@@ -1,9 +1,10 @@
 import type { Command } from "commander";
 import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
+import { counted } from "../../../core/model/counted.ts";
 import type { HolderView } from "../../../gen/weir/v1/identity.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { counted, printJson } from "../output.ts";
+import { printJson } from "../output.ts";
 import { type Column, table } from "../table.ts";
 
 /** `weir holders`. */

@@ -1,10 +1,11 @@
 import { Argument, type Command } from "commander";
 import { SECURITY_MODES, type SecurityMode } from "../../../core/identity/trust.ts";
+import { counted } from "../../../core/model/counted.ts";
 import { strictObstacles } from "../access/strict-obstacles.ts";
 import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
-import { counted, printJson } from "../output.ts";
+import { printJson } from "../output.ts";
 import { unidentifiedCalls } from "../rights/unidentified-calls.ts";
 import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";

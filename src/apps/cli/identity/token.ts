@@ -1,5 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { ROLES } from "../../../core/identity/spiffe-id.ts";
+import { counted } from "../../../core/model/counted.ts";
+import { formatDuration } from "../../../core/model/duration-text.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { TokenView } from "../../../gen/weir/v1/identity.ts";
 import {
@@ -10,9 +12,8 @@ import {
   withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { formatDuration } from "../duration.ts";
 import { UsageError } from "../exit-code.ts";
-import { counted, printJson } from "../output.ts";
+import { printJson } from "../output.ts";
 import { type Column, table } from "../table.ts";
 import { parseLife } from "./ca-options.ts";
 import { defineRevoke } from "./revoke.ts";

@@ -1,5 +1,5 @@
-import { departuresOf, ENVOY_HASHES_SINCE } from "../../control-plane/xds/core/client-balancing.ts";
-import type { XdsClientKind } from "../../control-plane/xds/core/client-kind.ts";
+import { departuresOf, ENVOY_HASHES_SINCE } from "../../../core/xds/client-balancing.ts";
+import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
 
 const LIBRARIES: readonly (readonly [XdsClientKind, string])[] = [
   ["c-core", "Python, C++"],

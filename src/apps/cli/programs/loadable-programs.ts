@@ -64,8 +64,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
       const { settings, sources } = read();
       return configured(sources, context.env, async () => {
         const { runServer } = await import("../../control-plane/main.ts");
-        const { ownCheck } = await import("../check/own-check.ts");
-        const server = await runServer(settings, context.version, ownCheck(context, settings));
+        const server = await runServer(settings, context.version);
         return {
           lines: serverLines(server),
           stop: () => server.stop(),
@@ -90,8 +89,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
       const config = devConfigFrom(inputOf(flags));
       return configured(config.sources, context.env, async () => {
         const { runDev } = await import("../../dev/main.ts");
-        const { ownCheck } = await import("../check/own-check.ts");
-        const dev = await runDev(config, context.version, ownCheck(context, config.server));
+        const dev = await runDev(config, context.version);
         return {
           lines: devLines(dev),
           stop: () => dev.stop(),

@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
+import { formatDuration } from "../../../core/model/duration-text.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { StopSignal } from "../../../core/model/signals.ts";
 import type { Log } from "../../../ports/log.ts";
 import { pause } from "../../../timing/pause.ts";
 import type { CliContext } from "../context.ts";
-import { formatDuration } from "../duration.ts";
 import {
   COMMAND_MARK,
   childrenOfShells,

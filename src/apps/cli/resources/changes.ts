@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { counted } from "../../../core/model/counted.ts";
 import { DEFAULT_NAMESPACE, serviceKey } from "../../../core/model/names.ts";
 import type { ResourceName } from "../../../core/resources/resource.ts";
 import type { PendingAgent } from "../../../gen/weir/v1/registry.ts";
@@ -8,7 +9,7 @@ import { type ConnectionOptions, namespaceOf, serviceOf, withConnection } from "
 import type { CliContext } from "../context.ts";
 import { parseDeadline } from "../drain.ts";
 import { EXIT } from "../exit-code.ts";
-import { counted, printJson } from "../output.ts";
+import { printJson } from "../output.ts";
 import { routeWarnings } from "../routes/route-warnings.ts";
 import { type Column, printable, table } from "../table.ts";
 import type { Verdict } from "../verdict.ts";

@@ -1,10 +1,10 @@
+import { counted } from "../../../core/model/counted.ts";
 import type {
   CallerMeshRates,
   ServiceMeshDetail,
   ServiceMeshRates,
   TrafficRates,
 } from "../../../ports/traffic-rates.ts";
-import { counted } from "../output.ts";
 import { type Column, table } from "../table.ts";
 import { RATES, rateText } from "./traffic-table.ts";
 

@@ -1,11 +1,12 @@
 import type { Command } from "commander";
 import { z } from "zod";
+import { counted } from "../../../core/model/counted.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { TappedRequest, TappedRequests } from "../../../ports/tapped-requests.ts";
 import { askAgent, DEFAULT_AGENT, withAgent } from "../ask-agent.ts";
 import { type ConnectionOptions, serviceOf, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { counted, printJsonLine } from "../output.ts";
+import { printJsonLine } from "../output.ts";
 import { printable, styled } from "../table.ts";
 import { untilStopped } from "../until-stopped.ts";
 import type { Verdict } from "../verdict.ts";

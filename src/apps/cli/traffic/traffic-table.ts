@@ -1,5 +1,5 @@
+import { formatDuration } from "../../../core/model/duration-text.ts";
 import type { TrafficRates } from "../../../ports/traffic-rates.ts";
-import { formatDuration } from "../duration.ts";
 import { type Column, table } from "../table.ts";
 import type { ServiceRates } from "./traffic-rates.ts";
 

@@ -1,3 +1,4 @@
+import type { AlarmReport } from "../../../api/alarms.ts";
 import { type Instance, NO_METADATA } from "../../../core/model/instance.ts";
 import { METRICS_CONTENT_TYPE } from "../../../core/model/metrics-text.ts";
 import { readinessText } from "../../../core/model/readiness-check.ts";
@@ -6,14 +7,13 @@ import type { AdminPages } from "../../../ports/admin-pages.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { PolicyService } from "../../../ports/policy-service.ts";
 import type { AdminService, RegistryService } from "../../../ports/registry-service.ts";
-import type { ServerCheck } from "../../../ports/server-check.ts";
 import { EVERYTHING, serviceIn } from "../page.ts";
-import type { Traffic } from "../traffic/traffic.ts";
 import { WaitingQueries } from "../waiting-queries.ts";
 import type { AdminViews } from "./admin-views.ts";
 import { endpointsPage } from "./endpoints-page.ts";
 import { findingsPage } from "./findings-page.ts";
 import { membersPage } from "./members-page.ts";
+import type { JudgedPlane } from "./mesh-facts.ts";
 import { type MeasuredReplica, serverMetrics } from "./metrics.ts";
 import { policyPage } from "./policy-page.ts";
 import { prometheusTargets, SCRAPED, scrapedIndex } from "./prometheus-targets.ts";
@@ -61,8 +61,7 @@ export function probePages(
   };
 }
 
-export interface AdminPagesOptions extends MeasuredReplica {
-  readonly traffic: Traffic;
+interface PageParts extends JudgedPlane {
   readonly access: {
     readonly registry: RegistryService;
     readonly admin: AdminService;
@@ -71,16 +70,16 @@ export interface AdminPagesOptions extends MeasuredReplica {
   readonly features: { readonly pages: AdminRoutes };
 }
 
-/** Pages of the admin port for callers with the right to read them. @param check for `/findings` */
+/** Pages of the admin port for callers with the right to read them. */
 export function adminPages(
-  plane: AdminPagesOptions,
-  alarms: { metrics(): string; page(): AdminPages["alarms"] },
-  check?: ServerCheck,
+  plane: PageParts & MeasuredReplica,
+  alarms: { metrics(): string; page(): AdminPages["alarms"]; report(): AlarmReport },
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
   const { book, clock } = plane.traffic;
   const scraped = scrapedIndex();
   const waiting = new WaitingQueries(MAX_WAITING);
+  const findings = findingsPage(plane, alarms.report);
   return {
     "/status": ({ caller }) => ({
       status: 200,
@@ -131,7 +130,10 @@ export function adminPages(
         Math.max(0, Number(query.get("count") || EVENTS)),
       ) satisfies AdminPages["events"],
     }),
-    "/findings": findingsPage(admin, clock, check),
+    "/findings": async ({ caller }) => {
+      admin.status(caller);
+      return { status: 200, body: await findings() };
+    },
     "/members": ({ caller }) => ({
       status: 200,
       body: membersPage(admin.cluster(caller)),

@@ -97,9 +97,15 @@ export class AdminViews {
   }
 
   agents(page: PageRequest): Page<AgentView> {
-    const { watches, xds } = this.#parts;
-    const all = [...watches.agentViews(), ...xds.agentViews()];
-    return pageOf(all, ({ id, peer }) => `${id} ${peer}`, page);
+    return pageOf(this.allAgents(), ({ id, peer }) => `${id} ${peer}`, page);
+  }
+
+  allAgents(): AgentView[] {
+    return [...this.#parts.watches.agentViews(), ...this.#parts.xds.agentViews()];
+  }
+
+  get ca(): ServerHost["ca"] {
+    return this.#parts.host.ca;
   }
 
   /** The newest first. */
@@ -140,6 +146,7 @@ export class AdminViews {
     return this.#parts.resourceStore.state;
   }
 
+  /** The operating system is asked when a getter is read. */
   resources(): ServerResources {
     const { clock, host, isDraining } = this.#parts;
     return {
@@ -147,8 +154,12 @@ export class AdminViews {
       isDraining: isDraining(),
       usage: this.#usage(),
       listeners: host.listeners(),
-      stateDirectory: host.stateDirectory(),
-      process: host.process(),
+      get stateDirectory() {
+        return host.stateDirectory();
+      },
+      get process() {
+        return host.process();
+      },
       policyStore: this.policyStore,
     };
   }

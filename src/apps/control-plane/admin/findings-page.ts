@@ -1,31 +1,34 @@
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { AdminRoutes } from "../../../ports/admin-http.ts";
-import type { Clock } from "../../../ports/clock.ts";
-import type { AdminService } from "../../../ports/registry-service.ts";
-import type { CheckFinding, ServerCheck } from "../../../ports/server-check.ts";
+import type { AlarmReport } from "../../../api/alarms.ts";
+import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
+import { judge } from "../../../diagnosis/rule.ts";
+import type { Finding } from "../../../ports/finding.ts";
+import { Pace } from "../reads/pace.ts";
+import { type JudgedPlane, meshFacts } from "./mesh-facts.ts";
 
-/** A check is some hundred calls, so all that ask within this time get the same answer. */
+/** A check reads every instance, so all requests within this time get the same response. */
 const SHARED_MS = 5_000;
 
-/** `/findings`: what `weir check` finds. @param check none for a server that no command started */
+/** Listing an instance costs about this share of a usual item. */
+const INSTANCE_COST = 0.1;
+
+/** The body of `/findings`: what `weir check` finds in the mesh. */
 export function findingsPage(
-  admin: AdminService,
-  clock: Clock,
-  check: ServerCheck | undefined,
-): AdminRoutes[string] {
-  let last: { readonly atMs: number; readonly findings: Promise<readonly CheckFinding[]> };
-  return async ({ caller }) => {
-    const grpc = admin.resources(caller).listeners.find(({ name }) => name === "grpc");
-    if (check === undefined || grpc === undefined) throw NO_CHECK;
-    const nowMs = clock.nowMs();
-    if (last === undefined || nowMs - last.atMs > SHARED_MS) {
-      last = { atMs: nowMs, findings: check(grpc.address, grpc.isTls) };
+  plane: JudgedPlane,
+  alarms: () => AlarmReport,
+): () => Promise<readonly Finding[]> {
+  let last: { readonly atMs: number; readonly findings: Promise<readonly Finding[]> } | undefined;
+  const check = async () => {
+    const facts = meshFacts(plane, alarms());
+    const pace = new Pace();
+    for (const service of facts.services ?? []) {
+      await pace.each([service], () => service.instances, service.instanceCount * INSTANCE_COST);
     }
-    return { status: 200, body: await last.findings };
+    return judge(FINDING_RULES, facts).findings;
+  };
+  return () => {
+    const nowMs = plane.traffic.clock.nowMs();
+    if (last === undefined || nowMs - last.atMs > SHARED_MS)
+      last = { atMs: nowMs, findings: check() };
+    return last.findings;
   };
 }
-
-const NO_CHECK = new MeshError(
-  "UNIMPLEMENTED",
-  "this server does not check itself: run weir check",
-);

@@ -1,9 +1,9 @@
 import type { AlarmReport } from "../../../api/alarms.ts";
 import { MetricsText } from "../../../core/model/metrics-text.ts";
 import type { AdminPages } from "../../../ports/admin-pages.ts";
+import { ALARM_RULES } from "./alarm-rules.ts";
 import type { Alarms } from "./alarms.ts";
 import { alarmKey } from "./core/alarm.ts";
-import { ALARM_RULES } from "./core/alarm-rules.ts";
 
 /** What operators see of the alarms. */
 export type AlarmViews = Pick<Alarms, "alarms" | "problems" | "channels" | "isSending">;
@@ -68,5 +68,9 @@ function channelStates(channels: AlarmViews["channels"]): AlarmReport["channels"
 
 /** What the admin port shows of them. */
 export function alarmPages(alarms: AlarmViews) {
-  return { metrics: () => alarmMetrics(alarms), page: () => alarmsPage(alarms) };
+  return {
+    metrics: () => alarmMetrics(alarms),
+    page: () => alarmsPage(alarms),
+    report: () => alarmReport(alarms),
+  };
 }

@@ -1,4 +1,5 @@
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
+import type { MeshFacts } from "../../../diagnosis/facts.ts";
 import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
@@ -6,10 +7,10 @@ import type { Log } from "../../../ports/log.ts";
 import type { SavedBody } from "../../../ports/saved-body.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import { jsonBytes, Topic } from "../topic.ts";
-import { AlarmSight, seenAgents, type WatchedPlane } from "./alarm-facts.ts";
+import { AlarmCollector, type WatchedPlane } from "./alarm-facts.ts";
+import { ALARM_RULES } from "./alarm-rules.ts";
 import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
 import { AlarmBook, type RuleSettings } from "./core/alarm-book.ts";
-import { ALARM_RULES } from "./core/alarm-rules.ts";
 import { MissingAgents } from "./core/missing-agents.ts";
 import type { AlarmChannel } from "./ports/alarm-channel.ts";
 import { SendingReplica } from "./sending-replica.ts";
@@ -67,8 +68,8 @@ export type AlarmWatch = Pick<
 export class Alarms {
   readonly #options: AlarmsOptions;
   readonly #topic: Topic<AlarmsMessage>;
-  readonly #book: AlarmBook;
-  readonly #sight: AlarmSight;
+  readonly #book: AlarmBook<MeshFacts>;
+  readonly #collector: AlarmCollector;
   readonly #missing = new MissingAgents();
   readonly #sender: SendingReplica;
   readonly #heard = new Map<
@@ -91,7 +92,7 @@ export class Alarms {
     });
     const { plane, clock, rules: settings, resolveAfterMs } = options;
     this.#book = new AlarmBook({ rules: ALARM_RULES, settings, resolveAfterMs });
-    this.#sight = new AlarmSight(plane, clock);
+    this.#collector = new AlarmCollector(plane);
     this.#sender = new SendingReplica(clock, options.peers?.leadership);
     this.reconfigure(options);
   }
@@ -123,7 +124,7 @@ export class Alarms {
     return this.#book.alarms;
   }
 
-  get problems(): AlarmBook["problems"] {
+  get problems(): AlarmBook<MeshFacts>["problems"] {
     return this.#book.problems;
   }
 
@@ -143,15 +144,13 @@ export class Alarms {
   #look(): void {
     const { clock, plane } = this.#options;
     const [nowMs, wallMs] = [clock.nowMs(), clock.wallMs()];
-    const agents = this.#sight.agents();
-    this.#missing.look(seenAgents(agents), nowMs);
+    this.#missing.look(this.#collector.agents(), nowMs);
     for (const [replica, { atMs }] of this.#heard) {
       if (nowMs - atMs > HEARD_FOR_MS) this.#heard.delete(replica);
     }
     const heard = [...this.#heard.values()].flatMap((one) => one.problems);
     const frozen = heard.filter(({ rule }) => rule === "expiry-frozen");
-    const facts = this.#sight.facts(
-      agents,
+    const facts = this.#collector.facts(
       this.#missing.list(),
       frozen.map(({ subject }) => subject),
     );

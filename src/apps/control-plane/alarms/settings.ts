@@ -4,9 +4,8 @@ import { parseSettings } from "../../../config/parse-settings.ts";
 import { filePath } from "../../../config/security-fields.ts";
 import type { SettingsFile } from "../../../config/settings-file.ts";
 import { oneOf } from "../../../config/word-fields.ts";
+import { ALARM_RULES } from "./alarm-rules.ts";
 import type { RuleSettings } from "./core/alarm-book.ts";
-import type { AlarmRule } from "./core/alarm-rule.ts";
-import { ALARM_RULES } from "./core/alarm-rules.ts";
 
 /** Its error does not quote the text, which often holds a token. */
 const url = z.string().refine(isWebUrl, { error: "is not an address; write https://HOST/PATH" });
@@ -106,7 +105,7 @@ export function parseAlarmSettings(file: SettingsFile): AlarmSettings {
 }
 
 /** `off`, or what differs from the default. */
-function ruleField({ limitName }: AlarmRule) {
+function ruleField({ limitName }: (typeof ALARM_RULES)[number]) {
   const fields = z.strictObject({
     off: flag.default(false),
     for: time.optional(),

@@ -3,8 +3,8 @@ import { aControlPlane, anInput } from "../../../../test/support/control-plane.t
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import type { RegistrationId, ServiceKey } from "../../../core/model/names.ts";
 import { LatencyHistogram } from "../../../core/telemetry/latency-histogram.ts";
-import { AlarmSight } from "../alarms/alarm-facts.ts";
-import { ROLLOUT_RULES } from "../alarms/core/rollout-rules.ts";
+import { ROLLOUT_RULES } from "../../../diagnosis/rollout-rules.ts";
+import { AlarmCollector } from "../alarms/alarm-facts.ts";
 import { DEFAULT_PLAN } from "./core/rollout.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
@@ -65,7 +65,7 @@ function aService(...versions: string[]) {
     status: () => rollouts.get(ANN, ORDERS),
     retired: () => plane.features.open.rollouts.running.followed.get(ORDERS)?.spec.retired,
     alarms() {
-      const facts = new AlarmSight(plane, clock).facts([], [], []);
+      const facts = new AlarmCollector(plane).facts([], []);
       return ROLLOUT_RULES.flatMap(({ id, find }) =>
         find(facts, 0)?.map(({ what }) => `${id}: ${what}`),
       );

@@ -1,7 +1,7 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
+import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
 import type { GroupMember } from "./core/assignment.ts";
-import type { XdsClientKind } from "./core/client-kind.ts";
 import { memberName } from "./core/collection-name.ts";
 import { type MemberChanges, MemberLog } from "./core/member-log.ts";
 import type { XdsResource } from "./core/resource.ts";

@@ -1,6 +1,6 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
-import type { XdsClientKind } from "./core/client-kind.ts";
+import type { XdsClientKind } from "../../../core/xds/client-kind.ts";
 import type { XdsResource, XdsType } from "./core/resource.ts";
 import type { Answering, Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
 

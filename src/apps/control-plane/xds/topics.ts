@@ -4,6 +4,8 @@ import { hash64 } from "../../../core/model/hash.ts";
 import type { Address, Protocol } from "../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
+import { balancingFor } from "../../../core/xds/client-balancing.ts";
+import { isEnvoy, type XdsClientKind } from "../../../core/xds/client-kind.ts";
 import { clusterName, type NamedPort, parseResourceName } from "../../../core/xds/resource-name.ts";
 import type { FollowedServices } from "../../../ports/follower.ts";
 import { rulesOf } from "../discovery/view-rules.ts";
@@ -16,8 +18,6 @@ import {
   hasSpare,
   NOWHERE,
 } from "./core/assignment.ts";
-import { balancingFor } from "./core/client-balancing.ts";
-import { isEnvoy, type XdsClientKind } from "./core/client-kind.ts";
 import { splitClusters } from "./core/client-routes.ts";
 import { clusterProtocol } from "./core/cluster-protocol.ts";
 import { clusterTlsOf, reachableEndpoints } from "./core/cluster-tls.ts";

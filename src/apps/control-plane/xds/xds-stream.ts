@@ -1,5 +1,5 @@
 import { agentRun } from "../../../core/drains/agent-run.ts";
-import { clientKindOf, isEnvoy } from "./core/client-kind.ts";
+import { clientKindOf, isEnvoy } from "../../../core/xds/client-kind.ts";
 import type { XdsType } from "./core/resource.ts";
 import type { XdsRequest, XdsSession, XdsSink } from "./ports/xds-service.ts";
 import type { XdsForm } from "./topic.ts";

@@ -1,5 +1,4 @@
 import { type Alarm, alarmKey, type Problem } from "./alarm.ts";
-import type { AlarmFacts } from "./alarm-facts.ts";
 import type { AlarmRule } from "./alarm-rule.ts";
 
 /** A problem that is not found for less than this has not ended: figures of few requests come and go. */
@@ -29,8 +28,8 @@ interface Entry {
   alarm: Alarm | undefined;
 }
 
-export interface AlarmBookOptions {
-  readonly rules: readonly AlarmRule[];
+export interface AlarmBookOptions<Facts> {
+  readonly rules: readonly AlarmRule<Facts>[];
   /** By id of the rule. */
   readonly settings: Readonly<Record<string, RuleSettings>>;
   /** An alarm ends when its problem was not found for this long. */
@@ -38,21 +37,21 @@ export interface AlarmBookOptions {
 }
 
 /** Turns problems that last into alarms, and ends an alarm once its problem has been gone for a while. */
-export class AlarmBook {
-  #options: AlarmBookOptions;
-  #rules: ReadonlyMap<string, AlarmRule> = new Map();
+export class AlarmBook<Facts> {
+  #options: AlarmBookOptions<Facts>;
+  #rules: ReadonlyMap<string, AlarmRule<Facts>> = new Map();
   readonly #entries = new Map<string, Entry>();
   #lookedAtMs = 0;
 
-  constructor(options: AlarmBookOptions) {
+  constructor(options: AlarmBookOptions<Facts>) {
     this.#options = options;
     this.reconfigure(options);
   }
 
   /** Keeps the problems. The alarms of a rule that is now off end like any other. */
-  reconfigure(options: AlarmBookOptions): void {
+  reconfigure(options: AlarmBookOptions<Facts>): void {
     this.#options = options;
-    const isOn = ({ id }: AlarmRule) => options.settings[id]?.isOff !== true;
+    const isOn = ({ id }: AlarmRule<Facts>) => options.settings[id]?.isOff !== true;
     this.#rules = new Map(options.rules.filter(isOn).map((rule) => [rule.id, rule]));
   }
 
@@ -79,7 +78,7 @@ export class AlarmBook {
   }
 
   /** Applies the rules that are on. */
-  judge(facts: AlarmFacts): Findings {
+  judge(facts: Facts): Findings {
     const problems: Problem[] = [];
     const unjudged: string[] = [];
     for (const { id: rule, limit = 0, find } of this.#rules.values()) {
@@ -135,7 +134,7 @@ export class AlarmBook {
     entry.alarm = { ...rest, severity, why, startedAtMs: Math.round(wallMs - lastedMs) };
   }
 
-  #forMs({ id, forMs }: AlarmRule): number {
+  #forMs({ id, forMs }: AlarmRule<Facts>): number {
     return this.#options.settings[id]?.forMs ?? forMs;
   }
 }

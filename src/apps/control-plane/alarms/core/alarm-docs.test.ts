@@ -1,16 +1,18 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { fencesIn, repositoryFile } from "../../../../../test/support/text-fences.ts";
+import { CATALOGUE } from "../../../../diagnosis/catalogue.ts";
+import { ALARM_RULES } from "../alarm-rules.ts";
 import { parseAlarmSettings } from "../settings.ts";
-import { ALARM_RULES } from "./alarm-rules.ts";
 
 const DOC = "docs/alarms.md";
 
-test("docs/alarms.md lists each rule with its severity, its title and its time", () => {
+test("docs/alarms.md lists each rule with its severity, its title, its time and what else raises it", () => {
   const text = readFileSync(repositoryFile(DOC), "utf8");
   const listed = text.split("\n").filter((line) => /^\| `[a-z]+-/.test(line));
   const expected = ALARM_RULES.map(({ id, severity, title, forMs }) => {
-    return `| \`${id}\` | ${severity} | ${title} | ${after(forMs)} |`;
+    const also = CATALOGUE.filter(({ raises }) => raises === id).map((rule) => `\`${rule.id}\` `);
+    return `| \`${id}\` | ${severity} | ${title} | ${after(forMs)} | ${also.join("")}|`;
   });
   expect(listed).toEqual(expected);
 });

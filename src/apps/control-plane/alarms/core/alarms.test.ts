@@ -1,49 +1,77 @@
 import { expect, test } from "vitest";
+import {
+  agents,
+  bus,
+  type Change,
+  certificate,
+  cluster,
+  member,
+  policies,
+  server,
+  services,
+} from "../../../../../test/support/check/changes.ts";
+import { aBus, aMember } from "../../../../../test/support/check/cluster.ts";
+import { aListing, aService, WALL_MS, wellFacts } from "../../../../../test/support/check/facts.ts";
+import type { MeshFacts, ServiceMeasures } from "../../../../diagnosis/facts.ts";
+import { ALARM_RULES } from "../alarm-rules.ts";
 import type { AlarmNotice } from "./alarm.ts";
 import { AlarmBook, type RuleSettings } from "./alarm-book.ts";
-import type { AlarmFacts, ServiceFacts } from "./alarm-facts.ts";
-import { ALARM_RULES } from "./alarm-rules.ts";
 import { MissingAgents } from "./missing-agents.ts";
 import { noticeText, noticeTitle, shortText } from "./notice-text.ts";
 
 const DAY_MS = 86_400_000;
 
-const OTHER = { id: "two", isDead: false, address: "", silentMs: 1, clockOffsetMs: 300 };
-
-const NATS = { isConnected: true, server: "nats://n:4222", problem: "", denied: [] };
-
-const CA = { rootExpiresAtMs: 61 * DAY_MS, isOwnRoot: false, bearerTokens: [], unrenewed: [] };
-
-const TOKEN = { id: "a", name: "prometheus", expiresAtMs: DAY_MS, lifeMs: 30 * DAY_MS };
-
-const HEALTHY: AlarmFacts = {
-  replicaId: "cp",
-  wallMs: 0,
-  isSettled: true,
-  services: [],
-  members: [OTHER],
-  agents: [],
-  frozen: [],
-  degraded: [],
-  nats: NATS,
-  policyProblem: "",
-  certificateExpiresAtMs: 15 * DAY_MS,
-  ca: CA,
+const CA = {
+  rootExpiresAtMs: WALL_MS + 61 * DAY_MS,
+  isOwnRoot: false,
+  bearerTokens: [],
+  unrenewed: [],
 };
 
-const ORDERS: ServiceFacts = {
-  ...{ name: "orders", instanceCount: 2, usableCount: 2, isDraining: false },
-  ...{ ended: 1_000, failed: 20, perSecond: 10, p99Ms: 100 },
+const TOKEN = { id: "a", name: "prometheus", expiresAtMs: WALL_MS + DAY_MS, lifeMs: 30 * DAY_MS };
+
+const HEALTHY = { ...certificate({ validUntilMs: WALL_MS + 15 * DAY_MS })(wellFacts()), ca: CA };
+
+const ORDERS: ServiceMeasures = {
+  usableCount: 2,
+  isMuted: false,
+  ended: 1_000,
+  failed: 20,
+  perSecond: 10,
+  p99Ms: 100,
 };
 
-function aBook(settings: Readonly<Record<string, RuleSettings>> = {}): AlarmBook {
+const LOST = { lostAgents: [{ id: "web", peer: "p", lagMs: 0 }] };
+
+/** The facts that these changes replace. */
+function changed(...changes: Change[]): Partial<MeshFacts> {
+  const facts = changes.reduce((well, change) => change(well), HEALTHY as ReturnType<Change>);
+  return Object.fromEntries(
+    Object.entries(facts).filter(([key, value]) => value !== Reflect.get(HEALTHY, key)),
+  );
+}
+
+const UNSETTLED = changed(server({ isSettled: false }));
+
+function withService(more: Partial<ServiceMeasures>, ids = ["a", "b"]) {
+  return changed(
+    services(
+      aService(
+        ids.map((id) => aListing({ id })),
+        { measured: { ...ORDERS, ...more } },
+      ),
+    ),
+  );
+}
+
+function aBook(settings: Readonly<Record<string, RuleSettings>> = {}): AlarmBook<MeshFacts> {
   return new AlarmBook({ rules: ALARM_RULES, settings, resolveAfterMs: 60_000 });
 }
 
 /** Looks at the same facts every five seconds, as a replica does. @returns `SECONDS +RULE SUBJECT` and `-`. */
 function changesOf(
-  book: AlarmBook,
-  phases: readonly (readonly [seconds: number, facts: Partial<AlarmFacts>])[],
+  book: AlarmBook<MeshFacts>,
+  phases: readonly (readonly [seconds: number, facts: Partial<MeshFacts>])[],
 ): string[] {
   const changes: string[] = [];
   let known: string[] = [];
@@ -61,9 +89,7 @@ function changesOf(
   return changes;
 }
 
-const withService = (more: Partial<ServiceFacts>) => ({ services: [{ ...ORDERS, ...more }] });
-
-test.each<[string, Partial<AlarmFacts>, string]>([
+test.each<[string, Partial<MeshFacts>, string]>([
   ["no healthy instance", withService({ usableCount: 0 }), "30 +service-without-endpoints orders"],
   ["failures", withService({ failed: 51 }), "60 +service-errors orders"],
   [
@@ -72,17 +98,24 @@ test.each<[string, Partial<AlarmFacts>, string]>([
     "30 +service-without-endpoints orders",
   ],
   ["latency", withService({ p99Ms: 2_048 }), "300 +service-slow orders"],
+  ["an agent that is gone", LOST, "60 +agent-stale agent web"],
   [
-    "an agent that is gone",
-    { agents: [{ id: "web", peer: "p", state: "lost", forMs: 0, rejection: "" }] },
-    "60 +agent-stale agent web",
+    "an agent that hangs",
+    changed(agents({ state: "stale", lagMs: 6_000 })),
+    "60 +agent-stale agent web-1",
   ],
+  ["an agent that rejects", changed(agents({ state: "nacked" })), "60 +agent-stale agent web-1"],
   [
     "a certificate",
-    { certificateExpiresAtMs: 13 * DAY_MS },
-    "0 +certificate-expires-soon server cp",
+    changed(certificate({ validUntilMs: WALL_MS + 13 * DAY_MS })),
+    "0 +certificate-expires-soon server one",
   ],
-  ["a root", { ca: { ...CA, rootExpiresAtMs: 59 * DAY_MS } }, "0 +ca-expires-soon root"],
+  [
+    "an expired certificate",
+    changed(certificate({ validUntilMs: WALL_MS })),
+    "0 +certificate-expires-soon server one",
+  ],
+  ["a root", { ca: { ...CA, rootExpiresAtMs: WALL_MS + 59 * DAY_MS } }, "0 +ca-expires-soon root"],
   [
     "a lasting token, but not one for an afternoon",
     { ca: { ...CA, bearerTokens: [TOKEN, { ...TOKEN, id: "b", lifeMs: DAY_MS }] } },
@@ -93,31 +126,55 @@ test.each<[string, Partial<AlarmFacts>, string]>([
     { ca: { ...CA, unrenewed: [{ name: "orders", problem: "the disk is full" }] } },
     "60 +certificate-not-renewed orders",
   ],
-  ["self-preservation", { frozen: [{ scope: "fleet", reason: "r" }] }, "60 +expiry-frozen fleet"],
-  ["a dead replica", { members: [{ ...OTHER, isDead: true }] }, "30 +member-dead server two"],
-  ["a wrong clock", { members: [{ ...OTHER, clockOffsetMs: -1_001 }] }, "300 +member-clock clocks"],
+  [
+    "self-preservation",
+    changed(server({ frozen: [{ scope: "fleet", reason: "r", frozenForMs: 1 }] })),
+    "60 +expiry-frozen fleet",
+  ],
+  ["a dead replica", changed(member({ state: "dead" })), "30 +member-dead server two"],
+  ["a wrong clock", changed(member({ clockOffsetMs: -1_001 })), "300 +member-clock clocks"],
   [
     "an outage of NATS, in which others seem dead, agents lost, and policies cannot be changed",
     {
-      agents: [{ id: "web", peer: "p", state: "lost", forMs: 0, rejection: "" }],
-      members: [{ ...OTHER, isDead: true }],
-      nats: { ...NATS, isConnected: false },
-      policyProblem: "NATS is away",
+      ...LOST,
+      ...changed(
+        cluster({ members: [aMember({ state: "dead" })], bus: aBus({ isConnected: false }) }),
+        policies({ problem: "NATS is away", problemKind: "no-quorum" }),
+      ),
     },
-    "30 +nats-unreachable server cp",
+    "30 +nats-unreachable server one",
+  ],
+  [
+    "a lost connection after a denial",
+    changed(bus({ isConnected: false, lastProblemKind: "permission" })),
+    "30 +nats-unreachable server one",
+  ],
+  [
+    "a wrong password for NATS",
+    changed(bus({ isConnected: false, lastProblemKind: "auth" })),
+    "30 +nats-unreachable server one",
   ],
   [
     "a missing permission",
-    { nats: { ...NATS, denied: ["publish a"] } },
-    "60 +nats-permission server cp",
+    changed(bus({ denied: [{ operation: "publish", subject: "a", fix: "" }] })),
+    "60 +nats-permission server one",
   ],
   [
     "a store without a majority",
-    { policyProblem: "no majority" },
+    changed(policies({ problem: "no majority", problemKind: "no-quorum" })),
     "300 +policies-read-only policies",
   ],
-  ["a full disk", { degraded: ["journal: ENOSPC"] }, "60 +server-degraded server cp"],
-  ["no settled view", { isSettled: false }, "300 +server-unsettled server cp"],
+  [
+    "a store that refuses for another reason",
+    changed(policies({ problem: "odd", problemKind: "other" })),
+    "300 +policies-read-only policies",
+  ],
+  [
+    "a full disk",
+    changed(server({ degraded: ["journal: ENOSPC"] })),
+    "60 +server-degraded server one",
+  ],
+  ["no settled view", UNSETTLED, "300 +server-unsettled server one"],
 ])("%s starts one alarm, which ends once", (_, facts, started) => {
   const phases = [
     [600, {}],
@@ -150,9 +207,15 @@ test("a problem that comes and goes is one alarm, and a short one is none", () =
   ).toEqual([]);
 });
 
+test("the problems of one subject are one alarm", () => {
+  const book = aBook();
+  changesOf(book, [[65, changed(server({ degraded: ["journal", "snapshot"] }))]]);
+  expect(book.alarms.map(({ what }) => what)).toEqual(["Degraded: journal. Degraded: snapshot."]);
+});
+
 test("a drain starts no alarm, and ends none", () => {
   const bad = { usableCount: 0 };
-  const drained = withService({ ...bad, isDraining: true });
+  const drained = withService({ ...bad, isMuted: true });
   expect(changesOf(aBook(), [[600, drained]])).toEqual([]);
   expect(
     changesOf(aBook(), [
@@ -167,28 +230,28 @@ test("an unsettled view starts and ends no alarm of a service", () => {
   const off = { "server-unsettled": { isOff: true } };
   const phases = [
     [60, bad],
-    [600, { isSettled: false }],
+    [600, UNSETTLED],
     [5, bad],
   ] as const;
   expect(changesOf(aBook(off), phases)).toEqual(["30 +service-without-endpoints orders"]);
-  expect(changesOf(aBook(off), [[600, { ...bad, isSettled: false }]])).toEqual([]);
+  expect(changesOf(aBook(off), [[600, { ...bad, ...UNSETTLED }]])).toEqual([]);
 });
 
 test("a service without instances matters while clients ask for it", () => {
-  const empty = { instanceCount: 0, usableCount: 0, ended: 0, failed: 0 };
-  expect(changesOf(aBook(), [[600, withService(empty)]])).toEqual([]);
-  const asked = withService({ ...empty, ended: 4, failed: 4 });
+  const empty = { usableCount: 0, ended: 0, failed: 0 };
+  expect(changesOf(aBook(), [[600, withService(empty, [])]])).toEqual([]);
+  const asked = withService({ ...empty, ended: 4, failed: 4 }, []);
   expect(changesOf(aBook(), [[600, asked]])).toEqual(["30 +service-without-endpoints orders"]);
 });
 
 test("settings turn rules off, change them, and leave subjects out", () => {
   const slow = withService({ p99Ms: 3_000 });
-  const changed = (settings: RuleSettings) =>
+  const changes = (settings: RuleSettings) =>
     changesOf(aBook({ "service-slow": settings }), [[600, slow]]);
-  expect(changed({ isOff: true })).toEqual([]);
-  expect(changed({ limit: 4_000 })).toEqual([]);
-  expect(changed({ except: ["orders"] })).toEqual([]);
-  expect(changed({ forMs: 5_000 })).toEqual(["5 +service-slow orders"]);
+  expect(changes({ isOff: true })).toEqual([]);
+  expect(changes({ limit: 4_000 })).toEqual([]);
+  expect(changes({ except: ["orders"] })).toEqual([]);
+  expect(changes({ forMs: 5_000 })).toEqual(["5 +service-slow orders"]);
 });
 
 test("an alarm of another replica ends here like any other", () => {
@@ -229,11 +292,11 @@ test("messages say what happened, why it matters and what to do", () => {
   expect(noticeText(notice)).toBe(
     [
       "ERROR service-without-endpoints: orders",
-      "All 2 instances are unhealthy or silent. Requests to it fail.",
-      "> weir endpoints orders    # weir evict removes an instance that is gone for good",
+      "2 instances and none healthy: a, b. Every request to it fails immediately with 503.",
+      "> weir endpoints orders    # then check the probed path or port: curl -v http://127.0.0.1:8080/",
     ].join("\n"),
   );
-  expect(shortText(notice)).toBe("orders: All 2 instances are unhealthy or silent.");
+  expect(shortText(notice)).toBe("orders: 2 instances and none healthy: a, b.");
   const ended = { ...around, started: [], resolved: book.alarms };
   expect(shortText(ended)).toBe("orders: resolved.");
   expect(noticeText(ended)).toBe("RESOLVED service-without-endpoints: orders");

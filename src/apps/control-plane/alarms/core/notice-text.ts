@@ -1,3 +1,4 @@
+import { counted } from "../../../../core/model/counted.ts";
 import type { Alarm, AlarmNotice } from "./alarm.ts";
 
 /** Control characters, line separators and marks that reorder text: with them, an agent's id could forge a line. */
@@ -62,8 +63,4 @@ function alarmLines([{ severity, rule, subject, what, why, fix }, ...others]: Gr
   return others.length === 0
     ? lines
     : [...lines, `Also: ${others.map((one) => one.subject).join(", ")}`];
-}
-
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

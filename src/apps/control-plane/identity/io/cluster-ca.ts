@@ -6,7 +6,6 @@ import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { MeshCallers } from "../../../../ports/mesh-callers.ts";
-import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
 import { repeat } from "../../../../timing/repeat.ts";
 import {
   type Authority,
@@ -174,12 +173,6 @@ export class ClusterCa {
     const { problem } = this;
     if (problem !== "") unrenewed.push({ name: `server ${this.#options.replicaId}`, problem });
     return { rootExpiresAtMs, isOwnRoot, bearerTokens, unrenewed };
-  }
-
-  /** For this replica's calls to its own port. */
-  get identity(): MeshIdentity {
-    const svids = [{ ...this.#certificate.current(), id: "" }] as const;
-    return { svids: () => svids, trust: () => this.members.trust, onChange: () => () => undefined };
   }
 
   get addresses(): readonly string[] {

@@ -5,7 +5,7 @@ import { isInSubset } from "../../../../core/routing/label-subset.ts";
 import type { Condition, Match } from "../../../../core/routing/request-match.ts";
 import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
 import type { Backend } from "../../../../core/routing/split.ts";
-import type { XdsClientKind } from "../../xds/core/client-kind.ts";
+import type { XdsClientKind } from "../../../../core/xds/client-kind.ts";
 import { ignoredBy, type RoutedClient } from "../../xds/core/client-routes.ts";
 
 /** What is valid in a Route, but probably not meant. */

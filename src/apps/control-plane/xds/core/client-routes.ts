@@ -1,8 +1,8 @@
 import type { Condition, Match } from "../../../../core/routing/request-match.ts";
 import { ignoredFields } from "../../../../core/routing/route-fields.ts";
 import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
+import { isEnvoy, type XdsClientKind } from "../../../../core/xds/client-kind.ts";
 import { clusterName, type NamedPort } from "../../../../core/xds/resource-name.ts";
-import { isEnvoy, type XdsClientKind } from "./client-kind.ts";
 
 /** Which parts of a service's rules a kind of client follows. The clients acknowledge what they ignore. */
 

@@ -1,5 +1,7 @@
 import type { Balancing } from "../../../../core/balancing/balancing.ts";
 import type { Protocol } from "../../../../core/model/instance.ts";
+import { detectsOutliers } from "../../../../core/xds/client-balancing.ts";
+import { isEnvoy } from "../../../../core/xds/client-kind.ts";
 import {
   Cluster,
   Cluster_DiscoveryType as DiscoveryType,
@@ -10,8 +12,6 @@ import { HealthStatus } from "../../../../gen/envoy/config/core/v3/health_check.
 import { WrrLocality } from "../../../../gen/envoy/extensions/load_balancing_policies/wrr_locality/v3/wrr_locality.ts";
 import { HttpProtocolOptions } from "../../../../gen/envoy/extensions/upstreams/http/v3/http_protocol_options.ts";
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
-import { detectsOutliers } from "../core/client-balancing.ts";
-import { isEnvoy } from "../core/client-kind.ts";
 import type { XdsContent } from "../core/resource.ts";
 import { any } from "./any.ts";
 import { THIS_SERVER, THIS_STREAM } from "./config-source.ts";

@@ -9,6 +9,7 @@ import {
 } from "../../../../core/routing/request-match.ts";
 import type { RedirectSpec, RewriteSpec, TextSpec } from "../../../../core/routing/route-spec.ts";
 import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
+import { isEnvoy, type XdsClientKind } from "../../../../core/xds/client-kind.ts";
 import { clusterName, type NamedPort } from "../../../../core/xds/resource-name.ts";
 import type { HeaderValueOption } from "../../../../gen/envoy/config/core/v3/base.ts";
 import {
@@ -25,7 +26,6 @@ import type { StringMatcher } from "../../../../gen/envoy/type/matcher/v3/string
 import type { FractionalPercent } from "../../../../gen/envoy/type/v3/percent.ts";
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
 import { msToDuration } from "../../../../io/wire/duration.ts";
-import { isEnvoy, type XdsClientKind } from "../core/client-kind.ts";
 import {
   clustersOf,
   GRPC_RETRY_NAMES,

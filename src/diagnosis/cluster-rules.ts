@@ -1,9 +1,9 @@
-import type { ClusterMember, ClusterSummary } from "../../../api/cluster.ts";
-import { withoutPort } from "../../../core/model/host-port.ts";
-import { isThisMachine } from "../../../core/model/loopback.ts";
-import { formatDuration } from "../duration.ts";
-import type { CheckFacts } from "./facts.ts";
-import { type Found, onlyIf, type Rule, someOf, weir } from "./rule.ts";
+import type { ClusterMember, ClusterSummary } from "../api/cluster.ts";
+import { formatDuration } from "../core/model/duration-text.ts";
+import { withoutPort } from "../core/model/host-port.ts";
+import { isThisMachine } from "../core/model/loopback.ts";
+import type { MeshFacts } from "./facts.ts";
+import { type Found, isWithoutNats, onlyIf, type Rule, someOf, weir } from "./rule.ts";
 
 /** From here on, the replicas' logs contradict each other. */
 const CLOCK_WARNING_MS = 1_000;
@@ -14,7 +14,7 @@ const CLOCK_ERROR_MS = 5_000;
 /** More than the changes of a busy second, so it is not just a moment behind. */
 const FAR_BEHIND = 1_000;
 
-type ClusterCheck = (cluster: ClusterSummary, facts: CheckFacts) => Found[];
+type ClusterCheck = (cluster: ClusterSummary, facts: MeshFacts) => Found[];
 
 /** A rule about the replicas; it finds nothing for a server that runs alone. */
 function ofCluster(find: ClusterCheck): Rule["find"] {
@@ -24,7 +24,7 @@ function ofCluster(find: ClusterCheck): Rule["find"] {
 
 /** A rule that looks at each of the other replicas. */
 function ofOthers(
-  find: (member: ClusterMember, facts: CheckFacts) => Omit<Found, "subject"> | undefined,
+  find: (member: ClusterMember, facts: MeshFacts) => Omit<Found, "subject"> | undefined,
 ): Rule["find"] {
   return ofCluster(({ members }, facts) =>
     members.flatMap((member) => {
@@ -110,13 +110,16 @@ export const CLUSTER_RULES: readonly Rule[] = [
     severity: "error",
     title: "A replica disappeared without shutting down",
     why: "Its agents and clients have to move to the other replicas, and one more failure may be too much.",
-    find: ofOthers(({ state, silentMs, address }) =>
-      state !== "dead"
-        ? undefined
-        : {
-            what: `It was last heard ${formatDuration(silentMs)} ago.`,
-            fix: `systemctl restart weir-server    # on the machine of ${address || "that replica"}; a replica that is gone for good is forgotten after a day`,
-          },
+    // Without NATS all others seem dead.
+    alarm: { forMs: 30_000, isPaused: isWithoutNats },
+    find: ofCluster(({ members }) =>
+      members
+        .filter(({ state }) => state === "dead")
+        .map(({ id, silentMs, address }) => ({
+          subject: `server ${id}`,
+          what: `It was last heard ${formatDuration(silentMs)} ago.`,
+          fix: `systemctl restart weir-server    # on the machine of ${address || "that replica"}; a replica that is gone for good is forgotten after a day`,
+        })),
     ),
   },
   {
@@ -153,15 +156,23 @@ export const CLUSTER_RULES: readonly Rule[] = [
     severity: "warning",
     title: "The clocks of two replicas differ by more than 1 s (error: 5 s)",
     why: "Logs show events in the wrong order, and records of a replica whose clock is more than 5 s ahead are held back for 10 s.",
-    find: ofOthers((member) => {
-      const { clockOffsetMs } = member;
-      const offMs = Math.abs(clockOffsetMs);
-      if (!isLive(member) || offMs <= CLOCK_WARNING_MS) return undefined;
-      return {
-        severity: offMs > CLOCK_ERROR_MS ? "error" : "warning",
-        what: `Its clock is ${formatDuration(offMs)} ${clockOffsetMs > 0 ? "ahead of" : "behind"} this replica's.`,
+    alarm: { forMs: 300_000 },
+    find: ofCluster(({ members }) => {
+      const clocks = members.filter(isLive).sort((a, b) => a.clockOffsetMs - b.clockOffsetMs);
+      const [slow, fast] = [clocks[0], clocks.at(-1)];
+      if (slow === undefined || fast === undefined) return [];
+      const apartMs = fast.clockOffsetMs - slow.clockOffsetMs;
+      // The one that is further from this replica's clock comes first.
+      const [odd, side, other] =
+        -slow.clockOffsetMs > fast.clockOffsetMs
+          ? ([slow, "behind", fast] as const)
+          : ([fast, "ahead of", slow] as const);
+      return onlyIf(apartMs > CLOCK_WARNING_MS, () => ({
+        subject: "clocks",
+        severity: apartMs > CLOCK_ERROR_MS ? "error" : "warning",
+        what: `The clock of server ${odd.id} is ${formatDuration(apartMs)} ${side} that of ${other.id}.`,
         fix: "timedatectl set-ntp true    # on both machines; `chronyc tracking` shows which one is wrong",
-      };
+      }));
     }),
   },
   {

@@ -1,8 +1,7 @@
-import { withoutPort } from "../../../core/model/host-port.ts";
-import { isThisMachine } from "../../../core/model/loopback.ts";
-import type { InstanceListing } from "../../../ports/control-plane-api.ts";
-import { formatDuration } from "../duration.ts";
-import type { CheckFacts, ServiceFacts } from "./facts.ts";
+import { formatDuration } from "../core/model/duration-text.ts";
+import { withoutPort } from "../core/model/host-port.ts";
+import { isThisMachine } from "../core/model/loopback.ts";
+import type { InstanceFacts, MeshFacts } from "./facts.ts";
 import { onlyIf, type Rule, someOf, weir } from "./rule.ts";
 import { idsOf, isSilent, nameOf } from "./service-rules.ts";
 
@@ -16,6 +15,7 @@ export const REGISTRY_RULES: readonly Rule[] = [
     severity: "error",
     title: "Many instances went silent at once, so none of them is removed",
     why: "A network failure is more likely than the death of all of them, but instances that are really gone still get requests.",
+    alarm: { forMs: 60_000, isOwn: true },
     find: (facts) =>
       facts.server?.frozen.map(({ scope, reason, frozenForMs }) => ({
         subject: scope,
@@ -59,23 +59,18 @@ export const REGISTRY_RULES: readonly Rule[] = [
   },
 ];
 
-function isOnLoopback({ instance: { address } }: InstanceListing): boolean {
+function isOnLoopback({ instance: { address } }: InstanceFacts): boolean {
   return address.kind !== "unix" && isThisMachine(address.value);
 }
 
 /** Commands that evict the silent instances, for the first of them. */
-function evictions(facts: CheckFacts, scope: string): string {
-  const services = (facts.services ?? []).filter(
-    ({ namespace, name }) => scope === "fleet" || scope === `${namespace}/${name}`,
-  );
-  const silent = services.flatMap((service) => silentOf(service));
-  if (silent.length === 0) return weir(facts, "evict SERVICE INSTANCE");
-  return silent
-    .slice(0, MAX_COMMANDS)
-    .map((which) => weir(facts, `evict ${which}`))
-    .join("; ");
-}
-
-function silentOf(service: ServiceFacts): string[] {
-  return idsOf((service.instances ?? []).filter(isSilent)).map((id) => `${nameOf(service)} ${id}`);
+function evictions(facts: MeshFacts, scope: string): string {
+  const silent: string[] = [];
+  for (const service of facts.services ?? []) {
+    if (silent.length >= MAX_COMMANDS) break;
+    if (scope !== "fleet" && scope !== `${service.namespace}/${service.name}`) continue;
+    const first = (service.instances ?? []).filter(isSilent).slice(0, MAX_COMMANDS - silent.length);
+    silent.push(...idsOf(first).map((id) => weir(facts, `evict ${nameOf(service)} ${id}`)));
+  }
+  return silent.join("; ") || weir(facts, "evict SERVICE INSTANCE");
 }

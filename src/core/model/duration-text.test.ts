@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { parseDuration } from "../../core/model/duration-text.ts";
-import { formatDuration } from "./duration.ts";
+import { formatDuration, parseDuration } from "../../core/model/duration-text.ts";
 
 test.each([
   ["0", 0],

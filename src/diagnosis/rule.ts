@@ -1,4 +1,5 @@
-import type { CheckFacts } from "./facts.ts";
+import type { Finding } from "../ports/finding.ts";
+import type { MeshFacts } from "./facts.ts";
 
 /** `error`: requests fail or will. `warning`: one more fault and they do. `info`: good to know. */
 export const SEVERITIES = ["error", "warning", "info"] as const;
@@ -15,26 +16,39 @@ export interface Found {
   readonly fix: string;
   /** The rule's own severity when left out. */
   readonly severity?: Severity;
+  /** An operator works on it: it starts no alarm, and ends none. */
+  readonly isMuted?: boolean;
 }
 
 /**
  * One kind of fault. Ids are part of the interface: scripts ignore or wait for them, so they never
  * change.
  */
-export interface Rule {
+export interface Rule<Facts = MeshFacts> {
   readonly id: string;
   readonly severity: Severity;
-  /** The kind of fault in a few words, for the table in docs/checks.md. */
+  /** The kind of fault in a few words, for the tables in the docs. */
   readonly title: string;
   /** Why it matters, in one sentence. */
   readonly why: string;
-  /** @returns `undefined` when the facts that it needs are missing. */
-  readonly find: (facts: CheckFacts) => readonly Found[] | undefined;
+  /** Makes it an alarm, of the rule's own severity. Its subjects then never change: replicas and settings refer to them. */
+  readonly alarm?: AlarmTerms;
+  /** The id of a more general rule, whose alarm it raises. */
+  readonly raises?: string;
+  /** @param limit `alarm.limit`, or that of the alarms file @returns `undefined` when the facts that it needs are missing. */
+  readonly find: (facts: Facts, limit: number) => readonly Found[] | undefined;
 }
 
-export interface Finding extends Required<Found> {
-  readonly id: string;
-  readonly why: string;
+interface AlarmTerms {
+  /** How long a problem must last. */
+  readonly forMs: number;
+  /** Only the replica itself sees it, so it notifies the others. */
+  readonly isOwn?: boolean;
+  /** A threshold that the alarms file can change, and its name there. A duration is in milliseconds. */
+  readonly limit?: number;
+  readonly limitName?: "percent" | "above" | "days";
+  /** While true, the facts may mislead: no alarm starts or ends. */
+  readonly isPaused?: (facts: MeshFacts) => boolean;
 }
 
 /** The results of all rules. */
@@ -46,39 +60,42 @@ export interface Verdicts {
   readonly notChecked: readonly string[];
 }
 
-export function judge(rules: readonly Rule[], facts: CheckFacts): Verdicts {
+export function judge<Facts extends MeshFacts>(
+  rules: readonly Rule<Facts>[],
+  facts: Facts,
+): Verdicts {
   const findings: Finding[] = [];
   const checked: string[] = [];
   const notChecked: string[] = [];
-  for (const { id, severity, why, find } of rules) {
-    const found = find(facts);
+  const known = new Set<string>();
+  for (const { id, severity, why, alarm, raises = id, find } of rules) {
+    const found = find(facts, alarm?.limit ?? 0);
     (found === undefined ? notChecked : checked).push(id);
-    for (const one of found ?? []) findings.push({ id, severity, why, ...one });
+    for (const one of found ?? []) {
+      findings.push({ id, severity, why, ...one });
+      known.add(`${raises} ${one.subject}`);
+    }
   }
-  findings.push(...otherAlarms(findings, facts));
+  // No alarm fires beside a clean check, not even one of another replica.
+  for (const { rule: id, isFiring, isPresent, ...alarm } of facts.alarms?.alarms ?? []) {
+    if (isFiring && isPresent && !known.has(`${id} ${alarm.subject}`))
+      findings.push({ id, ...alarm });
+  }
   const rank = (finding: Finding): number => SEVERITIES.indexOf(finding.severity);
   return { findings: findings.sort((a, b) => rank(a) - rank(b)), checked, notChecked };
 }
 
-/** Alarms that no rule has found at least as severe, such as those of other replicas: no alarm fires beside a clean check. */
-function otherAlarms(findings: readonly Finding[], { alarms, server }: CheckFacts): Finding[] {
-  // Rules word these subjects differently, but there is only one of each; and `replica a` is `server a`.
-  const single = ["clocks", "policies", `server ${server?.replicaId}`];
-  const found = new Set(
-    findings.flatMap(({ id, severity, subject }) =>
-      [subject.replace(/^replica /, "server "), ...single].map((one) => `${id} ${severity} ${one}`),
-    ),
-  );
-  return (alarms?.alarms ?? []).flatMap(({ rule: id, isFiring, isPresent, ...alarm }) => {
-    const isFound = [alarm.severity, "error"].some((one) =>
-      found.has(`${id} ${one} ${alarm.subject}`),
-    );
-    return isFiring && isPresent && !isFound ? { id, ...alarm } : [];
-  });
+/** The subject for a fault of the replica itself. */
+export function thisServer({ server }: MeshFacts): string {
+  return `server ${server?.replicaId}`;
+}
+
+export function isWithoutNats({ cluster }: MeshFacts): boolean {
+  return cluster?.bus?.isConnected === false;
 }
 
 /** A command with the flags to reach the same control plane. @param command without `weir`, for example `agents`. */
-export function weir({ target }: CheckFacts, command: string): string {
+export function weir({ target }: MeshFacts, command: string): string {
   return `weir ${command}${target.flags}`;
 }
 

@@ -1,7 +1,7 @@
-import type { PolicyProblemKind, PolicyStoreState } from "../../../ports/policy-store.ts";
-import { formatDuration } from "../duration.ts";
-import type { CheckFacts } from "./facts.ts";
-import { type Found, onlyIf, type Rule, sentence } from "./rule.ts";
+import { formatDuration } from "../core/model/duration-text.ts";
+import type { PolicyProblemKind, PolicyStoreState } from "../ports/policy-store.ts";
+import type { MeshFacts } from "./facts.ts";
+import { type Found, isWithoutNats, onlyIf, type Rule, sentence } from "./rule.ts";
 
 /** Three copies keep a majority when one is lost. */
 const COPIES = 3;
@@ -14,7 +14,7 @@ const MORE_STORAGE =
 
 /** A rule about policies in NATS; it finds nothing for other stores. */
 function ofStore(
-  find: (store: PolicyStoreState, facts: CheckFacts) => Found[] | undefined,
+  find: (store: PolicyStoreState, facts: MeshFacts) => Found[] | undefined,
 ): Rule["find"] {
   return (facts) => {
     const store = facts.server?.policyStore;
@@ -22,19 +22,26 @@ function ofStore(
   };
 }
 
+function troubled(
+  { problem, problemKind }: PolicyStoreState,
+  kinds: readonly PolicyProblemKind[],
+  fix: string,
+): Found[] {
+  const isIt = problem !== "" && kinds.some((kind) => kind === problemKind);
+  return onlyIf(isIt, () => ({ subject: "policies", what: sentence(problem), fix }));
+}
+
 function troubledBy(kind: PolicyProblemKind, fix: string): Rule["find"] {
-  return ofStore(({ problemKind, problem, where }) =>
-    onlyIf(problem !== "" && problemKind === kind, () => ({
-      subject: `policies in ${where}`,
-      what: sentence(problem),
-      fix,
-    })),
-  );
+  return ofStore((store) => troubled(store, [kind], fix));
 }
 
 /** The bucket of the leader lease, named after that of the policies. */
 function leaderOf(policiesBucket: string): string {
   return policiesBucket.replace(/-policies$/, "-leader");
+}
+
+function permissionsFor(where: string): string {
+  return `permissions { publish: { allow: ["$JS.API.>", "$KV.${where}.>", "$KV.${leaderOf(where)}.>", "$JS.FC.KV_${where}.>", "$JS.FC.*.*.KV_${where}.>"] } }    # in addition to weir.CLUSTER.>, for this user in nats-server.conf; then: nats-server --signal reload`;
 }
 
 export const POLICY_STORE_RULES: readonly Rule[] = [
@@ -43,6 +50,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     severity: "error",
     title: "JetStream is disabled, but policies are stored in it",
     why: "Requests continue with the policies that each replica knows, but no policy can be changed, and a new replica starts without any.",
+    raises: "policies-read-only",
     find: troubledBy(
       "no-jetstream",
       'jetstream { store_dir: "/var/lib/nats", sync_interval: always }    # in nats-server.conf of each server; then restart them one by one',
@@ -53,6 +61,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     severity: "error",
     title: "JetStream has no majority of its servers, or a full disk",
     why: "Requests continue with the policies that each replica knows, but no policy can be changed.",
+    raises: "policies-read-only",
     find: troubledBy(
       "no-quorum",
       "nats server report jetstream    # needs a system account; start the missing servers: two of three must be up, and their disks must have room",
@@ -63,8 +72,9 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     severity: "error",
     title: "JetStream's storage is used up (warning: more than 80 % of it)",
     why: "Without storage, no policy can be changed, and no replica leads.",
-    find: (facts) => {
-      const refused = troubledBy("storage-full", MORE_STORAGE)(facts);
+    raises: "policies-read-only",
+    find: (facts, limit) => {
+      const refused = troubledBy("storage-full", MORE_STORAGE)(facts, limit);
       if (refused === undefined || refused.length > 0) return refused;
       return (facts.natsServers ?? [])
         .filter(({ storageShare }) => storageShare > MUCH_STORAGE)
@@ -81,6 +91,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     severity: "error",
     title: "The policy store was recreated, or lacks policies that replicas know",
     why: "Replicas keep the policies that they know, and refuse changes until an operator decides which ones are right.",
+    raises: "policies-read-only",
     find: troubledBy(
       "replaced",
       "weir restore --to-nats --server ADDRESS    # the address of the replica whose `weir get` is right",
@@ -91,28 +102,20 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     severity: "error",
     title: "NATS denies permissions that the policy store needs",
     why: "No policy can be changed, and a new replica starts without any.",
-    find: ofStore(({ problemKind, problem, where }) =>
-      onlyIf(problem !== "" && problemKind === "forbidden", () => ({
-        subject: `policies in ${where}`,
-        what: sentence(problem),
-        fix: `permissions { publish: { allow: ["$JS.API.>", "$KV.${where}.>", "$KV.${leaderOf(where)}.>", "$JS.FC.KV_${where}.>", "$JS.FC.*.*.KV_${where}.>"] } }    # in addition to weir.CLUSTER.>, for this user in nats-server.conf; then: nats-server --signal reload`,
-      })),
-    ),
+    raises: "policies-read-only",
+    find: ofStore((store) => troubled(store, ["forbidden"], permissionsFor(store.where))),
   },
   {
     id: "policies-read-only",
-    severity: "error",
+    severity: "warning",
     title: "Policies cannot be changed, although NATS answers",
-    why: "Requests continue with the policies that each replica knows, but no policy can be changed.",
-    find: ofStore(({ problemKind, problem, where }, { cluster }) => {
-      const isOther = problemKind === "other" || problemKind === "disconnected";
+    why: "Requests continue with the policies that each replica knows, but no policy or other resource can be changed.",
+    alarm: { forMs: 300_000, isPaused: isWithoutNats },
+    find: ofStore((store, facts) => {
       // The NATS rules report a lost connection.
-      const isKnown = cluster?.bus?.isConnected === false;
-      return onlyIf(problem !== "" && isOther && !isKnown, () => ({
-        subject: `policies in ${where}`,
-        what: sentence(problem),
-        fix: `nats stream info KV_${where}    # shows the state of the store; then run weir check again`,
-      }));
+      if (store.isWritable || isWithoutNats(facts)) return [];
+      const fix = `nats stream info KV_${store.where}    # shows the state of the store; then run weir check again`;
+      return troubled(store, ["other", "disconnected"], fix);
     }),
   },
   {

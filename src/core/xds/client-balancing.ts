@@ -1,4 +1,4 @@
-import { type Balancing, readBalancing } from "../../../../core/balancing/balancing.ts";
+import { type Balancing, readBalancing } from "../balancing/balancing.ts";
 import { isEnvoy, type XdsClientKind } from "./client-kind.ts";
 
 /** A parameter of a policy that a kind of client does not follow. */

@@ -1,14 +1,10 @@
-import type { ProcessState } from "../../../api/server.ts";
-import { withoutPort } from "../../../core/model/host-port.ts";
-import { isThisMachine } from "../../../core/model/loopback.ts";
-import type { ServerState } from "../../../ports/control-plane-api.ts";
-import { formatDuration } from "../duration.ts";
-import type { CheckFacts } from "./facts.ts";
+import type { ProcessState } from "../api/server.ts";
+import { formatDuration } from "../core/model/duration-text.ts";
+import { withoutPort } from "../core/model/host-port.ts";
+import { isThisMachine } from "../core/model/loopback.ts";
+import type { ServerState } from "../ports/control-plane-api.ts";
+import type { MeshFacts } from "./facts.ts";
 import { type Found, onlyIf, type Rule, weir } from "./rule.ts";
-
-/** Certificates tolerate 2 s; at 30 s, timestamps in logs contradict each other. */
-const CLOCK_WARNING_MS = 2_000;
-const CLOCK_ERROR_MS = 30_000;
 
 /** The rest leaves room for one bad day. */
 const NEAR_LIMIT = 0.8;
@@ -34,7 +30,7 @@ const DISK_ERROR_BYTES = 64 * MIB;
 /** Enough for a medium fleet: each agent holds one or two streams. Node raises the soft limit to the hard one at start. */
 const LOW_OPEN_FILES = 8_192;
 
-type ServerCheck = (server: ServerState, facts: CheckFacts) => Found[] | undefined;
+type ServerCheck = (server: ServerState, facts: MeshFacts) => Found[] | undefined;
 
 function ofServer(find: ServerCheck): Rule["find"] {
   return (facts) => facts.server && find(facts.server, facts);
@@ -52,32 +48,16 @@ const inPercent = (part: number, whole: number): string =>
 
 export const SERVER_RULES: readonly Rule[] = [
   {
-    id: "clock-offset",
-    severity: "warning",
-    title: "The clocks of this machine and the control plane differ by more than 2 s (error: 30 s)",
-    why: "With a wrong clock, valid certificates are refused, saved state looks too old or too new, and logs show events in the wrong order.",
-    find: ({ clock }) => {
-      if (clock === undefined) return undefined;
-      const { offsetMs, uncertaintyMs } = clock;
-      const sureMs = Math.abs(offsetMs) - uncertaintyMs;
-      return onlyIf(sureMs > CLOCK_WARNING_MS, () => ({
-        subject: "clock",
-        severity: sureMs > CLOCK_ERROR_MS ? "error" : "warning",
-        what: `The server's clock is ${formatDuration(Math.abs(offsetMs))} ${offsetMs > 0 ? "ahead of" : "behind"} this machine's.`,
-        fix: "timedatectl set-ntp true    # on both machines; `chronyc tracking` shows which one is wrong",
-      }));
-    },
-  },
-  {
     id: "server-unsettled",
     severity: "warning",
-    title: "The control plane started recently and has not heard from all instances yet",
+    title: "The control plane has not heard from all instances and replicas since its start",
     why: "Until it has settled, agents remove only endpoints with a known cause, and no drain is SAFE.",
+    alarm: { forMs: 300_000, isOwn: true },
     find: ofServer(({ isSettled, uptimeMs, replicaId }, facts) =>
       onlyIf(!isSettled, () => ({
         subject: `server ${replicaId}`,
         what: `It has been up for ${formatDuration(uptimeMs)} and has not settled yet.`,
-        fix: `${weir(facts, "check --wait 60s")}    # it settles by itself, after --settle-after or its longest restored lease`,
+        fix: `${weir(facts, "check --wait 60s")}    # it settles by itself, after --settle-after or its longest restored lease; if not, weir members shows which replica's records are missing`,
       })),
     ),
   },
@@ -99,15 +79,17 @@ export const SERVER_RULES: readonly Rule[] = [
     severity: "error",
     title: "A part of the control plane does not work, for example its journal or snapshot",
     why: "It keeps serving, but without the data of a damaged file. Data that it cannot write is lost at the next restart, and drains and deregistrations then take effect but return an error.",
-    find: ofServer(({ degraded, replicaId, stateDirectory, policyStore }) =>
-      degraded
-        .filter((what) => !isOfNats(what, policyStore))
+    alarm: { forMs: 60_000, isOwn: true },
+    find: ofServer((server) =>
+      server.degraded
+        .filter((what) => !isOfNats(what, server.policyStore))
         .map((what) => ({
-          subject: `server ${replicaId}`,
+          subject: `server ${server.replicaId}`,
           what: `Degraded: ${what}.`,
-          fix: /set aside/.test(what)
-            ? "weir apply -f FILES    # or weir restore, for what is missing (docs/operating.md); a restart then ends this finding"
-            : `ls -ld ${stateDirectory?.path || "STATE_DIR"} && df -h ${stateDirectory?.path || "STATE_DIR"}    # make it writable for the server's user, or free disk space`,
+          fix:
+            /set aside/.test(what) || what === server.policyStore?.problem
+              ? "weir apply -f FILES    # or weir restore, for what is missing (docs/operating.md); a restart then ends this finding"
+              : `ls -ld ${server.stateDirectory?.path || "STATE_DIR"} && df -h ${server.stateDirectory?.path || "STATE_DIR"}    # make it writable for the server's user, or free disk space`,
         })),
     ),
   },
@@ -239,9 +221,13 @@ export const SERVER_RULES: readonly Rule[] = [
   },
 ];
 
-/** The policy store rules report problems with policies in NATS. */
+/** The policy store rules report a store in NATS that cannot be changed, or was replaced. */
 function isOfNats(what: string, store: ServerState["policyStore"]): boolean {
-  return store?.kind === "nats" && what === store.problem;
+  return (
+    store?.kind === "nats" &&
+    what === store.problem &&
+    (!store.isWritable || store.problemKind === "replaced")
+  );
 }
 
 const LIMIT_FIXES: Readonly<Record<string, string>> = {

@@ -1,4 +1,4 @@
-import { counted } from "../output.ts";
+import { counted } from "../core/model/counted.ts";
 import { onlyIf, type Rule, someOf } from "./rule.ts";
 
 export const ACCESS_RULES: readonly Rule[] = [

@@ -1,22 +1,21 @@
-import { serviceKey } from "../../../core/model/names.ts";
-import { parseResourceName } from "../../../core/xds/resource-name.ts";
-import type { AgentSummary } from "../../../ports/control-plane-api.ts";
-import { departuresOf } from "../../control-plane/xds/core/client-balancing.ts";
-import { clientKindOf } from "../../control-plane/xds/core/client-kind.ts";
-import type { ServiceFacts } from "./facts.ts";
+import { serviceKey } from "../core/model/names.ts";
+import { departuresOf } from "../core/xds/client-balancing.ts";
+import { clientKindOf } from "../core/xds/client-kind.ts";
+import { parseResourceName } from "../core/xds/resource-name.ts";
+import type { AgentFacts, ServiceFacts } from "./facts.ts";
 import { type Found, type Rule, someOf } from "./rule.ts";
 import { nameOf } from "./service-rules.ts";
 
 const policyOf = ({ operatorPolicy, policy }: ServiceFacts): string => operatorPolicy ?? policy;
 
-const isProxy = ({ softwareVersion, xdsClusters }: AgentSummary): boolean =>
+const isProxy = ({ softwareVersion, xdsClusters }: AgentFacts): boolean =>
   xdsClusters !== undefined && /^envoy\b/.test(softwareVersion);
 
-const clientName = ({ id, peer, softwareVersion }: AgentSummary): string =>
+const clientName = ({ id, peer, softwareVersion }: AgentFacts): string =>
   `${id || peer} (${softwareVersion})`;
 
 /** Envoy is sent every service. */
-function calls(agent: AgentSummary, { namespace, name }: ServiceFacts): boolean {
+function calls(agent: AgentFacts, { namespace, name }: ServiceFacts): boolean {
   const isIt = (cluster: string): boolean => {
     const parsed = parseResourceName(cluster);
     return typeof parsed !== "string" && parsed.key === serviceKey(namespace, name);
@@ -25,7 +24,7 @@ function calls(agent: AgentSummary, { namespace, name }: ServiceFacts): boolean 
 }
 
 /** One finding for each departure, with the clients that have it. */
-function departuresAt(service: ServiceFacts, agents: readonly AgentSummary[]): Found[] {
+function departuresAt(service: ServiceFacts, agents: readonly AgentFacts[]): Found[] {
   const found = new Map<string, { isIgnored: boolean; clients: string[] }>();
   for (const agent of agents.filter((one) => calls(one, service))) {
     const kind = isProxy(agent) ? "envoy" : clientKindOf(agent.softwareVersion, false);

@@ -1,16 +1,15 @@
-import type { AlarmRule } from "./alarm-rule.ts";
+import type { Rule } from "./rule.ts";
 
 /** A rollback is an event. Its alarm lasts long enough for every channel, and for a change of the leader. */
 const ROLLBACK_SHOWN_MS = 600_000;
 
-export const ROLLOUT_RULES: readonly AlarmRule[] = [
+export const ROLLOUT_RULES: readonly Rule[] = [
   {
     id: "rollout-rolled-back",
     severity: "error",
     title: "A rollout was rolled back",
     why: "The new version gets no more requests, and its instances can be removed.",
-    forMs: 0,
-    isOwn: false,
+    alarm: { forMs: 0 },
     find: ({ rollouts = [], wallMs }) =>
       rollouts
         .filter(
@@ -27,8 +26,7 @@ export const ROLLOUT_RULES: readonly AlarmRule[] = [
     severity: "warning",
     title: "A step of a rollout has no verdict after its timeout",
     why: "The new version keeps its share, and is neither promoted nor rolled back.",
-    forMs: 0,
-    isOwn: false,
+    alarm: { forMs: 0 },
     find: ({ rollouts = [] }) =>
       rollouts
         .filter(({ isStalled }) => isStalled)

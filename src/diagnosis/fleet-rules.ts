@@ -1,18 +1,25 @@
-import type { AgentSummary } from "../../../ports/control-plane-api.ts";
-import { formatDuration } from "../duration.ts";
-import type { CheckFacts } from "./facts.ts";
-import { type Found, onlyIf, type Rule, someOf, weir } from "./rule.ts";
+import { formatDuration } from "../core/model/duration-text.ts";
+import type { AgentFacts, MeshFacts } from "./facts.ts";
+import { type Found, isWithoutNats, onlyIf, type Rule, someOf, weir } from "./rule.ts";
 
 /** An ACK comes within 100 ms; only an agent that hangs, or a bad network, takes longer than this. */
 const STALE_AFTER_MS = 5_000;
 
 function ofAgents(
-  find: (agents: readonly AgentSummary[], facts: CheckFacts) => readonly Found[],
+  find: (agents: readonly AgentFacts[], facts: MeshFacts) => readonly Found[],
 ): Rule["find"] {
   return (facts) => facts.agents && find(facts.agents, facts);
 }
 
-const nameOf = ({ id }: AgentSummary): string => `agent ${id}`;
+const nameOf = ({ id }: Pick<AgentFacts, "id">): string => `agent ${id}`;
+
+function lost({ id, peer, lagMs }: Pick<AgentFacts, "id" | "peer" | "lagMs">): Found {
+  return {
+    subject: nameOf({ id }),
+    what: `Its stream from ${peer} broke ${formatDuration(lagMs)} ago, and it has not reconnected.`,
+    fix: "weir check --agent 127.0.0.1:15000    # on its machine; if the agent is gone for good, drains stop waiting for it after 30 s",
+  };
+}
 
 /** Programs that do not know their version report a word instead. */
 const isKnown = (version: string): boolean => /^\d/.test(version);
@@ -23,6 +30,7 @@ export const FLEET_RULES: readonly Rule[] = [
     severity: "error",
     title: "An agent rejects updates (NACK)",
     why: "It keeps its old version of these endpoints and may send requests to instances that are gone.",
+    raises: "agent-stale",
     find: ofAgents((agents, facts) =>
       agents
         .filter(({ state }) => state === "nacked")
@@ -36,9 +44,12 @@ export const FLEET_RULES: readonly Rule[] = [
   {
     id: "agent-stale",
     severity: "warning",
-    title: "An agent has not acknowledged an update for more than 5 s",
+    title:
+      "An agent has not acknowledged an update for more than 5 s, or no replica has it any more",
     why: "It may send requests to instances that have left, and drains wait for it.",
-    find: ofAgents((agents) =>
+    // An agent that is lost here may be at another replica, which cannot be asked without NATS.
+    alarm: { forMs: 60_000, isOwn: true, isPaused: isWithoutNats },
+    find: ofAgents((agents, { lostAgents = [] }) =>
       agents
         .filter(
           // People watch with `weir watch` and may read slowly: no request and no drain depends on them.
@@ -49,7 +60,8 @@ export const FLEET_RULES: readonly Rule[] = [
           subject: nameOf(agent),
           what: `It is ${formatDuration(agent.lagMs)} behind; after 30 s the control plane closes its stream.`,
           fix: `top -H    # on ${agent.peer}; if the agent hangs, restart it: systemctl restart weir-agent`,
-        })),
+        }))
+        .concat(lostAgents.map(lost)),
     ),
   },
   {
@@ -74,15 +86,7 @@ export const FLEET_RULES: readonly Rule[] = [
     severity: "warning",
     title: "An agent lost its connection less than 30 s ago",
     why: "It keeps using the endpoints it last knew, but gets no updates, and drains wait for it.",
-    find: ofAgents((agents) =>
-      agents
-        .filter(({ state }) => state === "disconnected")
-        .map((agent) => ({
-          subject: nameOf(agent),
-          what: `Its stream from ${agent.peer} broke ${formatDuration(agent.lagMs)} ago, and it has not reconnected.`,
-          fix: "weir check --agent 127.0.0.1:15000    # on its machine; if the agent is gone for good, drains stop waiting for it after 30 s",
-        })),
-    ),
+    find: ofAgents((agents) => agents.filter(({ state }) => state === "disconnected").map(lost)),
   },
   {
     id: "agent-id-twice",
@@ -146,6 +150,6 @@ export const FLEET_RULES: readonly Rule[] = [
   },
 ];
 
-function hasOthers({ cluster }: CheckFacts): boolean {
+function hasOthers({ cluster }: MeshFacts): boolean {
   return cluster?.members.some(({ isSelf }) => !isSelf) ?? false;
 }

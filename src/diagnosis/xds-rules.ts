@@ -1,13 +1,12 @@
-import { serviceKey, splitServiceKey } from "../../../core/model/names.ts";
-import { parseResourceName } from "../../../core/xds/resource-name.ts";
-import type { AgentSummary, InstanceListing } from "../../../ports/control-plane-api.ts";
-import type { CheckFacts } from "./facts.ts";
+import { serviceKey, splitServiceKey } from "../core/model/names.ts";
+import { parseResourceName } from "../core/xds/resource-name.ts";
+import type { AgentFacts, InstanceFacts, MeshFacts } from "./facts.ts";
 import type { Found, Rule } from "./rule.ts";
 import { someOf, weir } from "./rule.ts";
 import { idsOf, nameOf } from "./service-rules.ts";
 
 /** What clients of each cluster are called, by the cluster's name. */
-function clientsOf(agents: readonly AgentSummary[]): Map<string, string[]> {
+function clientsOf(agents: readonly AgentFacts[]): Map<string, string[]> {
   const clients = new Map<string, string[]>();
   for (const { id, peer, softwareVersion, xdsClusters = [] } of agents) {
     for (const cluster of xdsClusters) {
@@ -21,9 +20,9 @@ function clientsOf(agents: readonly AgentSummary[]): Map<string, string[]> {
 /** A rule that looks at the instances of services which clients of xDS call. */
 function ofCalled(
   find: (
-    instances: readonly InstanceListing[],
+    instances: readonly InstanceFacts[],
     name: string,
-    facts: CheckFacts,
+    facts: MeshFacts,
   ) => Omit<Found, "subject"> | undefined,
 ): Rule["find"] {
   return (facts) => {
@@ -42,11 +41,11 @@ function ofCalled(
 
 const isGrpc = (softwareVersion: string): boolean => softwareVersion.startsWith("gRPC");
 
-const placesOf = ({ instance }: InstanceListing): string[] =>
+const placesOf = ({ instance }: InstanceFacts): string[] =>
   instance.ports.map(({ port }) => `${instance.address.value}:${port}`);
 
 /** The last of the instances there. */
-function idAt(place: string | undefined, instances: readonly InstanceListing[]): string {
+function idAt(place: string | undefined, instances: readonly InstanceFacts[]): string {
   const there = instances.filter((instance) => placesOf(instance).includes(place ?? ""));
   return there.at(-1)?.instance.id ?? "INSTANCE";
 }

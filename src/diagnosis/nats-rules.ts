@@ -1,7 +1,8 @@
-import type { BusSummary, ClusterSummary } from "../../../api/cluster.ts";
-import { formatDuration } from "../duration.ts";
-import { counted } from "../output.ts";
-import { type Found, onlyIf, type Rule, sentence, someOf } from "./rule.ts";
+import type { BusSummary, ClusterSummary } from "../api/cluster.ts";
+import { counted } from "../core/model/counted.ts";
+import { formatDuration } from "../core/model/duration-text.ts";
+import type { MeshFacts } from "./facts.ts";
+import { type Found, onlyIf, type Rule, sentence, someOf, thisServer } from "./rule.ts";
 
 /** Pulls use chunks of up to 256 KiB; below this limit, even ordinary batches have to be split. */
 const SMALL_PAYLOAD_BYTES = 64 * 1024;
@@ -22,24 +23,30 @@ const A_MOMENT_MS = 5 * 60_000;
 /** After this time, replicas have long fetched what was lost. */
 const OVERLOAD_KEPT_MS = 10 * 60_000;
 
-type BusCheck = (bus: BusSummary, cluster: ClusterSummary) => Found[];
+type BusCheck = (bus: BusSummary, cluster: ClusterSummary, facts: MeshFacts) => Found[];
 
 /** A rule about the connection to NATS; a server that runs alone has none, so nothing is wrong with it. */
 function ofBus(find: BusCheck): Rule["find"] {
-  return ({ cluster }) => cluster && (cluster.bus === undefined ? [] : find(cluster.bus, cluster));
-}
-
-/** Matches while there is no connection, and the last reported problem is one of these kinds. */
-function lostBy(...kinds: readonly BusSummary["lastProblemKind"][]): (bus: BusSummary) => boolean {
-  return ({ isConnected, lastProblemKind }) => !isConnected && kinds.includes(lastProblemKind);
-}
-
-function lost({ server, forMs, lastProblem }: BusSummary): Pick<Found, "subject" | "what"> {
-  const why = lastProblem === "" ? "it has not answered yet" : lastProblem;
-  return {
-    subject: `NATS ${server}`.trimEnd(),
-    what: sentence(`not connected for ${formatDuration(forMs)}: ${why}`),
+  return (facts) => {
+    const { cluster } = facts;
+    return cluster && (cluster.bus === undefined ? [] : find(cluster.bus, cluster, facts));
   };
+}
+
+/** Finds a lost connection whose last reported problem is one of these kinds. */
+function lostBy(
+  kinds: readonly BusSummary["lastProblemKind"][],
+  fix: (bus: BusSummary) => string,
+): Rule["find"] {
+  return ofBus((bus, _cluster, facts) =>
+    onlyIf(!bus.isConnected && kinds.includes(bus.lastProblemKind), () => ({
+      subject: thisServer(facts),
+      what: sentence(
+        `not connected to ${bus.server || "NATS"} for ${formatDuration(bus.forMs)}: ${bus.lastProblem || "it has not answered yet"}`,
+      ),
+      fix: fix(bus),
+    })),
+  );
 }
 
 /** `host port`, as `nc` expects it. */
@@ -54,11 +61,11 @@ export const NATS_RULES: readonly Rule[] = [
     severity: "error",
     title: "NATS does not answer",
     why: "Replicas cannot exchange changes: an instance that registers at one replica stays unknown to the agents of the others until NATS is back.",
-    find: ofBus((bus) =>
-      onlyIf(lostBy("unreachable", "overload", "unknown", undefined)(bus), () => ({
-        ...lost(bus),
-        fix: `nc -vz ${hostAndPort(bus)}    # run this on the control plane's machine; start nats-server, or use another one: weir server --nats nats://HOST:4222`,
-      })),
+    alarm: { forMs: 30_000, isOwn: true },
+    find: lostBy(
+      ["unreachable", "overload", "permission", "unknown", undefined],
+      (bus) =>
+        `nc -vz ${hostAndPort(bus)}    # run this on the control plane's machine; start nats-server, or use another one: weir server --nats nats://HOST:4222`,
     ),
   },
   {
@@ -66,11 +73,11 @@ export const NATS_RULES: readonly Rule[] = [
     severity: "error",
     title: "NATS and the control plane have incompatible TLS settings",
     why: "The connection fails during the handshake, so replicas cannot exchange changes.",
-    find: ofBus((bus) =>
-      onlyIf(lostBy("tls")(bus), () => ({
-        ...lost(bus),
-        fix: "weir server --nats tls://HOST:4222 --nats-ca ca.pem    # with --nats-cert and --nats-key if NATS requires a client certificate",
-      })),
+    raises: "nats-unreachable",
+    find: lostBy(
+      ["tls"],
+      () =>
+        "weir server --nats tls://HOST:4222 --nats-ca ca.pem    # with --nats-cert and --nats-key if NATS requires a client certificate",
     ),
   },
   {
@@ -78,11 +85,11 @@ export const NATS_RULES: readonly Rule[] = [
     severity: "error",
     title: "NATS does not accept the control plane's credentials",
     why: "Every connection attempt is refused, so replicas cannot exchange changes.",
-    find: ofBus((bus) =>
-      onlyIf(lostBy("auth")(bus), () => ({
-        ...lost(bus),
-        fix: "weir server --nats-creds FILE    # or --nats-nkey, --nats-user with --nats-password-file, --nats-token-file: as configured in nats-server.conf",
-      })),
+    raises: "nats-unreachable",
+    find: lostBy(
+      ["auth"],
+      () =>
+        "weir server --nats-creds FILE    # or --nats-nkey, --nats-user with --nats-password-file, --nats-token-file: as configured in nats-server.conf",
     ),
   },
   {
@@ -90,11 +97,11 @@ export const NATS_RULES: readonly Rule[] = [
     severity: "error",
     title: "The server at the NATS address is not a NATS server",
     why: "Replicas cannot exchange changes.",
-    find: ofBus((bus) =>
-      onlyIf(lostBy("protocol")(bus), () => ({
-        ...lost(bus),
-        fix: "weir server --nats nats://HOST:4222    # the client port, not the one for monitoring (8222) or routes (6222)",
-      })),
+    raises: "nats-unreachable",
+    find: lostBy(
+      ["protocol"],
+      () =>
+        "weir server --nats nats://HOST:4222    # the client port, not the one for monitoring (8222) or routes (6222)",
     ),
   },
   {
@@ -102,12 +109,13 @@ export const NATS_RULES: readonly Rule[] = [
     severity: "error",
     title: "NATS denies access to a subject that replicas need",
     why: "A replica cannot send its changes, receive those of others, or request what it missed.",
-    find: ofBus(({ denied }, { name }) =>
+    alarm: { forMs: 60_000, isOwn: true },
+    find: ofBus(({ denied }, { name }, facts) =>
       (["publish", "subscribe"] as const).flatMap((operation) => {
         const subjects = denied.filter((one) => one.operation === operation);
         return onlyIf(subjects.length > 0, () => ({
-          subject: `NATS ${operation}`,
-          what: `The control plane may not ${operation} ${counted(subjects.length, "subject")}: ${someOf(subjects.map(({ subject }) => subject))}.`,
+          subject: thisServer(facts),
+          what: `It may not ${operation} ${counted(subjects.length, "subject")}: ${someOf(subjects.map(({ subject }) => subject))}.`,
           fix: `permissions { publish: { allow: ["weir.${name}.>"] }, subscribe: { allow: ["weir.${name}.>"] } }    # for this user in nats-server.conf; then: nats-server --signal reload`,
         }));
       }),

@@ -1,12 +1,11 @@
-import { closest } from "../../../config/closest.ts";
-import { isBalancing, policyOf } from "../../../core/balancing/balancing.ts";
-import { POLICY_NAMES } from "../../../core/balancing/policy.ts";
-import type { ServiceDefaults } from "../../../core/model/instance.ts";
-import { DEFAULT_NAMESPACE } from "../../../core/model/names.ts";
-import type { InstanceListing } from "../../../ports/control-plane-api.ts";
-import { counted } from "../output.ts";
-import type { CheckFacts, ServiceFacts } from "./facts.ts";
-import { type Found, onlyIf, type Rule, someOf, weir } from "./rule.ts";
+import { closest } from "../config/closest.ts";
+import { isBalancing, policyOf } from "../core/balancing/balancing.ts";
+import { POLICY_NAMES } from "../core/balancing/policy.ts";
+import { counted } from "../core/model/counted.ts";
+import type { ServiceDefaults } from "../core/model/instance.ts";
+import { DEFAULT_NAMESPACE } from "../core/model/names.ts";
+import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
+import { type Found, type Rule, someOf, weir } from "./rule.ts";
 
 /** As commands take it. */
 export function nameOf({ namespace, name }: { namespace: string; name: string }): string {
@@ -14,25 +13,34 @@ export function nameOf({ namespace, name }: { namespace: string; name: string })
 }
 
 /** Whether agents may send requests to it, if only because there is no better instance. */
-const isUsable = ({ state }: InstanceListing): boolean => state !== "unhealthy";
+const isUsable = ({ state }: InstanceFacts): boolean => state !== "unhealthy";
 
-export const idsOf = (instances: readonly InstanceListing[]): string[] =>
+export const idsOf = (instances: readonly InstanceFacts[]): string[] =>
   instances.map(({ instance }) => instance.id);
 
-type OfService = (service: ServiceFacts, facts: CheckFacts) => readonly Omit<Found, "subject">[];
+type OfService = (
+  service: ServiceFacts,
+  facts: MeshFacts,
+  limit: number,
+) => readonly Omit<Found, "subject">[];
 
-function ofServices(find: OfService): Rule["find"] {
-  return (facts) =>
+/** A rule that looks at each service. */
+export function ofServices(find: OfService): Rule["find"] {
+  return (facts, limit) =>
     facts.services?.flatMap((service) =>
-      find(service, facts).map((found) => ({ subject: nameOf(service), ...found })),
+      find(service, facts, limit).map((found) => ({
+        subject: nameOf(service),
+        ...found,
+        ...(service.measured?.isMuted && { isMuted: true }),
+      })),
     );
 }
 
-type Listed = ServiceFacts & { readonly instances: readonly InstanceListing[] };
+type Listed = ServiceFacts & { readonly instances: readonly InstanceFacts[] };
 
 /** A rule that looks at instances; it skips services whose instances were not listed. */
 function ofInstances(
-  find: (service: Listed, facts: CheckFacts) => readonly Omit<Found, "subject">[],
+  find: (service: Listed, facts: MeshFacts) => readonly Omit<Found, "subject">[],
 ): Rule["find"] {
   return ofServices((service, facts) => {
     const { instances } = service;
@@ -42,9 +50,7 @@ function ofInstances(
 
 /** A finding, without its subject. */
 function when(isWrong: boolean, found: () => Omit<Found, "subject">): Omit<Found, "subject">[] {
-  return onlyIf(isWrong, () => ({ subject: "", ...found() })).map(
-    ({ subject: _, ...rest }) => rest,
-  );
+  return isWrong ? [found()] : [];
 }
 
 export const SERVICE_RULES: readonly Rule[] = [
@@ -53,13 +59,20 @@ export const SERVICE_RULES: readonly Rule[] = [
     severity: "error",
     title: "No instance of a service can take a request",
     why: "Every request to it fails immediately with 503.",
-    find: ofInstances((service, facts) => {
-      const { instances } = service;
-      const isDown = instances.length > 0 && !instances.some(isUsable);
-      return when(isDown, () => ({
-        what: `${counted(instances.length, "instance")} and none healthy: ${someOf(idsOf(instances))}.`,
-        fix: `${weir(facts, `endpoints ${nameOf(service)}`)}    # then check the probed path or port: curl -v http://${addressOf(instances[0])}/`,
-      }));
+    alarm: { forMs: 30_000, isPaused: ({ server }) => server?.isSettled === false },
+    find: ofServices((service, facts) => {
+      if (!isDown(service)) return [];
+      const { instances = [] } = service;
+      const list = weir(facts, `endpoints ${nameOf(service)}`);
+      if (instances.length === 0)
+        return [{ what: "It has no instance left, but clients still send requests.", fix: list }];
+      const what = `${counted(instances.length, "instance")} and none healthy: ${someOf(idsOf(instances))}.`;
+      return [
+        {
+          what,
+          fix: `${list}    # then check the probed path or port: curl -v http://${addressOf(instances[0])}/`,
+        },
+      ];
     }),
   },
   {
@@ -196,8 +209,17 @@ export const SERVICE_RULES: readonly Rule[] = [
   },
 ];
 
+/** The alarms go by counts, so that they list no instances of a healthy service. One that no client calls may be empty. */
+function isDown(service: ServiceFacts): boolean {
+  const { measured, instanceCount } = service;
+  if (measured !== undefined)
+    return measured.usableCount === 0 && instanceCount + measured.ended > 0;
+  const { instances = [] } = service;
+  return instances.length > 0 && !instances.some(isUsable);
+}
+
 /** Two of three renewals are missing. */
-export function isSilent({ leaseRemainingMs, instance }: InstanceListing): boolean {
+export function isSilent({ leaseRemainingMs, instance }: InstanceFacts): boolean {
   return leaseRemainingMs < instance.leaseMs / 3;
 }
 
@@ -226,7 +248,7 @@ function inWords({
   return `${protocol}/${policy || "the agent's policy"}`;
 }
 
-function addressOf(listing: InstanceListing | undefined): string {
+function addressOf(listing: InstanceFacts | undefined): string {
   const port = listing?.instance.ports[0]?.port ?? 0;
   return `${listing?.instance.address.value ?? "HOST"}:${port}`;
 }

@@ -1,4 +1,4 @@
-import type { AlarmRule } from "./alarm-rule.ts";
+import type { Rule } from "./rule.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -9,16 +9,13 @@ function left(ms: number): string {
 }
 
 /** The credentials of an initialised cluster. */
-export const IDENTITY_RULES: readonly AlarmRule[] = [
+export const IDENTITY_RULES: readonly Rule[] = [
   {
     id: "ca-expires-soon",
     severity: "error",
     title: "The root of the cluster's CA expires soon, or has expired",
     why: "Every certificate ends with it, and so does every request between services.",
-    forMs: 0,
-    limit: 60,
-    limitName: "days",
-    isOwn: false,
+    alarm: { forMs: 0, limit: 60, limitName: "days" },
     find: ({ ca, wallMs }, days) => {
       if (ca === undefined || ca.rootExpiresAtMs - wallMs >= days * DAY_MS) return [];
       const fix = `weir ca rotate${ca.isOwnRoot ? " --ca-cert FILE --ca-key FILE" : ""}`;
@@ -30,10 +27,7 @@ export const IDENTITY_RULES: readonly AlarmRule[] = [
     severity: "warning",
     title: "A bearer token that was made to last expires soon, or has expired",
     why: "Its client, such as Prometheus, is refused from then on.",
-    forMs: 0,
-    limit: 7,
-    limitName: "days",
-    isOwn: false,
+    alarm: { forMs: 0, limit: 7, limitName: "days" },
     find: ({ ca, wallMs }, days) =>
       (ca?.bearerTokens ?? [])
         .filter(
@@ -51,8 +45,7 @@ export const IDENTITY_RULES: readonly AlarmRule[] = [
     severity: "error",
     title: "An agent or a replica cannot renew or save its certificate",
     why: "Half of a certificate's life is left at the first attempt; after that it can neither call nor be called.",
-    forMs: 60_000,
-    isOwn: true,
+    alarm: { forMs: 60_000, isOwn: true },
     find: ({ ca }) =>
       (ca?.unrenewed ?? []).map(({ name: subject, problem }) => ({
         subject,

@@ -1,0 +1,36 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { AlarmCollector } from "../alarms/alarm-facts.ts";
+import { ALARM_RULES } from "../alarms/alarm-rules.ts";
+import { findingsPage } from "./findings-page.ts";
+
+function aPlane() {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock, { settleAfterMs: 0 });
+  onTestFinished(() => void plane.stop());
+  plane.replica.register(anInput({ leaseMs: 300_000 }));
+  clock.advance(1_000);
+  return { clock, plane };
+}
+
+test("the alarms read no instance of a healthy service", () => {
+  const { plane } = aPlane();
+  const read = vi.spyOn(plane.replica, "leaseRemainingMs");
+  const facts = new AlarmCollector(plane).facts([], []);
+  expect(ALARM_RULES.flatMap(({ find, limit = 0 }) => find(facts, limit) ?? [])).toEqual([]);
+  expect(read).not.toHaveBeenCalled();
+  expect(facts.services?.[0]?.instances).toHaveLength(1);
+  expect(read).toHaveBeenCalledOnce();
+});
+
+test("requests for the findings within five seconds share one check", async () => {
+  const { clock, plane } = aPlane();
+  const page = findingsPage(plane, () => ({ alarms: [], channels: [], isSending: true }));
+  const ids = async () => (await page()).map(({ id }) => id);
+  expect(await ids()).toContain("single-instance");
+  plane.replica.register(anInput({ id: "second", leaseMs: 300_000 }));
+  expect(await ids()).toContain("single-instance");
+  clock.advance(5_001);
+  expect(await ids()).not.toContain("single-instance");
+});

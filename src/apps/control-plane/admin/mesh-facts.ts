@@ -1,0 +1,98 @@
+import type { AlarmReport } from "../../../api/alarms.ts";
+import type { RegisteredService } from "../../../core/registry/record.ts";
+import type {
+  InstanceFacts,
+  MeshFacts,
+  ServiceFacts,
+  ServiceMeasures,
+} from "../../../diagnosis/facts.ts";
+import type { Discovery } from "../discovery/discovery.ts";
+import type { RegistryReplica } from "../registry-replica.ts";
+import type { Rights } from "../rights/rights.ts";
+import { serviceCallers } from "../service-access/service-callers.ts";
+import type { Traffic } from "../traffic/traffic.ts";
+import type { Weights } from "../weights/weights.ts";
+import type { AdminViews } from "./admin-views.ts";
+
+/** Commands need no `--server` for it. */
+const DEFAULT_ADDRESS = "127.0.0.1:7400";
+
+/** The parts of a replica that the rules look at. */
+export interface JudgedPlane {
+  readonly admin: AdminViews;
+  readonly replica: RegistryReplica;
+  readonly discovery: Discovery;
+  readonly traffic: Traffic;
+  readonly weights: Weights;
+  readonly rights: Rights;
+}
+
+/** The mesh as this replica knows it. Costly facts are getters, so the alarms pay only for what their rules read. */
+export function meshFacts(
+  plane: JudgedPlane,
+  alarms: AlarmReport | undefined,
+  measure?: (service: RegisteredService) => ServiceMeasures,
+): MeshFacts {
+  const { admin, replica, discovery, traffic, rights } = plane;
+  const server = Object.assign(admin.resources(), admin.status());
+  const listened = server.listeners.find(({ name }) => name === "grpc")?.address ?? DEFAULT_ADDRESS;
+  const address = listened.replace(/^(0\.0\.0\.0|\[::\])/, "127.0.0.1");
+  const { certificateExpiresAtMs: validUntilMs } = admin.counts();
+  const services = [...replica.registry.services.values()];
+  let callers: MeshFacts["callers"];
+  return {
+    cliVersion: server.softwareVersion,
+    wallMs: server.wallMs,
+    target: {
+      address,
+      flags: address === DEFAULT_ADDRESS ? "" : ` --server ${address}`,
+      certificate:
+        validUntilMs === undefined
+          ? undefined
+          : { subject: server.replicaId, names: "", validUntilMs },
+    },
+    server,
+    cluster: admin.cluster(),
+    agents: admin.allAgents(),
+    services: services.map((service) => serviceFacts(plane, service, measure?.(service))),
+    alarms,
+    get callers() {
+      callers ??= services.map(({ key }) =>
+        serviceCallers(key, discovery, traffic, rights.rules?.mode),
+      );
+      return callers;
+    },
+    clonedReplicaIds: admin.ca?.clonedIds,
+    sharedHolders: admin.ca?.sharedHolders,
+  };
+}
+
+function serviceFacts(
+  { replica, discovery, weights }: JudgedPlane,
+  { key, namespace, name, defaults, records, states, hasConflictingDefaults }: RegisteredService,
+  measured: ServiceMeasures | undefined,
+): ServiceFacts {
+  let instances: InstanceFacts[] | undefined;
+  return {
+    namespace,
+    name,
+    protocol: defaults?.protocol ?? "http1",
+    policy: defaults?.policy ?? "",
+    operatorPolicy: discovery.find(key)?.defaults?.policy,
+    instanceCount: records.size,
+    healthyCount: states.healthy,
+    hasConflictingDefaults,
+    measured,
+    get instances() {
+      instances ??= Array.from(records.values(), (record) => ({
+        instance: record.instance,
+        state: record.endpoint.state,
+        effectiveWeight: weights.explain(key, record.endpoint).weight,
+        isDraining: record.isDraining,
+        leaseRemainingMs: replica.leaseRemainingMs(record),
+        defaults: record.defaults,
+      }));
+      return instances;
+    },
+  };
+}

@@ -1,0 +1,64 @@
+import { ACCESS_RULES } from "./access-rules.ts";
+import { CERTIFICATE_RULES } from "./certificate-rules.ts";
+import { CLUSTER_RULES } from "./cluster-rules.ts";
+import { FLEET_RULES } from "./fleet-rules.ts";
+import { IDENTITY_RULES } from "./identity-rules.ts";
+import { NATS_RULES } from "./nats-rules.ts";
+import { POLICY_STORE_RULES } from "./policy-store-rules.ts";
+import { REGISTRY_RULES } from "./registry-rules.ts";
+import { ROLLOUT_RULES } from "./rollout-rules.ts";
+import { type Rule, sentence } from "./rule.ts";
+import { SERVER_RULES } from "./server-rules.ts";
+import { SERVICE_RULES } from "./service-rules.ts";
+import { TRAFFIC_RULES } from "./traffic-rules.ts";
+import { XDS_POLICY_RULES } from "./xds-policy-rules.ts";
+import { XDS_RULES } from "./xds-rules.ts";
+
+/** Their facts are in the API too, so `weir check` applies them itself, also to an older server. */
+const OF_SHARED_FACTS: readonly Rule[] = [
+  ...CERTIFICATE_RULES,
+  ...SERVER_RULES,
+  ...NATS_RULES,
+  ...POLICY_STORE_RULES,
+  ...CLUSTER_RULES,
+  ...REGISTRY_RULES,
+  ...SERVICE_RULES,
+  ...ACCESS_RULES,
+  ...FLEET_RULES,
+  ...XDS_RULES,
+  ...XDS_POLICY_RULES,
+  {
+    id: "alarms-not-delivered",
+    severity: "warning",
+    title: "A channel does not accept notifications",
+    why: "Alarms do not reach the people behind it.",
+    find: ({ alarms }) =>
+      alarms?.channels
+        .filter(({ problem }) => problem !== "" && alarms.isSending)
+        .map(({ name, problem }) => ({
+          subject: `channel ${name}`,
+          what: sentence(`the last attempt failed: ${problem}`),
+          fix: "weir alarms test ALARMS_FILE    # on the machine of this replica",
+        })),
+  },
+];
+
+/** Only a replica's alarms have the facts and the operators' limits for these. */
+const OF_ALARMS_ONLY: readonly Rule[] = [...TRAFFIC_RULES, ...IDENTITY_RULES, ...ROLLOUT_RULES];
+
+/** Every kind of fault of a mesh. */
+export const CATALOGUE: readonly Rule[] = [...OF_SHARED_FACTS, ...OF_ALARMS_ONLY];
+
+/** The same for `weir check` and the dashboard, which show what the alarms found without waiting for them to fire. */
+export const FINDING_RULES: readonly Rule[] = [
+  ...OF_SHARED_FACTS,
+  ...OF_ALARMS_ONLY.map(
+    (rule): Rule => ({
+      ...rule,
+      find: ({ alarms }) =>
+        alarms?.alarms
+          .filter((alarm) => alarm.rule === rule.id && alarm.isPresent)
+          .map(({ subject, what, fix }) => ({ subject, what, fix })),
+    }),
+  ),
+];

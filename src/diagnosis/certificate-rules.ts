@@ -1,0 +1,63 @@
+import { CONTROL_PLANE_NAME } from "../core/identity/trust.ts";
+import { formatDuration } from "../core/model/duration-text.ts";
+import type { MeshFacts } from "./facts.ts";
+import { onlyIf, type Rule, thisServer } from "./rule.ts";
+
+const DAY_MS = 86_400_000;
+
+/** Milliseconds since 1970 as `2026-01-31 12:00`, in UTC. */
+export const day = (ms: number): string =>
+  new Date(ms).toISOString().slice(0, 16).replace("T", " ");
+
+/** Operators issue and install certificates with tools of their own; Weir only has to load them. */
+const RENEW =
+  "systemctl reload weir-server    # or kill -HUP its process, after replacing the files of --tls-cert and --tls-key; no restart is needed";
+
+const COMPARE_CLOCKS =
+  "date -u    # here and on the replica, which renews its certificate by itself: most likely one of the two clocks is wrong";
+
+/** A client that refuses the certificate does not learn the replica's id. */
+function subjectOf(facts: MeshFacts): string {
+  return facts.server === undefined ? `certificate of ${facts.target.address}` : thisServer(facts);
+}
+
+export const CERTIFICATE_RULES: readonly Rule[] = [
+  {
+    id: "certificate-expired",
+    severity: "error",
+    title: "The control plane's certificate has expired",
+    why: "Agents and clients that verify it cannot reconnect once their connection breaks.",
+    raises: "certificate-expires-soon",
+    find: (facts) => {
+      if (facts.target.certificate === undefined) return undefined;
+      const { subject, validUntilMs, names } = facts.target.certificate;
+      return onlyIf(validUntilMs <= facts.wallMs, () => ({
+        subject: subjectOf(facts),
+        what: `The certificate of ${subject} expired ${formatDuration(facts.wallMs - validUntilMs)} ago, at ${day(validUntilMs)} UTC.`,
+        fix: names.includes(CONTROL_PLANE_NAME) ? COMPARE_CLOCKS : RENEW,
+      }));
+    },
+  },
+  {
+    id: "certificate-expires-soon",
+    severity: "warning",
+    title: "The control plane's certificate expires within 14 days",
+    why: "From then on, agents and clients that verify it cannot reconnect.",
+    // Two weeks: longer than most holidays, shorter than the margin of renewal tools.
+    alarm: { forMs: 0, isOwn: true, limit: 14, limitName: "days" },
+    find: (facts, days) => {
+      if (facts.target.certificate === undefined) return undefined;
+      const { subject, validUntilMs, names } = facts.target.certificate;
+      const leftMs = validUntilMs - facts.wallMs;
+      // A replica renews the certificate of the cluster's CA itself: see certificate-not-renewed.
+      return onlyIf(
+        !names.includes(CONTROL_PLANE_NAME) && leftMs > 0 && leftMs < days * DAY_MS,
+        () => ({
+          subject: subjectOf(facts),
+          what: `The certificate of ${subject} expires in ${formatDuration(leftMs)}, at ${day(validUntilMs)} UTC.`,
+          fix: RENEW,
+        }),
+      );
+    },
+  },
+];
