@@ -111,6 +111,23 @@ test("a restart repeats nothing, and resolves what ended meanwhile", async () =>
   expect(channel.told).toEqual([`+${ORDERS}`, `-${ORDERS}`]);
 });
 
+test("a root near its expiry is reported before the first look, and starts no alarm yet", () => {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock);
+  const facts = () => ({
+    rootExpiresAtMs: clock.wallMs() + 3_600_000,
+    isOwnRoot: false,
+    bearerTokens: [],
+    unrenewed: [],
+  });
+  vi.spyOn(plane.admin, "ca", "get").mockReturnValue({ facts, clonedIds: [], sharedHolders: [] });
+  const { alarms } = watchOver(plane, new TestChannel(), { clock });
+  expect(alarms.problems).toContainEqual(
+    expect.objectContaining({ rule: "ca-expires-soon", isPresent: true }),
+  );
+  expect(alarms.alarms).toEqual([]);
+});
+
 /** Two replicas with one alarm channel; a test says which one leads. */
 function aWatchedPair() {
   const pair = new ReplicaPair();

@@ -82,6 +82,7 @@ export class Alarms {
   /** The keys in the memory. */
   #saved = "";
   #ownProblems: readonly Problem[] = [];
+  #hasLooked = false;
   isSending = false;
 
   constructor(options: AlarmsOptions) {
@@ -125,7 +126,10 @@ export class Alarms {
   }
 
   get problems(): AlarmBook<MeshFacts>["problems"] {
-    return this.#book.problems;
+    // A check in the first seconds must not miss what only the alarms find.
+    return this.#hasLooked
+      ? this.#book.problems
+      : this.#book.preview(this.#collector.facts([], []));
   }
 
   /** @returns how to stop */
@@ -157,6 +161,7 @@ export class Alarms {
     const { problems, unjudged } = this.#book.judge(facts);
     this.#ownProblems = problems.filter(({ rule }) => OWN_RULES.has(rule));
     this.#book.observe({ problems: [...problems, ...heard], unjudged }, nowMs, wallMs);
+    this.#hasLooked = true;
     const wasSending = this.isSending;
     this.isSending = this.#sender.isThis(plane.admin.cluster());
     if (this.isSending && !wasSending) this.#takeOver(nowMs);

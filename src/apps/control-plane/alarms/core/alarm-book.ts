@@ -77,6 +77,13 @@ export class AlarmBook<Facts> {
     });
   }
 
+  /** The problems in these facts, without recording them. */
+  preview(facts: Facts): AlarmBook<Facts>["problems"] {
+    const book = new AlarmBook(this.#options);
+    book.observe(book.judge(facts), 0, 0);
+    return book.problems;
+  }
+
   /** Applies the rules that are on. */
   judge(facts: Facts): Findings {
     const problems: Problem[] = [];
