@@ -42,10 +42,8 @@ type Listed = ServiceFacts & { readonly instances: readonly InstanceFacts[] };
 function ofInstances(
   find: (service: Listed, facts: MeshFacts) => readonly Omit<Found, "subject">[],
 ): Rule["find"] {
-  return ofServices((service, facts) => {
-    const { instances } = service;
-    return instances === undefined ? [] : find({ ...service, instances }, facts);
-  });
+  const isListed = (service: ServiceFacts): service is Listed => service.instances !== undefined;
+  return ofServices((service, facts) => (isListed(service) ? find(service, facts) : []));
 }
 
 /** A finding, without its subject. */

@@ -20,8 +20,13 @@ export function findingsPage(
   const check = async () => {
     const facts = meshFacts(plane, alarms());
     const pace = new Pace();
-    for (const service of facts.services ?? []) {
-      await pace.each([service], () => service.instances, service.instanceCount * INSTANCE_COST);
+    for (const service of facts.services) {
+      // Reads the costly facts in turns, so that judging is short.
+      await pace.each(
+        [service],
+        () => [service.instances, service.callers],
+        service.instanceCount * INSTANCE_COST,
+      );
     }
     return judge(FINDING_RULES, facts).findings;
   };

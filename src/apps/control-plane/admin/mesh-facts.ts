@@ -1,4 +1,5 @@
 import type { AlarmReport } from "../../../api/alarms.ts";
+import type { ServiceCallers } from "../../../api/callers.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
 import type {
   InstanceFacts,
@@ -27,19 +28,22 @@ export interface JudgedPlane {
   readonly rights: Rights;
 }
 
+type OwnServiceFacts = ServiceFacts & { readonly callers: ServiceCallers };
+
 /** The mesh as this replica knows it. Costly facts are getters, so the alarms pay only for what their rules read. */
 export function meshFacts(
   plane: JudgedPlane,
   alarms: AlarmReport | undefined,
   measure?: (service: RegisteredService) => ServiceMeasures,
-): MeshFacts {
-  const { admin, replica, discovery, traffic, rights } = plane;
+): Omit<MeshFacts, "services"> & { readonly services: readonly OwnServiceFacts[] } {
+  const { admin, replica } = plane;
   const server = Object.assign(admin.resources(), admin.status());
   const listened = server.listeners.find(({ name }) => name === "grpc")?.address ?? DEFAULT_ADDRESS;
   const address = listened.replace(/^(0\.0\.0\.0|\[::\])/, "127.0.0.1");
   const { certificateExpiresAtMs: validUntilMs } = admin.counts();
-  const services = [...replica.registry.services.values()];
-  let callers: MeshFacts["callers"];
+  const services = Array.from(replica.registry.services.values(), (one) =>
+    serviceFacts(plane, one, measure?.(one)),
+  );
   return {
     cliVersion: server.softwareVersion,
     wallMs: server.wallMs,
@@ -54,13 +58,10 @@ export function meshFacts(
     server,
     cluster: admin.cluster(),
     agents: admin.allAgents(),
-    services: services.map((service) => serviceFacts(plane, service, measure?.(service))),
+    services,
     alarms,
     get callers() {
-      callers ??= services.map(({ key }) =>
-        serviceCallers(key, discovery, traffic, rights.rules?.mode),
-      );
-      return callers;
+      return services.map(({ callers }) => callers);
     },
     clonedReplicaIds: admin.ca?.clonedIds,
     sharedHolders: admin.ca?.sharedHolders,
@@ -68,11 +69,12 @@ export function meshFacts(
 }
 
 function serviceFacts(
-  { replica, discovery, weights }: JudgedPlane,
+  { replica, discovery, traffic, weights, rights }: JudgedPlane,
   { key, namespace, name, defaults, records, states, hasConflictingDefaults }: RegisteredService,
   measured: ServiceMeasures | undefined,
-): ServiceFacts {
+): OwnServiceFacts {
   let instances: InstanceFacts[] | undefined;
+  let callers: ServiceCallers | undefined;
   return {
     namespace,
     name,
@@ -83,6 +85,10 @@ function serviceFacts(
     healthyCount: states.healthy,
     hasConflictingDefaults,
     measured,
+    get callers() {
+      callers ??= serviceCallers(key, discovery, traffic, rights.rules?.mode);
+      return callers;
+    },
     get instances() {
       instances ??= Array.from(records.values(), (record) => ({
         instance: record.instance,
