@@ -1,4 +1,5 @@
 import { availableParallelism } from "node:os";
+import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { PlainLineReporter } from "./test/support/plain-line-reporter.ts";
 import { PROJECTS } from "./test/support/test-projects.ts";
@@ -27,9 +28,17 @@ const computing = { ...shared, experimental: { viteModuleRunner: false, nodeLoad
 
 const long = { testTimeout: 3 * testTimeout, hookTimeout: 3 * testTimeout };
 
-/** Set by runtimes.test.ts, which runs other tests with another version of that package. */
+/** Set by runtimes.full.test.ts, which runs other tests with another version of that package. */
 const undici = process.env["WEIR_TEST_UNDICI"];
-const resolve = { alias: undici === undefined ? {} : { undici } };
+const resolve = {
+  alias: [
+    {
+      find: /^.*\/io\/release-memory\.ts$/,
+      replacement: join(import.meta.dirname, "test/support/keep-memory.ts"),
+    },
+    ...(undici === undefined ? [] : [{ find: "undici", replacement: undici }]),
+  ],
+};
 
 /** One project for each layer of tests; test/support/test-projects.ts says which files each has. */
 export default defineConfig({
@@ -43,8 +52,8 @@ export default defineConfig({
       { test: { name: "simulation", ...PROJECTS.simulation, ...computing, ...long } },
       { resolve, test: { name: "integration", ...PROJECTS.integration, ...shared, ...waiting } },
       { resolve, test: { name: "isolated", ...PROJECTS.isolated, ...patient, ...waiting } },
-      { test: { name: "e2e", ...PROJECTS.e2e, ...shared, ...waiting, ...long } },
-      { test: { name: "full", ...PROJECTS.full, ...patient, ...waiting, ...long } },
+      { resolve, test: { name: "e2e", ...PROJECTS.e2e, ...shared, ...waiting, ...long } },
+      { resolve, test: { name: "full", ...PROJECTS.full, ...patient, ...waiting, ...long } },
     ],
     coverage: {
       provider: "v8",

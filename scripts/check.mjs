@@ -1,5 +1,5 @@
 /**
- * `npm run check` runs all checks that take half a minute together. It continues after a failed step, and ends
+ * `npm run check` runs the static checks and the unit tests. It continues after a failed step, and ends
  * with a list of the failed ones.
  */
 import { fileURLToPath } from "node:url";

@@ -4,7 +4,7 @@ import type { Stage } from "../e2e/harness/stage.ts";
 export interface Client {
   /** With its version: `python-consul 1.1.0`. */
   readonly name: string;
-  /** Small and quick enough for `npm test`. */
+  /** Small and quick enough for CI. */
   readonly isSmall: boolean;
   /**
    * Installs the client in the stage's directory, starts a control plane, and lets the client register, discover, see a change, and

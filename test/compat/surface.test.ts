@@ -30,7 +30,7 @@ describe("nothing that was recorded is removed or changed:", () => {
   });
 
   test.skipIf(findNatsServer() === undefined)(
-    "JSON of commands and admin pages, and metrics",
+    "JSON of commands and admin pages, and metrics [full]",
     { timeout: 300_000 },
     async () => {
       const mesh = await sampleMesh();

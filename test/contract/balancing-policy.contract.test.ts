@@ -86,7 +86,7 @@ describe.each(POLICY_NAMES)("%s", (name) => {
     expect(run(42)).toEqual(run(42));
   });
 
-  test("works on through every shrinking, growing and replacing update", () => {
+  test("works on through every shrinking, growing and replacing update [full]", () => {
     fc.assert(
       fc.property(
         fc.array(fc.uniqueArray(fc.nat(19), { maxLength: 20 }), { minLength: 1, maxLength: 8 }),

@@ -18,7 +18,7 @@ const FILES = ["envoy", "xds"].flatMap((folder) =>
     .map((name) => `${folder}/${name}`),
 );
 
-/** Newer than that copy. Envoy itself judges these, in test/e2e/xds/envoy-policies.test.ts. */
+/** Newer than that copy. Envoy itself judges these, in test/e2e/xds/envoy-policies.full.test.ts. */
 const NEWER = [
   "envoy.extensions.upstreams.http.v3.HttpProtocolOptions: hash_policy = 10 LABEL_REPEATED TYPE_MESSAGE HashPolicy",
 ];

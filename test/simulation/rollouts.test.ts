@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { NEW_VERSIONS, simulateRollouts } from "./simulated-rollout.ts";
 
-test("of 1,000 good versions, at most 1 % are rolled back, and nearly all are promoted in time", () => {
+test("of 1,000 good versions, at most 1 % are rolled back, and nearly all are promoted in time [full]", () => {
   const { promoted = 0, "rolled-back": rolledBack = 0 } = simulateRollouts(
     1_000,
     NEW_VERSIONS.good,

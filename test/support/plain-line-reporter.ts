@@ -1,15 +1,32 @@
-import type { Reporter, TestModule } from "vitest/node";
+import { appendFileSync } from "node:fs";
+import type { Reporter, TestModule, Vitest } from "vitest/node";
 
 /**
  * Prints `N passed, N failed, N skipped` as the last line. A file that fails without a failed test, because
  * it cannot be loaded or its set-up fails, counts as one failure, and so does an error outside of any test.
+ * Tests that `--testNamePattern` leaves out do not count.
  */
 export class PlainLineReporter implements Reporter {
+  #chosen: RegExp | undefined;
+
+  onInit({ config }: Vitest): void {
+    this.#chosen = config.testNamePattern;
+  }
+
+  /** scripts/test.mjs names the slowest files of all its runs. */
+  onTestModuleEnd(module: TestModule): void {
+    const path = process.env["WEIR_TEST_DURATIONS"];
+    if (path) appendFileSync(path, `${module.diagnostic().duration} ${module.relativeModuleId}\n`);
+  }
+
   onTestRunEnd(modules: readonly TestModule[], unhandled: readonly unknown[]): void {
     const count = { passed: 0, failed: unhandled.length, skipped: 0, pending: 0 };
     for (const module of modules) {
       const failedBefore = count.failed;
-      for (const test of module.children.allTests()) count[test.result().state]++;
+      for (const test of module.children.allTests()) {
+        const { state } = test.result();
+        if (state !== "skipped" || this.#chosen?.test(test.fullName) !== false) count[state]++;
+      }
       if (module.state() === "failed" && count.failed === failedBefore) count.failed++;
     }
     const skipped = count.skipped + count.pending;

@@ -1,8 +1,12 @@
+import { join } from "node:path";
 import { builtProgram } from "./built-program.ts";
 import { RunningProcess } from "./running-process.ts";
 
 /** The command, bundled from the current sources. */
 export const MAIN = builtProgram();
+
+/** Saves a fifth of each start. It is removed with its build. */
+const COMPILE_CACHE = join(MAIN, "../../../../compile-cache");
 
 /** A `weir` process of a test. */
 export class WeirProcess extends RunningProcess {
@@ -17,7 +21,7 @@ export class WeirProcess extends RunningProcess {
   ) {
     super(process.execPath, [script, ...args], {
       ...(cwd === undefined ? {} : { cwd }),
-      env: { PATH: process.env["PATH"], ...env },
+      env: { PATH: process.env["PATH"], NODE_COMPILE_CACHE: COMPILE_CACHE, ...env },
     });
   }
 }

@@ -138,7 +138,7 @@ test("of names that do not exist, the one that was requested least recently is f
   expect(forgotten).toEqual(["s3", "s4", "s1"]);
 });
 
-test("with `*`, names that the server never lists make room for services that come", async () => {
+test("with `*`, names that the server never lists make room for services that come [full]", async () => {
   const { table, clock } = tableWith({ wantsAll: true });
   const answers = Array.from({ length: MAX_SERVICES }, (_, i) =>
     table.waitFor("default", `guess-${i}`, 1_000),

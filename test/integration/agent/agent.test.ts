@@ -159,7 +159,7 @@ test("a drain is safe only when the agent's last request to the instance is over
   expect(bodies.every((answer) => answer.body === "one" || answer.body === "two")).toBe(true);
 });
 
-test("a server that restarts empty takes nothing away while it is not settled", async () => {
+test("a server that restarts empty takes nothing away while it is not settled [full]", async () => {
   const listen = `127.0.0.1:${await freePort()}`;
   const first = await aServer({ listen });
   const application = await anApplication("one");

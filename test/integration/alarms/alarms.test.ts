@@ -65,7 +65,7 @@ test("an instance that dies is one alarm, which its return resolves", async () =
 }, 180_000);
 
 describe.skipIf(findNatsServer() === undefined)("in a cluster", () => {
-  test("one replica tells people, and the next leader goes on", async () => {
+  test("one replica tells people, and the next leader goes on [full]", async () => {
     const { alarms, messages, told } = await aWebhook();
     const { port } = await natsServer({ hasJetStream: true });
     const nats = `nats://127.0.0.1:${port}`;

@@ -114,7 +114,7 @@ test.each([
     start: async (name: string, delayMs: number) =>
       inboundTo(await aGrpcServer(name, delayMs), "grpc"),
   },
-])("gRPC's weighted_round_robin prefers the quicker of $what", async ({ start }) => {
+])("gRPC's weighted_round_robin prefers the quicker of $what [full]", async ({ start }) => {
   const ports = [await start("slow", 50), await start("quick", 1)];
   // Both must have answered before weights count: docs/findings/grpc-js-weighted-round-robin-newcomer.sh.
   const policy = { weighted_round_robin: { blackout_period: "2s", weight_update_period: "0.1s" } };

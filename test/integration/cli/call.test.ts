@@ -80,7 +80,7 @@ test("the files that describe a service do as well, with the same JSON", async (
   expect(second).toEqual(first);
 });
 
-test("a stream is printed as it comes, until the deadline", async () => {
+test("a stream is printed as it comes, until the deadline [full]", async () => {
   const { exit, weir: process } = await weir(
     ...["call", "plane", "grpc.health.v1.Health/Watch", "-o", "json", "--timeout", "10s"],
   );

@@ -137,7 +137,7 @@ test("services that disagree, are alone, are backups, weigh nothing, or serve no
   expect(run.ids).toContain("no-agents");
 });
 
-test("a fleet that goes silent freezes expiry, and the instances that are silent are named", async () => {
+test("a fleet that goes silent freezes expiry, and the instances that are silent are named [full]", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
   // At once: one that came a second before the others would expire before they count as silent.
@@ -157,7 +157,7 @@ test("a fleet that goes silent freezes expiry, and the instances that are silent
   expect(run.of("lease-overdue")).toContain("4 of 4 silent");
 });
 
-test("agents that reject, are silent, are two in one, are old, or went without a word", async () => {
+test("agents that reject, are silent, are two in one, are old, or went without a word [full]", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
   await api.put({ id: "a" });

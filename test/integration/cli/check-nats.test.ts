@@ -102,7 +102,7 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     await expect.poll(found, { timeout: LIMIT_MS }).toEqual(["jetstream-off"]);
   });
 
-  test("two replicas that are well, and one of them killed", async () => {
+  test("two replicas that are well, and one of them killed [full]", async () => {
     const nats = await natsServer({ hasJetStream: true });
     const [here, there] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
     const one = await aReplica("one", nats.url, { listen: here, advertise: here });

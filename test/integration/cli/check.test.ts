@@ -91,7 +91,7 @@ test("the admin port given for the gRPC port", async () => {
   expect(run.of("control-plane-not-grpc")).toContain("is an admin port of Weir");
 });
 
-test("a server that says nothing hangs", async () => {
+test("a server that says nothing hangs [full]", async () => {
   const address = await aStranger(() => undefined);
   expect((await weirCheck("--server", address)).of("control-plane-hangs")).toContain("no answer");
 });

@@ -47,7 +47,7 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
     expect(await first.write("again", (revision ?? 0) + 1)).toBeUndefined();
   });
 
-  test("lacks a quorum on a server that is left alone, and not on one without JetStream", async () => {
+  test("lacks a quorum on a server that is left alone, and not on one without JetStream [full]", async () => {
     const [first, ...others] = await natsCluster();
     if (first === undefined) throw new Error("no server");
     const [cell, plain] = [cellAt(first, 3), cellAt(await natsServer())];

@@ -90,7 +90,7 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
     }
   });
 
-  test("a capture of everything that was said, played back twice, brings no instance back", async () => {
+  test("a capture of everything that was said, played back twice, brings no instance back [full]", async () => {
     const server = await natsServer();
     const replicas = await two(server);
     const { bus, heard } = await stranger(server);
@@ -116,7 +116,7 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
     expect(replicas.map((replica) => replica.view())).toEqual([after, after]);
   });
 
-  test("what a replica said in its former life is no news of it", async () => {
+  test("what a replica said in its former life is no news of it [full]", async () => {
     const server = await natsServer();
     const [one, other] = await two(server);
     const { bus, heard } = await stranger(server);
@@ -183,7 +183,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     expect(removalsIn(agent)).toBe(0);
   });
 
-  test("a server that is frozen for a minute costs no instance, and what was sent meanwhile arrives", async () => {
+  test("a server that is frozen for a minute costs no instance, and what was sent meanwhile arrives [full]", async () => {
     const server = await natsServer();
     const more = { clock: fastClock(FAST), pingIntervalMs: 150, dialTimeoutMs: 2_000 };
     const replicas = await two(server, more);
@@ -232,7 +232,7 @@ describe.skipIf(findNatsServer() === undefined)("a wall clock", () => {
     { what: "an hour late", aheadMs: -HOUR_MS },
     { what: "an hour ahead", aheadMs: HOUR_MS },
   ])(
-    "that is $what on one replica of three ends nothing, and all instances are served everywhere",
+    "that is $what on one replica of three ends nothing, and all instances are served everywhere [full]",
     async ({ aheadMs }) => {
       const { off, right } = await withClockOff(aheadMs);
       const agents = [off, ...right].map(({ plane }) => new TestAgent(plane, "agent-1").watch());

@@ -162,7 +162,7 @@ test("a wait ends when more requests stand behind it than are read", async () =>
   expect(String((await once(socket, "data"))[0])).toContain("<wait >");
 });
 
-test("slow and idle clients are sent away, and one that waits for its answer is not", async () => {
+test("slow and idle clients are sent away, and one that waits for its answer is not [full]", async () => {
   const { send, first } = await aPort({ timeouts: { idleMs: 1_500, requestMs: 1_000 } });
   const waiting = send(get("/wait"));
   await first();

@@ -63,7 +63,7 @@ test("any replica issues, a token counts once across them, and no key crosses NA
   expect(heard.filter((text) => text.includes(key) || text.includes("PRIVATE KEY"))).toEqual([]);
 }, 180_000);
 
-test("a client of NATS can write neither rights nor the CA", async () => {
+test("a client of NATS can write neither rights nor the CA [full]", async () => {
   const { cluster, bucket } = await twoReplicas("strict");
   const spec = { grants: [{ to: ["caller/anonymous"], verbs: ["list"], on: ["*"] }] };
   const value = {
@@ -90,7 +90,7 @@ test("a client of NATS can write neither rights nor the CA", async () => {
   expect((await cluster.api().status()).policyStore?.problem).toContain("Weir did not write");
 }, 180_000);
 
-test("strict waits for every replica, and keeps what those that had not joined wrote", async () => {
+test("strict waits for every replica, and keeps what those that had not joined wrote [full]", async () => {
   const { cluster, second, flags, token } = await twoReplicas("permissive", false);
   const policy = { kind: "Policy", namespace: "default", name: "orders" };
   const spec = JSON.stringify({ balancing: "round_robin" });
@@ -120,7 +120,7 @@ test("strict waits for every replica, and keeps what those that had not joined w
   );
 }, 180_000);
 
-test("a revoked replica cannot open the next root, and a second init is named", async () => {
+test("a revoked replica cannot open the next root, and a second init is named [full]", async () => {
   const { nats, cluster, second } = await twoReplicas("strict");
   const { replicas } = await cluster.api().identity.getAuthority({});
   const name = replicas.find(({ replicaId }) => replicaId === "two")?.holder ?? "";
@@ -152,7 +152,7 @@ test("a revoked replica cannot open the next root, and a second init is named", 
   expect((await cluster.api().identity.getAuthority({})).problem).toBe("");
 }, 180_000);
 
-test("a replica without the CA serves no caller, and a copy of another one is named and changes nothing", async () => {
+test("a replica without the CA serves no caller, and a copy of another one is named and changes nothing [full]", async () => {
   const { nats, cluster, second, bucket } = await twoReplicas("strict");
   const emptied = await replicaIn(join(cluster.folder, "empty"), {
     nats: nats.url,

@@ -101,7 +101,7 @@ test("during a rotation, a member that has not heard of it talks with one that h
   );
 });
 
-test("a member and a token that slept through two rotations find their way back", async () => {
+test("a member and a token that slept through two rotations find their way back [full]", async () => {
   const cluster = await secureCluster();
   const sleeper = await cluster.member("service", ORDERS);
   const token = await cluster.token("service", [ORDERS]);
@@ -149,7 +149,7 @@ test("a CA with name constraints and a long chain works with the names that it p
   await isBack(cluster, await cluster.member("service", ORDERS));
 }, 120_000);
 
-test("a CA that cannot be used is refused with the reason", async () => {
+test("a CA that cannot be used is refused with the reason [full]", async () => {
   const cluster = await secureCluster();
   const good = ownCa();
   const refusals = [
@@ -166,7 +166,7 @@ test("a CA that cannot be used is refused with the reason", async () => {
     await expect(rotate(cluster, "root", own)).rejects.toThrow(reason);
 }, 120_000);
 
-test("a root that has expired is replaced on the replica's machine, and members come back by themselves", async () => {
+test("a root that has expired is replaced on the replica's machine, and members come back by themselves [full]", async () => {
   const key = newKey();
   const notAfterMs = Date.now() + 8_000;
   const cert = await signCertificate({

@@ -52,7 +52,7 @@ test.each([
   });
 });
 
-test("another CA, a name that is not the server's, and plaintext: why, in words", async () => {
+test("another CA, a name that is not the server's, and plaintext: why, in words [full]", async () => {
   const { address, tls, token } = await guarded({ names: "DNS:elsewhere" });
   const stranger = new TestCa(scratchFolder(), "stranger");
   const cases = [

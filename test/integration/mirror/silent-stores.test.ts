@@ -51,7 +51,7 @@ test("a ZooKeeper that stops answering is noticed, although pings still leave", 
 }, 60_000);
 
 test.skipIf(!hasEtcd)(
-  "a watch ends when its etcd member has lost the others",
+  "a watch ends when its etcd member has lost the others [full]",
   async () => {
     const urls = async () => `http://127.0.0.1:${await freePort()}`;
     const members = [];

@@ -36,7 +36,7 @@ test("a single server's backup restores it, and never replaces state or takes a 
 });
 
 describe.skipIf(findNatsServer() === undefined)("a cluster", () => {
-  test("waits for the agents of every replica; after a total loss, its backup brings everything back", async () => {
+  test("waits for the agents of every replica; after a total loss, its backup brings everything back [full]", async () => {
     const nats = await natsServer({ hasJetStream: true });
     const terminal = aTerminal();
     const { run, write, folder } = terminal;

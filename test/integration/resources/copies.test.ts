@@ -65,7 +65,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
     },
   );
 
-  test("a stream that three made at once is the same one after every election and restart", async () => {
+  test("a stream that three made at once is the same one after every election and restart [full]", async () => {
     const servers = await natsCluster();
     const urls = servers.map(({ url }) => url);
     const stores = servers.map((server) =>

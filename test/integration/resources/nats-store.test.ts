@@ -133,7 +133,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     });
   });
 
-  test("of three servers one may go; without two of them nothing is written, and all is read", async () => {
+  test("of three servers one may go; without two of them nothing is written, and all is read [full]", async () => {
     const servers = await natsCluster();
     const [one, two, three] = servers;
     if (one === undefined || two === undefined || three === undefined)

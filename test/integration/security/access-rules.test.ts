@@ -97,7 +97,7 @@ test("an open WebSocket is judged again when the rules change", async () => {
   await Promise.all([closed(socket), mesh.apply("Access", ONLY_WEB)]);
 });
 
-test("rules and the inbound port hold from the disk without a control plane, and without either nothing passes", async () => {
+test("rules and the inbound port hold from the disk without a control plane, and without either nothing passes [full]", async () => {
   const { port } = await aServer(echo);
   const { mesh, orders, web, carts, inbound } = await twoCallers(port);
   await mesh.apply("Access", ONLY_WEB);

@@ -28,18 +28,18 @@ test.each(FLEETS)("%s gives equal instances their weight's share", (policy, flee
   expect(breaches(sharesFollowWeights, policy, fleets)).toEqual([]);
 });
 
-test.each(FLEETS)("%s rewards no refusal and no failure", (policy, fleets) => {
+test.each(FLEETS)("%s rewards no refusal and no failure [full]", (policy, fleets) => {
   expect(breaches(errorsAreNotRewarded, policy, fleets)).toEqual([]);
 });
 
-test.each(FLEETS)("%s starves no instance for one bad response", (policy, fleets) => {
+test.each(FLEETS)("%s starves no instance for one bad response [full]", (policy, fleets) => {
   expect(breaches(oneSampleStarvesNothing, policy, fleets)).toEqual([]);
 });
 
-test.each(FLEETS)("%s returns to an instance that has recovered", (policy, fleets) => {
+test.each(FLEETS)("%s returns to an instance that has recovered [full]", (policy, fleets) => {
   expect(breaches(recoveredInstanceReturns, policy, fleets)).toEqual([]);
 });
 
-test("adaptive is never clearly worse than weighted round robin", () => {
+test("adaptive is never clearly worse than weighted round robin [full]", () => {
   expect(breaches(noWorseThanRoundRobin, "adaptive", 30)).toEqual([]);
 });
