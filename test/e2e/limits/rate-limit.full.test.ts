@@ -1,0 +1,11 @@
+import { expect, test } from "vitest";
+import { findNatsServer } from "../../support/nats-server.ts";
+import { SMALL_SCALE } from "../harness/scale.ts";
+import { rateLimit } from "./rate-limit.ts";
+
+test("agents at three replicas share one rate, also when the demand shifts and the control plane dies", async (context) => {
+  context.skip(findNatsServer() === undefined, "nats-server is not installed");
+  const { result, shortfalls } = await rateLimit(SMALL_SCALE, () => undefined);
+  expect(shortfalls).toEqual([]);
+  expect(result.figures).toMatchObject({ failed: 0, refused_below_limit: 0 });
+});

@@ -1,0 +1,14 @@
+import { expect, test } from "vitest";
+import { findNatsServer } from "../../support/nats-server.ts";
+import { SMALL_SCALE } from "../harness/scale.ts";
+import { registryFailover, traefikBinary } from "./registry-failover.ts";
+
+test("Traefik follows Consul's checks after the replica that ran them is killed, and no request fails", async (context) => {
+  context.skip(findNatsServer() === undefined, "nats-server is not installed");
+  // Optional also in CI, because the set-up does not install micromamba.
+  const failure = await traefikBinary().then(() => undefined, String);
+  context.skip(failure !== undefined, failure);
+  const { result, shortfalls } = await registryFailover(SMALL_SCALE, () => undefined);
+  expect(shortfalls).toEqual([]);
+  expect(result.figures).toMatchObject({ failed: 0, wrong_lists: 0 });
+});

@@ -1,0 +1,11 @@
+import { expect, test } from "vitest";
+import { findNginx } from "../../support/nginx.ts";
+import { SMALL_SCALE } from "../harness/scale.ts";
+import { soak } from "./soak.ts";
+
+test("service names that come and go under load leave no heap larger", async (context) => {
+  context.skip(findNginx() === undefined, "nginx is not installed");
+  const { result, shortfalls } = await soak(SMALL_SCALE, () => undefined);
+  expect(shortfalls).toEqual([]);
+  expect(result.figures).toMatchObject({ names: SMALL_SCALE.soakNames, failed: 0 });
+});

@@ -1,0 +1,18 @@
+import { expect, test } from "vitest";
+import { findHaproxy } from "../../support/haproxy.ts";
+import { findNatsServer } from "../../support/nats-server.ts";
+import { findNginx } from "../../support/nginx.ts";
+import { envoyBinary } from "../harness/envoy-binary.ts";
+import { pythonPrograms } from "../harness/grpc-programs.ts";
+import { needs } from "../harness/needs.ts";
+import { SMALL_SCALE } from "../harness/scale.ts";
+import { weights } from "./weights.ts";
+
+test("every kind of client follows the weights that are set, and a slow instance loses weight by itself", async (context) => {
+  const tools = [findNatsServer(), findNginx(), findHaproxy()];
+  context.skip(tools.includes(undefined), "nats-server, nginx or haproxy is not installed");
+  await needs(context, pythonPrograms, envoyBinary);
+  const { result, shortfalls } = await weights(SMALL_SCALE, () => undefined);
+  expect(shortfalls).toEqual([]);
+  expect(result.figures).toMatchObject({ failed: 0 });
+});
