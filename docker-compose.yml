@@ -30,7 +30,7 @@ x-hardened: &hardened
 x-nats: &nats
   <<: *hardened
   image: weir-nats:local
-  # Without this, a server refuses new routes for up to two minutes after a network failure: docs/operating.md.
+  # Without this, a server refuses new routes for up to two minutes after a network failure: docs/nats.md.
   sysctls:
     net.ipv4.tcp_retries2: 5
   build:

@@ -13,12 +13,12 @@ import { scratchFolder } from "../../support/scratch-folder.ts";
 import { fencesIn } from "../../support/text-fences.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 
-/** docs/operating.md: every configuration of NATS that it shows, with replicas that it lets in. */
+/** docs/nats.md: every configuration of NATS that it shows, with replicas that it lets in. */
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 25_000;
 
-const DOC = "docs/operating.md";
+const DOC = "docs/nats.md";
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
@@ -110,7 +110,7 @@ function fileOf(content: string): string {
   return path;
 }
 
-describe.skipIf(findNatsServer() === undefined)("the configurations of docs/operating.md", () => {
+describe.skipIf(findNatsServer() === undefined)("the configurations of docs/nats.md", () => {
   test("user and password, with just the permissions that are shown", async () => {
     const nats = await natsWith(withPermissions(documented("nats", "password")));
     const files = {
