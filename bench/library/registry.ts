@@ -32,7 +32,7 @@ export async function registerServers(
       leaseMs: LEASE_MS,
     };
     const defaults = { protocol, policy: "" };
-    await api.register({ instance, defaults, leaseToken: new Uint8Array() });
+    await api.registry.register({ instance, defaults, leaseToken: new Uint8Array() });
   }
   api.close();
 }

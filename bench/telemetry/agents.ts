@@ -23,7 +23,7 @@ async function open({ address, agents }: Order): Promise<void> {
   for (const service of SERVICES) {
     const registrationId = `${service}-process` as RegistrationId;
     const instance = anInstance({ id: service, service, leaseMs: 300_000, registrationId });
-    await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
   }
   for (let i = 0; i < agents; i++) {
     streams.push(openOne(address, `agent-${i}`));

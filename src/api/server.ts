@@ -1,6 +1,6 @@
 import type * as wire from "../gen/weir/v1/admin.ts";
+import { POLICY_STORE } from "../io/wire/policy.ts";
 import {
-  convert,
   count,
   flag,
   list,
@@ -9,6 +9,7 @@ import {
   named,
   optional,
   type ValueOf,
+  wallMillis,
 } from "./shape.ts";
 
 const LISTENER = message<wire.Listener>()({ tls: flag });
@@ -21,29 +22,23 @@ const PROCESS = message<wire.ProcessState>()({
   heapLimitBytes: count,
 });
 
-/** Without the resource store, which has a conversion of its own. */
-export const STATUS = message<Omit<wire.GetStatusResponse, "policyStore">>()({
+export const STATUS = message<wire.GetStatusResponse>()({
   epoch: count,
   version: count,
   settled: flag,
   uptime: millis,
   frozen: list(message<wire.FrozenScope>()({ frozenFor: millis })),
-  now: named(
-    "wallMs",
-    convert(
-      (now: Date | undefined) => now?.getTime() ?? 0,
-      (ms) => new Date(ms),
-    ),
-  ),
+  now: named("wallMs", wallMillis),
   draining: flag,
   usage: list(message<wire.Usage>()({})),
   listeners: list(LISTENER),
   stateDirectory: optional(STATE_DIRECTORY),
   process: optional(PROCESS),
+  policyStore: optional(POLICY_STORE),
 });
 
-/** What an older server does not report is `undefined` or 0. */
-export type StatusSummary = ValueOf<typeof STATUS>;
+/** Without the resource store. What an older server does not report is `undefined` or 0. */
+export type StatusSummary = Omit<ValueOf<typeof STATUS>, "policyStore">;
 
 export type ListenerState = ValueOf<typeof LISTENER>;
 

@@ -1,3 +1,4 @@
+import { MeshError } from "../core/model/mesh-error.ts";
 import type { Duration } from "../gen/google/protobuf/duration.ts";
 import { durationToMs, msToDuration } from "../io/wire/duration.ts";
 
@@ -117,6 +118,18 @@ export function optional<Wire, Value>({
   );
 }
 
+/** A value without which the response is useless. @param what completes "the response lacks ..." */
+export function required<Wire, Value>(
+  what: string,
+  { read, write }: Shape<Wire, Value | undefined>,
+): Shape<Wire, Value> {
+  return convert<Wire, Value>((wire) => {
+    const value = read(wire);
+    if (value !== undefined) return value;
+    throw new MeshError("PROTOCOL_VIOLATION", `the control plane's response lacks ${what}`);
+  }, write);
+}
+
 /** `settled` becomes `isSettled`. */
 export const flag = named("is*", same<boolean>());
 
@@ -135,12 +148,25 @@ export const optionalMillis = named(
   convert(durationToMs, (ms) => (ms === undefined ? undefined : msToDuration(ms))),
 );
 
+/** Milliseconds since 1970; 0 when it is absent. */
+export const wallMillis = named(
+  "*Ms",
+  convert(
+    (time: Date | undefined) => time?.getTime() ?? 0,
+    (ms) => new Date(ms),
+  ),
+);
+
+type Hyphenated<Text> = Text extends `${infer First}_${infer Rest}`
+  ? `${First}-${Hyphenated<Rest>}`
+  : Text;
+
 type Word<Key, Prefix extends string> = Key extends `${Prefix}_${infer Rest}`
-  ? Exclude<Lowercase<Rest>, "unspecified">
+  ? Exclude<Hyphenated<Lowercase<Rest>>, "unspecified">
   : never;
 
 /**
- * An enum as words: `MEMBER_STATE_ALIVE` becomes `alive`.
+ * An enum as words: `LEASE_RESULT_NOT_FOUND` becomes `not-found`.
  * @param fallback for `UNSPECIFIED`, and for values that only a newer server knows
  */
 export function choice<
@@ -153,11 +179,15 @@ export function choice<
   fallback: Fallback,
 ): Shape<Codes[keyof Codes], Word<keyof Codes, Prefix> | Fallback> {
   const known = Object.entries(codes).filter(([, code]) => code > 0);
-  const words = new Map(
-    known.map(([key, code]) => [code, key.slice(prefix.length + 1).toLowerCase()]),
-  );
+  const wordOf = (key: string) =>
+    key
+      .slice(prefix.length + 1)
+      .toLowerCase()
+      .replaceAll("_", "-");
+  const words = new Map(known.map(([key, code]) => [code, wordOf(key)]));
+  const byWord = new Map<unknown, number>(known.map(([key, code]) => [wordOf(key), code]));
   return convert(
     (code) => (words.get(code) ?? fallback) as Word<keyof Codes, Prefix> | Fallback,
-    (word) => (codes[`${prefix}_${word?.toUpperCase()}`] ?? 0) as Codes[keyof Codes],
+    (word) => (byWord.get(word) ?? 0) as Codes[keyof Codes],
   );
 }

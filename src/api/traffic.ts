@@ -8,6 +8,7 @@ import {
   named,
   optional,
   optionalMillis,
+  required,
   same,
   type ValueOf,
 } from "./shape.ts";
@@ -31,7 +32,7 @@ const traffic = optional(
 export const SERVICE_TRAFFIC = message<wire.ServiceFigures>()({ traffic });
 
 export const TRAFFIC_DETAIL = message<wire.GetTrafficResponse>()({
-  service: optional(SERVICE_TRAFFIC),
+  service: required("the service", optional(SERVICE_TRAFFIC)),
   instances: list(
     message<wire.InstanceFigures>()({
       state: convert(endpointStateFromWire, endpointStateToWire),

@@ -48,15 +48,17 @@ async function drained(
   };
   const openApi = (address: string) =>
     ({
-      async drain({ registrationId }, deadlineMs) {
-        asked.push(`${registrationId} at ${address}`);
-        const answer = answers[asked.length - 1] ?? waitsFor("in-flight");
-        if (answer instanceof MeshError) throw answer;
-        if (answer.outcome === "deadline") clock.advance(deadlineMs);
-        return answer;
+      registry: {
+        async drain({ lease, deadlineMs }) {
+          asked.push(`${lease?.registrationId} at ${address}`);
+          const answer = answers[asked.length - 1] ?? waitsFor("in-flight");
+          if (answer instanceof MeshError) throw answer;
+          if (answer.outcome === "deadline") clock.advance(deadlineMs);
+          return answer;
+        },
       },
       close: () => undefined,
-    }) as Partial<ControlPlaneApi> as ControlPlaneApi;
+    }) as ControlPlaneApi;
   if (local === undefined) throw new Error("the instance is wrong");
   let isOver = false;
   const report = drainInstance(plane, local, { clock, openApi }, 5_000).finally(() => {

@@ -59,7 +59,7 @@ async function ask(
   deadlineMs: number,
 ): Promise<DrainReport | "refused" | "away"> {
   try {
-    return await api.drain(lease, Math.max(1, deadlineMs));
+    return await api.registry.drain({ lease, deadlineMs: Math.max(1, deadlineMs) });
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     return isTransient(error) ? "away" : "refused";

@@ -13,8 +13,8 @@ function twoReplicas() {
 test("calls go to the first replica that responds, and stay there", async () => {
   const { one, two, api } = twoReplicas();
   one.failure = new MeshError("TIMEOUT", "frozen");
-  await api.evict(LEASE);
-  await api.traffic.list("shop");
+  await api.admin.evict({ lease: LEASE });
+  (await api.admin.listTraffic({ namespace: "shop" })).services;
   expect(one.calls).toEqual(["probe"]);
   expect(two.calls).toEqual(["probe", "evict a", "traffic shop"]);
   api.close();
@@ -23,10 +23,17 @@ test("calls go to the first replica that responds, and stay there", async () => 
 
 test("a read moves on when its replica dies between two calls", async () => {
   const { one, two, api } = twoReplicas();
-  await api.listAgents();
+  (await api.admin.listAgents({})).agents;
   one.failure = new MeshError("UNREACHABLE", "gone");
-  await api.listAgents();
+  (await api.admin.listAgents({})).agents;
   expect(two.calls).toEqual(["probe", "listAgents"]);
+});
+
+test("the list of callers is a read", async () => {
+  const { one, api } = twoReplicas();
+  one.admin.listCallers = () => Promise.reject(new MeshError("TIMEOUT", "frozen"));
+  const listed = await api.admin.listCallers({ namespace: "", service: "" });
+  expect(listed.services).toEqual([]);
 });
 
 test.each<[MeshErrorCode, boolean]>([
@@ -37,9 +44,9 @@ test.each<[MeshErrorCode, boolean]>([
   ["NOT_SYNCED", true],
 ])("a change that fails with %s is repeated elsewhere: %s", async (code, isRepeated) => {
   const { one, two, api } = twoReplicas();
-  one.evict = () => Promise.reject(new MeshError(code, "no"));
-  const outcome = await api.evict(LEASE).catch((error: MeshError) => error.code);
-  expect(outcome).toBe(isRepeated ? "r1" : code);
+  one.admin.evict = () => Promise.reject(new MeshError(code, "no"));
+  const outcome = await api.admin.evict({ lease: LEASE }).catch((error: MeshError) => error.code);
+  expect(outcome).toEqual(isRepeated ? { registrationId: "r1" } : code);
   expect(two.calls.includes("evict a")).toBe(isRepeated);
 });
 
@@ -47,7 +54,7 @@ test("when all fail, the error names each", async () => {
   const { one, two, api } = twoReplicas();
   one.failure = new MeshError("UNREACHABLE", "one is away; start it");
   two.failure = new MeshError("UNREACHABLE", "two is away; start it");
-  await expect(api.status()).rejects.toMatchObject({
+  await expect(api.admin.getStatus({})).rejects.toMatchObject({
     code: "UNREACHABLE",
     message: "one is away; two is away; start it",
   });

@@ -1,9 +1,69 @@
 import { MeshError } from "../core/model/mesh-error.ts";
 import { allFailed, isTransient } from "../core/model/transient-error.ts";
-import type { ControlPlaneApi } from "../ports/control-plane-api.ts";
+import type { ControlPlaneApi, ServiceApis } from "../ports/control-plane-api.ts";
 
-/** Methods whose repetition is harmless. Any other one may have been applied when its response was lost. */
-const REPEATABLE = /^(list|get|history|detail|explain|review|status|drain|undrain|wait|setWeight)/;
+/** Whether repeating a method is harmless. A change may have been applied although its response was lost. */
+const IS_REPEATABLE: {
+  readonly [Service in keyof ServiceApis]: Record<keyof ServiceApis[Service], boolean>;
+} = {
+  admin: {
+    evict: false,
+    getStatus: true,
+    getTraffic: true,
+    listAgents: true,
+    listAlarms: true,
+    listCallers: true,
+    listMembers: true,
+    listTraffic: true,
+  },
+  // Only the replica that created a backup has it.
+  backups: { createBackup: false, readBackup: false, repairStore: false },
+  discovery: { explain: true, resolve: true },
+  identity: {
+    createToken: false,
+    deleteToken: false,
+    getAuthority: true,
+    getRoots: true,
+    getTrust: true,
+    join: false,
+    listHolders: true,
+    renewCertificates: false,
+    revoke: false,
+    rotate: false,
+    setMode: false,
+  },
+  policies: {
+    applyPolicy: false,
+    deletePolicy: false,
+    getPolicy: true,
+    listPolicies: true,
+    listPolicyRevisions: true,
+    rollbackPolicy: false,
+  },
+  registry: {
+    deregister: false,
+    drain: true,
+    listInstances: true,
+    listServices: true,
+    register: false,
+    renew: true,
+    undrain: true,
+  },
+  resources: {
+    applyResources: false,
+    deleteResource: false,
+    getResource: true,
+    listResourceKinds: true,
+    listResourceRevisions: true,
+    listResources: true,
+    rollbackResource: false,
+    waitForResource: true,
+  },
+  rights: { getCaller: true, getVerdict: true, listUnidentifiedCalls: true },
+  rollouts: { changeRollout: false, getRollout: true, listRollouts: true, startRollout: false },
+  routes: { explainRoute: true, reviewRoute: true },
+  weights: { setWeight: true },
+};
 
 /** The replica refused the call without applying it. */
 const NOT_APPLIED: ReadonlySet<string> = new Set(["DRAINING", "NOT_SYNCED"]);
@@ -16,23 +76,20 @@ export function withFailover(replicas: readonly ControlPlaneApi[]): ControlPlane
   if (first === undefined) throw new MeshError("INVALID_ARGUMENT", "no control plane is named");
   if (replicas.length === 1) return first;
   const failover = new Failover(replicas);
-  // A proxy, so that every present and future method fails over, those of nested APIs too.
-  const forward = <Part extends object>(part: (api: ControlPlaneApi) => Part): Part =>
-    new Proxy(part(first), {
-      get(target, name: string) {
-        const member: unknown = Reflect.get(target, name);
-        if (name === "close") return () => void replicas.map((api) => api.close());
-        if (typeof member === "object")
-          return forward((api) => Reflect.get(part(api), name) as object);
-        if (typeof member !== "function") return member;
-        return (...args: unknown[]) =>
-          failover.call(
-            (api) => Reflect.apply(Reflect.get(part(api), name) as Call, part(api), args),
-            REPEATABLE.test(name),
-          );
-      },
-    });
-  return forward((api) => api);
+  const services = mapValues<Record<string, boolean>>(IS_REPEATABLE, (methods, service) =>
+    mapValues(methods, (isRepeatable, name) => (...args: unknown[]) => {
+      const call: Call = (api) => Reflect.get(Reflect.get(api, service), name)(...args);
+      return failover.call(call, isRepeatable);
+    }),
+  );
+  return { ...(services as ServiceApis), close: () => void replicas.map((api) => api.close()) };
+}
+
+function mapValues<Value>(
+  values: Readonly<Record<string, Value>>,
+  map: (value: Value, key: string) => unknown,
+): object {
+  return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, map(value, key)]));
 }
 
 class Failover {

@@ -50,7 +50,10 @@ export interface Target {
 
 export type AgentFacts = Omit<AgentSummary, "replicaId">;
 
-export type InstanceFacts = Omit<InstanceListing, "sessionId" | "registeredAtMs">;
+export type InstanceFacts = Omit<
+  InstanceListing,
+  "sessionId" | "operatorRevision" | "isUnannounced" | "registeredAtMs"
+>;
 
 export interface ServiceFacts extends ServiceSummary {
   /** `undefined` when there were too many services to list each. */

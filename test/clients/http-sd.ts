@@ -19,6 +19,6 @@ async function run(stage: Stage): Promise<void> {
   await expectSoon("the targets", [`127.0.0.1:${ORDERS_PORT}`], targets);
   await register(api, "127.0.0.1", new Map([["metrics", ":9100"]]));
   await expectSoon("the targets after a change", ["127.0.0.1:9100"], targets);
-  await api.deregister(leaseOf("127.0.0.1"));
+  await api.registry.deregister({ lease: leaseOf("127.0.0.1") });
   await expectSoon("the targets after the last one left", [], targets);
 }

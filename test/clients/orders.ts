@@ -21,7 +21,11 @@ export async function aServer(stage: Stage, flags: readonly string[]): Promise<C
   stage.weir("server", ["server", ...own, ...flags]);
   const api = connectApi(listen);
   stage.onClose(async () => api.close());
-  await waitUntil("the server answers", WITHIN_MS, async () => (await api.status()).isSettled);
+  await waitUntil(
+    "the server answers",
+    WITHIN_MS,
+    async () => (await api.admin.getStatus({})).isSettled,
+  );
   return api;
 }
 
@@ -40,10 +44,10 @@ export async function changeOrders(
   stage.note("it found an instance");
   // As many as before: some clients only count them.
   await register(api, b);
-  await api.deregister(leaseOf(a));
+  await api.registry.deregister({ lease: leaseOf(a) });
   await expectSoon("the client's addresses after a replacement", [`${b}:${ORDERS_PORT}`], seen);
   await register(api, c);
-  await api.drain(leaseOf(b), 0);
+  await api.registry.drain({ lease: leaseOf(b), deadlineMs: 0 });
   await expectSoon("the client's addresses after a drain", [`${c}:${ORDERS_PORT}`], seen);
   stage.note("it saw the changes");
 }
@@ -58,7 +62,7 @@ export async function register(
   const registrationId = `${value}-process` as RegistrationId;
   const about = { id: value, address: { kind: "ip", value }, ports, registrationId } as const;
   const instance = anInstance({ ...about, metadata, leaseMs: 300_000 });
-  await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+  await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
 }
 
 export function leaseOf(instanceId: string): LeaseName {

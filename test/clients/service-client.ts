@@ -41,7 +41,11 @@ export function asService(
     });
     await changeOrders(stage, api, () => JSON.parse(told));
     const greeters = async () => {
-      const instances = await api.listInstances("default", "greeter", NO_METADATA);
+      const { instances } = await api.registry.listInstances({
+        namespace: "default",
+        service: "greeter",
+        metadata: NO_METADATA,
+      });
       return instances.map(({ instance }) => `127.0.0.1:${instance.ports[0]?.port}`);
     };
     await expectSoon("Weir's instances of the client", [`127.0.0.1:${port}`], greeters);

@@ -1,21 +1,22 @@
 import type { AlarmReport } from "../../src/api/alarms.ts";
 import { ALONE, type ClusterSummary } from "../../src/api/cluster.ts";
+import type { TrafficDetail } from "../../src/api/traffic.ts";
 import { MeshError } from "../../src/core/model/mesh-error.ts";
-import type { LeaseName, Registration } from "../../src/ports/attach-source.ts";
+import type { Registration } from "../../src/ports/attach-source.ts";
 import type {
   AgentSummary,
   ControlPlaneApi,
   DrainReport,
   InstanceListing,
-  LeaseGrant,
-  RenewOutcome,
+  ResponseOf,
   ServerState,
   ServiceSummary,
 } from "../../src/ports/control-plane-api.ts";
-import type { ServiceExplanation } from "../../src/ports/service-explanation.ts";
-import type { ServiceMeshDetail, TrafficApi } from "../../src/ports/traffic-rates.ts";
-import type { ChangedWeight, WeightChange } from "../../src/ports/weight-service.ts";
 import { FakePolicyApi } from "./fake-policy-api.ts";
+
+type Writable<T> = { -readonly [Name in keyof T]: T[Name] };
+
+const REMOVED = { registrationId: "r1" };
 
 /** Returns answers that a test sets, and records all calls. */
 export class FakeControlPlaneApi implements ControlPlaneApi {
@@ -38,25 +39,13 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   refusal: MeshError | undefined;
   /** While set, all calls fail with it. */
   failure: MeshError | undefined;
-  renewal: RenewOutcome = "renewed";
   services: ServiceSummary[] = [];
   instances: InstanceListing[] = [];
   agents: AgentSummary[] = [];
   alarms: AlarmReport = { alarms: [], channels: [], isSending: true };
-  explanation: ServiceExplanation | undefined;
+  explanation: ResponseOf<"discovery", "explain"> | undefined;
   cluster: ClusterSummary = ALONE;
-  /** What `traffic` tells, by service. */
-  measured: ServiceMeshDetail[] = [];
-  readonly traffic: TrafficApi = {
-    callers: async () => ({ services: [], observedMs: 0 }),
-    list: async (namespace) => this.#answer(`traffic ${namespace}`, this.measured),
-    detail: async (namespace, name) => {
-      const key = `${namespace}/${name}`;
-      const known = this.measured.find(({ service }) => service === key);
-      if (known === undefined) throw new MeshError("SERVICE_NOT_FOUND", `there is no ${key}`);
-      return this.#answer(`traffic ${key}`, known);
-    },
-  };
+  measured: TrafficDetail[] = [];
   report: DrainReport = { outcome: "safe", pending: [], waitedMs: 12, agentCount: 2 };
   state: ServerState = {
     replicaId: "one",
@@ -91,70 +80,70 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   };
   isClosed = false;
 
-  async listServices(namespace: string): Promise<ServiceSummary[]> {
-    return this.#answer(`listServices ${namespace}`, this.services);
-  }
-  async listInstances(
-    namespace: string,
-    service: string,
-    metadata: ReadonlyMap<string, string>,
-  ): Promise<InstanceListing[]> {
-    const filter = JSON.stringify(Object.fromEntries(metadata));
-    return this.#answer(`listInstances ${namespace}/${service} ${filter}`, this.instances);
-  }
-  async explain(namespace: string, service: string, key = ""): Promise<ServiceExplanation> {
-    const answer = this.#answer(`explain ${namespace}/${service} ${key}`, this.explanation);
-    if (answer === undefined) throw new Error("a test that explains must set `explanation`");
-    return answer;
-  }
-  async register(registration: Registration): Promise<LeaseGrant> {
-    const { id, registrationId, generation } = registration.instance;
-    this.#answer(`register ${id} ${generation}`, undefined);
-    if (this.refusal !== undefined) throw this.refusal;
-    this.registrations.push(registration);
-    return {
-      registrationId: registrationId || "derived",
-      generation: generation || 1,
-      leaseToken: new Uint8Array([7]),
-      leaseMs: 15_000,
-      renewIntervalMs: 5_000,
-    };
-  }
-  async renew(lease: LeaseName): Promise<RenewOutcome> {
-    return this.#answer(`renew ${lease.instanceId}`, this.renewal);
-  }
-  renewAll(leases: readonly LeaseName[]): Promise<RenewOutcome[]> {
-    return Promise.all(leases.map((lease) => this.renew(lease)));
-  }
-  async deregister(lease: LeaseName): Promise<string> {
-    return this.#answer(`deregister ${lease.instanceId} ${lease.registrationId}`, "r1");
-  }
-  async drain(lease: LeaseName, deadlineMs: number): Promise<DrainReport> {
-    const { namespace, service, instanceId } = lease;
-    return this.#answer(`drain ${namespace}/${service} ${instanceId} ${deadlineMs}`, this.report);
-  }
-  async undrain(lease: LeaseName): Promise<number> {
-    return this.#answer(`undrain ${lease.instanceId}`, 3);
-  }
-  async evict(lease: LeaseName): Promise<string> {
-    return this.#answer(`evict ${lease.instanceId}`, "r1");
-  }
-  async setWeight({ instanceId, labels, weight }: WeightChange): Promise<ChangedWeight> {
-    const result = { revision: 1, changed: true, instanceCount: 1, warnings: [] };
-    return this.#answer(`setWeight ${instanceId} ${[...labels]} ${weight}`, result);
-  }
-  async listAgents(): Promise<AgentSummary[]> {
-    return this.#answer("listAgents", this.agents);
-  }
-  async listAlarms(): Promise<AlarmReport> {
-    return this.#answer("listAlarms", this.alarms);
-  }
-  async listMembers(): Promise<ClusterSummary> {
-    return this.#answer("listMembers", this.cluster);
-  }
-  async status(): Promise<ServerState> {
-    return this.#answer("status", this.state);
-  }
+  readonly registry: Writable<ControlPlaneApi["registry"]> = {
+    listServices: async ({ namespace }) =>
+      this.#answer(`listServices ${namespace}`, { services: this.services }),
+    listInstances: async ({ namespace, service, metadata }) => {
+      const call = `listInstances ${namespace}/${service} ${JSON.stringify(Object.fromEntries(metadata))}`;
+      return this.#answer(call, { instances: this.instances });
+    },
+    register: async (registration) => {
+      const { id, registrationId, generation } = registration.instance;
+      this.#answer(`register ${id} ${generation}`, undefined);
+      if (this.refusal !== undefined) throw this.refusal;
+      this.registrations.push(registration);
+      return {
+        registrationId: registrationId || "derived",
+        generation: generation || 1,
+        leaseToken: new Uint8Array([7]),
+        leaseMs: 15_000,
+        renewIntervalMs: 5_000,
+      };
+    },
+    renew: async ({ leases }) => ({
+      results: leases.map(({ instanceId }) => this.#answer(`renew ${instanceId}`, "renewed")),
+    }),
+    deregister: async ({ lease }) =>
+      this.#answer(`deregister ${lease?.instanceId} ${lease?.registrationId}`, REMOVED),
+    drain: async ({ lease, deadlineMs }) => {
+      const instance = `${lease?.namespace}/${lease?.service} ${lease?.instanceId}`;
+      return this.#answer(`drain ${instance} ${deadlineMs}`, this.report);
+    },
+    undrain: async ({ lease }) =>
+      this.#answer(`undrain ${lease?.instanceId}`, { operatorRevision: 3n }),
+  };
+  readonly admin: Writable<ControlPlaneApi["admin"]> = {
+    evict: async ({ lease }) => this.#answer(`evict ${lease?.instanceId}`, REMOVED),
+    getStatus: async () => this.#answer("status", this.state),
+    listAgents: async () => this.#answer("listAgents", { agents: this.agents }),
+    listAlarms: async () => this.#answer("listAlarms", this.alarms),
+    listMembers: async () => this.#answer("listMembers", this.cluster),
+    listCallers: async () => ({ services: [], observedMs: 0 }),
+    listTraffic: async ({ namespace }) =>
+      this.#answer(`traffic ${namespace}`, { services: this.measured.map((one) => one.service) }),
+    getTraffic: async ({ namespace, service }) => {
+      const key = `${namespace}/${service}`;
+      const known = this.measured.find(
+        ({ service: one }) => `${one.namespace}/${one.service}` === key,
+      );
+      if (known === undefined) throw new MeshError("SERVICE_NOT_FOUND", `there is no ${key}`);
+      return this.#answer(`traffic ${key}`, known);
+    },
+  };
+  readonly discovery = {
+    explain: async ({ namespace, service, key }) => {
+      const answer = this.#answer(`explain ${namespace}/${service} ${key}`, this.explanation);
+      if (answer === undefined) throw new Error("a test that explains must set `explanation`");
+      return answer;
+    },
+  } as ControlPlaneApi["discovery"];
+  readonly weights: ControlPlaneApi["weights"] = {
+    setWeight: async ({ instanceId, labels, weight }) => {
+      const result = { revision: 1n, changed: true, instanceCount: 1, warnings: [] };
+      return this.#answer(`setWeight ${instanceId} ${[...labels]} ${weight}`, result);
+    },
+  };
+
   close(): void {
     this.isClosed = true;
   }

@@ -1,72 +1,56 @@
 import { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { ServicePolicy } from "../../src/core/policies/service-policy.ts";
-import type {
-  ChangedPolicy,
-  PolicyApi,
-  PolicyChangeOptions,
-  PolicyListing,
-  PolicyName,
-} from "../../src/ports/policy-api.ts";
+import type { Policy } from "../../src/gen/weir/v1/policy.ts";
+import type { ControlPlaneApi } from "../../src/ports/control-plane-api.ts";
 
-/** Records all calls. Policies in `present` exist already. */
-export class FakePolicyApi implements PolicyApi {
+type Api = ControlPlaneApi["policies"];
+
+/** Records all calls. Policies in `present` exist already; one without an etag is a deletion. */
+export class FakePolicyApi implements Api {
   readonly calls: string[] = [];
-  present: PolicyListing[] = [];
+  present: Policy[] = [];
   warning = "";
 
-  async apply(policy: ServicePolicy, options: PolicyChangeOptions): Promise<ChangedPolicy> {
-    const { namespace, service, balancing } = policy;
-    this.calls.push(`apply ${namespace}/${service} ${balancing} ${said(options)}`);
-    const isThere = this.present.some(({ policy: one }) => one.service === service);
-    if (options.etag === "none" && isThere) throw new MeshError("ETAG_MISMATCH", "it is there");
-    return this.#changed(policy);
-  }
+  applyPolicy: Api["applyPolicy"] = async ({ policy, ...change }) => {
+    if (policy === undefined) throw new MeshError("INVALID_ARGUMENT", "no policy");
+    const { namespace, service, balancing, etag } = policy;
+    this.calls.push(`apply ${namespace}/${service} ${balancing} ${said({ ...change, etag })}`);
+    const isThere = this.present.some((one) => one.service === service);
+    if (etag === "none" && isThere) throw new MeshError("ETAG_MISMATCH", "it is there");
+    return { policy: aListing({ namespace, service, balancing }), warning: this.warning };
+  };
 
-  async get({ service }: PolicyName): Promise<PolicyListing> {
-    const found = this.present.find(({ policy }) => policy.service === service);
-    if (found === undefined) throw new MeshError("POLICY_NOT_FOUND", "no policy");
-    return found;
-  }
+  getPolicy: Api["getPolicy"] = async ({ service }) => {
+    const policy = this.present.find((one) => one.service === service);
+    if (policy === undefined) throw new MeshError("POLICY_NOT_FOUND", "no policy");
+    return { policy };
+  };
 
-  async list(namespace: string): Promise<PolicyListing[]> {
+  listPolicies: Api["listPolicies"] = async ({ namespace }) => {
     this.calls.push(`list ${namespace}`);
-    return this.present;
-  }
+    return { policies: this.present };
+  };
 
-  async delete({ namespace, service }: PolicyName, options: PolicyChangeOptions): Promise<void> {
-    this.calls.push(`delete ${namespace}/${service} ${said(options)}`);
-  }
+  deletePolicy: Api["deletePolicy"] = async ({ namespace, service, ...change }) => {
+    this.calls.push(`delete ${namespace}/${service} ${said(change)}`);
+    return {};
+  };
 
-  async history(): Promise<PolicyListing[]> {
-    return this.present;
-  }
+  listPolicyRevisions: Api["listPolicyRevisions"] = async () => ({
+    revisions: this.present.map((policy) => ({ policy, deleted: policy.etag === "" })),
+  });
 
-  async rollback(
-    { namespace, service }: PolicyName,
-    revision: number,
-    options: PolicyChangeOptions,
-  ): Promise<ChangedPolicy> {
-    this.calls.push(`rollback ${namespace}/${service} ${revision} ${said(options)}`);
-    return this.#changed({ namespace, service, balancing: "random" });
-  }
-
-  #changed(policy: ServicePolicy): ChangedPolicy {
-    return { listing: aListing(policy), warning: this.warning };
-  }
-}
-
-export function aListing(policy: ServicePolicy, more: Partial<PolicyListing> = {}): PolicyListing {
-  return {
-    policy,
-    etag: "e-7",
-    revision: 7,
-    changedAtMs: 1_700_000_000_000,
-    changedBy: "ann",
-    isDeleted: false,
-    ...more,
+  rollbackPolicy: Api["rollbackPolicy"] = async ({ namespace, service, revision, ...change }) => {
+    this.calls.push(`rollback ${namespace}/${service} ${revision} ${said(change)}`);
+    return { policy: aListing({ namespace, service, balancing: "random" }), warning: this.warning };
   };
 }
 
-function said({ etag, isValidateOnly, requestId }: PolicyChangeOptions): string {
-  return `"${etag}"${isValidateOnly ? " dry" : ""} ${requestId}`;
+export function aListing(policy: ServicePolicy, more: Partial<Policy> = {}): Policy {
+  const changedAt = new Date(1_700_000_000_000);
+  return { ...policy, etag: "e-7", revision: 7n, changedAt, changedBy: "ann", ...more };
+}
+
+function said(change: { etag: string; validateOnly: boolean; requestId: string }): string {
+  return `"${change.etag}"${change.validateOnly ? " dry" : ""} ${change.requestId}`;
 }

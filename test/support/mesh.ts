@@ -72,6 +72,6 @@ export async function registered(
   const ports = [{ name: "http", port, protocol }];
   const process = `${id}-process` as RegistrationId;
   const instance = anInstance({ id, service, ports, leaseMs: 300_000, registrationId: process });
-  await api.register({ instance, defaults, leaseToken: new Uint8Array() });
+  await api.registry.register({ instance, defaults, leaseToken: new Uint8Array() });
   return api;
 }

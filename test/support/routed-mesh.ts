@@ -56,7 +56,7 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
         leaseMs: 300_000,
         registrationId: randomUUID() as never,
       });
-      await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+      await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
     },
     /** @param id its part before a hyphen is its version */
     async instance(id: string, service = "orders") {

@@ -46,10 +46,11 @@ export async function underLoad(flags: readonly string[], program: readonly stri
   await agent.line(/^up$/m);
   const api = connectApi(address);
   onTestFinished(() => api.close());
-  const states = async () =>
-    (await api.listInstances("default", "orders", new Map()))
-      .filter(({ instance }) => instance.id !== "other")
-      .map(({ state }) => state);
+  const states = async () => {
+    const request = { namespace: "default", service: "orders", metadata: new Map() };
+    const { instances } = await api.registry.listInstances(request);
+    return instances.filter(({ instance }) => instance.id !== "other").map(({ state }) => state);
+  };
   await expect.poll(states).toEqual(["healthy"]);
   const mesh = await aMesh(address, { subscribe: ["orders"] });
   const answered = mesh

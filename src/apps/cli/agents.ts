@@ -74,7 +74,7 @@ export function defineAgents(command: Command, context: CliContext, verdict: Ver
 async function ask(
   api: ControlPlaneApi,
 ): Promise<{ cluster: ClusterSummary | undefined; own: AgentSummary[] }> {
-  const own = await api.listAgents();
+  const { agents: own } = await api.admin.listAgents({});
   return { cluster: await clusterOf(api), own };
 }
 
@@ -109,7 +109,7 @@ async function askOther(
   let api: ControlPlaneApi | undefined;
   try {
     api = await context.connect(address, accessOf(context, options));
-    return { agents: await api.listAgents(), failures: [] };
+    return { agents: (await api.admin.listAgents({})).agents, failures: [] };
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     return { agents: [], failures: [`agents of ${id} are not listed: ${error.message}`] };

@@ -4,7 +4,7 @@ import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 
 /** @returns `undefined` when the server is too old to report its cluster. */
 export function clusterOf(api: ControlPlaneApi): Promise<ClusterSummary | undefined> {
-  return unlessTooOld(api.listMembers());
+  return unlessTooOld(api.admin.listMembers({}));
 }
 
 /** @returns `undefined` when the server does not know the call. */

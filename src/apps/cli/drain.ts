@@ -38,7 +38,9 @@ export function defineDrain(command: Command, context: CliContext, verdict: Verd
     )
     .action(async (service: string, instanceId: string, options: DrainOptions) => {
       const lease = leaseOf(context, options, service, instanceId);
-      const report = await withApi(context, options, (api) => api.drain(lease, options.deadline));
+      const report = await withApi(context, options, (api) =>
+        api.registry.drain({ lease, deadlineMs: options.deadline }),
+      );
       if (options.output === "json") printJson(context, asJson(lease, report));
       else printReport(context, report, options.deadline);
       if (report.outcome === "deadline") verdict.exitCode = EXIT.timeout;
@@ -50,7 +52,8 @@ export function defineUndrain(command: Command, context: CliContext): void {
   withInstance(command).action(
     async (service: string, instanceId: string, options: DrainOptions) => {
       const lease = leaseOf(context, options, service, instanceId);
-      const operatorRevision = await withApi(context, options, (api) => api.undrain(lease));
+      const response = await withApi(context, options, (api) => api.registry.undrain({ lease }));
+      const operatorRevision = Number(response.operatorRevision);
       if (options.output === "json") printJson(context, { ...named(lease), operatorRevision });
       else context.terminal.out(`${lease.namespace}/${lease.service} ${instanceId} serves again\n`);
     },

@@ -40,9 +40,10 @@ export function defineEndpoints(command: Command, context: CliContext): void {
       const { namespace, service } = serviceOf(context, options, text);
       const label = options.label ?? NO_METADATA;
       const { list, decided } = await withApi(context, options, async (api) => ({
-        list: await whenHealthy(context.clock, options.wait ?? 0, () =>
-          api.listInstances(namespace, service, label),
-        ),
+        list: await whenHealthy(context.clock, options.wait ?? 0, async () => {
+          const request = { namespace, service, metadata: label };
+          return (await api.registry.listInstances(request)).instances;
+        }),
         decided: await operatorPolicies(api, namespace),
       }));
       const operatorPolicy = decided.of({ namespace, service }) ?? null;

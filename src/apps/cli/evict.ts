@@ -12,7 +12,7 @@ interface EvictOptions extends ConnectionOptions {
 export function defineEvict(command: Command, context: CliContext): void {
   withInstance(command).action(async (text: string, instanceId: string, options: EvictOptions) => {
     const lease = leaseOf(context, options, text, instanceId);
-    const registrationId = await withApi(context, options, (api) => api.evict(lease));
+    const { registrationId } = await withApi(context, options, (api) => api.admin.evict({ lease }));
     const { namespace, service } = lease;
     if (options.output === "json") {
       printJson(context, { namespace, service, instance: instanceId, registrationId });

@@ -1,5 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
+import { endpoint } from "../../../test/support/endpoint-updates.ts";
 import { FakeCli } from "../../../test/support/fake-cli.ts";
+import type { ResponseOf } from "../../ports/control-plane-api.ts";
 import type { EndpointExplanation, ServiceExplanation } from "../../ports/service-explanation.ts";
 
 let cli: FakeCli;
@@ -38,8 +40,26 @@ const EXPLANATION: ServiceExplanation = {
   endpoints: [FIRST, SECOND],
 };
 
+function explained({ id, weight, probability, reason }: EndpointExplanation) {
+  const address = { kind: "ip", value: "127.0.0.1" } as const;
+  const ports = [{ name: "http", port: 8081, protocol: "http1" } as const];
+  const why = { reason: reason?.by ?? "", why: reason?.why ?? "", weightSource: "", weightWhy: "" };
+  return { endpoint: { ...endpoint(id), address, ports, weight }, probability, ...why };
+}
+
+const RESPONSE: ResponseOf<"discovery", "explain"> = {
+  policy: "adaptive",
+  hashOn: "",
+  session: "",
+  weights: "",
+  replicaId: "one",
+  settled: true,
+  picks: 4_000,
+  endpoints: [FIRST, SECOND].map(explained),
+};
+
 test("a control plane tells what an agent would do", async () => {
-  cli.api.explanation = EXPLANATION;
+  cli.api.explanation = RESPONSE;
   expect(await cli.run("explain orders")).toBe(0);
   expect(cli.api.calls).toEqual(["explain default/orders "]);
   expect(cli.out.split("\n").slice(0, 3)).toEqual([
@@ -84,10 +104,10 @@ test("a client of a hashing policy has one endpoint, which is named", async () =
     { ...SECOND, reason: null },
   ];
   cli.api.explanation = {
-    ...EXPLANATION,
+    ...RESPONSE,
     policy: "source_hash",
     hashOn: "header:x-user",
-    endpoints,
+    endpoints: endpoints.map(explained),
   };
   expect(await cli.run("explain orders --client bob")).toBe(0);
   expect(cli.api.calls).toEqual(["explain default/orders bob"]);
@@ -99,9 +119,14 @@ test("a client of a hashing policy has one endpoint, which is named", async () =
 });
 
 test("programs get all of it", async () => {
-  cli.api.explanation = EXPLANATION;
+  cli.api.explanation = RESPONSE;
   expect(await cli.run("explain orders -o json")).toBe(0);
-  expect(JSON.parse(cli.out)).toEqual({ apiVersion: "weir/v1", ...EXPLANATION });
+  expect(JSON.parse(cli.out)).toEqual({
+    apiVersion: "weir/v1",
+    ...EXPLANATION,
+    weights: "",
+    endpoints: [FIRST, SECOND].map((one) => ({ ...one, weightSource: "", weightWhy: "" })),
+  });
 });
 
 test.each([

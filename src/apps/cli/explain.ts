@@ -1,7 +1,9 @@
 import type { Command } from "commander";
 import { z } from "zod";
+import { formatAddress } from "../../core/model/instance.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { ExplainRouteResponse } from "../../gen/weir/v1/route.ts";
+import type { ResponseOf } from "../../ports/control-plane-api.ts";
 import type { ServiceExplanation } from "../../ports/service-explanation.ts";
 import { askAgent, withAgent } from "./ask-agent.ts";
 import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
@@ -118,7 +120,8 @@ async function ask(
   const { namespace, service } = serviceOf(context, options, text);
   if (agent === undefined) {
     return withApi(context, options, async (api) => {
-      const explanation = await api.explain(namespace, service, client);
+      const response = await api.discovery.explain({ namespace, service, key: client ?? "" });
+      const explanation = explanationOf(serviceKey(namespace, service), response);
       const route = await askRoute(api, { namespace, service }, options);
       return route && (route.steps.length > 0 || hasRequest(options))
         ? [explanation, route]
@@ -128,4 +131,36 @@ async function ask(
   const query = new URLSearchParams({ service: serviceKey(namespace, service) });
   if (client !== undefined) query.set("key", client);
   return [await askAgent(context, options, agent, `/explain?${query}`, PAGE)];
+}
+
+/** A control plane's response in the form of an agent's page. */
+function explanationOf(
+  service: string,
+  response: ResponseOf<"discovery", "explain">,
+): ServiceExplanation {
+  const { policy, picks, weights, replicaId } = response;
+  const problem = response.settled ? "" : "it may still lack instances: it has not settled yet";
+  return {
+    service,
+    policy,
+    hashOn: response.hashOn || null,
+    session: response.session || null,
+    list: { source: "replica", replicaId, ageMs: null, problem },
+    picks,
+    weights,
+    endpoints: response.endpoints.map(({ endpoint, reason, why, ...explained }) => ({
+      id: endpoint.id,
+      address: formatAddress(endpoint.address, endpoint.ports[0]?.port ?? 0),
+      state: endpoint.state,
+      weight: endpoint.weight,
+      weightSource: explained.weightSource,
+      weightWhy: explained.weightWhy,
+      priority: endpoint.priority,
+      probability: explained.probability,
+      reason: reason === "" ? null : { by: reason, why },
+      ejection: null,
+      measured: null,
+      report: null,
+    })),
+  };
 }

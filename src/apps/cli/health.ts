@@ -45,7 +45,7 @@ async function agentHealth(
 }
 
 async function serverHealth(context: CliContext, options: HealthOptions): Promise<boolean> {
-  const state = await withApi(context, options, (api) => api.status());
+  const state = await withApi(context, options, (api) => api.admin.getStatus({}));
   if (options.output === "json") printJson(context, state);
   else context.terminal.out(`${inWords(state).join("\n")}\n`);
   const { policyStore, degraded } = state;

@@ -39,7 +39,7 @@ const COLUMNS: readonly Column<Row>[] = [
 /** `weir members`: the replicas of a cluster as one of them sees them, and its connection to NATS. */
 export function defineMembers(command: Command, context: CliContext): void {
   withConnection(command).action(async (options: ConnectionOptions) => {
-    const cluster = await withApi(context, options, (api) => api.listMembers());
+    const cluster = await withApi(context, options, (api) => api.admin.listMembers({}));
     const { terminal } = context;
     if (options.output === "json") printJson(context, asJson(cluster));
     else if (cluster.members.length === 0) {

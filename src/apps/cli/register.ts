@@ -77,7 +77,7 @@ async function registerOnce(
   options: RegisterOptions,
   registration: Registration,
 ): Promise<void> {
-  const grant = await withApi(context, options, (api) => api.register(registration));
+  const grant = await withApi(context, options, (api) => api.registry.register(registration));
   const { namespace, service, id } = registration.instance;
   if (options.output === "json") {
     const { registrationId, generation, leaseMs, renewIntervalMs } = grant;

@@ -48,7 +48,7 @@ export function defineServices(command: Command, context: CliContext): void {
 }
 
 async function ask(api: ControlPlaneApi, namespace: string): Promise<Row[]> {
-  const services = await api.listServices(namespace);
+  const { services } = await api.registry.listServices({ namespace });
   const decided = await operatorPolicies(api, namespace);
   return services.map((service) => ({
     ...service,

@@ -3,7 +3,8 @@ import { counted } from "../../core/model/counted.ts";
 import type { Metadata } from "../../core/model/instance.ts";
 import { echo } from "../../core/model/text.ts";
 import { MAX_WEIGHT } from "../../core/model/validate-instance.ts";
-import type { ChangedWeight, WeightChange } from "../../ports/weight-service.ts";
+import type { SetWeightResponse } from "../../gen/weir/v1/weight.ts";
+import type { WeightChange } from "../../ports/weight-service.ts";
 import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
@@ -33,7 +34,7 @@ export function defineWeight(command: Command, context: CliContext): void {
     .action(async (text: string, first: Word, second: Word, options: WeightOptions) => {
       const words = [first, second].filter((word) => word !== undefined);
       const change = { ...serviceOf(context, options, text), ...selectionOf(words, options) };
-      const result = await withApi(context, options, (api) => api.setWeight(change));
+      const result = await withApi(context, options, (api) => api.weights.setWeight(change));
       if (options.output === "json") printJson(context, asJson(change, result));
       else context.terminal.out(`${printable(asText(change, result))}\n`);
       for (const warning of result.warnings) context.terminal.say(printable(warning));
@@ -58,13 +59,14 @@ function weightFrom(text: string): number {
 
 function asJson(
   { namespace, service, instanceId, labels, weight }: WeightChange,
-  result: ChangedWeight,
+  result: SetWeightResponse,
 ): object {
   const selection = { instance: instanceId, labels: Object.fromEntries(labels) };
-  return { namespace, service, ...selection, weight: weight ?? null, ...result };
+  const revision = Number(result.revision);
+  return { namespace, service, ...selection, weight: weight ?? null, ...result, revision };
 }
 
-function asText(change: WeightChange, { changed, instanceCount }: ChangedWeight): string {
+function asText(change: WeightChange, { changed, instanceCount }: SetWeightResponse): string {
   const { namespace, service, instanceId, labels, weight } = change;
   const selection =
     instanceId || `${formatPairs(labels)} (${counted(instanceCount, "instance")} now)`;

@@ -29,7 +29,7 @@ export async function whenHealthy(
       return [];
     });
     const healthy = list.filter(({ state }) => state === "healthy");
-    const healthyCount = healthy.filter(({ isUnannounced }) => isUnannounced !== true).length;
+    const healthyCount = healthy.filter(({ isUnannounced }) => !isUnannounced).length;
     if (healthyCount < healthy.length)
       advice = `${healthy.length - healthyCount} more have not reached the other replicas: ${advice}`;
     if (healthyCount >= wanted) return list;

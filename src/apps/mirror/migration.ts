@@ -119,7 +119,7 @@ export async function planMigration(
 ): Promise<MigrationPlan> {
   const api = withFailover(config.servers.map(openApi));
   try {
-    const isWeirKnown = await api.status().then(() => true, isAway);
+    const isWeirKnown = await api.admin.getStatus({}).then(() => true, isAway);
     const { pairs, left } = await pairsNow(config, { store }, isWeirKnown ? api : undefined);
     const mirrored = mirroredServices(taskOf(config, pairs));
     const entries = await listOnce(store, mirrored);
@@ -145,7 +145,8 @@ async function pairsNow(
   const theirs = await store.services();
   const paired = new Set([...theirs.map(serviceNameOf), ...known.map(({ service }) => service)]);
   const ours: ServicePair[] = [];
-  for (const { name: service, instanceCount } of (await api?.listServices(namespace)) ?? []) {
+  const listed = await api?.registry.listServices({ namespace });
+  for (const { name: service, instanceCount } of listed?.services ?? []) {
     if (paired.has(service) || instanceCount === 0) continue;
     const [first] = api === undefined ? [] : await instancesOf(api, namespace, service);
     const metadata = first?.metadata ?? NO_METADATA;
@@ -160,8 +161,8 @@ async function instancesOf(
   service: string,
 ): Promise<readonly Instance[]> {
   try {
-    const listed = await api.listInstances(namespace, service, NO_METADATA);
-    return listed.map(({ instance }) => instance);
+    const request = { namespace, service, metadata: NO_METADATA };
+    return (await api.registry.listInstances(request)).instances.map(({ instance }) => instance);
   } catch (error) {
     if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return [];
     throw error;

@@ -1,9 +1,11 @@
+import { leaseOf, registerCopy, renewCopies, unlessGone } from "../../client/copied-instances.ts";
 import { OneWayCopy } from "../../client/one-way-copy.ts";
 import { OneWayMirror, type Wanted } from "../../core/mirroring/one-way.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { Instance } from "../../core/model/instance.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
+import type { LeaseName } from "../../ports/attach-source.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import type { Log } from "../../ports/log.ts";
@@ -18,9 +20,6 @@ import {
 } from "./core/mirrored-service.ts";
 import { moveOf, type ServiceMove } from "./core/service-move.ts";
 import type { StoreSession } from "./ports/entry-store.ts";
-
-/** Renewals under way at once: thousands of leases take seconds, and the control plane has time for others. */
-const MAX_RENEWALS = 64;
 
 /** Which list is written: the other registry's, Weir's, or each from the other. */
 export type Direction = "to" | "from" | "both";
@@ -142,22 +141,11 @@ export class ServiceMirror {
     const weir = this.#options.registries.weir();
     const { direction, isRemoval } = this.#options;
     if (weir === undefined || isRemoval || direction === "to") return;
-    const names = [...this.#mirroredEndpoints()];
-    for (let i = 0; i < names.length; i += MAX_RENEWALS) {
-      const some = names.slice(i, i + MAX_RENEWALS);
-      await Promise.all(some.map(([name, endpoint]) => this.#renewOne(weir, name, endpoint)));
-    }
-  }
-
-  async #renewOne(weir: ControlPlaneApi, name: string, endpoint: Endpoint): Promise<void> {
-    try {
-      const outcome = await weir.renew(this.#leaseOf(endpoint));
-      if (outcome === "not-found") await this.#register(name);
-    } catch (error) {
-      // The next attempts are soon enough: a lease lasts for five.
-      const problem = error instanceof Error ? error.message : String(error);
-      this.#options.log.debug({ instance: name, problem }, "could not renew a lease");
-    }
+    const endpoints = [...this.#mirroredEndpoints()];
+    const names = new Map(endpoints.map(([name, endpoint]) => [this.#leaseOf(endpoint), name]));
+    const restore = (lease: LeaseName) => this.#register(names.get(lease) ?? "");
+    // After a failure the next attempts are soon enough: a lease lasts for five.
+    await renewCopies(weir, [...names.keys()], restore, this.#options.log);
   }
 
   #compare(isGapless: boolean): void {
@@ -193,23 +181,17 @@ export class ServiceMirror {
   async #register(name: string): Promise<void> {
     const instance = this.#instances.get(name);
     if (instance === undefined) return;
-    await this.#weir.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    await registerCopy(this.#weir, instance);
   }
 
   async #deregister(name: string): Promise<void> {
     const endpoint = this.#mirroredEndpoints().get(name);
     if (endpoint === undefined) return;
-    try {
-      await this.#weir.deregister(this.#leaseOf(endpoint));
-    } catch (error) {
-      // Another mirror was faster.
-      if (!(error instanceof MeshError) || !error.code.endsWith("_NOT_FOUND")) throw error;
-    }
+    await this.#weir.registry.deregister({ lease: this.#leaseOf(endpoint) }).catch(unlessGone);
   }
 
-  #leaseOf({ id, registrationId }: Endpoint) {
-    const { namespace, service } = this.mirrored;
-    return { namespace, service, instanceId: id, registrationId };
+  #leaseOf(endpoint: Endpoint): LeaseName {
+    return leaseOf(serviceKey(this.mirrored.namespace, this.mirrored.service), endpoint);
   }
 }
 

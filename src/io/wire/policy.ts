@@ -1,8 +1,9 @@
+import { choice, convert } from "../../api/shape.ts";
 import { splitServiceKey } from "../../core/model/names.ts";
-import type { PolicyRevision, ServicePolicy } from "../../core/policies/service-policy.ts";
+import type { PolicyRevision } from "../../core/policies/service-policy.ts";
+import { type PolicyStore, PolicyStoreProblem } from "../../gen/weir/v1/admin.ts";
 import type { Policy, PolicyRevision as PolicyRevisionMessage } from "../../gen/weir/v1/policy.ts";
-import type { PolicyListing } from "../../ports/policy-api.ts";
-import { wholeNumber } from "./parts.ts";
+import type { PolicyStoreState } from "../../ports/policy-store.ts";
 
 export function policyToWire(revision: PolicyRevision): Policy {
   const { namespace, service } = splitServiceKey(revision.key);
@@ -21,20 +22,27 @@ export function policyRevisionToWire(revision: PolicyRevision): PolicyRevisionMe
   return { policy: policyToWire(revision), deleted: revision.policy === undefined };
 }
 
-/** A policy for a client's request; the fields that the server sets stay empty. */
-export function policyForApply(policy: ServicePolicy, etag: string): Policy {
-  return { ...policy, etag, revision: 0n, changedAt: undefined, changedBy: "" };
-}
+const STORE_PROBLEM = choice(PolicyStoreProblem, "POLICY_STORE_PROBLEM", "other");
 
-/** A policy from a server's answer. */
-export function policyListing(message: Policy, isDeleted = false): PolicyListing {
-  const { namespace, service, balancing, etag, changedBy } = message;
-  return {
-    policy: { namespace, service, balancing },
-    etag,
-    revision: wholeNumber(message.revision, "revision"),
-    changedAtMs: message.changedAt?.getTime() ?? 0,
-    changedBy,
-    isDeleted,
-  };
-}
+/** `note` stays empty, because the API sends notes with the responses to changes. */
+export const POLICY_STORE = convert<PolicyStore, PolicyStoreState>(
+  ({ kind, location, writable, problem, problemKind, copies, currentCopies, serverCount }) => ({
+    kind: kind === "file" || kind === "nats" ? kind : "memory",
+    where: location,
+    isWritable: writable,
+    problem,
+    note: "",
+    ...(problem !== "" && { problemKind: STORE_PROBLEM.read(problemKind) }),
+    ...(copies > 0 && { copies: { wanted: copies, current: currentCopies, serverCount } }),
+  }),
+  ({ kind, where, isWritable, problem, problemKind = "other", copies }) => ({
+    kind,
+    location: where,
+    writable: isWritable,
+    problem,
+    problemKind: problem === "" ? 0 : STORE_PROBLEM.write(problemKind),
+    copies: copies?.wanted ?? 0,
+    currentCopies: copies?.current ?? 0,
+    serverCount: copies?.serverCount ?? 0,
+  }),
+);

@@ -84,7 +84,7 @@ async function registerAll(stage: Stage, plane: ControlPlane): Promise<void> {
         leaseMs: 300_000,
         registrationId: `${service}-${i}` as RegistrationId,
       });
-      await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+      await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
     }
     const balancing = { policy: "adaptive", session: "cookie:home" };
     if (hasSessions) await applyPolicy(stage, plane, service, balancing);

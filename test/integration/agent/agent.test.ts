@@ -146,14 +146,20 @@ test("a drain is safe only when the agent's last request to the instance is over
   });
   const api = connectApi(server.grpcAddress);
   onTestFinished(() => api.close());
-  const early = await api.drain({ ...LEASE, instanceId: "o-1" }, 200);
+  const early = await api.registry.drain({
+    lease: { ...LEASE, instanceId: "o-1" },
+    deadlineMs: 200,
+  });
   expect(early).toMatchObject({ outcome: "deadline" });
   expect(early.pending.map(({ detail }) => detail).join()).toContain("in flight");
   const { body } = await ask(agent.proxy);
   expect(body).toBe("two");
   one.release();
   two.release();
-  const late = await api.drain({ ...LEASE, instanceId: "o-1" }, WITHIN_MS);
+  const late = await api.registry.drain({
+    lease: { ...LEASE, instanceId: "o-1" },
+    deadlineMs: WITHIN_MS,
+  });
   expect(late).toMatchObject({ outcome: "safe", pending: [] });
   const bodies = await Promise.all(slow);
   expect(bodies.every((answer) => answer.body === "one" || answer.body === "two")).toBe(true);

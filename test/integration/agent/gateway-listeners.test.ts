@@ -32,7 +32,7 @@ test("each port has its own Route, whose backends name ports and statuses", asyn
     }),
   );
   const instance = anInstance({ service: "orders", ports, leaseMs: 300_000 });
-  await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+  await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
   const at = (path: string, backend: object) => ({
     matches: [{ path: { exact: path } }],
     backends: [backend],

@@ -28,10 +28,10 @@ async function aRegistry() {
     const ports = [{ name: "main", port, protocol }];
     const process = { registrationId: `${service}-${id}` as never, generation: ++generation };
     const instance = anInstance({ service, id, ports, leaseMs: 300_000, ...process, ...more });
-    return api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    return api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
   };
   const evict = (service: string, instanceId: string) =>
-    api.evict({ namespace: "default", service, instanceId, registrationId: "" });
+    api.admin.evict({ lease: { namespace: "default", service, instanceId, registrationId: "" } });
   return { address, register, evict };
 }
 

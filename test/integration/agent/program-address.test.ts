@@ -73,7 +73,7 @@ test.skipIf(systemNetwork.machine === "")(
     const registrationId = withMachineTag("p1", "0") as RegistrationId;
     const ports = [{ name: "http", port, protocol: "http1" as const }];
     const instance = anInstance({ service: "orders", ports, registrationId });
-    await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
     await expect.poll(await caller(address), WITHIN).toContain("127.0.0.1 of another machine");
   },
 );

@@ -48,7 +48,7 @@ test("metrics, traffic, tap and a reload cover both processes, which are one age
   expect(await answers()).toEqual({ v1: MANY });
   expect(await metric("weir_agent_request_duration_seconds_count")).toBe(MANY);
   expect(JSON.parse(await page("/traffic")).services[0].endpoints[0].succeeded).toBe(MANY);
-  expect(await mesh.api.listAgents()).toHaveLength(1);
+  expect((await mesh.api.admin.listAgents({})).agents).toHaveLength(1);
 
   const tap = async () => JSON.parse(await page("/tap?service=default/orders&after=0")).sequence;
   await tap();
@@ -77,7 +77,8 @@ test("a drain is SAFE only when the worker has it too, and has completed its req
   await waitUntil("all requests are held", PATIENCE_MS, () => held.length === MANY);
   await mesh.instance("new");
   const lease = { namespace: "default", service: "orders", instanceId: "old", registrationId: "" };
-  const pending = async () => (await mesh.api.drain(lease, 300)).pending[0];
+  const pending = async () =>
+    (await mesh.api.registry.drain({ lease, deadlineMs: 300 })).pending[0];
 
   process.kill(worker(), "SIGSTOP");
   expect((await pending())?.reason).toBe("not-acknowledged");
@@ -90,7 +91,7 @@ test("a drain is SAFE only when the worker has it too, and has completed its req
   expect((await pending())?.reason).toBe("in-flight");
   held.pop()?.end();
   await Promise.all(asked);
-  expect((await mesh.api.drain(lease, PATIENCE_MS)).outcome).toBe("safe");
+  expect((await mesh.api.registry.drain({ lease, deadlineMs: PATIENCE_MS })).outcome).toBe("safe");
 }, 180_000);
 
 test("a dead worker is replaced, also without a control plane, and no counter falls", async () => {

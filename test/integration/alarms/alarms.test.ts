@@ -76,7 +76,7 @@ describe.skipIf(findNatsServer() === undefined)("in a cluster", () => {
       for (const api of apis) api.close();
     });
     const leader = await waitUntil("a leader", LIMIT_MS, async () => {
-      const { leader: name, members } = await apis[0].listMembers();
+      const { leader: name, members } = await apis[0].admin.listMembers({});
       return members.length === 2 && name !== "" ? name : undefined;
     });
     const [led, other] = leader === "one" ? [one, two] : [two, one];

@@ -51,7 +51,7 @@ function anApi(address: string) {
       of: Partial<Omit<Instance, "id">> & { id: string },
       defaults?: Partial<ServiceDefaults>,
     ) =>
-      api.register({
+      api.registry.register({
         instance: anInstance({
           leaseMs: 300_000,
           registrationId: "" as RegistrationId,
@@ -118,10 +118,10 @@ test("services that disagree, are alone, are backups, weigh nothing, or serve no
   await api.put({ service: "sick", id: "s-1", health: "unhealthy" });
   await api.put({ service: "last", id: "e-1" });
   const lease = { namespace: "default", service: "last", instanceId: "e-1", registrationId: "" };
-  await api.drain(lease, 0);
+  await api.registry.drain({ lease, deadlineMs: 0 });
   const left = { service: "left", id: "x-1" };
   await api.put(left);
-  await api.deregister({ ...lease, service: "left", instanceId: "x-1" });
+  await api.registry.deregister({ lease: { ...lease, service: "left", instanceId: "x-1" } });
   const run = await weirCheck("--server", grpcAddress);
   expect(run.exit).toBe(1);
   expect(run.of("conflicting-defaults")).toMatch(
@@ -147,7 +147,11 @@ test("a fleet that goes silent freezes expiry, and the instances that are silent
   });
   await Promise.all(fleet);
   await waitUntil("expiry to freeze", WITHIN_MS, async () => {
-    const instances = await api.listInstances("default", "orders", new Map());
+    const { instances } = await api.registry.listInstances({
+      namespace: "default",
+      service: "orders",
+      metadata: new Map(),
+    });
     return instances.every(({ state }) => state === "suspect");
   });
   const run = await weirCheck("--server", grpcAddress);
@@ -168,14 +172,18 @@ test("agents that reject, are silent, are two in one, are old, or went without a
   aWatcher(grpcAddress, "twin", () => ({}));
   aWatcher(grpcAddress, "old", () => ({}), "0.0.9");
   const lost = aWatcher(grpcAddress, "lost", () => ({}));
-  await waitUntil("all to be there", WITHIN_MS, async () => (await api.listAgents()).length === 6);
+  await waitUntil(
+    "all to be there",
+    WITHIN_MS,
+    async () => (await api.admin.listAgents({})).agents.length === 6,
+  );
   await waitUntil("the mute one to be late", WITHIN_MS, async () => {
-    const mute = (await api.listAgents()).find(({ id }) => id === "mute");
+    const mute = (await api.admin.listAgents({})).agents.find(({ id }) => id === "mute");
     return mute !== undefined && mute.lagMs > 5_000;
   });
   lost.close();
   await waitUntil("the lost one to be missed", WITHIN_MS, async () => {
-    return (await api.listAgents()).some(({ state }) => state === "disconnected");
+    return (await api.admin.listAgents({})).agents.some(({ state }) => state === "disconnected");
   });
   const run = await weirCheck("--server", grpcAddress);
   expect(run.exit).toBe(1);

@@ -126,7 +126,7 @@ test("services shows the protocols of the instances' ports, which need not have 
       id: `m-${i}`,
       ports: [{ name: "main", port: 80, protocol }],
     });
-    await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
   }
   api.close();
   expect((await run("services")).weir.stdout).toMatch(/mixed +grpc,tcp /);

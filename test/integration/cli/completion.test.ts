@@ -50,7 +50,7 @@ async function registerAll(): Promise<void> {
   ] as const) {
     const registrationId = "" as RegistrationId;
     const instance = anInstance({ service, id, registrationId, generation: 0, leaseMs: 300_000 });
-    await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
   }
   api.close();
 }

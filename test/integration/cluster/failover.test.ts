@@ -41,7 +41,7 @@ async function aServerProcess(replicaId: string) {
 async function isUp(address: string): Promise<boolean> {
   const api = connectApi(address);
   try {
-    await api.status();
+    await api.admin.getStatus({});
     return true;
   } catch {
     return false;
@@ -53,7 +53,13 @@ async function isUp(address: string): Promise<boolean> {
 async function instancesAt(address: string): Promise<InstanceListing[]> {
   const api = connectApi(address);
   try {
-    return await api.listInstances("default", "orders", new Map());
+    return (
+      await api.registry.listInstances({
+        namespace: "default",
+        service: "orders",
+        metadata: new Map(),
+      })
+    ).instances;
   } catch {
     return [];
   } finally {
@@ -188,7 +194,7 @@ async function watcherOf(addresses: readonly string[]): Promise<string[]> {
   for (const address of addresses) {
     const api = connectApi(address);
     try {
-      const agents = await api.listAgents();
+      const { agents } = await api.admin.listAgents({});
       if (agents.some(({ state }) => state !== "disconnected")) found.push(address);
     } catch {
       // Gone.

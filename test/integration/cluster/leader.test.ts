@@ -54,7 +54,7 @@ async function aReplica(replicaId: string, nats: string): Promise<Replica> {
   onTestFinished(() => server.stop());
   const api = connectApi(server.grpcAddress);
   onTestFinished(() => api.close());
-  return { server, api, leader: async () => (await api.listMembers()).leader };
+  return { server, api, leader: async () => (await api.admin.listMembers({})).leader };
 }
 
 async function isLeaderByFigures({ server }: Replica): Promise<boolean> {
@@ -107,7 +107,7 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
     const one = await aReplica("one", url);
     const two = await aReplica("two", url);
     await waitUntil("they see each other", LIMIT_MS, async () => {
-      const { members, isSynced } = await one.api.listMembers();
+      const { members, isSynced } = await one.api.admin.listMembers({});
       return members.length === 2 && isSynced;
     });
     expect([await one.leader(), await two.leader()]).toEqual(["", ""]);

@@ -107,7 +107,7 @@ ${documented.replace("127.0.0.1:8600", dnsAddress)}`,
     await becomes("200 a,200 b");
     const registrationId = `o-${a}-process`;
     const lease = { namespace: "default", service: "orders", instanceId: `o-${a}`, registrationId };
-    await api.deregister(lease);
+    await api.registry.deregister({ lease });
     await becomes("200 b");
   },
 );

@@ -66,7 +66,15 @@ test("programs with a Nacos client and those with Weir's find each other, until 
   const api = connectApi(server.address);
   onTestFinished(() => api.close());
   await waitUntil("the instance is gone with its client", 20_000, async () => {
-    return (await api.listInstances("default", "greeter", new Map())).length === 0;
+    return (
+      (
+        await api.registry.listInstances({
+          namespace: "default",
+          service: "greeter",
+          metadata: new Map(),
+        })
+      ).instances.length === 0
+    );
   });
 });
 
@@ -80,7 +88,15 @@ test("a server that restarts still has the instances of its Nacos clients", asyn
   await first.stop();
   const api = connectApi((await aControlPlaneServer(settings)).address);
   onTestFinished(() => api.close());
-  expect(await api.listInstances("default", "greeter", new Map())).toHaveLength(1);
+  expect(
+    (
+      await api.registry.listInstances({
+        namespace: "default",
+        service: "greeter",
+        metadata: new Map(),
+      })
+    ).instances,
+  ).toHaveLength(1);
 });
 
 test("a server whose Nacos clients could show neither token nor certificate does not start", async () => {

@@ -45,7 +45,7 @@ type Replica = { api(): ReturnType<typeof apiAt> };
 const specAt = async (replica: Replica) =>
   (await replica.api().resources.getResource({ name })).resource?.spec;
 const problemAt = async (replica: Replica) =>
-  (await replica.api().status()).policyStore?.problem ?? "";
+  (await replica.api().admin.getStatus({})).policyStore?.problem ?? "";
 const reports = (replica: Replica, text: string) =>
   waitUntil(`it reports ${text}`, PATIENCE_MS, async () =>
     (await problemAt(replica)).includes(text),
@@ -101,7 +101,8 @@ test("a new replica serves no service from a stream that lacks an Access, until 
   await second.start();
 
   await reports(second, "lacks changes of an Access");
-  const list = () => apiAt(second.address, { member: agent }).listServices("default");
+  const list = () =>
+    apiAt(second.address, { member: agent }).registry.listServices({ namespace: "default" });
   await expect(list()).rejects.toThrow("does not have the cluster's Access");
   await reports(cluster, "lacks the last change of the Access of default/orders");
   expect(await specAt(cluster)).toBe(allowing("web"));
@@ -131,13 +132,13 @@ test("a restored replica serves no caller until it has read what was revoked sin
   writeFileSync(join(cluster.stateDir, "replica-key.pem"), key);
   await cluster.start();
 
-  const ask = () => apiAt(cluster.address, { member: departed }).status();
+  const ask = () => apiAt(cluster.address, { member: departed }).admin.getStatus({});
   await expect(ask()).rejects.toThrow("was restored from a backup");
   const headers = { "x-consul-token": token };
   const list = await fetch(`http://${consul}/v1/health/service/orders`, { headers });
   expect([list.status, await list.text()]).toEqual([503, expect.stringContaining("was restored")]);
   await nats.start();
-  await waitUntil("it serves", PATIENCE_MS, () => cluster.api().status());
+  await waitUntil("it serves", PATIENCE_MS, () => cluster.api().admin.getStatus({}));
   await expect(ask()).rejects.toThrow("was revoked");
   expect(existsSync(join(cluster.stateDir, "restored"))).toBe(false);
 }, 180_000);

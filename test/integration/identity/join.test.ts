@@ -25,7 +25,10 @@ test("a token is traded for an SVID of each of its services, once", async () => 
   const leaf = new X509Certificate(member.svids()[0].cert);
   expect(leaf.subjectAltName).toBe("URI:spiffe://weir/ns/default/svc/orders");
   expect(Date.now() - Date.parse(leaf.validFrom)).toBeGreaterThan(9 * 60_000);
-  expect(await apiAt(cluster.address, { member }).listServices("default")).toEqual([]);
+  expect(
+    (await apiAt(cluster.address, { member }).registry.listServices({ namespace: "default" }))
+      .services,
+  ).toEqual([]);
   await expect(cluster.joinWith(token)).rejects.toThrow(/already used once.*--uses/);
 });
 
@@ -104,14 +107,14 @@ test("a renewal keeps the identity, needs the former key, and ends with a revoca
   const waiting = api.identity
     .getTrust({ knownVersion: 2n ** 50n, problem: "", receipt: "" }, 20_000)
     .catch(String);
-  await api.listServices("default");
+  await api.registry.listServices({ namespace: "default" });
   const revoke = (name: string) =>
     cluster.api().identity.revoke({ name, all: false, validateOnly: false });
   await expect(revoke(`${holder.slice(0, 10)}.${"0".repeat(16)}`)).rejects.toThrow(holder);
   expect((await revoke("0123456789")).ids).toEqual([]);
   expect((await revoke(holder)).ids).toEqual(["spiffe://weir/ns/default/svc/orders"]);
   expect(await waiting).toContain("was revoked");
-  await expect(api.listServices("default")).rejects.toThrow("was revoked");
+  await expect(api.registry.listServices({ namespace: "default" })).rejects.toThrow("was revoked");
   await expect(member.renew()).rejects.toThrow(/was revoked; join again/);
 });
 
@@ -135,13 +138,17 @@ test("a running member renews by itself, follows the mode, and has a way back af
   const expired = { svids: () => [{ id: "", cert, key, expiresAtMs: Infinity }] as const };
   const stale = { ...expired, trust: () => sleeper.trust(), onChange: () => () => undefined };
   const refusal = () =>
-    apiAt(cluster.address, { member: stale }).listServices("default").catch(String);
+    apiAt(cluster.address, { member: stale })
+      .registry.listServices({ namespace: "default" })
+      .catch(String);
   await waitUntil("it is refused", 30_000, async () =>
     /orders expired at/.test(String(await refusal())),
   );
   await waitUntil("the sleeper is back", 30_000, async () => {
     await sleeper.renew();
-    return apiAt(cluster.address, { member: sleeper }).listServices("default");
+    return apiAt(cluster.address, { member: sleeper }).registry.listServices({
+      namespace: "default",
+    });
   });
   await waitUntil("the mode is set", 30_000, () =>
     cluster.api().identity.setMode({ mode: "permissive" }),

@@ -24,7 +24,7 @@ async function twoReplicas(mode: "strict" | "permissive", isJoined = true) {
   const token = await waitUntil("a token is made", PATIENCE_MS, () => cluster.token("replica", []));
   const flags = { nats: nats.url, replicaId: "two", ...(isJoined && { join: token }) };
   const second = await replicaIn(join(cluster.folder, "two"), flags);
-  const sees = async () => (await cluster.api().listMembers()).members.length === 2;
+  const sees = async () => (await cluster.api().admin.listMembers({})).members.length === 2;
   await waitUntil("the replicas see each other", PATIENCE_MS, sees);
   const bucket = await client.jetstream().views.kv("weir-weir-policies", { bindOnly: true });
   return { nats, cluster, second, flags, token, heard, bucket };
@@ -86,8 +86,12 @@ test("a client of NATS can write neither rights nor the CA [full]", async () => 
     ((await bucket.get("default.mesh.Authority"))?.revision ?? 0) > forged;
   await waitUntil("a replica has written the CA again", PATIENCE_MS, isMended);
   expect((await cluster.api().identity.getAuthority({})).trust?.mode).toBe("strict");
-  await expect(apiAt(cluster.address).listServices("")).rejects.toThrow("lacks the right");
-  expect((await cluster.api().status()).policyStore?.problem).toContain("Weir did not write");
+  await expect(apiAt(cluster.address).registry.listServices({ namespace: "" })).rejects.toThrow(
+    "lacks the right",
+  );
+  expect((await cluster.api().admin.getStatus({})).policyStore?.problem).toContain(
+    "Weir did not write",
+  );
 }, 180_000);
 
 test("strict waits for every replica, and keeps what those that had not joined wrote [full]", async () => {
@@ -140,7 +144,7 @@ test("a revoked replica cannot open the next root, and a second init is named [f
   await waitUntil("its files open nothing", PATIENCE_MS, isOut);
   expect(await second.server().ended).toBe(1);
   const isAlone = async () =>
-    (await cluster.api().listMembers()).members.some(({ state }) => state !== "alive");
+    (await cluster.api().admin.listMembers({})).members.some(({ state }) => state !== "alive");
   await waitUntil("it is missed", PATIENCE_MS, isAlone);
   await cluster.api().identity.revoke({ name: "0123456789", all: false, validateOnly: false });
 
@@ -159,7 +163,9 @@ test("a replica without the CA serves no caller, and a copy of another one is na
     replicaId: "empty",
   });
   expect(await emptied.server().ended).toBe(1);
-  await expect(apiAt(emptied.address).listServices("")).rejects.toThrow(/--join|shutting down/);
+  await expect(apiAt(emptied.address).registry.listServices({ namespace: "" })).rejects.toThrow(
+    /--join|shutting down/,
+  );
 
   await second.stop();
   const copy = join(cluster.folder, "copy");

@@ -38,9 +38,9 @@ test("after a restore, a member brings back what was refused, and hears of later
   expect(trust).toMatchObject({ mode: "permissive", generation: 1 });
 
   await catchUp(agent);
-  await expect(apiAt(cluster.address, { member: departed }).listServices("")).rejects.toThrow(
-    "was revoked",
-  );
+  await expect(
+    apiAt(cluster.address, { member: departed }).registry.listServices({ namespace: "" }),
+  ).rejects.toThrow("was revoked");
   await expect(cluster.joinWith(token)).rejects.toThrow("not known");
   await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
   await catchUp(agent);
@@ -83,7 +83,9 @@ test("a replica without JetStream keeps across a restart what a member has told 
 
   await cutOff.stop();
   await cutOff.start();
-  await expect(apiAt(cutOff.address, { member: departed }).status()).rejects.toThrow("was revoked");
+  await expect(apiAt(cutOff.address, { member: departed }).admin.getStatus({})).rejects.toThrow(
+    "was revoked",
+  );
 });
 
 test("after a compromise the only replica has a new key, also when it ended half-way", async () => {

@@ -28,7 +28,7 @@ async function rotate(cluster: Cluster, step: string, own = { cert: "", key: "" 
 function isBack(cluster: Cluster, member: Cluster["operator"]) {
   return waitUntil("the member is served", 30_000, async () => {
     await catchUp(member);
-    return apiAt(cluster.address, { member }).listServices("default");
+    return apiAt(cluster.address, { member }).registry.listServices({ namespace: "default" });
   });
 }
 
@@ -96,9 +96,9 @@ test("during a rotation, a member that has not heard of it talks with one that h
   await renewed.renew();
   expect(renewed.trust().roots).not.toContain(former);
   expect(await trustEachOther(renewed, cutOff)).toBe(false);
-  await expect(apiAt(cluster.address, { member: cutOff }).listServices("default")).rejects.toThrow(
-    /root|not signed/,
-  );
+  await expect(
+    apiAt(cluster.address, { member: cutOff }).registry.listServices({ namespace: "default" }),
+  ).rejects.toThrow(/root|not signed/);
 });
 
 test("a member and a token that slept through two rotations find their way back [full]", async () => {
@@ -189,9 +189,10 @@ test("a cluster with certificates of its own keeps those clients beside its memb
     { mode: "permissive" },
     { tlsCert, tlsKey, tlsClientCa: ca.path },
   );
-  const list = (access: object) => apiAt(cluster.address, access).listServices("default");
-  expect(await list({ ca: ca.path, ...ca.issue() })).toEqual([]);
-  expect(await list({ member: await cluster.member("service", ORDERS) })).toEqual([]);
+  const list = (access: object) =>
+    apiAt(cluster.address, access).registry.listServices({ namespace: "default" });
+  expect(await list({ ca: ca.path, ...ca.issue() })).toEqual({ services: [] });
+  expect(await list({ member: await cluster.member("service", ORDERS) })).toEqual({ services: [] });
   await expect(list({ ca: ca.path })).rejects.toThrow("no caller without an identity");
   const forged = ca.issue({ names: "URI:spiffe://weir/operator/admin" });
   await expect(list({ ca: ca.path, ...forged })).rejects.toThrow("only this cluster's CA");

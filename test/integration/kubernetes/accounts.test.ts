@@ -56,12 +56,13 @@ describe("a pod", () => {
   it("without an agent is a finding of weir check in a strict mesh", async () => {
     const { cluster } = await aMesh();
     const api = cluster.api();
-    await api.register({
+    await api.registry.register({
       instance: anInstance(),
       defaults: undefined,
       leaseToken: new Uint8Array(),
     });
-    const seen = async () => (await api.traffic.callers("default")).services;
+    const seen = async () =>
+      (await api.admin.listCallers({ namespace: "default", service: "" })).services;
     expect(await seen()).toMatchObject([{ isStrict: true, plaintextCount: 1 }]);
     await api.identity.setMode({ mode: "permissive" });
     expect(await seen()).toMatchObject([{ isStrict: false, plaintextCount: 1 }]);

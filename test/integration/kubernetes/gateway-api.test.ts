@@ -43,7 +43,7 @@ async function aCluster() {
   server.put(KINDS.Gateway, aGateway());
   for (const name of ["a", "b"]) server.put(KINDS.Service, aService(name));
   const routes = async () => {
-    const request = { kind: "Route", namespace: "", pageSize: 0, pageToken: "" };
+    const request = { kind: "Route", namespace: "" };
     const { resources } = await api.resources.listResources(request);
     return Object.fromEntries(resources.map(({ name, spec }) => [name?.name, spec]));
   };

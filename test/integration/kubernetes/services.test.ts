@@ -80,8 +80,11 @@ async function aWorld() {
 
   async function inWeir(expected: string, service = "shop"): Promise<void> {
     const list = async () => {
-      const all = await api.listInstances("default", service, new Map()).catch(() => []);
-      return all.map(({ instance, state }) => `${instance.id.split("@")[0]}:${state}`).join(" ");
+      const request = { namespace: "default", service, metadata: new Map() };
+      const listed = await api.registry.listInstances(request).catch(() => ({ instances: [] }));
+      return listed.instances
+        .map(({ instance, state }) => `${instance.id.split("@")[0]}:${state}`)
+        .join(" ");
     };
     await expect.poll(list, PATIENT).toBe(expected);
   }
@@ -101,7 +104,7 @@ async function aWorld() {
   async function register(id: string, value: string, more: Partial<Instance> = {}) {
     const address = { kind: value.endsWith(".test") ? "hostname" : "ip", value } as const;
     const instance = anInstance({ service: "shop", address, leaseMs: 300_000, ...more, id });
-    await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
   }
 
   const lease = (instanceId: string) => ({
@@ -127,14 +130,14 @@ test("pods and machines of one service reach both lists, with two controllers at
   expect(text.toString()).toContain('weir_kubernetes_endpoints{direction="import"} 2');
 
   kubernetes.put(SLICE, aSlice("shop-a", "p1! p2 p3"));
-  await api.drain(lease("vm"), 0);
+  await api.registry.drain({ lease: lease("vm"), deadlineMs: 0 });
   await inWeir("p1:draining p2:healthy p3:healthy vm:draining");
   await inKubernetes("192.0.2.50!");
 
   // A new pod with the name and address of the one that ended; an operator's drain stays.
-  await api.drain(lease("p3@kubernetes"), 0);
+  await api.registry.drain({ lease: lease("p3@kubernetes"), deadlineMs: 0 });
   kubernetes.put(SLICE, aSlice("shop-a", "p1 p3"));
-  await api.deregister(lease("vm"));
+  await api.registry.deregister({ lease: lease("vm") });
   await inWeir("p1:healthy p3:draining");
   await clock.outlastPatience();
   await inWeir("p1:healthy p3:draining");
@@ -162,7 +165,7 @@ test("a controller removes what ended while none ran, and leaves another cluster
 
   kubernetes.put(SLICE, aSlice("shop-a", "p2 p3"));
   kubernetes.delete(SERVICE, "default/cart");
-  await api.deregister(lease("vm"));
+  await api.registry.deregister({ lease: lease("vm") });
   // Of a service that Weir has never heard of.
   const [slice] = kubernetes.all<SliceObject>(SLICE).filter((one) => one.metadata.ownerReferences);
   const labels = { ...slice?.metadata.labels, "kubernetes.io/service-name": "old" };

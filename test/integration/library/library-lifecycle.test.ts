@@ -15,7 +15,11 @@ const WITHIN_MS = 20_000;
 async function states(address: string, service = "orders") {
   const api = connectApi(address);
   try {
-    const listed = await api.listInstances("default", service, new Map());
+    const { instances: listed } = await api.registry.listInstances({
+      namespace: "default",
+      service,
+      metadata: new Map(),
+    });
     return listed.map(({ instance, state }) => `${instance.id} ${state}`).sort();
   } finally {
     api.close();
@@ -202,7 +206,7 @@ test("pick: no endpoint in time, an unknown service, and an aborted wait", async
   });
   const lease = { namespace: "default", service: "orders", instanceId: "a", registrationId: "" };
   (await mesh.pick("orders")).end("success");
-  await api.deregister(lease);
+  await api.registry.deregister({ lease });
   await waitUntil("nobody is left", WITHIN_MS, () =>
     mesh.pick("orders", { timeoutMs: 1 }).then(
       (pick) => pick.end("cancelled"),

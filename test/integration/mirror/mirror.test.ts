@@ -42,7 +42,11 @@ for (const { kind, isInstalled, start, folder, theirs } of REGISTRIES) {
     const pair = ["--to", other.address, `orders=${folder}`];
 
     const inWeir = async () => {
-      const instances = await api.listInstances("default", "orders", new Map());
+      const { instances } = await api.registry.listInstances({
+        namespace: "default",
+        service: "orders",
+        metadata: new Map(),
+      });
       return instances.map(({ instance }) => instance.id).join(" ");
     };
     const inOther = async () =>
@@ -71,13 +75,13 @@ for (const { kind, isInstalled, start, folder, theirs } of REGISTRIES) {
     await Promise.all([next(), next()]);
     await registered(server.address, "c", 8083);
     await become(`a b c ${kind}:x`, `${mark}a ${mark}b ${mark}c x`);
-    await api.drain(lease("a"), 0);
-    await api.deregister(lease("b"));
-    await api.deregister(lease("c"));
+    await api.registry.drain({ lease: lease("a"), deadlineMs: 0 });
+    await api.registry.deregister({ lease: lease("b") });
+    await api.registry.deregister({ lease: lease("c") });
     await become(`a ${kind}:x`, "x");
 
     await other.kill();
-    await api.undrain(lease("a"));
+    await api.registry.undrain({ lease: lease("a") });
     expect(await inWeir()).toBe(`a ${kind}:x`);
     await other.start();
     await become(`a ${kind}:x`, `${mark}a x`);

@@ -84,22 +84,23 @@ async function replicasWork(flags: Readonly<Record<string, string>>): Promise<vo
     two.close();
   });
   await waitUntil("both see two members in sync", LIMIT_MS, async () => {
-    const views = await Promise.all([one.listMembers(), two.listMembers()]);
+    const views = await Promise.all([one.admin.listMembers({}), two.admin.listMembers({})]);
     return views.every(({ members, isSynced }) => members.length === 2 && isSynced);
   });
   const policy = { namespace: "default", service: "orders", balancing: "peak_ewma" };
-  const change = { etag: "", isValidateOnly: false, requestId: "once" };
+  const unset = { etag: "", revision: 0n, changedAt: undefined, changedBy: "" };
+  const request = { policy: { ...policy, ...unset }, validateOnly: false, requestId: "once" };
   await waitUntil("a policy is stored", LIMIT_MS, async () => {
-    return await one.policies.apply(policy, change);
+    return await one.policies.applyPolicy(request);
   });
   await waitUntil("the other replica was told", LIMIT_MS, async () => {
-    return (await two.policies.list("")).length === 1;
+    return (await two.policies.listPolicies({ namespace: "" })).policies.length === 1;
   });
   await waitUntil("one of them leads", LIMIT_MS, async () => {
-    return (await one.listMembers()).leader !== "";
+    return (await one.admin.listMembers({})).leader !== "";
   });
   for (const api of [one, two]) {
-    const { bus } = await api.listMembers();
+    const { bus } = await api.admin.listMembers({});
     expect(bus).toMatchObject({ isConnected: true, denied: [], lastProblem: "" });
   }
 }
@@ -185,7 +186,7 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/nats
     const api = connectApi(grpcAddress);
     onTestFinished(() => api.close());
     const denied = await waitUntil("it is told", LIMIT_MS, async () => {
-      const { bus } = await api.listMembers();
+      const { bus } = await api.admin.listMembers({});
       return bus?.denied.find(({ subject }) => subject.startsWith("weir.prod."));
     });
     expect(denied.fix).toContain('allow: ["weir.prod.>"]');

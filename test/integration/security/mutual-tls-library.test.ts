@@ -32,7 +32,9 @@ test("a library program serves and fetches with its identity", async () => {
   const inbound = registration.local.instance.ports[0]?.port ?? 0;
   expect((await ask({ port: inbound })).status).toBe(403);
   await waitUntil("the caller is reported", WITHIN_MS, async () => {
-    const [seen] = (await cluster.api().traffic.callers("default", "orders")).services;
+    const [seen] = (
+      await cluster.api().admin.listCallers({ namespace: "default", service: "orders" })
+    ).services;
     return seen?.callers.some(({ id }) => id === idOf("web"));
   });
   await registration.close();

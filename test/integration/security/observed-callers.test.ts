@@ -26,7 +26,8 @@ test("callers are listed before strict mode, and suggested rules allow those wit
   onTestFinished(() => api.close());
   const seen = (what: string, wanted: object[]) =>
     waitUntil(what, WITHIN_MS, async () => {
-      const [orders] = (await api.traffic.callers("default", "orders")).services;
+      const [orders] = (await api.admin.listCallers({ namespace: "default", service: "orders" }))
+        .services;
       expect(orders?.callers).toMatchObject(wanted);
       return true;
     });

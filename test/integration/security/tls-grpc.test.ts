@@ -31,7 +31,7 @@ const accessOf = (settings: ControlPlaneAccessSettings) =>
 async function list(address: string, settings: ControlPlaneAccessSettings): Promise<number> {
   const api = connectApi(address, accessOf(settings));
   try {
-    return (await api.listServices("")).length;
+    return (await api.registry.listServices({ namespace: "" })).services.length;
   } finally {
     api.close();
   }

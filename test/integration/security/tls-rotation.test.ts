@@ -156,8 +156,8 @@ test("a CA that is rolled over lets clients of both in while both are in the bun
   const list = async (client: PairFiles): Promise<string> => {
     const access = controlPlaneAccess({ ca: ca.path, ...client }, systemClock, quietLog);
     const api = connectApi(server.address, access);
-    return await api
-      .listServices("")
+    return await api.registry
+      .listServices({ namespace: "" })
       .then(
         () => "in",
         () => "out",

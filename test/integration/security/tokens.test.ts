@@ -45,7 +45,7 @@ beforeEach(() => {
 async function list(address: string, settings: ControlPlaneAccessSettings): Promise<number> {
   const api = connectApi(address, controlPlaneAccess(settings, systemClock, quietLog));
   try {
-    return (await api.listServices("")).length;
+    return (await api.registry.listServices({ namespace: "" })).services.length;
   } finally {
     api.close();
   }
@@ -175,7 +175,7 @@ describe("the gRPC port", () => {
       const { address } = server;
       const api = connectApi(address, controlPlaneAccess({ token: OLD }, systemClock, quietLog));
       onTestFinished(() => api.close());
-      await api.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+      await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
       const lease = {
         namespace: "default",
         service: "orders",
@@ -222,9 +222,11 @@ describe("the gRPC port", () => {
     const access = controlPlaneAccess({ tokenFile: own }, systemClock, quietLog);
     const api = connectApi(server.address, access);
     onTestFinished(() => api.close());
-    await expect(api.listServices("")).rejects.toThrow("does not accept that token");
+    await expect(api.registry.listServices({ namespace: "" })).rejects.toThrow(
+      "does not accept that token",
+    );
     writeTokens(own, OLD);
-    expect(await api.listServices("")).toEqual([]);
+    expect((await api.registry.listServices({ namespace: "" })).services).toEqual([]);
   });
 });
 

@@ -242,7 +242,8 @@ test("a stream that its agent cuts is missed, and one that says goodbye is not",
   const polite = watched(grpcAddress, "polite");
   const orders = { namespace: "default", service: "orders", resume: undefined };
   for (const { stream } of [cut, polite]) stream.subscribe(false, [orders]);
-  const agents = async () => (await api.listAgents()).map(({ id, state }) => `${id} ${state}`);
+  const agents = async () =>
+    (await api.admin.listAgents({})).agents.map(({ id, state }) => `${id} ${state}`);
   await waitUntil("both", WITHIN_MS, async () => {
     return (await agents()).join() === "cut synced,polite synced";
   });

@@ -74,7 +74,7 @@ test("what another web page can send changes nothing", async () => {
   const preflight = await fetch(`http://${adminAddress}/evict`, { method: "OPTIONS" });
   expect(preflight.status).toBe(405);
   expect(preflight.headers.get("access-control-allow-origin")).toBeNull();
-  expect(await api.listServices("")).toHaveLength(1);
+  expect((await api.registry.listServices({ namespace: "" })).services).toHaveLength(1);
   expect(await forged(adminAddress, { ...JSON_TYPE, origin: `http://${adminAddress}` })).toBe(200);
 });
 

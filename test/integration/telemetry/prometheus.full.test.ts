@@ -62,7 +62,7 @@ function keepBusy(agent: { port: number }, api: ControlPlaneApi): void {
   const work = (async () => {
     for (let round = 0; !isOver; round++) {
       await ask(agent);
-      if (round % 10 === 0) await api.register(aRegistration(`c-${round}`));
+      if (round % 10 === 0) await api.registry.register(aRegistration(`c-${round}`));
       await delay(20);
     }
   })();
@@ -122,7 +122,7 @@ describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-serv
     });
     const api = connectApi(controlPlane);
     onTestFinished(() => api.close());
-    await expect(api.register(aRegistration("heavy", 20_000))).rejects.toThrow(/weight/);
+    await expect(api.registry.register(aRegistration("heavy", 20_000))).rejects.toThrow(/weight/);
     keepBusy(agent, api);
     const prometheus = await Prometheus.start(scratchFolder(), configFor(replicas));
     onTestFinished(() => prometheus.end());

@@ -135,6 +135,8 @@ export function aListing(
     leaseRemainingMs: leaseRemainingMs ?? 12_000,
     sessionId: "s",
     registeredAtMs: WALL_MS,
+    operatorRevision: 0,
+    isUnannounced: false,
     defaults,
   };
 }

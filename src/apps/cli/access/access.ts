@@ -3,7 +3,7 @@ import type { ServiceCallers } from "../../../api/callers.ts";
 import { ACCESS_KIND, callerPattern } from "../../../core/identity/access-rules.ts";
 import { formatDuration } from "../../../core/model/duration-text.ts";
 import { serviceKey } from "../../../core/model/names.ts";
-import type { MeshCallers } from "../../../ports/traffic-rates.ts";
+import type { ResponseOf } from "../../../ports/control-plane-api.ts";
 import {
   type ConnectionOptions,
   namespaceOf,
@@ -63,12 +63,12 @@ async function read(
   context: CliContext,
   options: ConnectionOptions,
   text: string | undefined,
-): Promise<MeshCallers> {
-  const { namespace, service } =
+): Promise<ResponseOf<"admin", "listCallers">> {
+  const request =
     text === undefined
       ? { namespace: namespaceOf(context, options) ?? "", service: "" }
       : serviceOf(context, options, text);
-  return withApi(context, options, (api) => api.traffic.callers(namespace, service));
+  return withApi(context, options, (api) => api.admin.listCallers(request));
 }
 
 function suggestion(one: ServiceCallers, say: (line: string) => void) {

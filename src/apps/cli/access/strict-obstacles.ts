@@ -19,7 +19,7 @@ export async function strictObstacles(
   api: ControlPlaneApi,
   withinMs = DEFAULT_WITHIN_MS,
 ): Promise<StrictObstacle[]> {
-  const { services } = await api.traffic.callers("");
+  const { services } = await api.admin.listCallers({ namespace: "", service: "" });
   return services.flatMap((one): StrictObstacle[] => {
     if (one.mode !== "") return [];
     const service = `${one.namespace}/${one.service}`;

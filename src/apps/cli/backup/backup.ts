@@ -127,7 +127,7 @@ async function backUpAll(
       if (error instanceof MeshError) return error.message;
       throw error;
     });
-  const { members } = await withApi(context, options, (api) => api.listMembers());
+  const { members } = await withApi(context, options, (api) => api.admin.listMembers({}));
   const reasons = new Map<string, string>();
   for (const address of serversOf(context, options)) reasons.set(address, await tryAt(address));
   for (const { id, address, state } of members) {

@@ -55,7 +55,9 @@ export function defineCall(command: Command, context: CliContext, verdict: Verdi
     .action(async (text: string, method: string, json: string, options: CallOptions) => {
       const { namespace, service } = serviceOf(context, options, text);
       // Fails early, with the messages of every other verb, when the server or the service does not exist.
-      await withApi(context, options, (api) => api.listInstances(namespace, service, NO_METADATA));
+      await withApi(context, options, (api) =>
+        api.registry.listInstances({ namespace, service, metadata: NO_METADATA }),
+      );
       const end = await callOnce(
         context,
         options,

@@ -102,7 +102,7 @@ describe("in a cluster", () => {
   });
 
   test("a server that is too old to report its cluster is checked without it", async () => {
-    cli.api.listMembers = () => Promise.reject(new MeshError("UNIMPLEMENTED", "what?"));
+    cli.api.admin.listMembers = () => Promise.reject(new MeshError("UNIMPLEMENTED", "what?"));
     expect(await cli.run("check -o json")).toBe(0);
     expect(json().summary.notChecked).toContain("member-dead");
     expect(json().summary.checked).toContain("single-instance");
@@ -245,7 +245,7 @@ test("only the part of a clock offset that the round trip cannot explain counts"
 });
 
 test("a service that disappears between two calls is no failure", async () => {
-  cli.api.listInstances = async () => {
+  cli.api.registry.listInstances = async () => {
     throw new MeshError("SERVICE_NOT_FOUND", "gone");
   };
   expect(await cli.run("check -o json")).toBe(0);

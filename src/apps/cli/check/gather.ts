@@ -127,13 +127,14 @@ async function gatherControlPlane(context: Context, question: CheckQuestion): Pr
   try {
     api = await question.connect();
     // The first call also opens the connection; the second one measures the round trip.
-    facts.server = await api.status();
+    facts.server = await api.admin.getStatus({});
     facts.clock = await gatherClock(context, api);
     facts.cluster = await clusterOf(api);
-    facts.agents = await api.listAgents();
+    facts.agents = (await api.admin.listAgents({})).agents;
     facts.services = await gatherServices(api, question.namespace);
     facts.alarms = await gatherAlarms(api, question.namespace);
-    facts.callers = (await unlessTooOld(api.traffic.callers(question.namespace)))?.services;
+    const callers = api.admin.listCallers({ namespace: question.namespace, service: "" });
+    facts.callers = (await unlessTooOld(callers))?.services;
     if (question.target.usesTls) Object.assign(facts, await gatherClones(api));
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
@@ -158,7 +159,7 @@ async function gatherAlarms(
   api: ControlPlaneApi,
   namespace: string,
 ): Promise<CheckFacts["alarms"]> {
-  const report = await unlessTooOld(api.listAlarms());
+  const report = await unlessTooOld(api.admin.listAlarms({}));
   const isAsked = ({ rule, subject }: ReportedAlarm): boolean =>
     namespace === "" ||
     !rule.startsWith("service-") ||
@@ -172,16 +173,17 @@ async function gatherClock(
 ): Promise<ClockFacts | undefined> {
   const startMs = clock.nowMs();
   const wallMs = clock.wallMs();
-  const state = await api.status();
+  const state = await api.admin.getStatus({});
   const tripMs = clock.nowMs() - startMs;
   if (state.wallMs === 0) return undefined;
   return { offsetMs: state.wallMs - (wallMs + tripMs / 2), uncertaintyMs: tripMs / 2 };
 }
 
 async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<ServiceFacts[]> {
-  const summaries = await api.listServices(namespace).catch((error: unknown) => {
+  const listing = api.registry.listServices({ namespace });
+  const { services: summaries } = await listing.catch((error: unknown) => {
     // The cluster's rules name the cause.
-    if (error instanceof MeshError && error.code === "NOT_SYNCED") return [];
+    if (error instanceof MeshError && error.code === "NOT_SYNCED") return { services: [] };
     throw error;
   });
   const worst = [...summaries].sort((a, b) => suspicion(b) - suspicion(a));
@@ -211,7 +213,8 @@ async function instancesOf(
   { namespace, name }: ServiceSummary,
 ): Promise<ServiceFacts["instances"]> {
   try {
-    return await api.listInstances(namespace, name, NO_METADATA);
+    const request = { namespace, service: name, metadata: NO_METADATA };
+    return (await api.registry.listInstances(request)).instances;
   } catch (error) {
     if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return undefined;
     throw error;

@@ -60,7 +60,7 @@ async function services(
   options: ConnectionOptions,
 ): Promise<string[]> {
   const asked = namespaceOf(context, options);
-  const known = await api.listServices(asked ?? "");
+  const { services: known } = await api.registry.listServices({ namespace: asked ?? "" });
   const own = asked ?? DEFAULT_NAMESPACE;
   return known.map(({ namespace, name }) => (namespace === own ? name : `${namespace}/${name}`));
 }
@@ -71,7 +71,11 @@ async function instances(
   { options, operands }: Typed,
 ): Promise<string[]> {
   const { namespace, service } = serviceOf(context, options, operands[0] ?? "");
-  const listed = await api.listInstances(namespace, service, NO_METADATA);
+  const { instances: listed } = await api.registry.listInstances({
+    namespace,
+    service,
+    metadata: NO_METADATA,
+  });
   return listed.map(({ instance }) => instance.id);
 }
 

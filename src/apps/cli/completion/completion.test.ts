@@ -48,7 +48,7 @@ describe("names that the control plane knows", () => {
   });
 
   test("are empty when it does not answer within a second", async () => {
-    cli.api.listServices = () => new Promise(() => undefined);
+    cli.api.registry.listServices = () => new Promise(() => undefined);
     const done = cli.run("__complete -- drain");
     await new Promise((resolve) => setImmediate(resolve));
     cli.clock.advance(999);

@@ -19,7 +19,8 @@ export async function operatorPolicies(
 ): Promise<OperatorPolicies> {
   const balancing = new Map<ServiceKey, string>();
   try {
-    for (const { policy } of await api.policies.list(namespace)) {
+    const { policies } = await api.policies.listPolicies({ namespace });
+    for (const policy of policies) {
       balancing.set(policyKey(policy), policy.balancing);
     }
   } catch (error) {

@@ -9,6 +9,9 @@ import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 
+/** Fields that a request leaves empty. */
+export const SET_BY_SERVER = { revision: 0n, changedAt: undefined, changedBy: "" };
+
 interface ImportOptions extends ConnectionOptions {
   readonly dryRun?: boolean;
 }
@@ -48,13 +51,17 @@ async function importOne(
   const name = splitResourceKey(key);
   const { balancing = "" } = JSON.parse(spec) as { balancing?: string };
   const policy = { namespace: name.namespace, service: name.name, balancing };
-  const [etag, requestId] = [ETAG_OF_NONE, context.newId()];
-  const resources = [{ name, spec, etag, revision: 0n, changedAt: undefined, changedBy: "" }];
+  const unstored = { etag: ETAG_OF_NONE, ...SET_BY_SERVER };
+  const change = { validateOnly: dryRun, requestId: context.newId() };
   try {
     // Servers of release 0.1 have only the API of policies.
     const { warning } = await (isPlainPolicy({ key, spec })
-      ? api.policies.apply(policy, { etag, isValidateOnly: dryRun, requestId })
-      : api.resources.applyResources({ resources, sources: [], validateOnly: dryRun, requestId }));
+      ? api.policies.applyPolicy({ policy: { ...policy, ...unstored }, ...change })
+      : api.resources.applyResources({
+          resources: [{ name, spec, ...unstored }],
+          sources: [],
+          ...change,
+        }));
     return { kind: name.kind, policy, outcome: "imported", warning };
   } catch (error) {
     const isThere = error instanceof MeshError && error.code === "ETAG_MISMATCH";

@@ -1,36 +1,37 @@
-import type { ChangedPolicy, PolicyListing } from "../../../ports/policy-api.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ApplyPolicyResponse, Policy, PolicyRevision } from "../../../gen/weir/v1/policy.ts";
 import type { ConnectionOptions } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { type Column, printable, table } from "../table.ts";
 import { departureNotes } from "./policy-departures.ts";
 
-const COLUMNS: readonly Column<PolicyListing>[] = [
-  { title: "NAMESPACE", text: ({ policy }) => policy.namespace },
-  { title: "SERVICE", text: ({ policy }) => policy.service },
-  { title: "BALANCING", text: ({ policy }) => policy.balancing },
+type Row = ReturnType<typeof asJson>;
+
+const COLUMNS: readonly Column<Row>[] = [
+  { title: "NAMESPACE", text: ({ namespace }) => namespace },
+  { title: "SERVICE", text: ({ service }) => service },
+  { title: "BALANCING", text: ({ balancing }) => balancing },
   { title: "REVISION", text: ({ revision }) => String(revision), isFigure: true },
-  { title: "CHANGED", text: changedAt },
+  { title: "CHANGED", text: ({ changedAt }) => changedAt },
   { title: "BY", text: ({ changedBy }) => changedBy },
 ];
 
-const HISTORY_COLUMNS: readonly Column<PolicyListing>[] = [
+const HISTORY_COLUMNS: readonly Column<Row>[] = [
   { title: "REVISION", text: ({ revision }) => String(revision), isFigure: true },
-  { title: "CHANGED", text: changedAt },
+  { title: "CHANGED", text: ({ changedAt }) => changedAt },
   { title: "BY", text: ({ changedBy }) => changedBy },
-  {
-    title: "BALANCING",
-    text: ({ policy, isDeleted }) => (isDeleted ? "(deleted)" : policy.balancing),
-  },
+  { title: "BALANCING", text: ({ balancing, deleted }) => (deleted ? "(deleted)" : balancing) },
 ];
 
 export function printPolicies(
   context: CliContext,
   { output }: ConnectionOptions,
-  policies: readonly PolicyListing[],
+  listed: readonly Policy[],
 ): void {
   const { terminal } = context;
-  if (output === "json") printJson(context, { policies: policies.map(asJson) });
+  const policies = listed.map((policy) => asJson(policy));
+  if (output === "json") printJson(context, { policies });
   else if (policies.length > 0) terminal.out(table(COLUMNS, policies, terminal.hasColours));
   else terminal.say("no policies are set: each service is balanced as its instances ask for");
 }
@@ -39,12 +40,13 @@ export function printPolicies(
 export function printPolicy(
   context: CliContext,
   { output }: ConnectionOptions,
-  listing: PolicyListing,
+  found: Policy | undefined,
 ): void {
-  const { policy, etag } = listing;
-  if (output === "json") printJson(context, asJson(listing));
+  const policy = asJson(found);
+  if (output === "json") printJson(context, policy);
   else {
-    const fields = { ...policy, etag };
+    const { namespace, service, balancing, etag } = policy;
+    const fields = { namespace, service, balancing, etag };
     const lines = Object.entries(fields).map(([name, value]) => `${name}: ${printable(value)}\n`);
     context.terminal.out(lines.join(""));
   }
@@ -53,51 +55,42 @@ export function printPolicy(
 export function printHistory(
   context: CliContext,
   { output }: ConnectionOptions,
-  history: readonly PolicyListing[],
+  history: readonly PolicyRevision[],
 ): void {
   const { terminal } = context;
-  if (output === "json") printJson(context, { revisions: history.map(asJson) });
-  else terminal.out(table(HISTORY_COLUMNS, history, terminal.hasColours));
+  const revisions = history.map(({ policy, deleted }) => asJson(policy, deleted));
+  if (output === "json") printJson(context, { revisions });
+  else terminal.out(table(HISTORY_COLUMNS, revisions, terminal.hasColours));
 }
 
 export function printChanged(
   context: CliContext,
   options: ConnectionOptions & { readonly dryRun?: boolean },
   verb: string,
-  { listing, warning }: ChangedPolicy,
+  { policy: changed, warning }: ApplyPolicyResponse,
 ): void {
-  const { policy, revision } = listing;
+  const policy = asJson(changed);
   const { terminal } = context;
   if (warning !== "") terminal.say(`note: ${printable(warning)}`);
   for (const note of departureNotes(policy.balancing)) {
     terminal.say(`note: ${printable(`${policy.namespace}/${policy.service}`)} by xDS: ${note}`);
   }
   if (options.output === "json") {
-    printJson(context, asJson(listing));
+    printJson(context, policy);
     return;
   }
   const name = printable(`${policy.namespace}/${policy.service}: ${policy.balancing}`);
-  terminal.out(options.dryRun ? `valid: ${name}\n` : `${verb} ${name} (revision ${revision})\n`);
+  terminal.out(
+    options.dryRun ? `valid: ${name}\n` : `${verb} ${name} (revision ${policy.revision})\n`,
+  );
 }
 
-function asJson({
-  policy,
-  etag,
-  revision,
-  changedBy,
-  isDeleted,
-  ...listing
-}: PolicyListing): object {
-  return {
-    ...policy,
-    etag,
-    revision,
-    changedAt: changedAt(listing),
-    changedBy,
-    deleted: isDeleted,
-  };
-}
-
-function changedAt({ changedAtMs }: Pick<PolicyListing, "changedAtMs">): string {
-  return changedAtMs === 0 ? "" : new Date(changedAtMs).toISOString();
+/** @throws MeshError PROTOCOL_VIOLATION for a response without a policy. */
+function asJson(policy: Policy | undefined, deleted = false) {
+  if (policy === undefined)
+    throw new MeshError("PROTOCOL_VIOLATION", "the control plane's response lacks a policy");
+  const { namespace, service, balancing, etag, changedBy } = policy;
+  const revision = Number(policy.revision);
+  const changedAt = policy.changedAt?.toISOString() ?? "";
+  return { namespace, service, balancing, etag, revision, changedAt, changedBy, deleted };
 }

@@ -87,7 +87,7 @@ describe("apply", () => {
 test("list and history are tables, or JSON", async () => {
   expect(await cli.run("policy list")).toBe(0);
   expect(cli.said).toContain("no policies");
-  cli.api.policies.present = [aListing(orders), aListing(orders, { isDeleted: true, revision: 6 })];
+  cli.api.policies.present = [aListing(orders), aListing(orders, { etag: "", revision: 6n })];
   await cli.run("policy list");
   expect(cli.out).toMatch(/default +orders +peak_ewma +7 +2023-11-14T22:13:20.000Z +ann/);
   await cli.run("policy history orders");

@@ -1,7 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { DEFAULT_NAMESPACE } from "../../../core/model/names.ts";
-import type { PolicyChangeOptions } from "../../../ports/policy-api.ts";
 import {
   type ConnectionOptions,
   namespaceOf,
@@ -11,7 +10,7 @@ import {
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
-import { addPolicyImport } from "./policy-import.ts";
+import { addPolicyImport, SET_BY_SERVER } from "./policy-import.ts";
 import { printChanged, printHistory, printPolicies, printPolicy } from "./policy-output.ts";
 
 interface ChangeOptions extends ConnectionOptions {
@@ -50,8 +49,9 @@ function addApply(policy: Command, context: CliContext): void {
       }
       await withApi(context, options, async ({ policies }) => {
         for (const { policy: one, etag } of wanted) {
-          const change = changeOf(context, options, etag);
-          printChanged(context, options, "applied", await policies.apply(one, change));
+          const { etag: expected, ...change } = changeOf(context, options, etag);
+          const request = { policy: { ...one, etag: expected, ...SET_BY_SERVER }, ...change };
+          printChanged(context, options, "applied", await policies.applyPolicy(request));
         }
       });
     });
@@ -62,22 +62,26 @@ function addReading(policy: Command, context: CliContext): void {
     .description("list the policies of all namespaces, or of one")
     .action(async (options: ConnectionOptions) => {
       const namespace = namespaceOf(context, options) ?? "";
-      const listed = await withApi(context, options, ({ policies }) => policies.list(namespace));
-      printPolicies(context, options, listed);
+      const listed = await withApi(context, options, ({ policies }) =>
+        policies.listPolicies({ namespace }),
+      );
+      printPolicies(context, options, listed.policies);
     });
   withService(policy.command("get"))
     .description("show the policy of a service")
     .action(async (text: string, options: ConnectionOptions) => {
       const name = serviceOf(context, options, text);
-      const found = await withApi(context, options, ({ policies }) => policies.get(name));
-      printPolicy(context, options, found);
+      const found = await withApi(context, options, ({ policies }) => policies.getPolicy(name));
+      printPolicy(context, options, found.policy);
     });
   withService(policy.command("history"))
     .description("list the latest revisions of a service's policy, newest first")
     .action(async (text: string, options: ConnectionOptions) => {
       const name = serviceOf(context, options, text);
-      const history = await withApi(context, options, ({ policies }) => policies.history(name));
-      printHistory(context, options, history);
+      const history = await withApi(context, options, ({ policies }) =>
+        policies.listPolicyRevisions(name),
+      );
+      printHistory(context, options, history.revisions);
     });
 }
 
@@ -87,7 +91,9 @@ function addDelete(policy: Command, context: CliContext): void {
     .action(async (text: string, options: ChangeOptions) => {
       const name = serviceOf(context, options, text);
       const change = changeOf(context, options, "");
-      await withApi(context, options, ({ policies }) => policies.delete(name, change));
+      await withApi(context, options, ({ policies }) =>
+        policies.deletePolicy({ ...name, ...change }),
+      );
       if (options.output === "json") printJson(context, { ...name, deleted: true });
       else context.terminal.out(`deleted the policy of ${name.namespace}/${name.service}\n`);
     });
@@ -101,7 +107,7 @@ function addRollback(policy: Command, context: CliContext): void {
       const name = serviceOf(context, options, text);
       const change = changeOf(context, options, "");
       const rolledBack = await withApi(context, options, ({ policies }) =>
-        policies.rollback(name, revision, change),
+        policies.rollbackPolicy({ ...name, ...change, revision: BigInt(revision) }),
       );
       printChanged(context, options, "rolled back", rolledBack);
     });
@@ -118,10 +124,10 @@ function withChange(command: Command): Command {
     .option("--dry-run", "let the server validate it, but change nothing");
 }
 
-function changeOf(context: CliContext, options: ChangeOptions, etag: string): PolicyChangeOptions {
+function changeOf(context: CliContext, options: ChangeOptions, etag: string) {
   return {
     etag: options.etag ?? etag,
-    isValidateOnly: options.dryRun ?? false,
+    validateOnly: options.dryRun ?? false,
     requestId: context.newId(),
   };
 }

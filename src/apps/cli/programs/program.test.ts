@@ -35,6 +35,8 @@ const LISTING: InstanceListing = {
   leaseRemainingMs: 12_345,
   sessionId: "",
   registeredAtMs: 1_700_000_000_000,
+  operatorRevision: 0,
+  isUnannounced: false,
   defaults: undefined,
 };
 
@@ -201,7 +203,7 @@ describe("lists", () => {
   });
 
   test("a caller that may not list policies still sees services", async () => {
-    cli.api.policies.list = () => Promise.reject(new MeshError("PERMISSION_DENIED", "no"));
+    cli.api.policies.listPolicies = () => Promise.reject(new MeshError("PERMISSION_DENIED", "no"));
     expect(await cli.run("services")).toBe(0);
   });
 

@@ -53,11 +53,8 @@ export function defineGet(command: Command, context: CliContext): void {
       return withApi(context, options, async (api) => {
         if (service !== undefined)
           return printOne(context, api, options, nameOf(context, options, kind ?? "", service));
-        printList(
-          context,
-          options,
-          await list(api, kind ?? "", namespaceOf(context, options) ?? ""),
-        );
+        const request = { kind: kind ?? "", namespace: namespaceOf(context, options) ?? "" };
+        printList(context, options, (await api.resources.listResources(request)).resources);
       });
     });
   command.options.find(({ long }) => long === "--output")?.choices(["table", "json", "yaml"]);
@@ -69,21 +66,6 @@ export function defineSchema(command: Command, context: CliContext): void {
     const { kinds } = await withApi(context, options, (api) => api.resources.listResourceKinds({}));
     context.terminal.out(`${JSON.stringify(fileSchema(kinds), undefined, 2)}\n`);
   });
-}
-
-async function list(
-  { resources }: ControlPlaneApi,
-  kind: string,
-  namespace: string,
-): Promise<Resource[]> {
-  const all: Resource[] = [];
-  let pageToken = "";
-  do {
-    const page = await resources.listResources({ kind, namespace, pageSize: 1_000, pageToken });
-    all.push(...page.resources);
-    pageToken = page.nextPageToken;
-  } while (pageToken !== "");
-  return all;
 }
 
 async function printOne(

@@ -19,7 +19,9 @@ export async function idleGuards(
     const { kind, namespace, name: service } = name;
     const subject = `${kind} ${namespace}/${service}`;
     warnings.push(...(await idleInAccess(api, kind, spec)).map((why) => `${subject}: ${why}`));
-    const listed = await api.listInstances(namespace, service, new Map()).catch(unlisted);
+    const listed = await api.registry
+      .listInstances({ namespace, service, metadata: new Map() })
+      .then(({ instances }) => instances, unlisted);
     if (listed === undefined) continue;
     const unmarked = listed.filter(({ instance }) => !speaksMeshTls(instance)).length;
     if (listed.length === 0)

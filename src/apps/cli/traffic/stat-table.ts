@@ -1,11 +1,7 @@
 import { counted } from "../../../core/model/counted.ts";
-import type {
-  CallerMeshRates,
-  ServiceMeshDetail,
-  ServiceMeshRates,
-  TrafficRates,
-} from "../../../ports/traffic-rates.ts";
 import { type Column, table } from "../table.ts";
+import type { ServiceMeshDetail, ServiceMeshRates } from "./mesh-rates.ts";
+import type { TrafficRates } from "./traffic-rates.ts";
 import { RATES, rateText } from "./traffic-table.ts";
 
 /** A service, or one of its instances. */
@@ -35,7 +31,7 @@ const INSTANCES: readonly Column<Row>[] = [
   { title: "EJECTED BY", text: ({ ejectedBy = 0 }) => agentsText(Math.round(ejectedBy)) },
 ];
 
-const CALLERS: readonly Column<CallerMeshRates>[] = [
+const CALLERS: readonly Column<ServiceMeshDetail["callers"][number]>[] = [
   { title: "CALLER", text: ({ source }) => source || "others" },
   ...RATES,
   RETRIES,

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/fake-cli.ts";
-import type { ServiceMeshDetail, TrafficRates } from "../../../ports/traffic-rates.ts";
+import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
 
 let cli: FakeCli;
 
@@ -8,37 +8,38 @@ beforeEach(() => {
   cli = new FakeCli();
 });
 
-function rates(requestsPerSecond: number, successRate: number | null = 1): TrafficRates {
-  const latency = successRate === null ? null : 4;
+type Figures = NonNullable<MeasuredService["traffic"]>;
+
+function figures(perSecond: number, more: Partial<Figures> = {}): Figures {
+  const latency = perSecond === 0 ? undefined : 4;
   const latencies = { p50Ms: latency, p95Ms: latency, p99Ms: latency };
-  return { requestsPerSecond, successRate, ...latencies, inFlight: 0.25 };
+  const none = { failedShare: 0, refusedShare: 0, retriesPerSecond: 0, ejectedBy: 0 };
+  return { perSecond, ...latencies, inFlight: 0.25, ...none, ...more };
 }
 
-function service(
-  name: string,
-  serving: number,
-  of: TrafficRates,
-  retriesPerSecond = 0,
-): ServiceMeshDetail {
-  const counts = { servingCount: serving, instanceCount: 2, retriesPerSecond };
-  return { service: `default/${name}`, ...counts, ...of, instances: [], callers: [] };
+function service(name: string, servingCount: number, traffic: Figures): TrafficDetail {
+  const measured = { namespace: "default", service: name, servingCount, instanceCount: 2, traffic };
+  return { service: measured, instances: [], callers: [] };
 }
 
-const ORDERS: ServiceMeshDetail = {
-  ...service("orders", 1, rates(30, 0.9), 2),
+const ORDERS: TrafficDetail = {
+  ...service("orders", 1, figures(30, { failedShare: 0.1, retriesPerSecond: 2 })),
   instances: [
-    { id: "o-1", state: "unhealthy", ejectedBy: 2.1, ...rates(0, null) },
-    { id: "o-2", state: "healthy", ejectedBy: 0, ...rates(30) },
+    { id: "o-1", state: "unhealthy", traffic: figures(0, { ejectedBy: 2.1 }) },
+    { id: "o-2", state: "healthy", traffic: figures(30) },
   ],
   callers: [
-    { source: "", retriesPerSecond: 0, ...rates(10) },
-    { source: "default/web", retriesPerSecond: 0, ...rates(20) },
+    { source: "", traffic: figures(10) },
+    { source: "default/web", traffic: figures(20) },
   ],
 };
 
 test("services with trouble come first, then those with the most requests", async () => {
-  const others = [service("idle", 2, rates(0, null)), service("busy", 2, rates(99, 0.995))];
-  cli.api.measured = [...others, service("down", 0, rates(0, null)), ORDERS];
+  const others = [
+    service("idle", 2, figures(0)),
+    service("busy", 2, figures(99, { failedShare: 0.005 })),
+  ];
+  cli.api.measured = [...others, service("down", 0, figures(0)), ORDERS];
   expect(await cli.run("stat")).toBe(0);
   expect(cli.api.calls).toEqual(["traffic "]);
   expect(cli.out.trimEnd().split("\n")).toEqual([
@@ -71,7 +72,23 @@ test("programs get all of it", async () => {
   cli.api.measured = [ORDERS];
   await cli.run("stat -n default -o json");
   expect(cli.api.calls).toEqual(["traffic default"]);
-  expect(JSON.parse(cli.out)).toEqual({ apiVersion: "weir/v1", services: [ORDERS] });
+  expect(JSON.parse(cli.out)).toEqual({
+    apiVersion: "weir/v1",
+    services: [
+      {
+        service: "default/orders",
+        instanceCount: 2,
+        servingCount: 1,
+        requestsPerSecond: 30,
+        successRate: 0.9,
+        p50Ms: 4,
+        p95Ms: 4,
+        p99Ms: 4,
+        inFlight: 0.25,
+        retriesPerSecond: 2,
+      },
+    ],
+  });
 });
 
 test("--watch refreshes the table in its place, until Ctrl-C", async () => {

@@ -1,6 +1,5 @@
 import type { Command } from "commander";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
-import type { ServiceMeshDetail, ServiceMeshRates } from "../../../ports/traffic-rates.ts";
 import {
   type ConnectionOptions,
   namespaceOf,
@@ -14,6 +13,12 @@ import { LiveText } from "../live-text.ts";
 import { NO_SERVICES, printJson } from "../output.ts";
 import { untilStopped } from "../until-stopped.ts";
 import type { Verdict } from "../verdict.ts";
+import {
+  type ServiceMeshDetail,
+  type ServiceMeshRates,
+  serviceMeshDetail,
+  serviceMeshRates,
+} from "./mesh-rates.ts";
 import { detailText, servicesText } from "./stat-table.ts";
 import { busiestFirst } from "./traffic-rates.ts";
 
@@ -60,17 +65,11 @@ async function read(
   options: StatOptions,
   text: string | undefined,
 ): Promise<Stat> {
-  if (text === undefined) {
-    const services = await api.traffic.list(namespaceOf(context, options) ?? "");
-    return { services: services.sort(troubledFirst) };
-  }
-  const { namespace, service } = serviceOf(context, options, text);
-  const detail = await api.traffic.detail(namespace, service);
-  return {
-    ...detail,
-    instances: detail.instances.toSorted(busiestFirst),
-    callers: detail.callers.toSorted(busiestFirst),
-  };
+  if (text !== undefined)
+    return serviceMeshDetail(await api.admin.getTraffic(serviceOf(context, options, text)));
+  const namespace = namespaceOf(context, options) ?? "";
+  const { services } = await api.admin.listTraffic({ namespace });
+  return { services: services.map(serviceMeshRates).sort(troubledFirst) };
 }
 
 function print(context: CliContext, { output }: StatOptions, stat: Stat): void {

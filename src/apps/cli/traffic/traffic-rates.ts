@@ -4,7 +4,18 @@ import type {
   EndpointCounters,
   TrafficCounters,
 } from "../../../ports/traffic-counters.ts";
-import type { TrafficRates } from "../../../ports/traffic-rates.ts";
+
+/** How requests went during some seconds. Latencies are within 10 %. */
+export interface TrafficRates {
+  /** Attempts: a request that is retried counts again. */
+  readonly requestsPerSecond: number;
+  /** 0 to 1; `null`, like latencies, when none ended. */
+  readonly successRate: number | null;
+  readonly p50Ms: number | null;
+  readonly p95Ms: number | null;
+  readonly p99Ms: number | null;
+  readonly inFlight: number;
+}
 
 /** What an agent sent to one endpoint. */
 export interface EndpointRates extends TrafficRates {

@@ -1,7 +1,6 @@
 import { formatDuration } from "../../../core/model/duration-text.ts";
-import type { TrafficRates } from "../../../ports/traffic-rates.ts";
 import { type Column, table } from "../table.ts";
-import type { ServiceRates } from "./traffic-rates.ts";
+import type { ServiceRates, TrafficRates } from "./traffic-rates.ts";
 
 interface Row extends TrafficRates {
   readonly name: string;

@@ -28,22 +28,13 @@ export async function readRoutes(
 ): Promise<StoredRoutes> {
   const own = new Map<string, { spec: RouteSpec; etag: string }>();
   const foreign = new Set<string>();
-  let pageToken = "";
-  do {
-    const page = await resources.listResources({
-      kind: ROUTE_KIND,
-      namespace: "",
-      pageSize: 1_000,
-      pageToken,
-    });
-    for (const { name, spec: json, etag } of page.resources) {
-      const key = `${name?.namespace}/${name?.name}`;
-      const spec: RouteSpec = JSON.parse(json);
-      if (spec.managedBy === managedBy) own.set(key, { spec, etag });
-      else foreign.add(key);
-    }
-    pageToken = page.nextPageToken;
-  } while (pageToken !== "");
+  const listed = await resources.listResources({ kind: ROUTE_KIND, namespace: "" });
+  for (const { name, spec: json, etag } of listed.resources) {
+    const key = `${name?.namespace}/${name?.name}`;
+    const spec: RouteSpec = JSON.parse(json);
+    if (spec.managedBy === managedBy) own.set(key, { spec, etag });
+    else foreign.add(key);
+  }
   return { own, foreign };
 }
 

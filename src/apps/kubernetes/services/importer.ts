@@ -1,10 +1,10 @@
+import { leaseOf, registerCopy, unlessGone } from "../../../client/copied-instances.ts";
 import type { CachedService } from "../../../client/endpoint-cache.ts";
 import { OneWayCopy } from "../../../client/one-way-copy.ts";
 import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
 import { changedPart } from "../../../core/model/changed-part.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
-import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
 import { entryName, ImportPlan } from "./core/import-plan.ts";
 import { contentOf, isTerminating } from "./core/imported-instance.ts";
@@ -156,27 +156,17 @@ export class Importer {
     const isSamePlace = former?.endpoint.address.value === instance.address.value;
     // A pod with the name and address of one that ended inherits its registration, and must not inherit its drain.
     if (isSamePlace && isTerminating(former.endpoint) && !isTerminating(instance))
-      await api.undrain(former.lease).catch(unlessGone);
-    const registration = { instance, defaults: undefined, leaseToken: new Uint8Array() };
-    const { registrationId } = await api.register(registration);
+      await api.registry.undrain({ lease: former.lease }).catch(unlessGone);
+    const { registrationId } = await registerCopy(api, instance);
     if (!isTerminating(instance)) return;
     const { namespace, service, id: instanceId } = instance;
-    await api.drain({ namespace, service, instanceId, registrationId }, 0).catch(unlessGone);
+    const lease = { namespace, service, instanceId, registrationId };
+    await api.registry.drain({ lease, deadlineMs: 0 }).catch(unlessGone);
   }
 
   async #deregister(entry: string): Promise<void> {
     const lease = this.#find(entry)?.lease;
     if (lease === undefined || this.plan.instance(entry) !== undefined) return;
-    await this.#sides.mesh.api.deregister(lease).catch(unlessGone);
+    await this.#sides.mesh.api.registry.deregister({ lease }).catch(unlessGone);
   }
-}
-
-/** Names the registration behind an endpoint. */
-export function leaseOf(key: ServiceKey, { id, registrationId }: Endpoint): LeaseName {
-  return { ...splitServiceKey(key), instanceId: id, registrationId };
-}
-
-/** Another controller was faster. */
-function unlessGone(error: unknown): void {
-  if (!(error instanceof MeshError) || !error.code.endsWith("_NOT_FOUND")) throw error;
 }

@@ -1,18 +1,14 @@
-import { MAX_BATCH } from "../../../core/model/batch-limit.ts";
+import { leaseOf, renewCopies } from "../../../client/copied-instances.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
 import type { Log } from "../../../ports/log.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import type { ControllerWorld } from "../controller-part.ts";
 import { CLUSTER_KEY } from "./core/objects.ts";
-import { leaseOf } from "./importer.ts";
 import type { MeshSide } from "./sides.ts";
 
 /** A fifth of the lease. */
 const RENEW_MS = 60_000;
-
-/** Registrations under way at once, when a control plane has forgotten all. */
-const MAX_RESTORED = 64;
 
 export interface LeaseOptions {
   readonly mesh: MeshSide;
@@ -43,7 +39,7 @@ export class Leases {
 
   /** Renews the services that are due. One that fails stays due. */
   async work(): Promise<void> {
-    const { mesh } = this.#options;
+    const { mesh, restore } = this.#options;
     if (this.#isAtWork) return;
     this.#isAtWork = true;
     for (const { key, set, isComplete } of mesh.services.entries()) {
@@ -55,10 +51,8 @@ export class Leases {
         return cluster !== undefined && cluster === (name ?? cluster);
       });
       if (isComplete || own.length > 0) this.#renewed.add(key);
-      await this.#renew(own.map((endpoint) => leaseOf(key, endpoint))).catch((error: Error) => {
-        this.#renewed.delete(key);
-        this.#log.debug({ service: key, problem: error.message }, "could not renew leases");
-      });
+      const leases = own.map((endpoint) => leaseOf(key, endpoint));
+      if (!(await renewCopies(mesh.api, leases, restore, this.#log))) this.#renewed.delete(key);
     }
     this.#isAtWork = false;
   }
@@ -66,17 +60,4 @@ export class Leases {
   stop(): void {
     this.#cancel();
   }
-
-  async #renew(leases: readonly LeaseName[]): Promise<void> {
-    const { mesh, restore } = this.#options;
-    for (const batch of batches(leases, MAX_BATCH)) {
-      const outcomes = await mesh.api.renewAll(batch);
-      const lost = batch.filter((_, i) => outcomes[i] === "not-found");
-      for (const some of batches(lost, MAX_RESTORED)) await Promise.all(some.map(restore));
-    }
-  }
-}
-
-function* batches<T>(all: readonly T[], size: number): Generator<T[]> {
-  for (let i = 0; i < all.length; i += size) yield all.slice(i, i + size);
 }

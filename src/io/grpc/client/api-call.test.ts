@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { type Call, probedAfterPauses } from "./api-call.ts";
+import { ResourceServiceService } from "../../../gen/weir/v1/resource.ts";
+import { type Call, probedAfterPauses, unaryApi } from "./api-call.ts";
 
 /** A connection whose next call fails, as after the server closed it. */
 function stage() {
@@ -36,4 +37,19 @@ test("a server that froze in the pause costs one timeout, and is sent no change"
   state.failure = new MeshError("TIMEOUT", "it did not answer");
   await expect(call("a")).rejects.toThrow("it did not answer");
   expect(state.sent).toEqual(["first", "probe"]);
+});
+
+test("a listing returns the items of all its pages as one response", async () => {
+  const pages = [
+    { resources: ["a", "b"], nextPageToken: "b" },
+    { resources: ["c"], nextPageToken: "" },
+  ];
+  const sent: unknown[] = [];
+  const api = unaryApi(ResourceServiceService, async (_method, request) => {
+    sent.push(request);
+    return pages.shift() ?? expect.unreachable();
+  });
+  const request = { kind: "Route", namespace: "" };
+  expect(await api.listResources(request)).toEqual({ resources: ["a", "b", "c"] });
+  expect(sent).toEqual(["", "b"].map((pageToken) => ({ ...request, pageSize: 1_000, pageToken })));
 });

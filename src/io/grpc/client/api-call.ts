@@ -1,7 +1,7 @@
-import type { ClientUnaryCall, Metadata as GrpcMetadata, ServiceError } from "@grpc/grpc-js";
+import type { Client, MethodDefinition } from "@grpc/grpc-js";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { UnaryApi } from "../../../ports/unary-api.ts";
+import type { MethodOptions, UnaryApi } from "../../../ports/unary-api.ts";
 import { apiError } from "./api-error.ts";
 import type { ChannelAccess } from "./channel-access.ts";
 
@@ -12,32 +12,30 @@ const CALL_TIMEOUT_MS = 5_000;
 const TRUSTED_FOR_MS = 4_000;
 
 /** The largest page that the API allows, for the fewest round trips. */
-export const PAGE_SIZE = 1_000;
+const PAGE_SIZE = 1_000;
 
-type Callback<Response> = (error: ServiceError | null, response: Response) => void;
-type Unary<Request, Response> = (
-  request: Request,
-  metadata: GrpcMetadata,
-  options: { deadline: number },
-  callback: Callback<Response>,
-) => ClientUnaryCall;
+type Message = Record<string, unknown>;
+type Method = MethodDefinition<Message, Message>;
 
-/** A unary call of a generated client's method. */
-export type Call = <Request, Response>(
-  method: Unary<Request, Response>,
-  request: Request,
-  timeoutMs?: number,
-) => Promise<Response>;
+/** A unary call of a generated method. */
+export type Call = (method: Method, request: unknown, timeoutMs?: number) => Promise<Message>;
 
 /** Unary calls as promises, with a deadline, that reject with messages for a person at a terminal. */
-export function caller(address: string, access: ChannelAccess): Call {
+export function caller(client: Client, address: string, access: ChannelAccess): Call {
   return (method, request, timeoutMs = CALL_TIMEOUT_MS) =>
     new Promise((resolve, reject) => {
-      const deadline = Date.now() + timeoutMs;
-      method(request, access.metadata(address), { deadline }, (error, response) => {
-        if (error === null) resolve(response);
-        else void apiError(error, address, access).then(reject);
-      });
+      client.makeUnaryRequest(
+        method.path,
+        method.requestSerialize,
+        method.responseDeserialize,
+        request as Message,
+        access.metadata(address),
+        { deadline: Date.now() + timeoutMs },
+        (error, response) => {
+          if (error === null) resolve(response as Message);
+          else void apiError(error, address, access).then(reject);
+        },
+      );
     });
 }
 
@@ -66,29 +64,41 @@ export function probedAfterPauses(call: Call, probe: () => Promise<unknown>, clo
   };
 }
 
-/** Every method of a generated client as such a call. */
+/** The client of a generated service definition. @param methods options by method name */
 export function unaryApi<Definition extends object>(
   definition: Definition,
-  client: object,
   call: Call,
+  methods: Readonly<Record<string, MethodOptions>> = {},
 ): UnaryApi<Definition> {
-  const methods = Object.keys(definition).map((name) => {
-    const method = (Reflect.get(client, name) as Unary<unknown, unknown>).bind(client);
-    return [name, (request: unknown, timeoutMs?: number) => call(method, request, timeoutMs)];
-  });
-  return Object.fromEntries(methods) as UnaryApi<Definition>;
+  const unary = Object.entries(definition as Record<string, Method>)
+    .filter(([, method]) => !method.responseStream)
+    .map(([name, method]) => [name, unaryMethod(method, call, methods[name] ?? {})]);
+  return Object.fromEntries(unary) as UnaryApi<Definition>;
 }
 
-/** Follows page tokens to the end. */
-export async function allPages<T>(
-  page: (token: string) => Promise<{ items: readonly T[]; next: string }>,
-): Promise<T[]> {
-  const all: T[] = [];
+function unaryMethod(method: Method, call: Call, options: MethodOptions) {
+  const { write, read, pageSize = PAGE_SIZE } = options;
+  return async (request: never, timeoutMs = options.timeoutMs?.(request)) => {
+    const message: object = write?.(request) ?? request;
+    // Encoders ignore the fields of paging in a request that has none.
+    const response = await allPages((pageToken) =>
+      call(method, { ...message, pageSize, pageToken }, timeoutMs),
+    );
+    return read === undefined ? response : read(response as never);
+  };
+}
+
+/** @returns the last page, with the items of all in its lists. A response without a page token is its own last page. */
+async function allPages(page: (token: string) => Promise<Message>): Promise<Message> {
+  const all: Message = {};
   let token = "";
   do {
-    const { items, next } = await page(token);
-    all.push(...items);
-    token = next;
+    const { nextPageToken = "", ...fields } = await page(token);
+    for (const [name, value] of Object.entries(fields)) {
+      const former = all[name];
+      all[name] = Array.isArray(former) ? former.concat(value) : value;
+    }
+    token = String(nextPageToken);
   } while (token !== "");
   return all;
 }

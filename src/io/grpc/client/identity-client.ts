@@ -1,4 +1,4 @@
-import { Metadata } from "@grpc/grpc-js";
+import { Client, Metadata } from "@grpc/grpc-js";
 import type { JoinToken } from "../../../core/identity/token-text.ts";
 import {
   CONTROL_PLANE_NAME,
@@ -7,11 +7,7 @@ import {
   type SecurityMode,
 } from "../../../core/identity/trust.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import {
-  IdentityServiceClient,
-  IdentityServiceService,
-  type MeshTrust,
-} from "../../../gen/weir/v1/identity.ts";
+import { IdentityServiceService, type MeshTrust } from "../../../gen/weir/v1/identity.ts";
 import type { ClientCertificate } from "../../../ports/certificates.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { UnaryApi } from "../../../ports/unary-api.ts";
@@ -51,9 +47,9 @@ export const GRPC_TRANSPORT: IdentityTransport = {
 /** A connection of its own, so that closing it frees all, also when the server is frozen. */
 export function connectIdentity(address: string, access: ChannelAccess): IdentityConnection {
   const sockets = new OwnedSockets(access.credentials());
-  const client = new IdentityServiceClient(address, sockets, STREAM_CHANNEL_OPTIONS);
+  const client = new Client(address, sockets, STREAM_CHANNEL_OPTIONS);
   return {
-    api: unaryApi(IdentityServiceService, client, caller(address, access)),
+    api: unaryApi(IdentityServiceService, caller(client, address, access)),
     close() {
       sockets.destroy();
       client.close();

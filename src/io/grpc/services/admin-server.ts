@@ -9,7 +9,6 @@ import type { AdminServiceServer } from "../../../gen/weir/v1/admin.ts";
 import type { AdminService, RegistryService } from "../../../ports/registry-service.ts";
 import type { TrafficService } from "../../../ports/traffic-service.ts";
 import { msToDuration } from "../../wire/duration.ts";
-import { policyStoreToWire } from "../policy-store-state.ts";
 import { unary } from "../server/handler.ts";
 import {
   leaseKeyFromWire,
@@ -34,10 +33,9 @@ export function adminHandlers(
     evict: unary(async ({ lease }, { principal }) => ({
       registrationId: await registry.evict(principal, leaseKeyFromWire(lease, "lease")),
     })),
-    getStatus: unary((_request, { principal }) => {
-      const status = { ...admin.status(principal), ...admin.resources(principal) };
-      return { ...STATUS.write(status), policyStore: policyStoreToWire(status.policyStore) };
-    }),
+    getStatus: unary((_request, { principal }) =>
+      STATUS.write({ ...admin.status(principal), ...admin.resources(principal) }),
+    ),
     listMembers: unary((_request, { principal }) =>
       CLUSTER.write(admin.cluster(principal) ?? ALONE),
     ),

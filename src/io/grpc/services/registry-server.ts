@@ -1,16 +1,16 @@
 import type { handleUnaryCall } from "@grpc/grpc-js";
+import { DRAIN_REPORT, RENEWALS } from "../../../api/registry.ts";
 import type { Protocol } from "../../../core/model/instance.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { hlcWallMs } from "../../../core/registry/hlc.ts";
 import type { InstanceRecord, RegisteredService } from "../../../core/registry/record.ts";
-import type { LeaseResult as CoreLeaseResult } from "../../../core/registry/registry.ts";
-import {
-  DrainOutcome,
-  type InstanceView,
-  LeaseResult,
-  type RegisterRequest,
-  type RegistryServiceServer,
-  type RenewResponse,
+import type { LeaseResult } from "../../../core/registry/registry.ts";
+import type {
+  DrainResponse,
+  InstanceView,
+  RegisterRequest,
+  RegistryServiceServer,
+  RenewResponse,
 } from "../../../gen/weir/v1/registry.ts";
 import type { Service } from "../../../gen/weir/v1/types.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
@@ -19,7 +19,6 @@ import { durationToMs, msToDuration } from "../../wire/duration.ts";
 import { endpointStateToWire } from "../../wire/endpoint.ts";
 import { defaultsToWire, instanceToWire } from "../../wire/instance.ts";
 import { protocolToWire } from "../../wire/parts.ts";
-import { pendingReasonToWire } from "../../wire/pending-reason.ts";
 import { encodeRegistered } from "../../wire/registered-writer.ts";
 import { registrationFromWire } from "../../wire/registration.ts";
 import { unary } from "../server/handler.ts";
@@ -88,30 +87,13 @@ export function registryHandlers(
   };
 }
 
-const LEASE_RESULT: Readonly<Record<CoreLeaseResult, LeaseResult>> = {
-  renewed: LeaseResult.LEASE_RESULT_RENEWED,
-  "not-found": LeaseResult.LEASE_RESULT_NOT_FOUND,
-  superseded: LeaseResult.LEASE_RESULT_SUPERSEDED,
-};
-
-function renewedToWire(results: readonly CoreLeaseResult[]): RenewResponse {
-  return { results: results.map((result) => LEASE_RESULT[result]) };
+function renewedToWire(results: readonly LeaseResult[]): RenewResponse {
+  return RENEWALS.write({ results });
 }
 
-function drainToWire(result: DrainResult) {
-  return {
-    outcome:
-      result.outcome === "safe"
-        ? DrainOutcome.DRAIN_OUTCOME_SAFE
-        : DrainOutcome.DRAIN_OUTCOME_DEADLINE,
-    pending: result.pending.map(({ agentId, kind, detail }) => ({
-      agentId,
-      reason: pendingReasonToWire(kind),
-      detail,
-    })),
-    waited: msToDuration(result.waitedMs),
-    agentCount: result.agentCount,
-  };
+function drainToWire(result: DrainResult): DrainResponse {
+  const pending = result.pending.map((agent) => ({ ...agent, reason: agent.kind }));
+  return DRAIN_REPORT.write({ ...result, pending });
 }
 
 export function serviceToWire(service: RegisteredService): Service {

@@ -95,7 +95,11 @@ export function scenario(_options: unknown, say: Say): Promise<Run> {
         address: { kind: "ip", value },
         leaseMs: 300_000,
       });
-      return weir.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+      return weir.registry.register({
+        instance,
+        defaults: undefined,
+        leaseToken: new Uint8Array(),
+      });
     };
     const until = async (what: string, check: () => Promise<boolean>): Promise<void> => {
       await waitUntil(what, TIMEOUT_MS, check);
@@ -103,7 +107,11 @@ export function scenario(_options: unknown, say: Say): Promise<Run> {
     };
     const lists = (version: string, count: number) =>
       until(`Weir lists the machine and ${count} pods of ${version}`, async () => {
-        const all = await weir.listInstances("default", "shop", new Map());
+        const { instances: all } = await weir.registry.listInstances({
+          namespace: "default",
+          service: "shop",
+          metadata: new Map(),
+        });
         const pods = all.filter(({ instance: { metadata, locality }, state }) => {
           return metadata.get("version") === version && locality.zone !== "" && state === "healthy";
         });

@@ -1,0 +1,108 @@
+import * as wire from "../gen/weir/v1/registry.ts";
+import type { Service } from "../gen/weir/v1/types.ts";
+import { endpointStateFromWire, endpointStateToWire } from "../io/wire/endpoint.ts";
+import {
+  defaultsToWire,
+  defaultsUnchecked,
+  instanceToWire,
+  instanceUnchecked,
+} from "../io/wire/instance.ts";
+import { protocolFromWire } from "../io/wire/parts.ts";
+import {
+  choice,
+  convert,
+  count,
+  flag,
+  list,
+  message,
+  millis,
+  named,
+  optional,
+  required,
+  same,
+  wallMillis,
+} from "./shape.ts";
+
+const instance = required("an instance", optional(convert(instanceUnchecked, instanceToWire)));
+
+const serviceDefaults = named(
+  "defaults",
+  convert(defaultsUnchecked, (defaults) => defaults && defaultsToWire(defaults)),
+);
+
+const leaseToken = convert<Buffer, Uint8Array>(
+  (bytes) => bytes,
+  (bytes) => Buffer.from(bytes),
+);
+
+export const REGISTRATION = message<Omit<wire.RegisterRequest, "unansweredMs">>()({
+  instance,
+  serviceDefaults,
+  leaseToken,
+});
+
+export const LEASE_GRANT = message<wire.RegisterResponse>()({
+  generation: count,
+  leaseToken,
+  lease: millis,
+  renewInterval: millis,
+});
+
+export const RENEWALS = message<wire.RenewResponse>()({
+  results: list(required("a known result", choice(wire.LeaseResult, "LEASE_RESULT", undefined))),
+});
+
+export const DRAIN = message<wire.DrainRequest>()({
+  lease: same<wire.LeaseKey | undefined>(),
+  deadline: millis,
+});
+
+export const DRAIN_REPORT = message<wire.DrainResponse>()({
+  // An unknown outcome must not be taken for a safe one.
+  outcome: required("a known outcome", choice(wire.DrainOutcome, "DRAIN_OUTCOME", undefined)),
+  pending: list(
+    message<wire.PendingAgent>()({
+      reason: choice(wire.PendingReason, "PENDING_REASON", "unknown"),
+    }),
+  ),
+  waited: millis,
+});
+
+export const INSTANCE_VIEW = message<wire.InstanceView>()({
+  instance,
+  state: convert(endpointStateFromWire, endpointStateToWire),
+  draining: flag,
+  operatorRevision: count,
+  leaseRemaining: millis,
+  registeredAt: wallMillis,
+  serviceDefaults,
+  unannounced: flag,
+});
+
+export interface ServiceSummary {
+  readonly namespace: string;
+  readonly name: string;
+  /** From the defaults that its instances registered. */
+  readonly protocol: string;
+  /** Of the default ports of its instances, the most frequent first. Empty without instances, and from an older server. */
+  readonly portProtocols?: readonly string[];
+  /** Empty when no instance sets one. */
+  readonly policy: string;
+  readonly instanceCount: number;
+  readonly healthyCount: number;
+  readonly hasConflictingDefaults: boolean;
+}
+
+/** `Service` is also a message of Watch; a listing sets only these fields. */
+export function serviceSummary(service: Service): ServiceSummary {
+  return {
+    namespace: service.namespace,
+    name: service.name,
+    protocol: protocolFromWire(service.defaults?.protocol ?? 0),
+    portProtocols: service.portProtocols.map(protocolFromWire),
+    policy: service.defaults?.policy ?? "",
+    instanceCount: service.instanceCount,
+    healthyCount: service.healthyCount,
+    hasConflictingDefaults: service.hasConflictingDefaults,
+  };
+}

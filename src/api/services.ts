@@ -1,0 +1,106 @@
+import * as admin from "../gen/weir/v1/admin.ts";
+import { BackupServiceService } from "../gen/weir/v1/backup.ts";
+import * as discovery from "../gen/weir/v1/discovery.ts";
+import { IdentityServiceService } from "../gen/weir/v1/identity.ts";
+import { PolicyServiceService } from "../gen/weir/v1/policy.ts";
+import * as registry from "../gen/weir/v1/registry.ts";
+import { ResourceServiceService } from "../gen/weir/v1/resource.ts";
+import { RightsServiceService } from "../gen/weir/v1/rights.ts";
+import { RolloutServiceService, RouteServiceService } from "../gen/weir/v1/route.ts";
+import { WeightServiceService } from "../gen/weir/v1/weight.ts";
+import { durationToMs } from "../io/wire/duration.ts";
+import { endpointFromWire, endpointToWire } from "../io/wire/endpoint.ts";
+import { AGENT } from "./agents.ts";
+import { ALARMS } from "./alarms.ts";
+import { SERVICE_CALLERS } from "./callers.ts";
+import { CLUSTER } from "./cluster.ts";
+import {
+  DRAIN,
+  DRAIN_REPORT,
+  INSTANCE_VIEW,
+  LEASE_GRANT,
+  REGISTRATION,
+  RENEWALS,
+  serviceSummary,
+} from "./registry.ts";
+import { STATUS } from "./server.ts";
+import { convert, list, message, optional, required, type ValueOf } from "./shape.ts";
+import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "./traffic.ts";
+
+/** Added to a drain's own deadline, so that the response DEADLINE still arrives. */
+const DRAIN_GRACE_MS = 5_000;
+
+/** A service may have 2,000 callers, and a response 4 MiB. */
+const CALLERS_PAGE_SIZE = 25;
+
+const EXPLANATION = message<discovery.ExplainResponse>()({
+  endpoints: list(
+    message<discovery.ExplainedEndpoint>()({
+      endpoint: required("an endpoint", optional(convert(endpointFromWire, endpointToWire))),
+    }),
+  ),
+});
+
+/** The services of the control plane. `methods` has the `MethodOptions` of those that need any. */
+export const SERVICES = {
+  registry: {
+    definition: registry.RegistryServiceService,
+    methods: {
+      register: { write: REGISTRATION.write, read: LEASE_GRANT.read },
+      renew: { read: RENEWALS.read },
+      drain: {
+        write: DRAIN.write,
+        read: DRAIN_REPORT.read,
+        timeoutMs: ({ deadlineMs }: ValueOf<typeof DRAIN>) => deadlineMs + DRAIN_GRACE_MS,
+      },
+      listServices: {
+        read: ({ services }: registry.ListServicesResponse) => ({
+          services: services.map(serviceSummary),
+        }),
+      },
+      listInstances: {
+        read: ({ instances }: registry.ListInstancesResponse) => ({
+          instances: instances.map(INSTANCE_VIEW.read),
+        }),
+      },
+    },
+  },
+  admin: {
+    definition: admin.AdminServiceService,
+    methods: {
+      getStatus: { read: STATUS.read },
+      listMembers: { read: CLUSTER.read },
+      listAlarms: { read: ALARMS.read },
+      listAgents: {
+        read: ({ agents, replicaId }: admin.ListAgentsResponse) => ({
+          agents: agents.map((agent) => ({ replicaId, ...AGENT.read(agent) })),
+        }),
+      },
+      getTraffic: { read: TRAFFIC_DETAIL.read },
+      listTraffic: {
+        read: ({ services }: admin.ListTrafficResponse) => ({
+          services: services.map(SERVICE_TRAFFIC.read),
+        }),
+      },
+      listCallers: {
+        pageSize: CALLERS_PAGE_SIZE,
+        read: ({ services, observed }: admin.ListCallersResponse) => ({
+          services: services.map(SERVICE_CALLERS.read),
+          observedMs: durationToMs(observed) ?? 0,
+        }),
+      },
+    },
+  },
+  discovery: {
+    definition: discovery.DiscoveryServiceService,
+    methods: { explain: { read: EXPLANATION.read } },
+  },
+  backups: { definition: BackupServiceService, methods: {} },
+  identity: { definition: IdentityServiceService, methods: {} },
+  policies: { definition: PolicyServiceService, methods: {} },
+  resources: { definition: ResourceServiceService, methods: {} },
+  rights: { definition: RightsServiceService, methods: {} },
+  rollouts: { definition: RolloutServiceService, methods: {} },
+  routes: { definition: RouteServiceService, methods: {} },
+  weights: { definition: WeightServiceService, methods: {} },
+};

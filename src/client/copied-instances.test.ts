@@ -1,0 +1,46 @@
+import { expect, test } from "vitest";
+import { FakeControlPlaneApi } from "../../test/support/fake-control-plane-api.ts";
+import { MeshError } from "../core/model/mesh-error.ts";
+import type { LeaseName } from "../ports/attach-source.ts";
+import type { Log } from "../ports/log.ts";
+import { renewCopies } from "./copied-instances.ts";
+
+const LOG = { debug: () => undefined } as unknown as Log;
+
+function leasesOf(ids: readonly string[]): LeaseName[] {
+  const service = { namespace: "default", service: "orders", registrationId: "r" };
+  return ids.map((instanceId) => ({ ...service, instanceId }));
+}
+
+/** A control plane that does not know the ids `lost…`, and refuses a batch with the id `foreign`. */
+function stage() {
+  const api = new FakeControlPlaneApi();
+  const batches: string[][] = [];
+  api.registry.renew = async ({ leases }) => {
+    const ids = leases.map(({ instanceId }) => instanceId);
+    if (ids.includes("foreign")) throw new MeshError("PERMISSION_DENIED", "it has another owner");
+    batches.push(ids);
+    return { results: ids.map((id) => (id.startsWith("lost") ? "not-found" : "renewed")) };
+  };
+  return { api, batches };
+}
+
+test("an instance of another owner keeps no other lease from being renewed", async () => {
+  const { api, batches } = stage();
+  const leases = leasesOf(["a", "foreign", "b", "c", "d"]);
+  expect(await renewCopies(api, leases, () => undefined, LOG)).toBe(true);
+  expect(batches.flat()).toEqual(["a", "b", "c", "d"]);
+});
+
+test("forgotten instances are restored, and one that fails stops no later batch", async () => {
+  const { api, batches } = stage();
+  const ids = ["lost-1", ...Array.from({ length: 1_000 }, (_, i) => `i-${i}`), "lost-2"];
+  const restored: string[] = [];
+  const restore = async ({ instanceId }: LeaseName) => {
+    restored.push(instanceId);
+    if (instanceId === "lost-1") throw new MeshError("LIMIT_REACHED", "it is full");
+  };
+  expect(await renewCopies(api, leasesOf(ids), restore, LOG)).toBe(false);
+  expect(batches.map(({ length }) => length)).toEqual([1_000, 2]);
+  expect(restored).toEqual(["lost-1", "lost-2"]);
+});

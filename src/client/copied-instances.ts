@@ -1,0 +1,78 @@
+import { MAX_BATCH } from "../core/model/batch-limit.ts";
+import type { Endpoint } from "../core/model/endpoint.ts";
+import type { Instance } from "../core/model/instance.ts";
+import { MeshError } from "../core/model/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../core/model/names.ts";
+import type { LeaseName } from "../ports/attach-source.ts";
+import type { ControlPlaneApi } from "../ports/control-plane-api.ts";
+import type { Log } from "../ports/log.ts";
+
+/** Registrations under way at once, when a control plane has forgotten all. */
+const MAX_RESTORED = 64;
+
+/** Names the registration behind an endpoint. */
+export function leaseOf(key: ServiceKey, { id, registrationId }: Endpoint): LeaseName {
+  return { ...splitServiceKey(key), instanceId: id, registrationId };
+}
+
+/** Registers an instance of another registry. Several processes may do so: they share its lease. */
+export function registerCopy({ registry }: ControlPlaneApi, instance: Instance) {
+  return registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+}
+
+/** Ignores the error of a change for which another process was faster. */
+export function unlessGone(error: unknown): void {
+  if (!(error instanceof MeshError) || !error.code.endsWith("_NOT_FOUND")) throw error;
+}
+
+/**
+ * Renews the leases of one service's copied instances. One that fails does not stop the others.
+ * @param restore registers again an instance that the control plane does not know
+ * @returns whether nothing failed
+ */
+export async function renewCopies(
+  api: ControlPlaneApi,
+  leases: readonly LeaseName[],
+  restore: (lease: LeaseName) => Promise<void> | undefined,
+  log: Log,
+): Promise<boolean> {
+  let hasFailed = false;
+  const failed = ({ message }: Error): [] => {
+    hasFailed = true;
+    log.debug({ service: leases[0]?.service, problem: message }, "could not renew leases");
+    return [];
+  };
+  for (const batch of batches(leases, MAX_BATCH)) {
+    const lost = await renew(api, batch, log).catch(failed);
+    for (const some of batches(lost, MAX_RESTORED))
+      await Promise.all(some.map((lease) => restore(lease)?.catch(failed)));
+  }
+  return !hasFailed;
+}
+
+/** @returns the leases that the control plane does not know */
+async function renew(
+  api: ControlPlaneApi,
+  leases: readonly LeaseName[],
+  log: Log,
+): Promise<LeaseName[]> {
+  try {
+    const { results } = await api.registry.renew({ leases });
+    return leases.filter((_, i) => results[i] === "not-found");
+  } catch (error) {
+    if (!(error instanceof MeshError) || error.code !== "PERMISSION_DENIED") throw error;
+    if (leases.length === 1) {
+      log.debug({ ...leases[0], problem: error.message }, "may not renew a lease");
+      return [];
+    }
+  }
+  // One instance of another owner refuses the whole batch.
+  const lost: LeaseName[] = [];
+  for (const half of batches(leases, Math.ceil(leases.length / 2)))
+    lost.push(...(await renew(api, half, log)));
+  return lost;
+}
+
+function* batches<T>(all: readonly T[], size: number): Generator<T[]> {
+  for (let i = 0; i < all.length; i += size) yield all.slice(i, i + size);
+}
