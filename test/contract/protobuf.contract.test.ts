@@ -16,7 +16,7 @@ import * as route from "../../src/gen/weir/v1/route.ts";
 import * as traffic from "../../src/gen/weir/v1/traffic.ts";
 import * as types from "../../src/gen/weir/v1/types.ts";
 import * as weight from "../../src/gen/weir/v1/weight.ts";
-import { encodeRegistered } from "../../src/io/wire/registered-writer.ts";
+import { registeredToWire } from "../../src/io/wire/registration.ts";
 import { encodeUpdate, updateFromWire } from "../../src/io/wire/update.ts";
 import { endpoint, removal, snapshot } from "../support/endpoint-updates.ts";
 import { choicesOf, filledMessage } from "../support/filled-messages.ts";
@@ -125,7 +125,7 @@ describe("what is written in place", () => {
 
   test("the answer to a registration is read by others", () => {
     const record = aRecord("r1", 2 ** 40);
-    const bytes = encodeRegistered(record);
+    const bytes = Buffer.from(registry.RegisterResponse.encode(registeredToWire(record)).finish());
     const again = throughOthers("weir.v1.RegisterResponse", bytes);
     const { RegisterResponse } = registry;
     expect(RegisterResponse.decode(again)).toEqual(RegisterResponse.decode(bytes));

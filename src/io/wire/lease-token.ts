@@ -15,37 +15,23 @@ interface LeaseToken {
  */
 const VERSION = 1;
 /** Bytes before the registration id. */
-export const LEASE_TOKEN_HEAD_BYTES = 9;
+const HEAD_BYTES = 9;
 
-/**
- * Writes the version and the time, which precede the registration id.
- *
- * @param firstRegisteredHlc a safe integer.
- * @returns the index after the last byte written.
- */
-export function writeLeaseTokenHead(
-  bytes: Uint8Array,
-  start: number,
-  firstRegisteredHlc: number,
-): number {
-  let high = Math.floor(firstRegisteredHlc / 2 ** 32);
-  let low = firstRegisteredHlc >>> 0;
-  bytes[start] = VERSION;
-  for (let i = 4; i > 0; i--) {
-    bytes[start + i] = high & 255;
-    bytes[start + 4 + i] = low & 255;
-    high >>>= 8;
-    low >>>= 8;
-  }
-  return start + LEASE_TOKEN_HEAD_BYTES;
+/** @param firstRegisteredHlc a safe integer. */
+export function encodeLeaseToken(registrationId: string, firstRegisteredHlc: number): Buffer {
+  const bytes = Buffer.allocUnsafe(HEAD_BYTES + registrationId.length);
+  bytes[0] = VERSION;
+  bytes.writeBigUInt64BE(BigInt(firstRegisteredHlc), 1);
+  bytes.write(registrationId, HEAD_BYTES, "latin1");
+  return bytes;
 }
 
 /** @throws MeshError INVALID_ARGUMENT for a token that no Weir server issued. */
 export function decodeLeaseToken(token: Uint8Array): LeaseToken {
-  if (token.length > LEASE_TOKEN_HEAD_BYTES && token[0] === VERSION) {
+  if (token.length > HEAD_BYTES && token[0] === VERSION) {
     const bytes = Buffer.from(token.buffer, token.byteOffset, token.byteLength);
     const firstRegisteredHlc = Number(bytes.readBigUInt64BE(1));
-    const registrationId = bytes.toString("latin1", LEASE_TOKEN_HEAD_BYTES);
+    const registrationId = bytes.toString("latin1", HEAD_BYTES);
     if (isRegistrationId(registrationId) && Number.isSafeInteger(firstRegisteredHlc)) {
       return { registrationId: registrationId as RegistrationId, firstRegisteredHlc };
     }

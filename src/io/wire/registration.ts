@@ -1,9 +1,12 @@
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { invalidArgument } from "../../core/model/violations.ts";
 import type { RegisterInput } from "../../core/registry/admission.ts";
-import { Registration } from "../../gen/weir/v1/registry.ts";
+import { renewIntervalMs } from "../../core/registry/lease.ts";
+import type { InstanceRecord } from "../../core/registry/record.ts";
+import { type RegisterResponse, Registration } from "../../gen/weir/v1/registry.ts";
+import { msToDuration } from "./duration.ts";
 import { defaultsFromWire, instanceFromWire } from "./instance.ts";
-import { decodeLeaseToken } from "./lease-token.ts";
+import { decodeLeaseToken, encodeLeaseToken } from "./lease-token.ts";
 
 /** A `weir.v1.RegisterBatch` whose registrations are still bytes. */
 export interface RegistrationBatch {
@@ -58,4 +61,19 @@ export function registrationFromWire(message: Registration, prefix: string): Reg
   // Another process's token says nothing about this one.
   if (token.registrationId !== instance.registrationId) return { instance, defaults };
   return { instance, defaults, firstRegisteredHlc: token.firstRegisteredHlc };
+}
+
+/** The response to an accepted registration. */
+export function registeredToWire({
+  instance,
+  firstRegisteredHlc,
+}: InstanceRecord): RegisterResponse {
+  const { registrationId, generation, leaseMs } = instance;
+  return {
+    registrationId,
+    generation: BigInt(generation),
+    leaseToken: encodeLeaseToken(registrationId, firstRegisteredHlc),
+    lease: msToDuration(leaseMs),
+    renewInterval: msToDuration(renewIntervalMs(leaseMs)),
+  };
 }

@@ -22,8 +22,11 @@ import type {
 } from "../../../ports/registry-service.ts";
 import { msToDuration } from "../../wire/duration.ts";
 import { healthFromWire } from "../../wire/instance.ts";
-import { encodeRequestId, encodeResults } from "../../wire/registered-writer.ts";
-import { type RegistrationBatch, readRegistration } from "../../wire/registration.ts";
+import {
+  type RegistrationBatch,
+  readRegistration,
+  registeredToWire,
+} from "../../wire/registration.ts";
 import { duplex, type OutgoingStream, type StreamListener } from "../server/handler.ts";
 import { grpcCode } from "../status.ts";
 import { leaseKeyFromWire, leaseKeysFromWire } from "./lease-keys.ts";
@@ -36,12 +39,12 @@ const MAX_CLIENT_ID = 128;
 export function attachHandler(
   registry: RegistryService,
   peers: () => readonly ReplicaAddress[],
-): handleBidiStreamingCall<ReadAttachRequest, AttachResponse | Buffer> {
+): handleBidiStreamingCall<ReadAttachRequest, AttachResponse> {
   return duplex((stream, { principal }) => new AttachStream(stream, principal, registry, peers));
 }
 
 class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
-  readonly #call: OutgoingStream<AttachResponse | Buffer>;
+  readonly #call: OutgoingStream<AttachResponse>;
   readonly #caller: Principal;
   readonly #registry: RegistryService;
   readonly #peers: () => readonly ReplicaAddress[];
@@ -49,7 +52,7 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
   #beats = 0;
 
   constructor(
-    call: OutgoingStream<AttachResponse | Buffer>,
+    call: OutgoingStream<AttachResponse>,
     caller: Principal,
     registry: RegistryService,
     peers: () => readonly ReplicaAddress[],
@@ -140,10 +143,8 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
     const results = session.register(registrations, (bytes, i) =>
       readRegistration(bytes, `registrations[${i}]`),
     );
-    // The call's serializer passes bytes through: see `registryDefinition`.
-    this.#call.write(
-      encodeResults(encodeRequestId(requestId, !session.isShared), results.map(asAnswer)),
-    );
+    const value = { requestId, results: results.map(resultToWire), unannounced: !session.isShared };
+    this.#write({ $case: "registered", value });
   }
 
   #health(session: AttachSession, { reports }: HealthBatch): void {
@@ -168,10 +169,11 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
   }
 }
 
-function asAnswer(result: InstanceRecord | MeshError) {
-  if (!(result instanceof MeshError)) return result;
+function resultToWire(result: InstanceRecord | MeshError) {
+  if (!(result instanceof MeshError))
+    return { accepted: registeredToWire(result), code: 0, reason: "", message: "" };
   const { code, message } = result;
-  return { code: grpcCode(code), reason: code, message };
+  return { accepted: undefined, code: grpcCode(code), reason: code, message };
 }
 
 const REMOVED = {

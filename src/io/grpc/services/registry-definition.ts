@@ -1,7 +1,6 @@
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import {
   AttachRequest,
-  AttachResponse,
   RegisterBatch,
   RegistryServiceService,
 } from "../../../gen/weir/v1/registry.ts";
@@ -32,17 +31,8 @@ function readAttachRequest(bytes: Buffer): ReadAttachRequest {
   return { message: { $case: "register", value } };
 }
 
-/** The service definition; answers to registrations are encoded already, and pass through. */
+/** The service definition, which leaves the registrations of a batch to its handler. */
 export const registryDefinition = {
   ...RegistryServiceService,
-  register: {
-    ...RegistryServiceService.register,
-    responseSerialize: (bytes: unknown): Buffer => bytes as Buffer,
-  },
-  attach: {
-    ...RegistryServiceService.attach,
-    requestDeserialize: readAttachRequest,
-    responseSerialize: (answer: Buffer | AttachResponse): Buffer =>
-      Buffer.isBuffer(answer) ? answer : Buffer.from(AttachResponse.encode(answer).finish()),
-  },
+  attach: { ...RegistryServiceService.attach, requestDeserialize: readAttachRequest },
 };

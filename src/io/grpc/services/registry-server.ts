@@ -1,4 +1,3 @@
-import type { handleUnaryCall } from "@grpc/grpc-js";
 import { DRAIN_REPORT, RENEWALS } from "../../../api/registry.ts";
 import type { Protocol } from "../../../core/model/instance.ts";
 import { serviceKey } from "../../../core/model/names.ts";
@@ -8,8 +7,8 @@ import type { LeaseResult } from "../../../core/registry/registry.ts";
 import type {
   DrainResponse,
   InstanceView,
-  RegisterRequest,
   RegistryServiceServer,
+  RegistryServiceService,
   RenewResponse,
 } from "../../../gen/weir/v1/registry.ts";
 import type { Service } from "../../../gen/weir/v1/types.ts";
@@ -19,8 +18,7 @@ import { durationToMs, msToDuration } from "../../wire/duration.ts";
 import { endpointStateToWire } from "../../wire/endpoint.ts";
 import { defaultsToWire, instanceToWire } from "../../wire/instance.ts";
 import { protocolToWire } from "../../wire/parts.ts";
-import { encodeRegistered } from "../../wire/registered-writer.ts";
-import { registrationFromWire } from "../../wire/registration.ts";
+import { registeredToWire, registrationFromWire } from "../../wire/registration.ts";
 import { unary } from "../server/handler.ts";
 import { attachHandler } from "./attach-handler.ts";
 import {
@@ -31,12 +29,11 @@ import {
   serviceNameFromWire,
 } from "./lease-keys.ts";
 
-/** As `registryDefinition` reads and writes: answers to registrations leave as bytes. */
+/** As `registryDefinition` reads them. */
 type RegistryHandlers = Pick<
   RegistryServiceServer,
-  "renew" | "deregister" | "drain" | "undrain" | "listServices" | "listInstances"
+  Exclude<keyof RegistryServiceService, "attach">
 > & {
-  readonly register: handleUnaryCall<RegisterRequest, Buffer>;
   readonly attach: ReturnType<typeof attachHandler>;
 };
 
@@ -46,8 +43,8 @@ export function registryHandlers(
   peers: () => readonly ReplicaAddress[],
 ): RegistryHandlers {
   return {
-    register: unary((request: RegisterRequest, { principal }) =>
-      encodeRegistered(registry.register(principal, () => registrationFromWire(request, ""))),
+    register: unary((request, { principal }) =>
+      registeredToWire(registry.register(principal, () => registrationFromWire(request, ""))),
     ),
     renew: unary(({ leases }, { principal }) => {
       const keys = leaseKeysFromWire(leases, "leases");

@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { aRecord, FIRST_REGISTERED_HLC } from "../../../test/support/instance-record.ts";
+import { aLeaseToken } from "../../../test/support/lease-token.ts";
+import type { InstanceRecord } from "../../core/registry/record.ts";
+import { RegisterResponse } from "../../gen/weir/v1/registry.ts";
+import { msToDuration } from "./duration.ts";
+import { registeredToWire } from "./registration.ts";
+
+function answerTo({ instance }: InstanceRecord): RegisterResponse {
+  const { registrationId, generation, leaseMs } = instance;
+  return {
+    registrationId,
+    generation: BigInt(generation),
+    leaseToken: aLeaseToken(registrationId, FIRST_REGISTERED_HLC),
+    lease: msToDuration(leaseMs),
+    renewInterval: msToDuration(Math.max(1_000, Math.floor(leaseMs / 3))),
+  };
+}
+
+test.each([
+  ["short", 1, 15_000],
+  ["a".repeat(64), 2 ** 40, 3_000.5],
+  ["generation-0", 0, 300_000],
+])("an answer reads back: %s", (registrationId, generation, leaseMs) => {
+  const record = aRecord(registrationId, generation, leaseMs);
+  const bytes = Buffer.from(RegisterResponse.encode(registeredToWire(record)).finish());
+  expect(RegisterResponse.decode(bytes)).toEqual(answerTo(record));
+});
