@@ -1,3 +1,4 @@
+import type { HostAddresses } from "../../../client/host-addresses.ts";
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { Trust } from "../../../core/identity/trust.ts";
 import { hash64 } from "../../../core/model/hash.ts";
@@ -25,7 +26,6 @@ import { collectionName, groupId, parseCollectionName } from "./core/collection-
 import type { XdsContent, XdsResource, XdsType } from "./core/resource.ts";
 import { sharesOf } from "./core/split-shares.ts";
 import type { DrainingSessions } from "./draining-sessions.ts";
-import type { HostAddresses } from "./host-addresses.ts";
 import type { XdsEncoder } from "./ports/xds-service.ts";
 import { ResourceTopic, type TopicContent } from "./resource-topic.ts";
 import type { SharedLists } from "./shared-lists.ts";
@@ -281,10 +281,10 @@ const TRAFFIC: Readonly<Record<Protocol, Traffic>> = {
 function addressFor(
   address: Address,
   isProxy: boolean,
-  hosts: ReadonlyMap<string, string | undefined>,
+  hosts: ReadonlyMap<string, readonly string[] | undefined>,
 ): Address | undefined {
   if (address.kind === "ip" || (address.kind === "unix" && isProxy)) return address;
-  const value = address.kind === "hostname" ? hosts.get(address.value) : undefined;
+  const value = address.kind === "hostname" ? hosts.get(address.value)?.[0] : undefined;
   return value === undefined ? undefined : { kind: "ip", value };
 }
 

@@ -1,3 +1,4 @@
+import { HostAddresses, ONE_ADDRESS } from "../../../client/host-addresses.ts";
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { ServiceAgent } from "../../../core/drains/drain-barrier.ts";
 import type { Trust } from "../../../core/identity/trust.ts";
@@ -15,7 +16,6 @@ import { clientViews } from "./client-views.ts";
 import type { RoutedClient } from "./core/client-routes.ts";
 import type { XdsType } from "./core/resource.ts";
 import { DrainingSessions } from "./draining-sessions.ts";
-import { HostAddresses } from "./host-addresses.ts";
 import { LoadReports, type ReportedRequests } from "./load-reports.ts";
 import { LostClients } from "./lost-clients.ts";
 import { type ConnectionStream, MovableConnections } from "./movable-connections.ts";
@@ -78,7 +78,7 @@ export class XdsSessions implements Follower {
     const refresh = (service: ServiceKey): void => this.#refresh(service);
     const shared = () => ({
       ...{ discovery, encoder, lists: this.#lists },
-      hosts: new HostAddresses(clock, resolver, refresh),
+      hosts: new HostAddresses(clock, resolver, ONE_ADDRESS, refresh),
       sessions: new DrainingSessions(clock, refresh),
     });
     this.#context = {

@@ -1,15 +1,11 @@
 import type { CachedService } from "../../../client/endpoint-cache.ts";
+import { ALL_ADDRESSES, HostAddresses } from "../../../client/host-addresses.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
-import { repeat } from "../../../timing/repeat.ts";
 import { exportedSlices, outsideEndpoints } from "./core/exported-slices.ts";
-import { HostAddresses } from "./host-addresses.ts";
 import { ServiceWriter } from "./service-writer.ts";
 import type { OwnSlice, Sides } from "./sides.ts";
 import { SliceWriter } from "./slice-writer.ts";
-
-/** How often host names are resolved again. */
-const RESOLVE_MS = 30_000;
 
 /** Gives selected Services the instances that run outside Kubernetes. */
 export class Exporter {
@@ -20,7 +16,6 @@ export class Exporter {
   readonly #endpoints = new Map<ServiceKey, readonly Endpoint[]>();
   readonly #unresolved = new Map<ServiceKey, readonly string[]>();
   readonly #hosts: HostAddresses;
-  readonly #cancel: () => void;
   #isStopped = false;
 
   /** @param patterns the setting `exportServices` */
@@ -28,12 +23,8 @@ export class Exporter {
     const { cluster, mesh, world } = sides;
     this.#sides = sides;
     this.#services = new ServiceWriter(sides, patterns, () => this.#mayWrite());
-    this.#hosts = new HostAddresses(world.nameResolver, () => {
-      for (const [key, endpoints] of this.#endpoints)
-        if (hostsOf(endpoints).length > 0) this.serviceChanged(key);
-    });
-    this.#cancel = repeat(world.clock, RESOLVE_MS, () =>
-      this.#hosts.refresh(new Set([...this.#endpoints.values()].flatMap(hostsOf))),
+    this.#hosts = new HostAddresses(world.clock, world.nameResolver, ALL_ADDRESSES, (key) =>
+      this.serviceChanged(key),
     );
     for (const slice of cluster.ownSlices.objects.values()) this.sliceChanged(slice, undefined);
     for (const key of cluster.services.objects.keys()) this.serviceChanged(key as ServiceKey);
@@ -100,7 +91,7 @@ export class Exporter {
 
   stop(): void {
     this.#isStopped = true;
-    this.#cancel();
+    this.#hosts.stop();
   }
 
   #exported(key: ServiceKey) {
@@ -131,15 +122,17 @@ export class Exporter {
     const [service, endpoints] = [this.#exported(key), this.#endpoints.get(key)];
     this.#services.update(key, endpoints ?? []);
     this.#unresolved.delete(key);
+    const names = service === undefined || this.#isStopped ? [] : hostsOf(endpoints ?? []);
+    const hosts = this.#hosts.use(key, names);
     if (service === undefined) {
       this.#slices.get(key)?.want({ slices: new Map(), problems: [] });
       return;
     }
     const writer = this.#writerOf(key);
     if (endpoints === undefined) return;
-    const wanted = exportedSlices(key, service, endpoints, (host) => this.#hosts.of(host));
+    const wanted = exportedSlices(key, service, endpoints, (host) => hosts.get(host));
     // DNS that is away must not empty a list either.
-    const isBlind = hostsOf(endpoints).some((host) => this.#hosts.of(host) === undefined);
+    const isBlind = names.some((host) => hosts.get(host) === undefined);
     if (isBlind && wanted.slices.size === 0) this.#unresolved.set(key, wanted.problems);
     else writer.want(wanted);
   }
