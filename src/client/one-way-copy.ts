@@ -1,4 +1,5 @@
 import type { Listing, OneWayMirror, Scope, Steps, Wanted } from "../core/mirroring/one-way.ts";
+import { errorMessage } from "../core/model/mesh-error.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Log } from "../ports/log.ts";
 
@@ -90,7 +91,7 @@ export class OneWayCopy {
       this.#problems.delete(entry);
       this.#log.info(fields, `${what} ${noun}`);
     } catch (error) {
-      const problem = error instanceof Error ? error.message : String(error);
+      const problem = errorMessage(error);
       if (this.#problems.get(entry) === problem) return;
       this.#problems.set(entry, problem);
       this.#log.warn({ ...fields, problem }, `could not mirror ${noun}; trying again`);

@@ -1,5 +1,5 @@
 import { isThisMachine } from "../core/model/loopback.ts";
-import { MeshError } from "../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../core/model/mesh-error.ts";
 import type { LocalNetwork, Route } from "../ports/local-network.ts";
 
 /** The value of `address` that lets Weir choose. */
@@ -27,7 +27,7 @@ export async function ownAddress(
       if (route.isLocal) local.push(route);
       else return route.source;
     } catch (error) {
-      failures.push(`${controlPlane}: ${error instanceof Error ? error.message : error}`);
+      failures.push(`${controlPlane}: ${errorMessage(error)}`);
     }
   }
   if (choice === "default" && local.length > 0) return LOOPBACK;

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { errorMessage } from "../core/model/mesh-error.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 import type { DeliveredResource } from "../core/resources/resource.ts";
 import { ROLLOUT_KIND, ROUTE_KIND } from "../core/routing/route-spec.ts";
@@ -32,6 +33,6 @@ export function readRules(
     if (route === undefined && rollout === undefined) return undefined;
     return compileRules(service, route ?? {}, rollout, SPEC_READERS);
   } catch (error) {
-    return (error instanceof Error ? error.message : String(error)).slice(0, 300);
+    return errorMessage(error).slice(0, 300);
   }
 }

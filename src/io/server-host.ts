@@ -2,6 +2,7 @@ import { accessSync, constants, readdirSync, readFileSync, statfsSync } from "no
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import type { ListenerState, ProcessState, StateDirectoryState } from "../api/server.ts";
+import { errorMessage } from "../core/model/mesh-error.ts";
 import type { ServerCertificates } from "../ports/certificates.ts";
 import type { FinishedCallCount, ServerHost } from "../ports/server-host.ts";
 
@@ -115,7 +116,7 @@ function directoryState(path: string): StateDirectoryState {
     const { bavail, blocks, bsize } = statfsSync(path);
     return { path, freeBytes: bavail * bsize, totalBytes: blocks * bsize, problem: "" };
   } catch (error) {
-    const problem = error instanceof Error ? error.message : String(error);
+    const problem = errorMessage(error);
     return { path, freeBytes: 0, totalBytes: 0, problem };
   }
 }

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { isatty } from "node:tty";
 import { NO_IDENTITY } from "../../core/identity/trust.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
 import { STOP_SIGNALS } from "../../core/model/signals.ts";
 import { keepNextTickFast } from "../../io/fast-next-tick.ts";
 import { ensureReaper, originalEnvironment } from "../../io/first-process.ts";
@@ -139,8 +139,7 @@ async function readText(path: string, maxMib?: number): Promise<string> {
   try {
     return readTextFile(path, maxMib);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new MeshError("INVALID_ARGUMENT", `cannot read ${path}: ${why}`);
+    throw new MeshError("INVALID_ARGUMENT", `cannot read ${path}: ${errorMessage(error)}`);
   }
 }
 

@@ -12,6 +12,7 @@ import {
   type Protocol,
 } from "../../core/model/instance.ts";
 import { isLoopback, isThisMachine } from "../../core/model/loopback.ts";
+import { errorMessage } from "../../core/model/mesh-error.ts";
 import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
 import { DEFAULT_LEASE_MS } from "../../core/model/validate-instance.ts";
 import type { Registration } from "../../ports/attach-source.ts";
@@ -146,8 +147,7 @@ function parseArgument(where: string): ReturnType<typeof parseTarget> {
   try {
     return parseTarget(where);
   } catch (error) {
-    const how = error instanceof Error ? error.message : String(error);
-    throw new InvalidArgumentError(`"${where}" is not an address. ${how}`);
+    throw new InvalidArgumentError(`"${where}" is not an address. ${errorMessage(error)}`);
   }
 }
 

@@ -1,4 +1,5 @@
 import { LOST_AGENT_MS } from "../../core/drains/drain-barrier.ts";
+import { errorMessage } from "../../core/model/mesh-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import { planChanges, type ServerChange } from "./core/plan-changes.ts";
@@ -103,7 +104,7 @@ export class BackendKeeper {
       return changes.length === 0 || refusal !== undefined ? LOOK_MS : LOOK_AGAIN_MS;
     } catch (error) {
       this.#waiting.unshift(...waiting);
-      this.#failed(error instanceof Error ? error.message : String(error));
+      this.#failed(errorMessage(error));
       return LOOK_MS;
     }
   }

@@ -1,4 +1,4 @@
-import { MeshError } from "../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
 import { controlPlaneAccess } from "../../io/control-plane-access.ts";
 import { programLog } from "../../io/program-log.ts";
@@ -88,7 +88,7 @@ function secretIn(path: string): string {
   try {
     return readTextFile(path).trimEnd();
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     throw new MeshError("INVALID_ARGUMENT", `cannot read the secret in ${path}: ${why}`);
   }
 }

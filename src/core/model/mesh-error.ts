@@ -74,3 +74,8 @@ export class MeshError extends Error {
     this.detail = detail;
   }
 }
+
+/** The message of whatever was thrown. */
+export function errorMessage(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

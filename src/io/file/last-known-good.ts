@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import { LaterFormatError } from "../../core/model/later-format.ts";
-import { MeshError } from "../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type {
@@ -169,6 +169,6 @@ function decode(body: Uint8Array, version: number): SavedKnowledge | string {
     }
     return { services: [...services.values()], positions, savedAtWallMs };
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return errorMessage(error);
   }
 }

@@ -1,5 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { errorMessage } from "../../core/model/mesh-error.ts";
 import type {
   JournalEntry,
   LoadedState,
@@ -74,7 +75,7 @@ class FileRegistryStore implements RegistryStore {
     try {
       return { content: decodeSnapshot(file.body), problems: [] };
     } catch (error) {
-      return { problems: [this.#setAside(error instanceof Error ? error.message : String(error))] };
+      return { problems: [this.#setAside(errorMessage(error))] };
     }
   }
 

@@ -1,4 +1,4 @@
-import { MeshError } from "../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
 
 /** Cause and fix for errors of the file system, by code. */
 const FIXES: Readonly<Record<string, string>> = {
@@ -19,7 +19,7 @@ export function storageFailed(action: string, path: string, cause: unknown): Mes
   const code = errorCode(cause);
   const isUnreadable = action === "read" && code === "EACCES";
   const known = isUnreadable ? "permission denied; run this as the file's owner" : FIXES[code];
-  const reason = known ?? (cause instanceof Error ? cause.message : String(cause));
+  const reason = known ?? errorMessage(cause);
   return new MeshError("STORAGE_FAILED", `cannot ${action} ${path}: ${reason}`, {
     cause,
     info: { path, ...(code === "" ? {} : { errno: code }) },

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import { type HostPort, joinHostPort, parseHostPort, portOf } from "../../core/model/host-port.ts";
-import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
+import { errorMessage, MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import { echo } from "../../core/model/text.ts";
 import type { ServerCertificates } from "../../ports/certificates.ts";
 import { keepClientChains } from "./client-chain.ts";
@@ -223,7 +223,7 @@ export function listenError(address: string, options: ListenOptions, cause: unkn
     EADDRNOTAVAIL: foreign,
     ENOTFOUND: foreign,
   };
-  const why = advice[codeOf(cause)] ?? (cause instanceof Error ? cause.message : String(cause));
+  const why = advice[codeOf(cause)] ?? errorMessage(cause);
   return new MeshError(errorCode, `cannot listen on ${address} for ${name}: ${why}`, { cause });
 }
 

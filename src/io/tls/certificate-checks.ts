@@ -1,5 +1,6 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
+import { errorMessage } from "../../core/model/mesh-error.ts";
 import { fileUnusable, readSecretFile } from "./file-error.ts";
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
@@ -110,8 +111,7 @@ function checkTlsAccepts(parts: { cert?: string; key?: string; ca?: string }, pa
   try {
     createSecureContext(parts);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw fileUnusable(path, `TLS does not accept it: ${why}`, error);
+    throw fileUnusable(path, `TLS does not accept it: ${errorMessage(error)}`, error);
   }
 }
 

@@ -1,4 +1,4 @@
-import { MeshError } from "../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
 import { readTextFile } from "../text-file.ts";
 
 /** Cause and fix for errors of the file system, by code. */
@@ -23,11 +23,7 @@ export function readSecretFile(path: string): string {
     text = readTextFile(path);
   } catch (error) {
     const code = error instanceof Error && "code" in error ? String(error.code) : "";
-    throw fileUnusable(
-      path,
-      FIXES[code] ?? (error instanceof Error ? error.message : String(error)),
-      error,
-    );
+    throw fileUnusable(path, FIXES[code] ?? errorMessage(error), error);
   }
   if (text.trim() === "") throw fileUnusable(path, "it is empty");
   return text;

@@ -1,4 +1,5 @@
 import { statSync } from "node:fs";
+import { errorMessage } from "../../core/model/mesh-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 
@@ -98,7 +99,7 @@ export class ReloadingFiles<T> {
     this.#broken = now;
     this.#seen = now;
     if (this.#brokenChecks !== CHECKS_BEFORE_WARNING) return;
-    const problem = error instanceof Error ? error.message : String(error);
+    const problem = errorMessage(error);
     const { log, paths } = this.#options;
     log.error({ files: paths, problem }, "replaced files cannot be used; the last good ones stay");
   }

@@ -1,4 +1,5 @@
 import { BinaryReader } from "@bufbuild/protobuf/wire";
+import { errorMessage } from "../../core/model/mesh-error.ts";
 import { invalidArgument } from "../../core/model/violations.ts";
 import type { RegisterInput } from "../../core/registry/admission.ts";
 import { renewIntervalMs } from "../../core/registry/lease.ts";
@@ -43,7 +44,7 @@ export function readRegistration(bytes: Uint8Array, path: string): RegisterInput
   try {
     message = Registration.decode(bytes);
   } catch (error) {
-    const description = `is damaged (${error instanceof Error ? error.message : error}); encode it as weir.v1.Registration`;
+    const description = `is damaged (${errorMessage(error)}); encode it as weir.v1.Registration`;
     throw invalidArgument([{ field: path, description }]);
   }
   return registrationFromWire(message, `${path}.`);

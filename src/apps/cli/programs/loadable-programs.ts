@@ -1,5 +1,5 @@
 import type { SettingSource } from "../../../config/parse-settings.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import type { AgentConfig } from "../../agent/config.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
@@ -264,7 +264,7 @@ function readSettings(readText: ProgramOptions["readText"], path: string): strin
   try {
     return readText(path);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     throw new MeshError("INVALID_ARGUMENT", `cannot read the settings file ${path}: ${why}`);
   }
 }

@@ -1,7 +1,7 @@
 import type { EventEmitter } from "node:events";
 import { Command, CommanderError, Option } from "commander";
 import { textWithoutSecrets } from "../../../config/without-secrets.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf } from "../exit-code.ts";
 import { printable } from "../table.ts";
@@ -92,7 +92,7 @@ function commanderExit({ terminal }: CliContext, error: CommanderError): number 
 }
 
 function inWords(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = errorMessage(error);
   const code = error instanceof MeshError ? ` (${error.code})` : "";
   return `${printable(text)}${code}`;
 }

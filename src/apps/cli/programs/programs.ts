@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { Reloaded } from "../../../config/reload.ts";
+import { errorMessage } from "../../../core/model/mesh-error.ts";
 import type { StopSignal } from "../../../core/model/signals.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
@@ -136,6 +137,6 @@ async function reload({ terminal }: CliContext, running: RunningProgram): Promis
 
 /** One line for each problem, so that the user can correct all of them at once. */
 function problemsOf(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = errorMessage(error);
   return text.split("\n").map(printable).join("\n");
 }

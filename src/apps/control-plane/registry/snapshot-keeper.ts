@@ -1,3 +1,4 @@
+import { errorMessage } from "../../../core/model/mesh-error.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -67,7 +68,7 @@ export class SnapshotKeeper {
       this.#writtenCount = changeCount;
       this.#writtenPeers = JSON.stringify(peers);
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = errorMessage(cause);
       if (this.#failure === "")
         this.#log.error({ err: cause }, `the snapshot could not be written: ${reason}`);
       this.#failure = reason;

@@ -1,3 +1,4 @@
+import { errorMessage } from "../../../core/model/mesh-error.ts";
 import type { MetricsText } from "../../../core/model/metrics-text.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { pause } from "../../../timing/pause.ts";
@@ -99,9 +100,7 @@ export class GatewayController implements ControllerPart {
     if (snapshot === undefined) return this.#within(RETRY_MS);
     const failures = await this.#reconcile(snapshot);
     if (this.#isStopped) return;
-    const problems = new Set(
-      failures.map((one) => (one instanceof Error ? one.message : String(one))),
-    );
+    const problems = new Set(failures.map((one) => errorMessage(one)));
     for (const problem of [...problems].filter((one) => !this.#logged.has(one)))
       this.#world.log.warn({ problem }, "cannot apply the Gateway API's objects; trying again");
     this.#logged = problems;

@@ -3,6 +3,7 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
 import { splitHostPort } from "../../../../core/model/host-port.ts";
+import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import { nameIn } from "../../../../io/listener/credentials.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { WorkloadIdentity } from "./workload-identity.ts";
@@ -62,7 +63,7 @@ export class XdsRelay {
         this.#join(client, await this.#dial(client, address));
         return;
       } catch (error) {
-        problems.push(`${address}: ${error instanceof Error ? error.message : error}`);
+        problems.push(`${address}: ${errorMessage(error)}`);
       }
     }
     if (!this.#isFailing && !client.destroyed)

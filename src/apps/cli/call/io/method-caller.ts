@@ -8,7 +8,7 @@ import {
 } from "@bufbuild/protobuf";
 import type { FileDescriptorProto } from "@bufbuild/protobuf/wkt";
 import { Client, status as Code, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
 import type { CallEnd, MethodCall, MethodCaller } from "../ports/method-caller.ts";
 import { reflectedFiles } from "./method-reflection.ts";
 import { MethodRegistry, pathName } from "./method-registry.ts";
@@ -89,7 +89,7 @@ function metadataOf(pairs: MethodCall["metadata"]): Metadata {
     try {
       metadata.add(name, name.endsWith("-bin") ? Buffer.from(value, "base64") : value);
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = errorMessage(error);
       throw new MeshError("INVALID_ARGUMENT", `${name} is not valid gRPC metadata: ${why}`);
     }
   }

@@ -8,7 +8,7 @@ import {
   FileDescriptorProtoSchema,
 } from "@bufbuild/protobuf/wkt";
 import { load } from "@grpc/proto-loader";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
 
 /**
  * Reads `.proto` files. Their imports are searched in every folder above them.
@@ -27,7 +27,7 @@ export async function writtenFiles(paths: readonly string[]): Promise<FileDescri
     }
     return [];
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorMessage(error);
     throw new MeshError("INVALID_ARGUMENT", `cannot use ${paths.join(", ")}: ${why}`);
   }
 }

@@ -12,7 +12,7 @@ import {
   type FileDescriptorProto,
   FileDescriptorSetSchema,
 } from "@bufbuild/protobuf/wkt";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
 
 /** Methods that are known only at run time, with every type that they use. */
 export class MethodRegistry {
@@ -55,7 +55,7 @@ export class MethodRegistry {
     try {
       return fromJsonString(input, json, { registry: this.#types });
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = errorMessage(error);
       throw new MeshError("INVALID_ARGUMENT", `${why}${this.#fieldsFor(why)}`);
     }
   }

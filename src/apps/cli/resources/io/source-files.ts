@@ -1,6 +1,6 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
 import { readTextFile } from "../../../../io/text-file.ts";
 
 /** Hidden entries are left out: editors and Kubernetes' volumes keep copies there. */
@@ -24,8 +24,7 @@ export function readSourceFiles(path: string, maxMib: number): { path: string; t
       return { path: one === "-" ? "standard input" : one, text };
     });
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new MeshError("INVALID_ARGUMENT", `cannot read ${current}: ${why}`);
+    throw new MeshError("INVALID_ARGUMENT", `cannot read ${current}: ${errorMessage(error)}`);
   }
 }
 

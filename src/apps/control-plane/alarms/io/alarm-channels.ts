@@ -1,4 +1,5 @@
 import type { SettingsFile } from "../../../../config/settings-file.ts";
+import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import { readSecretFile } from "../../../../io/tls/file-error.ts";
 import type { AlarmNotice, AlarmSeverity } from "../core/alarm.ts";
 import type { AlarmChannel, SendResult } from "../ports/alarm-channel.ts";
@@ -134,7 +135,7 @@ async function withoutThrowing(send: Send, notice: AlarmNotice): Promise<SendRes
   try {
     return await send(notice);
   } catch (error) {
-    return { isSent: false, problem: error instanceof Error ? error.message : String(error) };
+    return { isSent: false, problem: errorMessage(error) };
   }
 }
 

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { limitJson } from "../../../../core/model/json-limits.ts";
+import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import { goDurationMs } from "./go-duration.ts";
 
@@ -42,7 +43,7 @@ function parsed(body: string): unknown {
   try {
     return body.trim() === "" ? {} : JSON.parse(body);
   } catch (error) {
-    const description = `is not JSON (${error instanceof Error ? error.message : error})`;
+    const description = `is not JSON (${errorMessage(error)})`;
     throw invalidArgument([{ field: "body", description }]);
   }
 }

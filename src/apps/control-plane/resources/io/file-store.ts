@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
 import {
   checksummedBytes,
   readChecksummed,
@@ -170,6 +170,6 @@ function read(path: string): SavedResources | string | undefined {
   try {
     return fileFromJson(file.body.toString("utf8"));
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return errorMessage(error);
   }
 }

@@ -1,3 +1,4 @@
+import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type {
   EntryStore,
@@ -157,7 +158,7 @@ class ZookeeperSession implements StoreSession {
   #failed(error: unknown): void {
     if (this.#isOver) return;
     this.close();
-    this.#listener.ended(error instanceof Error ? error.message : String(error));
+    this.#listener.ended(errorMessage(error));
   }
 }
 
