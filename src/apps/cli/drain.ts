@@ -60,8 +60,20 @@ export function defineUndrain(command: Command, context: CliContext): void {
   );
 }
 
+/** `weir evict SERVICE INSTANCE`: removes an instance at once, even while expiry is frozen. */
+export function defineEvict(command: Command, context: CliContext): void {
+  withInstance(command).action(async (text: string, instanceId: string, options: DrainOptions) => {
+    const lease = leaseOf(context, options, text, instanceId);
+    const { registrationId } = await withApi(context, options, (api) => api.admin.evict({ lease }));
+    const { namespace, service } = lease;
+    if (options.output === "json") printJson(context, { ...named(lease), registrationId });
+    else
+      context.terminal.out(`evicted ${namespace}/${service} ${instanceId} (${registrationId})\n`);
+  });
+}
+
 /** Adds the arguments and options of every verb about one instance. */
-export function withInstance(command: Command): Command {
+function withInstance(command: Command): Command {
   return withConnection(command)
     .argument("<service>", "its name, or NAMESPACE/NAME")
     .argument("<instance>", "the instance's id")
@@ -69,7 +81,7 @@ export function withInstance(command: Command): Command {
 }
 
 /** The lease of the instance that the arguments name. */
-export function leaseOf(
+function leaseOf(
   context: CliContext,
   options: ConnectionOptions & { readonly registrationId?: string },
   text: string,

@@ -125,7 +125,7 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     {
       name: "evict",
       description: "remove an instance at once: its process cannot return under this registration",
-      load: async () => (await import("./evict.ts")).defineEvict,
+      load: async () => (await import("./drain.ts")).defineEvict,
     },
     {
       name: "weight",

@@ -100,7 +100,7 @@ export class GatewayController implements ControllerPart {
     if (snapshot === undefined) return this.#within(RETRY_MS);
     const failures = await this.#reconcile(snapshot);
     if (this.#isStopped) return;
-    const problems = new Set(failures.map((one) => errorMessage(one)));
+    const problems = new Set(failures.map(errorMessage));
     for (const problem of [...problems].filter((one) => !this.#logged.has(one)))
       this.#world.log.warn({ problem }, "cannot apply the Gateway API's objects; trying again");
     this.#logged = problems;
