@@ -1,4 +1,5 @@
 import { served } from "../../../core/registry/instance-state.ts";
+import { MAX_FORMER } from "../../../core/registry/record.ts";
 import type { MemberView } from "../../../core/replication/member.ts";
 import type { StateEntry } from "../../../core/replication/messages.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -74,7 +75,9 @@ export class PeerCopies {
     this.#saved = undefined;
     const knowing = heard.filter(({ flags }) => isOld || flags.isSettled);
     if (isOld && heard.some(({ flags }) => flags.isSettled)) return;
-    const missing = entries.filter(({ state }) => {
+    const missing = entries.filter(({ service, id, state }) => {
+      // So many processes have had this id that the end of the saved one may be forgotten.
+      if (registry.records.stateOf(service, id).length > MAX_FORMER) return false;
       const owner = served(state)?.attachment.owner.replicaId;
       return !knowing.some(({ origin }) => origin.replicaId === owner);
     });
