@@ -23,6 +23,9 @@ jobs:
       options: --init --privileged
     steps:
       - uses: actions/checkout@v4
+        # The upgrade test builds earlier releases from the history.
+        with:
+          fetch-depth: 0
       - name: Install the programs that the set-up does not
         run: |
           apt-get -qq update

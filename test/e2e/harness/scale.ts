@@ -14,6 +14,8 @@ import {
 
 /** How large a run is. */
 export interface Scale {
+  /** Fewer steps, and no figure that depends on the machine's speed is judged. */
+  readonly isSmall: boolean;
   readonly instances: number;
   readonly requestsPerSecond: number;
   /** How long the control plane is dead in `headless`. */
@@ -79,8 +81,9 @@ interface LeaveScale {
   readonly deploys: number;
 }
 
-/** What the issue asks for. */
+/** For `npm run e2e`. */
 export const FULL_SCALE: Scale = {
+  isSmall: false,
   instances: 10,
   requestsPerSecond: 1_200,
   headlessMs: 60_000,
@@ -103,6 +106,7 @@ export const FULL_SCALE: Scale = {
 
 /** The same in a minute at most, for every run of the tests. */
 export const SMALL_SCALE: Scale = {
+  isSmall: true,
   instances: 3,
   requestsPerSecond: 200,
   headlessMs: 10_000,

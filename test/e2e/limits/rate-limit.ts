@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import { type Run, runOf } from "../harness/scale.ts";
+import { measured } from "../harness/measure.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
 const LIMIT = 200;
@@ -16,8 +17,14 @@ const MAX_ERROR = 0.1;
 const SETTLE_MS = 5_000;
 const MEASURE_MS = 8_000;
 
+/** A share of the limit and of every demand, and a shorter measurement. */
+const SMALL = { share: 0.25, measureMs: 3_000 };
+
 /** Three agents with unequal demand, each at another replica, share one rate. */
-export function rateLimit(say: (line: string) => void): Promise<Run> {
+export function rateLimit(scale: Scale, say: (line: string) => void): Promise<Run> {
+  const { share, measureMs } = scale.isSmall ? SMALL : { share: 1, measureMs: MEASURE_MS };
+  const limit = share * LIMIT;
+  const errorOf = ({ allowed }: Counts) => Math.abs(allowed.reduce((a, b) => a + b) / limit - 1);
   return Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, { settleAfter: "2s" });
     await waitUntilAllSettled(cluster.replicas);
@@ -27,7 +34,7 @@ export function rateLimit(say: (line: string) => void): Promise<Run> {
     stage.onClose(() => void backend.close().closeAllConnections());
     const address = `127.0.0.1:${(backend.address() as AddressInfo).port}`;
     const path = join(stage.directory, "limits.yaml");
-    const spec = { rates: [{ name: "all", perSecond: LIMIT, shared: true }] };
+    const spec = { rates: [{ name: "all", perSecond: limit, shared: true }] };
     await writeFile(path, JSON.stringify({ kind: "Limits", name: "orders", spec }));
     for (const args of [
       ["register", "orders", address, "--once", "--lease", "300s"],
@@ -44,8 +51,16 @@ export function rateLimit(say: (line: string) => void): Promise<Run> {
     );
     const load = new Load(agents);
     stage.onClose(() => void load.stop());
-    const measure = async (name: string, rates: readonly number[]) => {
-      const result = await load.measure(rates);
+    const measure = async (name: string, demands: readonly number[]) => {
+      const rates = demands.map((demand) => share * demand);
+      const isBelow = rates.reduce((a, b) => a + b) < limit;
+      load.offer(rates);
+      await sleep(SETTLE_MS);
+      const result = await measured(
+        scale,
+        () => load.measure(measureMs),
+        (counts) => (isBelow ? counts.refused === 0 : errorOf(counts) <= MAX_ERROR),
+      );
       stage.note(
         `${name}: offered ${rates.join(", ")}; allowed ${result.allowed.map(Math.round).join(", ")}`,
       );
@@ -59,9 +74,7 @@ export function rateLimit(say: (line: string) => void): Promise<Run> {
     await Promise.all(cluster.replicas.map((replica) => replica.kill()));
     above.push(await measure("without a control plane", [450, 20, 130]));
 
-    const errors = above.map(({ allowed }) =>
-      Math.abs(allowed.reduce((a, b) => a + b) / LIMIT - 1),
-    );
+    const errors = above.map(errorOf);
     const figures = {
       limit_error: Number(Math.max(...errors).toFixed(3)),
       refused_below_limit: below.refused,
@@ -74,6 +87,12 @@ export function rateLimit(say: (line: string) => void): Promise<Run> {
       shortfalls.push(`${below.refused} requests were refused below the limit`);
     return runOf("rate-limit", figures, shortfalls);
   });
+}
+
+interface Counts {
+  /** Each agent's requests a second. */
+  readonly allowed: readonly number[];
+  readonly refused: number;
 }
 
 /** Sends requests by the clock, whatever the responses are. */
@@ -96,14 +115,15 @@ class Load {
     }, 5);
   }
 
-  /** @returns each agent's allowed requests a second, once the shares have settled */
-  async measure(rates: readonly number[]): Promise<{ allowed: number[]; refused: number }> {
+  offer(rates: readonly number[]): void {
     for (const [i, sender] of this.#senders.entries()) sender.rate = rates[i] ?? 0;
-    await sleep(SETTLE_MS);
+  }
+
+  async measure(forMs: number): Promise<Counts> {
     for (const sender of this.#senders) sender.allowed = 0;
     this.#refused = 0;
     const startedAtMs = performance.now();
-    await sleep(MEASURE_MS);
+    await sleep(forMs);
     const seconds = (performance.now() - startedAtMs) / 1_000;
     return {
       allowed: this.#senders.map(({ allowed }) => allowed / seconds),

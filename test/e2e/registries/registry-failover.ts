@@ -9,7 +9,8 @@ import { NatsServerProcess } from "../../support/nats-server.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { startReplica, waitUntilAllSettled } from "../harness/cluster.ts";
 import { condaProgram } from "../harness/conda-program.ts";
-import { type Run, runOf } from "../harness/scale.ts";
+import { measured } from "../harness/measure.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
 const HOSTS = ["127.0.0.2", "127.0.0.3"];
@@ -22,7 +23,10 @@ const NOTICED_MS = 4_000;
 const STEADY_MS = 5_000;
 const START_MS = 60_000;
 
-export function registryFailover(say: (line: string) => void): Promise<Run> {
+export const traefikBinary = () => condaProgram("traefik", "3.7.1");
+
+export function registryFailover(scale: Scale, say: (line: string) => void): Promise<Run> {
+  const steadyMs = scale.isSmall ? 2_000 : STEADY_MS;
   return Stage.run(say, async (stage) => {
     const { replicas, ports } = await startReplicas(stage);
     const consul = await balancer(stage, ports);
@@ -41,20 +45,25 @@ export function registryFailover(say: (line: string) => void): Promise<Run> {
       bodyBytes: 100,
     });
     stage.onClose(async () => load.stop());
-    await lists.expect(HOSTS, STEADY_MS);
+    await lists.expect(HOSTS, steadyMs);
     stage.note("killing the replica that runs the checks");
     await replicas[0]?.kill();
-    await lists.expect(HOSTS, TAKEOVER_MS);
+    await lists.expect(HOSTS, scale.isSmall ? steadyMs : TAKEOVER_MS);
     const shortfalls: string[] = [];
     for (const isHealthy of [false, true]) {
       stage.note(isHealthy ? "the instance recovers" : "an instance fails its check");
       if (failing === undefined) break;
       failing.isHealthy = isHealthy;
-      await sleep(NOTICED_MS);
-      failing.requests = 0;
-      await lists.expect(HOSTS.slice(isHealthy ? 0 : 1), STEADY_MS);
-      if (failing.requests > 0 !== isHealthy)
-        shortfalls.push(`the instance got ${failing.requests} requests; healthy: ${isHealthy}`);
+      const hosts = HOSTS.slice(isHealthy ? 0 : 1);
+      await (scale.isSmall ? lists.reach(hosts) : sleep(NOTICED_MS));
+      const count = async () => {
+        failing.requests = 0;
+        await lists.expect(hosts, steadyMs);
+        return failing.requests;
+      };
+      const got = await measured(scale, count, (requests) => requests > 0 === isHealthy);
+      if (got > 0 !== isHealthy)
+        shortfalls.push(`the instance got ${got} requests; healthy: ${isHealthy}`);
     }
     const { requests, failed, failures } = await load.finish();
     shortfalls.push(...failures.map((one) => JSON.stringify(one)), ...lists.wrong.slice(0, 5));
@@ -75,21 +84,35 @@ class ListCheck {
     this.#url = `http://127.0.0.1:${port}/v1/health/service/orders?passing`;
   }
 
-  /** Each query has a connection of its own, and so asks the next replica. */
   async expect(hosts: readonly string[], forMs: number): Promise<void> {
-    for (const untilMs = performance.now() + forMs; performance.now() < untilMs; await sleep(100)) {
-      const response = await fetch(this.#url, { headers: { connection: "close" } });
-      const entries = response.ok
-        ? ((await response.json()) as { Service: { Address: string } }[])
-        : [];
-      const listed = entries
-        .map(({ Service }) => Service.Address)
-        .sort()
-        .join();
-      this.count++;
-      if (listed !== hosts.join())
-        this.wrong.push(`status ${response.status} lists "${listed}", not "${hosts}"`);
-    }
+    for (const untilMs = performance.now() + forMs; performance.now() < untilMs; await sleep(100))
+      await this.#look([hosts]);
+  }
+
+  /** Waits until every replica lists these. Meanwhile only the first host may come or go. */
+  async reach(hosts: readonly string[]): Promise<void> {
+    let inARow = 0;
+    await waitUntil(`the replicas list ${hosts}`, 2 * TAKEOVER_MS, async () => {
+      const listed = await this.#look([HOSTS, HOSTS.slice(1)]);
+      inARow = listed === hosts.join() ? inARow + 1 : 0;
+      return inARow >= 10 || sleep(100, false);
+    });
+  }
+
+  /** Each query has a connection of its own, and so asks the next replica. */
+  async #look(right: readonly (readonly string[])[]): Promise<string> {
+    const response = await fetch(this.#url, { headers: { connection: "close" } });
+    const entries = response.ok
+      ? ((await response.json()) as { Service: { Address: string } }[])
+      : [];
+    const listed = entries
+      .map(({ Service }) => Service.Address)
+      .sort()
+      .join();
+    this.count++;
+    if (!right.some((hosts) => listed === hosts.join()))
+      this.wrong.push(`status ${response.status} lists "${listed}", not "${right[0]}"`);
+    return listed;
   }
 }
 
@@ -183,7 +206,7 @@ async function startTraefik(stage: Stage, consulPort: number): Promise<string> {
   const address = `127.0.0.1:${await freePort()}`;
   const catalog = [`endpoint.address=127.0.0.1:${consulPort}`, "refreshInterval=1s", "watch=true"];
   stage.foreign("traefik", [
-    await condaProgram("traefik", "3.7.1"),
+    await traefikBinary(),
     ...[
       "--global.checkNewVersion=false",
       "--global.sendAnonymousUsage=false",

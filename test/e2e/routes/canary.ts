@@ -30,6 +30,12 @@ const STEPS = [
   { percent: 0, requests: 2_000 },
 ];
 
+const SMALL_STEPS = [
+  { percent: 50, requests: 800 },
+  { percent: 100, requests: 200 },
+  { percent: 0, requests: 200 },
+];
+
 const MAX_SHARE_ERROR = 0.2;
 const BATCH = 200;
 
@@ -102,7 +108,7 @@ export function canary(scale: Scale, say: (line: string) => void): Promise<Run> 
     await split(0);
     const callers = await startCallers(stage, replicas, scale);
     const errors: number[] = [];
-    for (const { percent, requests } of STEPS) {
+    for (const { percent, requests } of scale.isSmall ? SMALL_STEPS : STEPS) {
       await split(percent);
       const shares = await Promise.all(callers.map((caller) => caller.measure(requests)));
       const found = callers.map(({ name }, i) => `${name} ${(100 * (shares[i] ?? 0)).toFixed(2)}`);

@@ -24,11 +24,21 @@ const CASES = {
   silent: { version: OLD, state: "too-few-requests", exit: 7, answers: undefined },
 };
 
+/** On a busy machine, latency says nothing about a version. */
+const SMALL = {
+  cases: {
+    good: { ...CASES.good, version: { ...OLD, failedShare: 0 } },
+    errors: { ...CASES.errors, version: { ...OLD, failedShare: 0.5 } },
+  },
+  plan: ["--steps=20,50,100", "--step-time=10s", "--latency-ratio=10"],
+};
+
 /** Of each service that has traffic, every 20 ms: 200 a second. */
 const REQUESTS_A_TURN = 4;
 
 /** Four rollouts at once in a cluster of three replicas, whose leader is killed during them; and the simulation. */
-export function rollout(_scale: Scale, say: (line: string) => void): Promise<Run> {
+export function rollout({ isSmall }: Scale, say: (line: string) => void): Promise<Run> {
+  const { cases, plan: steps } = isSmall ? SMALL : { cases: CASES, plan: ["--step-time=10s"] };
   return Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, { settleAfter: "2s" });
     await waitUntilAllSettled(cluster.replicas);
@@ -47,13 +57,13 @@ export function rollout(_scale: Scale, say: (line: string) => void): Promise<Run
       return response.body.text();
     };
     const server = ["--server", cluster.addresses.join(), "-o", "json"];
-    const ends = Object.entries(CASES).map(async ([service, wanted]) => {
+    const ends = Object.entries(cases).map(async ([service, wanted]) => {
       const keeper = new Keeper(stage, other, service);
       await keeper.register(await startVersion(stage, "v1", OLD));
       await keeper.register(await startVersion(stage, "v2", wanted.version));
       const stop = keepAsking(wanted.answers === undefined ? undefined : () => ask(service));
       const timeout = service === "silent" ? "30s" : "10m";
-      const plan = ["--to", "version=v2", "--step-time", "10s", "--step-timeout", timeout];
+      const plan = ["--to", "version=v2", ...steps, "--step-timeout", timeout];
       const { exit, stdout, stderr } = await stage.command([
         "rollout",
         "start",
@@ -88,16 +98,19 @@ export function rollout(_scale: Scale, say: (line: string) => void): Promise<Run
     const killed = await waitUntil("a leader", 60_000, () => leaderOf(cluster));
     await killed.kill();
     stage.note(`killed the leader, ${killed.id}`);
-    return resultOf(await Promise.all(ends));
+    return resultOf(await Promise.all(ends), isSmall ? 0 : 1_000);
   });
 }
 
-function resultOf(ends: readonly { service: string; state: string; isRight: boolean }[]): Run {
+function resultOf(
+  ends: readonly { service: string; state: string; isRight: boolean }[],
+  simulated: number,
+): Run {
   const right = (state: string): number =>
     ends.filter((end) => end.isRight && end.state === state).length;
   const wrong = ends.filter(({ isRight }) => !isRight);
   const [good, ...bad] = Object.values(NEW_VERSIONS).map((version) =>
-    simulateRollouts(1_000, version),
+    simulateRollouts(simulated, version),
   );
   const figures = {
     good_promoted: right("promoted"),

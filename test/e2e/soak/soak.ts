@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { request } from "undici";
 import type { RegistrationId } from "../../../src/core/model/names.ts";
+import { SERVICE_WAIT_MS } from "../../../src/data-plane/request/request-path.ts";
 import type { AttachRequest, AttachResponse } from "../../../src/gen/weir/v1/registry.ts";
 import { instanceToWire } from "../../../src/io/wire/instance.ts";
 import { anInstance } from "../../support/builders.ts";
@@ -13,6 +14,7 @@ import {
   waitUntilSettled,
 } from "../harness/control-plane.ts";
 import { Keeper } from "../harness/keeper.ts";
+import { measured } from "../harness/measure.ts";
 import { failureLines, HOST, type Run, runOf, type Scale, SERVICE } from "../harness/scale.ts";
 import { type Program, Stage, type Started } from "../harness/stage.ts";
 
@@ -50,16 +52,22 @@ export function soak(scale: Scale, say: (line: string) => void): Promise<Run> {
     const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: HOST };
     const load = new Load({ targets, requestsPerSecond: 200, ...shape });
     stage.onClose(() => load.stop() as undefined);
-    const previews = new Previews(stage, plane, agents, nginx.port);
-    const half = async (): Promise<number[]> => {
+    const previews = new Previews(stage, scale, plane, agents, nginx.port);
+    const half = async (): Promise<void> => {
       for (let round = 0; round < rounds / 2; round++) await previews.round();
+    };
+    const weigh = async (): Promise<number[]> => {
       // The last names are forgotten too, so that both measurements see the same state.
       await delay(2 * RETENTION_MS);
       const heaps = await Promise.all([plane, ...agents].map((one) => heapMb(one.program())));
       stage.note(`after ${previews.names} names: ${heaps.join(", ")} MB in server and agents`);
       return heaps;
     };
-    const [before, after] = [await half(), await half()];
+    const before = await half().then(weigh);
+    await half();
+    const after = await measured(scale, weigh, (heaps) =>
+      heaps.every((mb, i) => mb <= MAX_GROWTH * (before[i] ?? 0)),
+    );
     const [server = 0, ...ofAgents] = after.map((mb, i) =>
       Number((mb / (before[i] ?? 0)).toFixed(3)),
     );
@@ -98,8 +106,16 @@ class Previews {
   readonly #stream: ReturnType<ControlPlane["registry"]["attach"]>;
   readonly #agents: readonly Agent[];
   readonly #port: number;
+  readonly #scale: Scale;
 
-  constructor(stage: Stage, plane: ControlPlane, agents: readonly Agent[], port: number) {
+  constructor(
+    stage: Stage,
+    scale: Scale,
+    plane: ControlPlane,
+    agents: readonly Agent[],
+    port: number,
+  ) {
+    this.#scale = scale;
     this.#agents = agents;
     this.#port = port;
     this.#stream = plane.registry.attach().on("error", (error) => this.failures.push(`${error}`));
@@ -143,8 +159,13 @@ class Previews {
 
   async #ask({ id, origin }: Agent, name: string): Promise<void> {
     this.requests += 1;
-    const { statusCode, body } = await request(origin, { headers: { host: `${name}.weir` } });
-    const text = await body.text();
+    const ask = async () => {
+      const { statusCode, body } = await request(origin, { headers: { host: `${name}.weir` } });
+      return { statusCode, text: await body.text() };
+    };
+    // An agent waits 2 s for a new name, which a busy machine can exceed.
+    const isInTime = ({ text }: { text: string }) => !text.includes(`${SERVICE_WAIT_MS} ms`);
+    const { statusCode, text } = await measured(this.#scale, ask, isInTime);
     if (statusCode !== 200) this.failures.push(`${name} through ${id}: ${text}`);
   }
 }

@@ -9,9 +9,9 @@ import { Ledger } from "./upgrade-ledger.ts";
 import { startLoad } from "./upgrade-load.ts";
 import {
   ask,
+  inOrder,
   newAgent,
   newReplica,
-  type Replaceable,
   storageShortfalls,
   type UpgradedAgent,
   type UpgradedReplica,
@@ -40,9 +40,7 @@ export async function plainUpgrade(stage: Stage, earlier: Release, scale: Scale)
   const { ledger, replicas, agents } = fleet;
   const finish = startLoad(stage, scale, agents);
   // The same order both ways: each release's agents then meet the other's replicas.
-  const order: Replaceable[] = scale.upgrade?.agentsFirst
-    ? [...agents, ...replicas]
-    : [...replicas, ...agents];
+  const order = inOrder(scale, replicas, agents);
   const shortfalls: string[] = [];
   for (const [way, release] of [
     ["up", releaseAt(MAIN)],

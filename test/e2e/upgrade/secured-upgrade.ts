@@ -6,7 +6,7 @@ import type { Stage } from "../harness/stage.ts";
 import { SecuredFleet } from "./secured-fleet.ts";
 import { SecuredLedger } from "./secured-ledger.ts";
 import { startLoad } from "./upgrade-load.ts";
-import { type Replaceable, storageShortfalls, type UpgradedReplica } from "./upgrade-processes.ts";
+import { inOrder, storageShortfalls, type UpgradedReplica } from "./upgrade-processes.ts";
 import { type Release, releaseAt } from "./upgrade-release.ts";
 
 /** How long a confirmed change may take to arrive everywhere, on a busy machine. */
@@ -32,9 +32,7 @@ export async function securedUpgrade(stage: Stage, earlier: Release, scale: Scal
   const finish = startLoad(stage, scale, callers);
   // Each release's callers meet the other's servers.
   const agents = callers.flatMap((caller, at) => [caller, ...servers.slice(at, at + 1)]);
-  const order: Replaceable[] = scale.upgrade?.agentsFirst
-    ? [...agents, ...replicas]
-    : [...replicas, ...agents];
+  const order = inOrder(scale, replicas, agents);
   for (const [way, release] of [
     ["up", releaseAt(MAIN)],
     ["back", earlier],
@@ -50,7 +48,7 @@ export async function securedUpgrade(stage: Stage, earlier: Release, scale: Scal
       if (replica === replicas[1]) await fleet.weir(["ca", "rotate", "--issuers"], [replica]);
       await spread(ledger);
     }
-    await nextStep(fleet, ledger, `after all went ${way}`);
+    if (!scale.isSmall) await nextStep(fleet, ledger, `after all went ${way}`);
   }
   await fleet.weir(["rollout", "promote", SERVICE, "--deadline=60s"]);
   const bearer = await fleet.bearer();

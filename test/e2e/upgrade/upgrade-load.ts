@@ -41,7 +41,7 @@ export function startLoad(
     return runOf("upgrade", { requests, failed, lost: lost.size, checked: size }, [
       ...failureLines(report),
       ...Array.from(lost, ([what, where]) => `lost ${what}: ${where}`),
-      ...rateShortfall(report, 0.9 * requestsPerSecond),
+      ...(scale.isSmall ? [] : rateShortfall(report, 0.9 * requestsPerSecond)),
       ...shortfalls,
     ]);
   };

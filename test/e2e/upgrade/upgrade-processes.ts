@@ -3,6 +3,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../support/free-port.ts";
 import { waitUntil } from "../../support/wait-until.ts";
+import type { Scale } from "../harness/scale.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 import type { Release } from "./upgrade-release.ts";
 
@@ -56,6 +57,16 @@ export interface Replaceable {
   readonly admin: string;
   /** Starts it, or replaces the running process, and waits until the next one may be replaced. */
   run(release: Release): Promise<void>;
+}
+
+/** @returns what is replaced, in order. A small run replaces one replica and two agents, so its cluster stays mixed. */
+export function inOrder(
+  { isSmall, upgrade }: Scale,
+  replicas: readonly Replaceable[],
+  agents: readonly Replaceable[],
+): Replaceable[] {
+  const groups = isSmall ? [replicas.slice(0, 1), agents.slice(0, 2)] : [replicas, agents];
+  return (upgrade?.agentsFirst ? groups.toReversed() : groups).flat();
 }
 
 export interface UpgradedReplica extends Replaceable {

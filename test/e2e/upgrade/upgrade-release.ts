@@ -1,5 +1,5 @@
 /** Builds the command of an earlier release. */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   cpSync,
   existsSync,
@@ -64,6 +64,11 @@ export function earlierRelease(
     }
   }
   return releaseAt(join(cached, PROGRAM));
+}
+
+/** False in a shallow clone. */
+export function isInHistory(commit: string): boolean {
+  return spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT }).status === 0;
 }
 
 function archive(commit: string): Buffer {

@@ -9,7 +9,10 @@ test.for(["plain", "secured"])(
     context.skip(findNatsServer() === undefined, "nats-server is not installed");
     // The notes say which release it was.
     const say = (line: string) => void process.stdout.write(`upgrade: ${line}\n`);
-    const { result, shortfalls } = await upgrade({ ...SMALL_SCALE, only }, say);
+    const { result, shortfalls } = await upgrade(
+      { ...SMALL_SCALE, requestsPerSecond: 80, only },
+      say,
+    );
     expect(shortfalls).toEqual([]);
     expect(result.figures).toMatchObject({ failed: 0, lost: 0 });
   },

@@ -1,8 +1,9 @@
+import { MAIN } from "../../support/weir-process.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { plainUpgrade } from "./plain-upgrade.ts";
 import { securedUpgrade } from "./secured-upgrade.ts";
-import { earlierRelease } from "./upgrade-release.ts";
+import { earlierRelease, isInHistory, releaseAt } from "./upgrade-release.ts";
 
 /** Each with the commit of the release that it starts from. */
 const PARTS = [
@@ -18,8 +19,10 @@ export async function upgrade(scale: Scale, say: (line: string) => void): Promis
   const shortfalls: string[] = [];
   for (const [at, { name, commit, run }] of parts.entries()) {
     const checkout = at === 0 ? scale.upgrade?.checkout : undefined;
+    const isOwn = scale.isSmall && checkout === undefined && !isInHistory(commit);
+    if (isOwn) say(`${name}: the git history lacks ${commit}, so this build replaces itself`);
     const part = await Stage.run(say, (stage) =>
-      run(stage, earlierRelease(stage, commit, checkout), scale),
+      run(stage, isOwn ? releaseAt(MAIN) : earlierRelease(stage, commit, checkout), scale),
     );
     say(`${name}: ${JSON.stringify(part.result.figures)}`);
     for (const [figure, value] of Object.entries(part.result.figures))

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { waitUntil } from "../../support/wait-until.ts";
 import { startHaproxy } from "../haproxy/haproxy.ts";
 import type { Cluster, Replica } from "../harness/cluster.ts";
+import type { Scale } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { OpenLoop } from "./open-loop.ts";
 import { type Part, weir } from "./part.ts";
@@ -16,6 +17,9 @@ const SERVICE = "queue";
 const SLOTS = 8;
 const TIMES_MS = [300, 100, 100, 100, 100];
 const UTILISATION = 0.7;
+
+/** No queue grows, however long the weights take. */
+const SMALL_UTILISATION = 0.3;
 
 /** With static weights the slow instance's queue grows for as long as this lasts, and so does the p99. */
 const WINDOW_MS = 5_000;
@@ -31,7 +35,7 @@ const MAX_SWING = 0.2;
 type Weights = readonly number[];
 
 /** HAProxy, which knows only weights, sends an open-loop load to five instances of which one is three times slower. */
-export async function autoWeights(stage: Stage, cluster: Cluster): Promise<Part> {
+export async function autoWeights(stage: Stage, cluster: Cluster, scale: Scale): Promise<Part> {
   const servers = cluster.addresses.join(",");
   const args = [servers, SERVICE, ...[SLOTS, ...TIMES_MS].map(String)];
   await once(stage.script("queue-instances", INSTANCES, args).child, "message");
@@ -44,6 +48,10 @@ export async function autoWeights(stage: Stage, cluster: Cluster): Promise<Part>
     JSON.stringify({ kind: "Policy", name: SERVICE, spec: { weights: "auto" } }),
   );
 
+  if (scale.isSmall) {
+    await weir(stage, cluster, ["apply", "-f", file]);
+    return slowOneLosesWeight(stage, cluster, new OpenLoop(origin, SMALL_UTILISATION * capacity));
+  }
   const load = new OpenLoop(origin, UTILISATION * capacity);
   stage.onClose(() => load.finish());
   const startedAtMs = performance.now();
@@ -75,6 +83,22 @@ export async function autoWeights(stage: Stage, cluster: Cluster): Promise<Part>
     afterLoss.changed > 0 && "the loss of a replica changed weights",
   ].filter((line) => line !== false);
   return { requests: load.requests, failures: load.failures, figures, shortfalls };
+}
+
+async function slowOneLosesWeight(stage: Stage, cluster: Cluster, load: OpenLoop): Promise<Part> {
+  stage.onClose(() => load.finish());
+  const slowWeight = await waitUntil(
+    "every replica halves the slow one's weight",
+    180_000,
+    async () => {
+      const samples = await sample(cluster.replicas, 500);
+      const isHalved = samples.every(([slow = 100, ...others]) => 2 * slow <= Math.min(...others));
+      return isHalved && samples[0]?.[0];
+    },
+  );
+  await load.finish();
+  const { requests, failures } = load;
+  return { requests, failures, figures: { slow_weight: slowWeight }, shortfalls: [] };
 }
 
 /** Kills the leader, and then the replica that computes the weights. @returns how many weights changed meanwhile */

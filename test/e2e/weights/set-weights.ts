@@ -10,7 +10,8 @@ import type { GrpcCaller } from "../harness/grpc-caller.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
 import { Keeper } from "../harness/keeper.ts";
-import { failureLines, HOST, SERVICE } from "../harness/scale.ts";
+import { measured } from "../harness/measure.ts";
+import { failureLines, HOST, type Scale, SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startEnvoy, startXdsClients } from "../harness/xds-clients.ts";
 import { type Part, weir } from "./part.ts";
@@ -27,21 +28,23 @@ const CHANGES = [
   { args: ["a", "--reset"], weights: { a: 100, b: 0, c: 600 } },
 ];
 
-/** Of each client, for each change: grpcio draws at random, and its smallest share then varies by 5 %. */
-const REQUESTS = 2_500;
+/** `requests` of each client, for each change: grpcio draws at random, and its smallest share then varies by 5 %. */
+const FULL = { changes: CHANGES, requests: 2_500, requestsPerSecond: 1_200 };
+const SMALL = { changes: CHANGES.slice(0, 2), requests: 800, requestsPerSecond: 450 };
 const MAX_SHARE_ERROR = 0.2;
 
 /** Responses so far, by `CLIENT INSTANCE`. */
 type Counts = Map<string, number>;
 
 /** Operators change weights while an agent, Envoy, HAProxy and grpcio send requests, each through another replica. */
-export async function setWeights(stage: Stage, cluster: Cluster): Promise<Part> {
+export async function setWeights(stage: Stage, cluster: Cluster, scale: Scale): Promise<Part> {
+  const { changes, requests, requestsPerSecond } = scale.isSmall ? SMALL : FULL;
   const [first, second, third] = cluster.replicas as [Replica, Replica, Replica];
   await startInstances(stage, first);
   const targets = await startProxies(stage, second, third);
   const [caller] = (await startXdsClients(stage, third, GRPC_SERVICE, ["python"])) as [GrpcCaller];
   const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: HOST };
-  const load = new Load({ targets, requestsPerSecond: 1_200, ...shape });
+  const load = new Load({ targets, requestsPerSecond, ...shape });
   stage.onClose(() => load.stop() as undefined);
   const calls = keepCalling(caller);
   const count = async (): Promise<Counts> => {
@@ -50,11 +53,15 @@ export async function setWeights(stage: Stage, cluster: Cluster): Promise<Part> 
     return new Map([...http, ...calls.counts]);
   };
   const errors: number[] = [];
-  for (const { args, weights } of CHANGES) {
+  for (const { args, weights } of changes) {
     for (const service of [SERVICE, GRPC_SERVICE])
       await weir(stage, cluster, ["weight", service, ...args]);
     await delay(1_000);
-    const found = await shareErrors(count, weights);
+    const found = await measured(
+      scale,
+      () => shareErrors(count, weights, requests),
+      (ofClients) => Math.max(...ofClients) <= MAX_SHARE_ERROR,
+    );
     stage.note(`${args.join(" ")}: ${CLIENTS.map((of, i) => `${of} ${found[i]}`).join(", ")}`);
     errors.push(...found);
   }
@@ -119,16 +126,17 @@ function keepCalling(caller: GrpcCaller) {
 async function shareErrors(
   count: () => Promise<Counts>,
   weights: Readonly<Record<string, number>>,
+  wanted: number,
 ): Promise<number[]> {
   const before = await count();
   const sum = (values: number[]): number => values.reduce((a, b) => a + b, 0);
-  const got = await waitUntil(`${REQUESTS} requests of each client`, 120_000, async () => {
+  const got = await waitUntil(`${wanted} requests of each client`, 120_000, async () => {
     const now = await count();
     const since = (key: string): number => (now.get(key) ?? 0) - (before.get(key) ?? 0);
     const rows = CLIENTS.map((client) =>
       Object.keys(weights).map((id) => since(`${client} ${id}`)),
     );
-    if (rows.every((row) => sum(row) >= REQUESTS)) return rows;
+    if (rows.every((row) => sum(row) >= wanted)) return rows;
     return delay(500, undefined);
   });
   const due = Object.values(weights);

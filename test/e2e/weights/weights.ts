@@ -8,14 +8,15 @@ import { setWeights } from "./set-weights.ts";
 const PARTS = { set: setWeights, auto: autoWeights };
 
 /** Weights that operators set, and weights that follow load, with three replicas. `--only set|auto` runs one part. */
-export function weights({ only }: Scale, say: (line: string) => void): Promise<Run> {
+export function weights(scale: Scale, say: (line: string) => void): Promise<Run> {
+  const { only } = scale;
   const chosen = Object.entries(PARTS).filter(([name]) => only === undefined || name === only);
   if (chosen.length === 0) throw new Error(`--only is set or auto, not ${only}`);
   return Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, { settleAfter: "2s" });
     await waitUntilAllSettled(cluster.replicas);
     const parts: Part[] = [];
-    for (const [, run] of chosen) parts.push(await run(stage, cluster));
+    for (const [, run] of chosen) parts.push(await run(stage, cluster, scale));
     const failures = parts.flatMap((part) => part.failures);
     const requests = parts.reduce((sum, part) => sum + part.requests, 0);
     const figures = Object.assign(
