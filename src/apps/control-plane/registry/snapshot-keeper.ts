@@ -12,8 +12,13 @@ import { savedEnds, savedRecord } from "./saved-states.ts";
 /** A crash loses this much at most; clients whose registrations it loses register again. */
 const SNAPSHOT_INTERVAL_MS = 1_000;
 
-/** Writing takes at most a twentieth of the time: 200,000 instances take a second. */
-const PAUSE_FACTOR = 20;
+/**
+ * Writing takes at most a twentieth of the time: 200,000 instances take a second. A write that took longer than its size
+ * explains has waited for the disk or for a stalled machine, and must not hold back the next one.
+ */
+export function pauseAfterWriteMs(tookMs: number, instanceCount: number): number {
+  return 20 * Math.min(tookMs, instanceCount / 100);
+}
 
 /** Writes snapshots for a warm restart, and reports failures. */
 export class SnapshotKeeper {
@@ -90,7 +95,10 @@ export class SnapshotKeeper {
       }
       const startedMs = this.#clock.nowMs();
       void this.write().then(() => {
-        const pauseMs = PAUSE_FACTOR * (this.#clock.nowMs() - startedMs);
+        const pauseMs = pauseAfterWriteMs(
+          this.#clock.nowMs() - startedMs,
+          this.#registry.instanceCount,
+        );
         this.#cancel = this.#schedule(Math.max(SNAPSHOT_INTERVAL_MS, pauseMs));
       });
     });

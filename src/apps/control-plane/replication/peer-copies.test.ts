@@ -96,3 +96,25 @@ test("what ended while a replica was down is not served by it for a moment", asy
   }
   expect([...counts]).toEqual([0]);
 });
+
+test("one slow write does not hold back the next ones in a small fleet", async () => {
+  const cluster = new FakeCluster();
+  const disk = aDisk();
+  let delayMs = 5_000;
+  const slow = () => new Promise<void>((resolve) => cluster.clock.after(delayMs, resolve));
+  const store: RegistryStore = {
+    ...disk,
+    writeSnapshot: (...args) => disk.writeSnapshot(...args).then(slow),
+    peerCopies: { write: async (...args) => disk.peerCopies?.write(...args).then(slow) },
+  };
+  const [one, two] = [cluster.replica("one", "one", { store }), cluster.replica("two")];
+  await cluster.pass(8_000, 250);
+  delayMs = 0;
+  await cluster.pass(6_000, 250);
+  one.replica.register(anInput({ id: "a" }));
+  two.replica.register(anInput({ id: "b" }));
+  await cluster.pass(5_000, 250);
+  expect([[...disk.load().records].length, disk.load().peerCopies?.messages.length]).toEqual([
+    1, 1,
+  ]);
+});

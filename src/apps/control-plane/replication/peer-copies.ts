@@ -7,6 +7,7 @@ import type { Log } from "../../../ports/log.ts";
 import type { PeerCopyStore, SavedPeerCopies } from "../../../ports/registry-store.ts";
 import type { ReplicationCodec } from "../../../ports/replication-codec.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
+import { pauseAfterWriteMs } from "../registry/snapshot-keeper.ts";
 import type { Replicator } from "./replicator.ts";
 
 /** The owners save their instances each second; these copies only stand in for an owner that is missing. */
@@ -14,9 +15,6 @@ const INTERVAL_MS = 3_000;
 
 /** Also without a change, so that the file's date says when this replica last ran. */
 const REWRITE_MS = 300_000;
-
-/** As for snapshots: writing takes at most a twentieth of the time. */
-const PAUSE_FACTOR = 20;
 
 /** 1 to 3 ms of work. */
 const ENTRIES_PER_MESSAGE = 250;
@@ -92,13 +90,14 @@ export class PeerCopies {
   }
 
   write(): void {
-    const { store, clock, log } = this.#options;
+    const { store, clock, log, registry } = this.#options;
     if (this.#saved !== undefined) return;
     const startedMs = clock.nowMs();
     [this.#isChanged, this.#writtenAtMs, this.#dueAtMs] = [false, startedMs, Number.MAX_VALUE];
     const ended = (error?: Error): void => {
       const nowMs = clock.nowMs();
-      this.#dueAtMs = nowMs + Math.max(INTERVAL_MS, PAUSE_FACTOR * (nowMs - startedMs));
+      const pauseMs = pauseAfterWriteMs(nowMs - startedMs, registry.records.instanceCount);
+      this.#dueAtMs = nowMs + Math.max(INTERVAL_MS, pauseMs);
       this.#isChanged ||= error !== undefined;
       if (error !== undefined && !this.#hasFailed)
         log.warn({}, `the instances of other replicas could not be saved: ${error.message}`);

@@ -7,6 +7,9 @@ import { hashIn, hashOfBody, indexOf } from "./consul-index.ts";
 /** Making an answer takes at most a sixth of the time while others wait for the next one. */
 const REST_FACTOR = 5;
 
+/** The largest answers need less; one that took longer has met a stalled machine. */
+const MAX_REST_MS = 5_000;
+
 /** A change that another replica had this long ago has arrived here, or is lost. */
 const RECENT_MS = 3_000;
 
@@ -160,7 +163,7 @@ export class SharedAnswer {
       this.#index = indexOf(hash, this.#clock.wallMs(), this.#index);
     }
     const nowMs = this.#clock.nowMs();
-    this.#readyAtMs = nowMs + REST_FACTOR * (nowMs - startedAtMs);
+    this.#readyAtMs = nowMs + Math.min(MAX_REST_MS, REST_FACTOR * (nowMs - startedAtMs));
   }
 
   async #rest(): Promise<void> {
