@@ -16,7 +16,7 @@ const nameOf = ({ id }: Pick<AgentFacts, "id">): string => `agent ${id}`;
 function lost({ id, peer, lagMs }: Pick<AgentFacts, "id" | "peer" | "lagMs">): Found {
   return {
     subject: nameOf({ id }),
-    what: `Its stream from ${peer} broke ${formatDuration(lagMs)} ago, and it has not reconnected.`,
+    what: `Its stream from ${peer} broke ${formatDuration(lagMs)} ago, and it has not reconnected to this replica.`,
     fix: "weir check --agent 127.0.0.1:15000    # on its machine; if the agent is gone for good, drains stop waiting for it after 30 s",
   };
 }
@@ -85,7 +85,7 @@ export const FLEET_RULES: readonly Rule[] = [
     id: "agent-disconnected",
     severity: "warning",
     title: "An agent lost its connection less than 30 s ago",
-    why: "It keeps using the endpoints it last knew, but gets no updates, and drains wait for it.",
+    why: "Unless it has reached another replica, it keeps the endpoints it last knew, gets no updates, and drains wait for it.",
     find: ofAgents((agents) => agents.filter(({ state }) => state === "disconnected").map(lost)),
   },
   {

@@ -6,7 +6,7 @@ import { jsonObject } from "../../reads/long-text.ts";
 import { Pace } from "../../reads/pace.ts";
 import { notSynced } from "../../registry/find-record.ts";
 import type { CheckStatus } from "./check-definition.ts";
-import { unknownService } from "./consul-agent.ts";
+import { mayLack, unknownService } from "./consul-agent.ts";
 import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
 import {
   allCheckEntries,
@@ -119,13 +119,13 @@ function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
   };
 }
 
-/** @throws MeshError NOT_SYNCED in place of none, while this replica is cut off */
+/** @throws MeshError NOT_SYNCED in place of none, while another replica may have one */
 function confirmed(
-  { contact }: ConsulApiOptions,
+  options: ConsulApiOptions,
   all: readonly Found[],
   name: string,
 ): readonly Found[] {
-  if (all.length === 0 && contact.isCutOff) throw notSynced(echo(name));
+  if (all.length === 0 && mayLack(options)) throw notSynced(echo(name));
   return all;
 }
 

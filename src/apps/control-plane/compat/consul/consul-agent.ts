@@ -118,14 +118,14 @@ export class ConsulAgent {
 
   /** Ends a service, wherever and whichever way it was registered. */
   async deregister(sender: Sender, id: string): Promise<void> {
-    const { registry, contact } = this.#options;
+    const { registry } = this.#options;
     const { caller, origin } = sender;
     const found = this.find(sender, id);
     const machine = found?.registration.machine ?? origin.address;
     const own = (): InstanceRecord | undefined =>
       this.#keeper.index.find("id", id).find(({ registration }) => registration.machine === machine)
         ?.record;
-    if (found !== undefined || !contact.isCutOff)
+    if (found !== undefined || !this.#options.contact.isCutOff)
       registry.deregisterOnArrival(caller, `consul ${machine} ${id}`, own);
     await registry.deregister(caller, this.#leaseOf(sender, id));
   }
@@ -141,7 +141,7 @@ export class ConsulAgent {
   async setNodeMaintenance(sender: Sender, reason: string | undefined): Promise<void> {
     const all = this.ofMachine(sender);
     if (all.length === 0 && reason !== undefined) {
-      if (this.#options.contact.isCutOff) throw notSynced(`a service of ${sender.origin.address}`);
+      if (mayLack(this.#options)) throw notSynced(`a service of ${sender.origin.address}`);
       const message = `no service is registered from ${sender.origin.address}; name another machine with ?node=ADDRESS`;
       throw new MeshError("INSTANCE_NOT_FOUND", message);
     }
@@ -291,7 +291,10 @@ export class ConsulAgent {
   }
 
   #withCheck(sender: Sender, checkId: string): Found {
-    return this.find(sender, checkId, "check") ?? unknownCheck(checkId);
+    const found = this.find(sender, checkId, "check");
+    // Later, also one that is cut off says that it is unknown: clients then register again, which it can honour.
+    if (found === undefined && this.#options.registry.awaitsPeers) throw notSynced(echo(checkId));
+    return found ?? unknownCheck(checkId);
   }
 
   /** Programs name the instance alone, which may have registered another way. */
@@ -306,7 +309,7 @@ export class ConsulAgent {
       )
       .filter((record) => this.#keeper.index.registrationOf(record) === undefined);
     const [first, second] = others;
-    if (first === undefined && this.#options.contact.isCutOff) throw notSynced(echo(id));
+    if (first === undefined && mayLack(this.#options)) throw notSynced(echo(id));
     if (first === undefined)
       return unknownService(id, this.#keeper.index.first("id", id)?.registration.machine);
     if (second === undefined) return { ...leaseOf(first), registrationId: "" };
@@ -343,6 +346,14 @@ export function unknownService(id: string, machine = ""): never {
   const advice = machine && ` The machine ${machine} has one: add ?node=${machine} to mean that.`;
   const message = `Unknown service ID ${echo(id)}. Ensure that the service ID is passed, not the service name.${advice}`;
   throw new MeshError("INSTANCE_NOT_FOUND", message);
+}
+
+/** Whether another replica may have a service that this one does not find. */
+export function mayLack({
+  contact,
+  registry,
+}: Pick<KeeperOptions, "contact" | "registry">): boolean {
+  return contact.isCutOff || registry.awaitsPeers;
 }
 
 function unknownCheck(id: string): never {

@@ -209,3 +209,14 @@ test.each([
   );
   expect((await api({} as never)).headers).toEqual(headers);
 });
+
+test("a replica that has just started does not deny a check that its peers may have", async () => {
+  const fresh = new TestConsul(cluster.replica("four"), cluster.clock);
+  const statuses = async () => [
+    (await fresh.put("/v1/agent/check/pass/service:o9")).status,
+    (await fresh.get("/v1/agent/service/o9")).status,
+  ];
+  expect(await statuses()).toEqual([503, 503]);
+  await cluster.pass(4_000, 250);
+  expect(await statuses()).toEqual([404, 404]);
+});
