@@ -108,14 +108,17 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
   {
     id: "policies-read-only",
     severity: "warning",
-    title: "Policies cannot be changed, although NATS answers",
+    title: "Policies cannot be changed, although NATS answers (fails a check)",
     why: "Requests continue with the policies that each replica knows, but no policy or other resource can be changed.",
     alarm: { forMs: 300_000, isPaused: isWithoutNats },
     find: ofStore((store, facts) => {
       // The NATS rules report a lost connection.
       if (store.isWritable || isWithoutNats(facts)) return [];
       const fix = `nats stream info KV_${store.where}    # shows the state of the store; then run weir check again`;
-      return troubled(store, ["other", "disconnected"], fix);
+      return troubled(store, ["other", "disconnected"], fix).map((one) => ({
+        ...one,
+        severity: "error",
+      }));
     }),
   },
   {

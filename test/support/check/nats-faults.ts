@@ -120,6 +120,7 @@ export const NATS_FAULTS: readonly Fault[] = [
   },
   {
     id: "policies-read-only",
+    severity: "error",
     change: policies({ problem: "odd", problemKind: "other" }),
     says: /Odd/,
     mends: /stream info KV_weir-policies/,
