@@ -16,6 +16,8 @@ export interface SnapshotRecord {
   readonly written?: { readonly epoch: number; readonly revision: number };
   /** It was taken over, and its client has not reconnected. */
   readonly isUnowned?: true;
+  /** When a client of another registry last registered it: it outranks an earlier end that this replica has not heard of. */
+  readonly repeatedHlc?: number;
 }
 
 /** A process that ended, or whose lease did. Stored as JSON: its names are part of the format. */

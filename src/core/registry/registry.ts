@@ -78,10 +78,10 @@ export class Registry {
   readonly foreign = new Map<string, RecordLeases>();
   /** Orders processes that claim one id. */
   readonly hlc = new HybridClock();
+  readonly dates: RegistrationDates;
   #self: Origin;
   readonly #limits: RegistryLimits;
   readonly #recoversUntilMs: number;
-  readonly #dates: RegistrationDates;
   readonly asksUnowned: boolean;
   /** How long tombstones and empty services are kept. */
   readonly retentionMs: number;
@@ -97,7 +97,7 @@ export class Registry {
     this.#self = options.self;
     this.#limits = options.limits ?? DEFAULT_REGISTRY_LIMITS;
     this.#recoversUntilMs = options.recoversUntilMs ?? Number.NEGATIVE_INFINITY;
-    this.#dates = new RegistrationDates(this.hlc, options);
+    this.dates = new RegistrationDates(this.hlc, options);
     this.asksUnowned = options.asksUnowned ?? false;
   }
 
@@ -136,7 +136,7 @@ export class Registry {
     const key = service?.key ?? serviceKey(instance.namespace, instance.service);
     const record = service?.records.get(instance.id);
     const state = record?.state ?? this.#table.stateOf(key, instance.id);
-    const claim = this.#dates.claimOf(input, time);
+    const claim = this.dates.claimOf(input, time);
     const { registrationId, returnsAtHlc = atHlc } = identityOf(key, instance, state, claim);
     const known = state.find((process) => process.registrationId === registrationId);
     // The claim is about the id that the client sent, not about a new one in its place.
@@ -144,7 +144,7 @@ export class Registry {
     const firstHlc = known?.firstHlc ?? believed;
     const refusal =
       conflictOf({ key, instance, registrationId, state, firstHlc }) ??
-      this.#dates.refusalOf(input, known, time) ??
+      this.dates.refusalOf(input, known, time) ??
       (record === undefined ? limitOf(this.#table, this.#limits, key, service) : undefined);
     if (refusal !== undefined) return refusal;
 
@@ -157,7 +157,7 @@ export class Registry {
     else {
       const process: ProcessState = {
         registrationId,
-        firstHlc: known?.firstHlc ?? this.#dates.firstOf(returnsAtHlc, believed, time, state[0]),
+        firstHlc: known?.firstHlc ?? this.dates.firstOf(returnsAtHlc, believed, time, state[0]),
         attachment: attachmentOf(attached, input, this.#self, known?.attachment),
         decision: known?.decision ?? UNDECIDED,
         end: known?.end,
@@ -166,7 +166,7 @@ export class Registry {
     }
     const registered = record?.isGone === false ? record : to.records.get(instance.id);
     invariant(registered !== undefined, "a registration that nothing refused is served");
-    if (instance.registrationId === "") this.#dates.repeated(registered, atHlc, time);
+    if (instance.registrationId === "") this.dates.repeated(registered, atHlc, time);
     return { kind: "registered", record: registered };
   }
 
@@ -246,7 +246,7 @@ export class Registry {
 
   /** An operator's decision, about the registration of any replica. @returns its revision */
   setDraining(record: InstanceRecord, isDraining: boolean, wallMs = 0): number {
-    const dated = this.#dates.leastRevision(wallMs);
+    const dated = this.dates.leastRevision(wallMs);
     if (record.isDraining === isDraining && record.operatorRevision >= dated)
       return record.operatorRevision;
     const decision = { revision: Math.max(record.operatorRevision + 1, dated), isDraining };
@@ -354,7 +354,7 @@ export class Registry {
     );
     // Either way: replicas that hear this one have ignored the guess.
     if (guess !== undefined) this.#listener.written(service, id);
-    const repeatedHlc = own?.isGone === true ? this.#dates.lastRepeated(own) : undefined;
+    const repeatedHlc = own?.isGone === true ? this.dates.lastRepeated(own) : undefined;
     if (own === undefined || repeatedHlc === undefined) return;
     if (!isRepeatedSince(own, this.stateOf(service, id), repeatedHlc)) return;
     const instance = { ...own.instance, registrationId: "", generation: 0 } as ValidInstance;

@@ -16,7 +16,7 @@ import {
  *     'r' hlc, operator revision and draining as varints; then, length-prefixed, the protobufs
  *         weir.v1.ServiceDefaults (empty without defaults) and weir.v1.Instance; then how often it was
  *         taken over from another replica, whether it is unowned, the epoch and revision of its state (0 for
- *         none), and its native registration, length-prefixed; those at the end may be missing
+ *         none), its native registration, length-prefixed, and when that was last made; those at the end may be missing
  *     'e' number of entries before it, as JSON; always the last entry
  */
 const HEADER = 0x68;
@@ -57,7 +57,7 @@ function writeJson(slice: BinaryWriter, kind: number, value: unknown): void {
 
 export function encodeRecord(record: SnapshotRecord): Uint8Array {
   const { instance, defaults, firstRegisteredHlc, operatorRevision, isDraining } = record;
-  const { adoption = 0, isUnowned = false, written } = record;
+  const { adoption = 0, isUnowned = false, written, repeatedHlc } = record;
   const writer = new BinaryWriter()
     .raw(Uint8Array.of(RECORD))
     .uint64(firstRegisteredHlc)
@@ -70,6 +70,7 @@ export function encodeRecord(record: SnapshotRecord): Uint8Array {
   if ((written ?? native) !== undefined)
     writer.uint64(written?.epoch ?? 0).uint64(written?.revision ?? 0);
   if (native !== undefined) writer.string(native);
+  if (native !== undefined && repeatedHlc !== undefined) writer.uint64(repeatedHlc);
   return writer.finish();
 }
 
@@ -122,5 +123,6 @@ export function decodeRecord(entry: Uint8Array): SnapshotRecord {
     ...(isUnowned && { isUnowned }),
     ...(written && written.epoch > 0 && { written }),
     ...(reader.pos < reader.len && { instance: { ...instance, native: reader.string() } }),
+    ...(reader.pos < reader.len && { repeatedHlc: Number(reader.uint64()) }),
   };
 }

@@ -65,6 +65,8 @@ function record(number: number): SnapshotRecord {
   };
   const written = { epoch: HEADER.epoch, revision: number };
   if (number % 10 === 0) return { ...plain, adoption: 2, isUnowned: true, written };
+  if (number % 10 === 2)
+    return { ...plain, instance: { ...plain.instance, native: "n" }, repeatedHlc: HEADER.hlc };
   if (number % 2 === 0) return plain;
   const metadata = new Map([["version", "v1"]]);
   const instance = { ...plain.instance, metadata, weight: 0 };

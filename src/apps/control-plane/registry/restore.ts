@@ -65,13 +65,20 @@ function restoreInstances(
 ): Iterable<RecordLeases> {
   const groups = new Map<number, RecordLeases>();
   for (const saved of records) {
-    const { id, leaseMs, namespace, service } = saved.instance;
+    const { id, registrationId, leaseMs, namespace, service } = saved.instance;
     const key = serviceKey(namespace, service);
     const isUnowned = saved.isUnowned === true && registry.asksUnowned;
     const known = isUnowned ? registry.unowned.group : groups.get(leaseMs);
     const group = known ?? new LeaseGroup<InstanceRecord>(leaseMs, "", settlesAtMs - leaseMs);
     if (known === undefined) groups.set(leaseMs, group);
     registry.merge(key, id, [savedProcess(registry.self, saved)], time, group);
+    const record = registry.find({ service: key, instanceId: id, registrationId });
+    // The journal may be older than the snapshot.
+    if (
+      record !== undefined &&
+      (saved.repeatedHlc ?? 0) > (registry.dates.lastRepeated(record) ?? 0)
+    )
+      registry.dates.repeated(record, saved.repeatedHlc, time);
   }
   return groups.values();
 }

@@ -11,8 +11,9 @@ import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import type { JournalEntry, SavedEnd, SnapshotRecord } from "../../../ports/registry-store.ts";
 
-export function savedRecord({ unowned }: Registry, record: InstanceRecord): SnapshotRecord {
+export function savedRecord({ unowned, dates }: Registry, record: InstanceRecord): SnapshotRecord {
   const { owner, revision } = record.process.attachment;
+  const repeatedHlc = dates.lastRepeated(record);
   return {
     instance: record.instance,
     ...(record.defaults === undefined ? {} : { defaults: record.defaults }),
@@ -23,6 +24,7 @@ export function savedRecord({ unowned }: Registry, record: InstanceRecord): Snap
     // That it was a guess is not saved: this run would say something else with the same number.
     ...(!isGuess(record.process.attachment) && { written: { epoch: owner.epoch, revision } }),
     ...(unowned.has(record) && { isUnowned: true }),
+    ...(repeatedHlc !== undefined && { repeatedHlc }),
   };
 }
 

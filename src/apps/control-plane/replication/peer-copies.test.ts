@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { aLease } from "../../../../test/support/builders.ts";
 import { anInput } from "../../../../test/support/control-plane.ts";
 import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import type { RegistrationId } from "../../../core/model/names.ts";
 import { noRegistryStore } from "../../../io/no-registry-store.ts";
 import type { LoadedState, RegistryStore } from "../../../ports/registry-store.ts";
 import type { ControlPlane } from "../start.ts";
@@ -117,4 +118,19 @@ test("one slow write does not hold back the next ones in a small fleet", async (
   expect([[...disk.load().records].length, disk.load().peerCopies?.messages.length]).toEqual([
     1, 1,
   ]);
+});
+
+test("a registration that was repeated after its deregistration elsewhere outlasts a restart", async () => {
+  const { cluster, start, stop, one, owner } = await three();
+  const manual = anInput({ id: "m", leaseMs: 300_000, registrationId: "" as RegistrationId });
+  const { id, registrationId } = owner.replica.register(manual).instance;
+  await cluster.pass(1_000, 250);
+  cluster.network.disconnect("three");
+  await one.registry.deregister([aLease(id, registrationId)]);
+  await cluster.pass(1_000, 250);
+  owner.replica.register(manual);
+  await stop(owner);
+  const again = start("three");
+  await cluster.pass(5_000, 250);
+  expect([one, again].map(countAt)).toEqual([2, 2]);
 });

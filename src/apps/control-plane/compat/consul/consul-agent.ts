@@ -104,6 +104,9 @@ export class ConsulAgent {
     if (former !== undefined) this.#mayReplace(sender, former);
     if (former === undefined || !this.#isRepeated(sender, former.record, registration)) {
       await this.#change(sender, registration, this.#placeOf(registration, former));
+    } else if (!this.#options.contact.hearsEveryone) {
+      // It may have been deregistered elsewhere, so the repetition is news.
+      await this.#options.records.save(former.record).catch(() => undefined);
     }
     if (isWhole && registration.maintenance !== undefined)
       await this.setMaintenance(sender, definition.id, undefined);
