@@ -45,4 +45,5 @@ export const KEPT_SEEDS: readonly { readonly seed: number; readonly found: strin
   { seed: 310, found: "an agent kept the lost Route of a service whose instances had all left" },
   { seed: 688, found: "a replica filled the store, unaware that another had released the reserve" },
   { seed: 3453, found: "a saved copy brought back a process whose end had made room for others" },
+  { seed: 463, found: "a new replica did not wait for a frozen one that its peer had mentioned" },
 ];

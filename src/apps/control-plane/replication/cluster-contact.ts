@@ -5,7 +5,7 @@ import type { ReceivedPosition } from "../../../core/replication/messages.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Contact } from "../contact.ts";
 import type { ClusterMembers } from "./cluster-members.ts";
-import type { MissingReplicas } from "./missing-replicas.ts";
+import type { MissingReplica, MissingReplicas } from "./missing-replicas.ts";
 import type { OwnChanges } from "./own-changes.ts";
 
 /**
@@ -161,7 +161,10 @@ export class ClusterContact implements Contact {
   #mayNotKnowAll(others: readonly MemberView[]): boolean {
     const { members, missing } = this.#options;
     if (others.length === 0 && members.membership.witness !== "here") return true;
-    return missing.list().some(({ isUnmet, mayServe }) => isUnmet && mayServe);
+    // One that only others mention has no port to try, and may be frozen with its clients.
+    const mayHaveClients = ({ mayServe, address, silentMs }: MissingReplica): boolean =>
+      mayServe || (address === "" && silentMs < LOST_AGENT_MS);
+    return missing.list().some((one) => one.isUnmet && mayHaveClients(one));
   }
 
   /** A replica that has long been out of contact with this one does not count: it has sent its clients away. */
