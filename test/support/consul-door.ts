@@ -26,6 +26,8 @@ export interface ConsulAnswer {
 export class TestConsul {
   /** What every probe finds. */
   result: ProbeResult = { ok: true, detail: "fine" };
+  /** In its place, what probes by TCP find. */
+  tcpResult: ProbeResult | undefined;
   caller: Principal = { name: "test", peer: "127.0.0.1:40000" };
   readonly door: ConsulDoor;
 
@@ -39,7 +41,7 @@ export class TestConsul {
       registry: plane.access.registry,
       clock,
       random: () => 0.5,
-      prober: { probe: async () => this.result },
+      prober: { probe: async ({ kind }) => (kind === "tcp" && this.tcpResult) || this.result },
       log: quietLog,
       softwareVersion: "test",
       memory,

@@ -220,3 +220,15 @@ test("a replica that has just started does not deny a check that its peers may h
   await cluster.pass(4_000, 250);
   expect(await statuses()).toEqual([404, 404]);
 });
+
+test("a probe that met a partition fails no service whose port is reached again, but a later one does", async () => {
+  await register(one, 1, { HTTP: "http://10.0.0.1/", Interval: "60s" });
+  await cutOff();
+  one.result = SILENT;
+  await cluster.pass(65_000, 250);
+  one.tcpResult = ACCEPTED;
+  await cluster.pass(30_000, 250);
+  expect(await passing(one)).toEqual(["o1"]);
+  await cluster.pass(40_000, 250);
+  expect(await passing(one)).toEqual([]);
+});

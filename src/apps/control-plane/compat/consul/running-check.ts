@@ -41,6 +41,7 @@ export class RunningCheck {
   #result: CheckResult;
   /** Set while silence does not count: the result that it would give, and the one before. */
   #doubt: { readonly failure: CheckResult; readonly before: CheckResult } | undefined;
+  #silentAtMs = 0;
   #wasExtended = false;
   #cancelStart = () => {};
   #cancelExpiry = () => {};
@@ -106,6 +107,12 @@ export class RunningCheck {
     return this.#doubt !== undefined;
   }
 
+  /** Whether a probe that began after that time has got no response. */
+  hasFailedSince(sinceMs: number): boolean {
+    const { plan } = this.definition;
+    return plan !== undefined && this.#silentAtMs - plan.timeoutMs >= sinceMs;
+  }
+
   /** Decides a silence that does not count by other evidence. It may be decided again. */
   judge(isDown: boolean): void {
     if (this.#doubt === undefined) return;
@@ -134,6 +141,7 @@ export class RunningCheck {
 
   #silent(failure: CheckResult): void {
     const before = this.#doubt?.before ?? this.#result;
+    this.#silentAtMs = this.#options.clock.nowMs();
     if (this.#options.silent()) this.#heard(failure);
     else this.#doubt = { failure, before };
   }

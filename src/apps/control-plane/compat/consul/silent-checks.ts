@@ -39,6 +39,8 @@ export class SilentChecks {
   readonly #abort = new AbortController();
   /** Since when the port of a check has neither accepted nor refused. */
   #unreachableSinceMs = new Map<RunningCheck, number>();
+  /** Since when it has accepted. */
+  #reachableSinceMs = new Map<RunningCheck, number>();
   #isAtWork = false;
 
   constructor(options: SilentChecksOptions) {
@@ -51,9 +53,11 @@ export class SilentChecks {
     this.#isAtWork = true;
     const waiting = this.#doubted();
     const unreachable: Doubted[] = [];
+    const reachable = this.#reachableSinceMs;
+    this.#reachableSinceMs = new Map();
     const work = async (): Promise<void> => {
       for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
-        if (!(await this.#probe(next))) unreachable.push(next);
+        if (!(await this.#probe(next, reachable.get(next.check)))) unreachable.push(next);
       }
     };
     await Promise.all(Array.from({ length: Math.min(MAX_PROBES, waiting.length) }, work));
@@ -90,7 +94,7 @@ export class SilentChecks {
   }
 
   /** @returns whether the port responded */
-  async #probe(doubted: Doubted): Promise<boolean> {
+  async #probe(doubted: Doubted, reachableSinceMs?: number): Promise<boolean> {
     const { check, door } = doubted;
     const { ok, isRefused } = await this.#options.prober.probe(
       { kind: "tcp", ...door },
@@ -98,8 +102,12 @@ export class SilentChecks {
       this.#abort.signal,
     );
     if (!ok && !isRefused) return false;
-    // A probe that fails at a port within reach has failed by the program's fault.
-    if (this.#isKept(doubted)) check.judge(!ok || check.definition.plan !== undefined);
+    const sinceMs = reachableSinceMs ?? this.#options.clock.nowMs();
+    if (ok) this.#reachableSinceMs.set(check, sinceMs);
+    // A probe that fails at a port within reach has failed by the program's fault; an earlier one may have met a partition.
+    const isDown = !ok || check.hasFailedSince(sinceMs);
+    if (this.#isKept(doubted) && (isDown || check.definition.plan === undefined))
+      check.judge(isDown);
     return true;
   }
 
