@@ -291,15 +291,17 @@ export class Cluster {
     if (this.contact.isCutOff) discovery.setCutOff(true);
     else if (this.isSynced) {
       discovery.setCutOff(false);
-      if (discovery.awaitsPeers && !this.#mayHaveUnknownPeers()) discovery.metPeers();
+      if (discovery.awaitsPeers && !this.#mayHaveUnmetPeers()) discovery.metPeers();
       if (!discovery.isRestored && this.#hasAllOfSettledPeer()) discovery.restored();
     }
   }
 
-  /** With an empty disk, silence proves nothing unless this is the cluster's first leader. */
-  #mayHaveUnknownPeers(): boolean {
+  /** Peers that are down may have run longer. With an empty disk, silence proves nothing unless this is the cluster's first leader. */
+  #mayHaveUnmetPeers(): boolean {
     const { leadership } = this.#options;
-    if (this.members.hearsAny || this.#context.loaded.header?.peers !== undefined) return false;
+    const { peers } = this.#context.loaded.header ?? {};
+    if (this.members.hearsAny) return false;
+    if (peers !== undefined) return peers.length > 0;
     return leadership !== undefined && leadership.term() !== 1;
   }
 

@@ -134,3 +134,14 @@ test("a registration that was repeated after its deregistration elsewhere outlas
   await cluster.pass(5_000, 250);
   expect([one, again].map(countAt)).toEqual([2, 2]);
 });
+
+test("a replica that starts while its peers are down gives no lists for half a minute", async () => {
+  const { cluster, start, stop, one, two, owner } = await three();
+  await stop(one, two, owner);
+  for (const id of ["two", "three"]) cluster.refused.add(`${id}:7400`);
+  const { discovery } = start("one");
+  await cluster.pass(25_000, 250);
+  expect(discovery.awaitsPeers).toBe(true);
+  await cluster.pass(6_000, 250);
+  expect(discovery.awaitsPeers).toBe(false);
+});
