@@ -1,4 +1,3 @@
-import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { Endpoint } from "../../core/model/endpoint.ts";
@@ -22,6 +21,7 @@ import {
   writeChecksummed,
 } from "./checksummed.ts";
 import { ENDPOINTS_FILE, refuseLaterFile } from "./formats.ts";
+import { makeFolder } from "./make-folder.ts";
 import { storageFailed } from "./storage-error.ts";
 
 /** Older addresses may belong to other processes by now, and requests must not reach those. */
@@ -47,7 +47,7 @@ export function lastKnownGoodIn(
   member?: MeshIdentity,
 ): LastKnownGood {
   try {
-    mkdirSync(stateDir, { recursive: true, mode: 0o700 });
+    makeFolder(stateDir);
   } catch (error) {
     const message = `cannot create the state directory ${stateDir}: ${String(error)}; name another one with ${option}`;
     throw new MeshError("STORAGE_FAILED", message, { cause: error });
@@ -88,7 +88,7 @@ export function lastKnownGoodFile(
 
 async function save(path: string, known: Knowledge, wallMs: number): Promise<void> {
   try {
-    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    makeFolder(dirname(path));
   } catch (error) {
     throw storageFailed("create", dirname(path), error);
   }

@@ -1,4 +1,3 @@
-import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "../../core/model/mesh-error.ts";
 import type {
@@ -12,6 +11,7 @@ import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
 import { lockFolder } from "./folder-lock.ts";
 import { refuseLaterState, SNAPSHOT_FILE } from "./formats.ts";
 import { Journal } from "./journal.ts";
+import { makeFolder } from "./make-folder.ts";
 import { PeerCopiesFile } from "./peer-copies-file.ts";
 import { type DecodedSnapshot, decodeSnapshot, encodeSnapshot } from "./registry-records.ts";
 import { storageFailed } from "./storage-error.ts";
@@ -25,7 +25,7 @@ import { storageFailed } from "./storage-error.ts";
  */
 export function openRegistryStore(stateDir: string): RegistryStore {
   try {
-    mkdirSync(stateDir, { recursive: true, mode: 0o700 });
+    makeFolder(stateDir);
   } catch (error) {
     throw storageFailed("create", stateDir, error);
   }

@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { accessSync, constants, existsSync, mkdirSync } from "node:fs";
+import { accessSync, constants, existsSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { forAnotherIdentity } from "../../core/identity/token-text.ts";
@@ -8,6 +8,7 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { inheritAccess, replaceFile } from "../file/atomic-file.ts";
 import { checksummedBytes, readChecksummed } from "../file/checksummed.ts";
 import { IDENTITY_FILE } from "../file/formats.ts";
+import { makeFolder } from "../file/make-folder.ts";
 import { storageFailed } from "../file/storage-error.ts";
 import { identityIn } from "../identity/peer-identity.ts";
 
@@ -75,7 +76,7 @@ function parsed(json: string): SavedIdentity | undefined {
 /** Before a join, so that no token is spent on an identity that cannot be kept. @throws MeshError STORAGE_FAILED */
 export function prepareFolder(folder: string): void {
   try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    makeFolder(folder);
     accessSync(folder, constants.W_OK);
   } catch (error) {
     throw storageFailed("create", folder, error);

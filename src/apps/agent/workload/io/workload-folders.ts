@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { chmodSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { join, resolve } from "node:path";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
@@ -8,6 +8,7 @@ import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { WORKLOAD_FILES } from "../../../../core/xds/workload.ts";
 import { SecretDiscoveryServiceService } from "../../../../gen/envoy/service/secret/v3/sds.ts";
 import { SpiffeWorkloadAPIService } from "../../../../gen/spiffe/workload.ts";
+import { makeFolder } from "../../../../io/file/make-folder.ts";
 import { storageFailed } from "../../../../io/file/storage-error.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
@@ -95,7 +96,7 @@ function writeFiles(folder: string, identity: WorkloadIdentity): void {
   const suffix = `.${process.pid}.tmp`;
   try {
     // The folder decides which users have this identity. One that exists keeps its owner and mode.
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    makeFolder(folder);
     for (const [path, text] of files) {
       rmSync(path + suffix, { force: true });
       writeFileSync(path + suffix, text, { flag: "wx", mode: 0o640 });

@@ -1,10 +1,11 @@
-import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { replaceFile } from "../../../../io/file/atomic-file.ts";
 import { readChecksummed } from "../../../../io/file/checksummed.ts";
 import { lockFolder } from "../../../../io/file/folder-lock.ts";
 import { formatOfServerFile } from "../../../../io/file/formats.ts";
+import { makeFolder } from "../../../../io/file/make-folder.ts";
 import { markRestored } from "../../../../io/file/restore-mark.ts";
 import { errorCode, storageFailed } from "../../../../io/file/storage-error.ts";
 import type { BackupFolder } from "../ports/backup-folder.ts";
@@ -90,7 +91,7 @@ async function write(folder: string, files: ReadonlyMap<string, Uint8Array>): Pr
 
 function create(folder: string): void {
   try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    makeFolder(folder);
   } catch (error) {
     throw storageFailed("create", folder, error);
   }

@@ -1,4 +1,3 @@
-import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
 import {
@@ -8,6 +7,7 @@ import {
   writeChecksummed,
 } from "../../../../io/file/checksummed.ts";
 import { type FileFormat, POLICY_FILE } from "../../../../io/file/formats.ts";
+import { makeFolder } from "../../../../io/file/make-folder.ts";
 import { isOutOfRoom, storageFailed } from "../../../../io/file/storage-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { isGuard } from "../core/guards.ts";
@@ -122,7 +122,7 @@ export function readResourceFile(path: string): readonly Revision[] {
 
 async function save(path: string, content: SavedResources): Promise<void> {
   try {
-    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    makeFolder(dirname(path));
   } catch (error) {
     throw storageFailed("create", dirname(path), error);
   }
