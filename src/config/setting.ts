@@ -11,6 +11,8 @@ export interface SettingFacts {
   readonly default?: string;
   /** A reload applies it. For a mapping, it holds for all its parts. */
   readonly isLive?: true;
+  /** Its flag may be given several times, and all values count. */
+  readonly isRepeatable?: true;
 }
 
 const FACTS = new WeakMap<z.ZodType, SettingFacts>();
@@ -22,7 +24,7 @@ const FACTS = new WeakMap<z.ZodType, SettingFacts>();
 export function setting<Field extends z.ZodType>(
   field: Field,
   help: string,
-  more: Pick<SettingFacts, "default" | "isLive"> = {},
+  more: Pick<SettingFacts, "default" | "isLive" | "isRepeatable"> = {},
 ): Field {
   const [, value = "", text = ""] = /^(?:(<[^>]+>) )?(.*)$/.exec(help) ?? [];
   // A copy, since fields are shared.

@@ -1,12 +1,10 @@
-import { hostname } from "node:os";
 import { z } from "zod";
 import { parseSettings, settingsError } from "../../config/parse-settings.ts";
 import { setting } from "../../config/setting.ts";
 import { idField, oneOf, serviceField, wholeNumber } from "../../config/word-fields.ts";
-import { hostPartOfId } from "../../core/model/names.ts";
 import type { InboundInstanceSettings } from "../../data-plane/inbound-settings.ts";
-import { inboundField, inboundInstanceSchema } from "../../data-plane/inbound-settings.ts";
-import type { AgentSettings } from "./config-schema.ts";
+import { inboundField } from "../../data-plane/inbound-settings.ts";
+import { type AgentSettings, agentInstanceSchema, defaultId } from "./config-schema.ts";
 
 /** The flags that describe one entry of `instances`. */
 export const joinSchema = z.strictObject({
@@ -36,7 +34,23 @@ export const joinSchema = z.strictObject({
     { default: "auto once joined, else none" },
   ),
   instance: setting(idField.optional(), "<id> its id", { default: "host name and port" }),
+  metadata: setting(
+    z.array(z.string()).transform(labelsOf).optional(),
+    "<key=value> a label, as for routes and rollouts; repeatable",
+    { isRepeatable: true },
+  ),
 });
+
+function labelsOf(pairs: readonly string[], context: z.RefinementCtx): Record<string, string> {
+  const labels = new Map<string, string>();
+  for (const pair of pairs) {
+    const [, key = "", value = ""] = /^([^=]+)=(.*)$/s.exec(pair) ?? [];
+    if (key === "") context.addIssue(`${pair} is no label; write key=value, like version=v2`);
+    else if ((labels.get(key) ?? value) !== value) context.addIssue(`${key} has two values`);
+    labels.set(key, value);
+  }
+  return Object.fromEntries(labels);
+}
 
 /**
  * The instance of `weir agent --service hello --port 8080`, which needs no settings file. Environment
@@ -50,7 +64,7 @@ export function joinedInstance(
   flags: Readonly<Record<string, unknown>>,
 ): InboundInstanceSettings | undefined {
   const { settings, placeOf } = parseSettings(joinSchema, { flags, env: {} });
-  const { service, port, protocol, health, address, inbound, instance } = settings;
+  const { service, port, protocol, health, address, inbound, instance, metadata } = settings;
   const isAsked = Object.values(settings).some((value) => value !== undefined);
   if (!isAsked) return undefined;
   if (service === undefined || port === undefined) {
@@ -60,19 +74,15 @@ export function joinedInstance(
       path[0] === missing ? `--${missing}` : placeOf(path),
     );
   }
-  return inboundInstanceSchema.parse({
+  return agentInstanceSchema.parse({
     service,
-    id: instance ?? defaultId(port),
+    id: instance,
+    metadata,
     ...(protocol === undefined ? { port } : { ports: [{ name: "main", port, protocol }] }),
     ...(address === undefined ? {} : { address }),
     ...(inbound === undefined ? {} : { inbound }),
     ...(health === undefined ? {} : { probe: { http: health } }),
   });
-}
-
-/** The same after a restart, and unique among the instances of all hosts. */
-function defaultId(port: number): string {
-  return `${hostPartOfId(hostname(), "host")}:${port}`;
 }
 
 /**

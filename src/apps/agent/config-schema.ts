@@ -1,4 +1,4 @@
-import { availableParallelism, platform } from "node:os";
+import { availableParallelism, hostname, platform } from "node:os";
 import { z } from "zod";
 import { address, duration, flag, words } from "../../config/fields.ts";
 import { controlPlaneAccessShape, identityShape } from "../../config/identity-fields.ts";
@@ -6,6 +6,7 @@ import { logShape } from "../../config/log-fields.ts";
 import { filePath, securityShape } from "../../config/security-fields.ts";
 import { LIVE, setting } from "../../config/setting.ts";
 import { idField, oneOf, serviceField, wholeNumber } from "../../config/word-fields.ts";
+import { hostPartOfId } from "../../core/model/names.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../core/model/signals.ts";
 import { inboundInstanceSchema } from "../../data-plane/inbound-settings.ts";
 import { isNetwork } from "../../data-plane/request/client-address.ts";
@@ -23,6 +24,18 @@ const networks = words.pipe(
     }),
   ),
 );
+
+/** The same after a restart, and unique among the instances of all hosts. */
+export function defaultId(port: number): string {
+  return `${hostPartOfId(hostname(), "host")}:${port}`;
+}
+
+/** An entry of `instances`. One without a port is on a unix socket, and needs an id. */
+export const agentInstanceSchema = z.preprocess((entry) => {
+  const { id, port, ports } = Object(entry);
+  const first: unknown = port ?? ports?.[0]?.port;
+  return id === undefined && first ? { ...Object(entry), id: defaultId(Number(first)) } : entry;
+}, inboundInstanceSchema);
 
 /** What an agent and a gateway share. */
 export const proxyShape = {
@@ -163,7 +176,7 @@ export const agentSchema = z.strictObject({
     "ports for programs that use neither HTTP nor a proxy",
   ),
   instances: setting(
-    z.array(inboundInstanceSchema).default([]),
+    z.array(agentInstanceSchema).default([]),
     "local instances, which it registers and probes",
     LIVE,
   ),

@@ -337,3 +337,29 @@ test.each([
   expect(problems).toContain("agent.yaml:1: instances[0].inbound: ");
   expect(problems).toContain(advice);
 });
+
+test("--metadata labels the instance, and refuses what is no label", () => {
+  const labelled = (...metadata: string[]) =>
+    agentConfigFrom({ flags: { service: "a", port: "80", metadata }, env: {} }).instances[0];
+  expect(labelled("version=v2", "zones=a,b=c")?.instance.metadata).toEqual(
+    new Map([
+      ["version", "v2"],
+      ["zones", "a,b=c"],
+    ]),
+  );
+  expect(() => labelled("v2")).toThrow("--metadata: metadata: v2 is no label");
+  expect(() => labelled("a=1", "a=2")).toThrow("a has two values");
+});
+
+test("an instance in a file is named by its host and port, unless it has an id", () => {
+  const fileText = `instances:
+  - { service: a, port: 81 }
+  - { service: a, ports: [{ name: x, port: 82 }] }
+  - { service: a, port: 83, id: 7 }`;
+  const { instances } = agentConfigFrom({ flags: {}, env: {}, fileText });
+  expect(instances.map(({ instance }) => instance.id.replace(/.+:/, "HOST:"))).toEqual([
+    "HOST:81",
+    "HOST:82",
+    "7",
+  ]);
+});

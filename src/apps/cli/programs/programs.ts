@@ -12,7 +12,7 @@ import type { Verdict } from "../verdict.ts";
 import { flagsOf, type ProgramName } from "./program-flags.ts";
 
 /** The options of a program that were given on the command line. */
-export type Flags = Readonly<Record<string, string | boolean>>;
+export type Flags = Readonly<Record<string, string | boolean | readonly string[]>>;
 
 /** One setting of a program, and where its value comes from. */
 export interface Setting {
