@@ -12,6 +12,7 @@ import type { Health } from "../core/model/instance.ts";
 import { type ServiceKey, serviceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
 import { type PathRoute, routeTable } from "../core/routing/match.ts";
+import type { NamedService, Upstream } from "../core/routing/upstream.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { StreamDependencies } from "../ports/client-dependencies.ts";
 import type { LastKnownGood } from "../ports/last-known-good.ts";
@@ -23,8 +24,9 @@ import { SharedLimits } from "./limits/shared-limits.ts";
 import { MeshSecurity } from "./mesh-security.ts";
 import { TrustedProxies } from "./request/client-address.ts";
 import { OutsideHosts } from "./request/outside-hosts.ts";
-import { DEFAULT_MAX_IN_FLIGHT, RequestPath } from "./request/request-path.ts";
+import { DEFAULT_MAX_IN_FLIGHT, RequestPath, SERVICE_WAIT_MS } from "./request/request-path.ts";
 import { Sessions, type Signer } from "./request/sessions.ts";
+import { UndeclaredNames } from "./request/undeclared-names.ts";
 import { type DataPlaneConfig, settingsFor } from "./settings.ts";
 import { AccessLog } from "./telemetry/access-log.ts";
 import type { Tracing } from "./telemetry/request-trace.ts";
@@ -66,6 +68,10 @@ export interface DataPlaneOptions {
   readonly routes: readonly PathRoute[];
   /** Names under which the routes answer, besides addresses and `localhost`; `*` for all. Default: none. */
   readonly routeHosts?: readonly string[];
+  /** Addresses that stand for services. Default: none. */
+  readonly upstreams?: readonly Upstream[];
+  /** Whether the DNS names of Kubernetes stand for services too. Default: `false`. */
+  readonly isInPod?: boolean;
   /** Default: requests are not logged. */
   readonly accessLog?: AccessLog;
   /** Where its metrics are, `host:port`. Default: nowhere. */
@@ -151,12 +157,13 @@ export class DataPlane {
       clock,
       random,
       table: this.table,
-      routes: routeTable(config.namespace, routes, routeHosts),
+      routes: routeTable(config.namespace, routes, routeHosts, options.upstreams),
       caller: this.caller,
       accessLog,
       ejections: this.#ejections,
       trustedProxies: new TrustedProxies(trustForwardedFor),
       outside: passesOutside ? new OutsideHosts() : undefined,
+      undeclared: passesOutside ? undeclaredNames(this.table, options, world) : undefined,
       sessions: world.signer && new Sessions(world.signer),
       tracing: options.tracing,
       maxInFlight: options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT,
@@ -248,7 +255,7 @@ export class DataPlane {
     const { config, routes, routeHosts, trustForwardedFor } = changes;
     this.#options = { ...this.#options, ...changes };
     this.path.reconfigure(
-      routeTable(config.namespace, routes, routeHosts),
+      routeTable(config.namespace, routes, routeHosts, this.#options.upstreams),
       new TrustedProxies(trustForwardedFor),
     );
     this.table.settingsChanged();
@@ -350,4 +357,16 @@ export class DataPlane {
     const fields = { services: saved.services.length, ageSeconds: Math.round(ageMs / 1_000) };
     log.info(fields, "serving the endpoints saved by an earlier run until a control plane answers");
   }
+}
+
+function undeclaredNames(
+  table: ServiceTable,
+  { config: { namespace }, isInPod = false }: DataPlaneOptions,
+  { clock, log, nameResolver: resolver }: DataPlaneWorld,
+): UndeclaredNames | undefined {
+  const exists = async (named: NamedService) => {
+    const found = await table.waitFor(named.namespace, named.service, SERVICE_WAIT_MS);
+    return found && table.entry(found.key)?.exists;
+  };
+  return resolver && new UndeclaredNames({ clock, log, resolver, namespace, isInPod, exists });
 }

@@ -14,6 +14,8 @@ export interface InboundInstance extends LocalInstance {
   readonly inbound?: string | undefined;
   /** Its settings say `inbound: none`. */
   readonly isDirect?: boolean;
+  /** Capture keeps other machines from the program's own ports. */
+  readonly isPortClosed?: boolean;
 }
 
 export interface InboundSurroundings {

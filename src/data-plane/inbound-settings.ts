@@ -31,7 +31,11 @@ export function advertised(entry: InboundInstanceSettings): InboundInstanceSetti
 }
 
 /** Probes go to the program itself, which may accept connections of this machine only. */
-export function behindInbound(local: LocalInstance, inbound: string | undefined): InboundInstance {
+export function behindInbound(
+  local: LocalInstance,
+  inbound: string | undefined,
+  isPortClosed = false,
+): InboundInstance {
   const { probe } = local;
   if (inbound === undefined) return { ...local, inbound };
   if (inbound === NO_INBOUND) return { ...local, inbound: undefined, isDirect: true };
@@ -39,6 +43,7 @@ export function behindInbound(local: LocalInstance, inbound: string | undefined)
     ...local,
     inbound,
     programHost: LOOPBACK,
+    ...(isPortClosed && { isPortClosed }),
     probe: probe && { ...probe, target: { ...probe.target, host: LOOPBACK } },
   };
 }

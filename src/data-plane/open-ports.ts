@@ -1,19 +1,19 @@
-import type { LocalInstance } from "../client/local-instance.ts";
 import { LOOPBACK } from "../client/own-address.ts";
 import { joinHostPort } from "../core/model/host-port.ts";
 import { isThisMachine } from "../core/model/loopback.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
+import type { InboundInstance } from "./inbound-address.ts";
 
 /**
  * Where other machines can reach a program without passing its inbound port, unless a firewall stops them.
  * @returns `ID at HOST:PORT` for each
  */
 export async function openPortsOf(
-  { instance, programHost = LOOPBACK }: LocalInstance,
+  { instance, programHost = LOOPBACK, isPortClosed }: InboundInstance,
   network: LocalNetwork,
 ): Promise<string[]> {
   const open = new Set<string>();
-  for (const { port } of instance.ports) {
+  for (const { port } of isPortClosed ? [] : instance.ports) {
     const listening = (await network.listeningAt?.(port)) ?? [];
     const isHere = isThisMachine(programHost) || network.has(programHost);
     for (const host of isHere ? listening : [programHost]) {

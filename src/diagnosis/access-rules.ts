@@ -12,7 +12,7 @@ export const ACCESS_RULES: readonly Rule[] = [
         onlyIf(openPorts.length > 0, () => ({
           subject: `${namespace}/${service}`,
           what: `Other machines can connect to ${someOf(openPorts)}, unless a firewall stops them.`,
-          fix: "HOST=127.0.0.1    # or however the program is told to listen on loopback only, beside its agent; in a pod, block the port by a NetworkPolicy",
+          fix: "weir agent --capture ...    # in a pod, the annotation weir.mesh/capture; or let the program listen on 127.0.0.1 only",
         })),
       ),
   },

@@ -216,7 +216,8 @@ export interface Exchange {
 
 /** Handles the requests that a listener accepts. */
 export interface ExchangeHandler {
-  handle(exchange: Exchange): void;
+  /** @param via the host for which the request's connection was opened, if it is a tunnel or at the port of an upstream */
+  handle(exchange: Exchange, via?: string): void;
 
   /**
    * The protocol of a service's instances, for a connection that has not sent any data yet. Waits for a

@@ -176,6 +176,7 @@ export class FakeCli {
       agent: configure("agent"),
       dev: configure("dev"),
       gateway: configure("gateway"),
+      capture: configure("capture"),
       kubernetes: configure("kubernetes"),
       haproxy: (settings) => configure("haproxy")({ settings: JSON.stringify(settings) }),
       demo: () => configure("demo")({}),

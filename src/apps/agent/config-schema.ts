@@ -162,6 +162,19 @@ export const agentSchema = z.strictObject({
     "<names> host names that `routes` accept beside IP addresses, localhost and *.weir",
     LIVE,
   ),
+  upstream: setting(
+    z.preprocess((given) => (Array.isArray(given) ? given.join() : given), words).default([]),
+    "<name:port> an address that the program calls and the mesh serves, or SERVICE=HOST:PORT; repeatable",
+    { isRepeatable: true },
+  ),
+  capture: setting(
+    flag.default(false),
+    "take connections to upstreams by nftables, and close the program's own ports; needs NET_ADMIN",
+  ),
+  captureAllow: setting(
+    networks.default([]),
+    "<networks> may still connect to those ports, as for probes",
+  ),
   tcp: setting(
     z
       .array(
@@ -173,7 +186,7 @@ export const agentSchema = z.strictObject({
         }),
       )
       .default([]),
-    "ports for programs that use neither HTTP nor a proxy",
+    "ports that forward whole connections, also for other machines and with the PROXY protocol",
   ),
   instances: setting(
     z.array(agentInstanceSchema).default([]),

@@ -10,6 +10,7 @@ import { securityViolations } from "../../config/security-fields.ts";
 import { withoutSecrets } from "../../config/without-secrets.ts";
 import { isLoopback } from "../../core/model/loopback.ts";
 import type { PathRoute } from "../../core/routing/match.ts";
+import type { Upstream } from "../../core/routing/upstream.ts";
 import type { InboundInstance } from "../../data-plane/inbound-address.ts";
 import type { InboundInstanceSettings } from "../../data-plane/inbound-settings.ts";
 import { advertised, behindInbound, inboundViolations } from "../../data-plane/inbound-settings.ts";
@@ -21,15 +22,20 @@ import { joinedInstance, joinSchema, settingsBeside } from "./config-joined.ts";
 import { type AgentSettings, agentSchema, commandShape } from "./config-schema.ts";
 import { exposedTcpPorts, type TcpPort, tcpPorts } from "./config-tcp.ts";
 import { type SpansTarget, spansTarget } from "./config-traces.ts";
+import { behindCapture, upstreamsOf } from "./config-upstreams.ts";
 
 /** The complete configuration of an agent. */
 export interface AgentConfig
-  extends Omit<AgentSettings, "instances" | "routes" | "subscribe" | "services" | "tcp" | "traces">,
+  extends Omit<
+      AgentSettings,
+      "instances" | "routes" | "subscribe" | "services" | "tcp" | "traces" | "upstream"
+    >,
     WatchPlan,
     ControlPlaneOrigin {
   readonly instances: readonly InboundInstance[];
   readonly routes: readonly PathRoute[];
   readonly tcp: readonly TcpPort[];
+  readonly upstream: readonly Upstream[];
   /** The complete URL for spans; `undefined` for none. */
   readonly traces: string | undefined;
   /** Makes it a gateway, whose public ports take the place of `listen`. */
@@ -64,11 +70,14 @@ export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
     ...exposedToken(settings),
   ];
   if (exposed.length > 0) throw settingsError(exposed, placeOf);
-  const entries = joined === undefined ? settings.instances : [...settings.instances, joined];
+  const listed = joined === undefined ? settings.instances : [...settings.instances, joined];
+  const entries = settings.capture ? listed.map(behindCapture) : listed;
+  const { upstreams, violations: ofUpstreams } = upstreamsOf(settings, entries);
   const of = localInstances(entries.map(advertised), namespace, settings.locality);
-  const violations = [...inboundViolations(entries), ...of.violations];
+  const violations = [...inboundViolations(entries), ...of.violations, ...ofUpstreams];
   if (violations.length > 0) {
-    const isJoined = (path: readonly PropertyKey[]) => path[1] === settings.instances.length;
+    const isJoined = (path: readonly PropertyKey[]) =>
+      path[0] === "instances" && path[1] === settings.instances.length;
     throw settingsError(violations, (path) => (isJoined(path) ? "--service" : placeOf(path)));
   }
   const spans = spansTarget(settings.traces, env);
@@ -78,10 +87,13 @@ export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
     // Subscribed at the start, because database clients do not wait long for their first connection.
     ...watchPlan({
       ...settings,
-      subscribe: [...settings.subscribe, ...settings.tcp.map(({ service }) => service)],
+      subscribe: [...settings.subscribe, ...calledServices(settings, upstreams)],
     }),
     tcp: tcpPorts(settings),
-    instances: of.instances.map((local, i) => behindInbound(local, entries[i]?.inbound)),
+    upstream: upstreams,
+    instances: of.instances.map((local, i) =>
+      behindInbound(local, entries[i]?.inbound, settings.capture),
+    ),
     routes: settings.routes.map(({ pathPrefix, service, stripPrefix }) => ({
       pathPrefix,
       stripPrefix,
@@ -117,12 +129,17 @@ export function gatewayConfigFrom(input: AgentConfigInput): AgentConfig {
   return {
     ...settings,
     ...watchPlan({ ...settings, subscribe: [...settings.subscribe, ...routes] }),
-    ...{ tcp: [], instances: [], routes: [] },
+    ...{ tcp: [], upstream: [], instances: [], routes: [] },
     traces: spansTarget(settings.traces, env)?.url,
     gateway,
     isControlPlaneDefault: own.isControlPlaneDefault ?? false,
     sources,
   };
+}
+
+function calledServices({ tcp }: AgentSettings, upstreams: readonly Upstream[]): string[] {
+  const declared = upstreams.map(({ namespace, service }) => `${namespace}/${service}`);
+  return [...tcp.map(({ service }) => service), ...declared];
 }
 
 /** Finds a token that would be readable on the network to the control plane. */

@@ -21,6 +21,7 @@ import { startAdminPorts } from "./io/admin-ports.ts";
 import { openRequestPorts } from "./io/request-ports.ts";
 import { IDLE_GRACE_MS, PROBERS, requestWorld, STOP_GRACE_MS } from "./io/request-world.ts";
 import { assembleAgent } from "./start.ts";
+import type { OpenUpstreams } from "./upstreams/main.ts";
 
 /** Machines that start together wait for their control plane. */
 const JOIN_PATIENCE_MS = 60_000;
@@ -48,6 +49,8 @@ export interface RunningAgent {
   /** Whether clients need a token. */
   readonly needsToken: boolean;
   readonly log: Log;
+  /** `undefined` without any, and without capture. */
+  readonly upstreams?: OpenUpstreams | undefined;
   /** Whether it is ready for requests; `text` says what it waits for. */
   readiness(): { readonly isReady: boolean; readonly text: string };
   /** Whether all instances are healthy and registered. */
@@ -75,7 +78,9 @@ export async function runAgent(
   const security = openListenerSecurity(config, systemClock, log);
   let joined: JoinedIdentity | undefined;
   let stopWorkloads: (() => void) | undefined;
+  let upstreams: OpenUpstreams | undefined;
   try {
+    upstreams = await upstreamsOf(config, startedFor, log);
     joined = await joinedIdentity(config, log, JOIN_PATIENCE_MS);
     const identity = joined?.identity ?? startedFor.identity;
     const remembered = config.isControlPlaneDefault && joined?.controlPlane;
@@ -84,20 +89,40 @@ export async function runAgent(
     stopWorkloads = await openWorkloads(located(config), identity, log);
     const isJoined = identity !== undefined;
     const resolved = await withInboundAddresses(located(config), systemNetwork, isJoined);
-    const own = { softwareVersion, log, security, identity, member: joined?.identity };
+    const own = { softwareVersion, log, security, identity, member: joined?.identity, upstreams };
     const agent = await startAgent(resolved, { ...startedFor, ...own });
     const closeSidecar = await sidecarOf(config, agent);
     return {
       ...agent,
+      upstreams,
       reload: (wanted) => agent.reload(located(wanted)),
-      stop: () => agent.stop().finally(closeSidecar).finally(stopWorkloads).finally(joined?.stop),
+      stop: () =>
+        agent
+          .stop()
+          .finally(closeSidecar)
+          .finally(upstreams?.stop)
+          .finally(stopWorkloads)
+          .finally(joined?.stop),
     };
   } catch (error) {
     security.stop();
+    upstreams?.stop();
     stopWorkloads?.();
     await joined?.stop();
     throw error;
   }
+}
+
+/** Loaded only by agents that need it. */
+async function upstreamsOf(config: AgentConfig, { hasCommand = false }: StartedFor, log: Log) {
+  if (config.upstream.length === 0 && !config.capture) return undefined;
+  const { openUpstreams } = await import("./upstreams/main.ts");
+  return openUpstreams(config, hasCommand && config.sidecar === undefined, log);
+}
+
+/** Sets the rules of `--capture` for an agent that runs without privileges. @throws MeshError */
+export async function runCapture(config: AgentConfig): Promise<void> {
+  await (await import("./upstreams/main.ts")).captureFor(config);
 }
 
 /** Loaded only by agents in pods. @returns closes it */
@@ -130,6 +155,7 @@ interface Start extends StartedFor {
   readonly security: OpenListenerSecurity;
   /** The identity that it joined for, which it also shows to the control plane. */
   readonly member: MeshIdentity | undefined;
+  readonly upstreams: OpenUpstreams | undefined;
 }
 
 /** The agent with all that it needs, but no ports. */
@@ -169,7 +195,16 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
   const pages = workers?.pages(agent.pages, agent.tap) ?? agent.pages;
   const admin = await startAdminPorts(config, pages, adminOptions);
   const { handler, inbound, edge } = agent;
-  const shared = { handler, inbound, edge, pools, log, security, identity };
+  const shared = {
+    handler,
+    inbound,
+    edge,
+    pools,
+    log,
+    security,
+    identity,
+    upstreamPorts: start.upstreams?.ports,
+  };
   const opened = openRequestPorts({ ...config, ...shared, mayMove: movable.has("listen") });
   const bound = await opened.catch(async (error: unknown) => {
     await admin.stop();

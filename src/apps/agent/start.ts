@@ -187,10 +187,19 @@ function figuresOf(
 }
 
 function routingOf(config: AgentConfig) {
-  const { routes, trustForwardedFor } = config;
+  const { routes, trustForwardedFor, upstream: upstreams } = config;
+  const isInPod = config.sidecar !== undefined;
   const maxInFlight = Math.ceil(DEFAULT_MAX_IN_FLIGHT / config.workers);
   const routeHosts = routeHostsOf(config);
-  return { config: perProcess(config), routes, routeHosts, trustForwardedFor, maxInFlight };
+  return {
+    config: perProcess(config),
+    routes,
+    routeHosts,
+    trustForwardedFor,
+    maxInFlight,
+    upstreams,
+    isInPod,
+  };
 }
 
 /** New instances come first, so that those that leave can drain to them. */

@@ -44,6 +44,11 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
       load: async () => (await import("./programs/programs.ts")).defineProgram("agent"),
     },
     {
+      name: "capture",
+      description: "set the nftables rules for an agent that runs without privileges",
+      load: async () => (await import("./programs/programs.ts")).defineCapture(),
+    },
+    {
       name: "gateway",
       description: "expose the rules of a Route to clients outside the mesh",
       load: async () => (await import("./programs/programs.ts")).defineProgram("gateway"),

@@ -16,7 +16,7 @@ export interface DevConfig {
 }
 
 export interface DevConfigInput {
-  readonly flags: Readonly<Record<string, string | boolean>>;
+  readonly flags: Readonly<Record<string, unknown>>;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The agent's settings. */
   readonly file?: { readonly path: string; readonly text: string };

@@ -9,19 +9,73 @@ const NEVER_PROXIED = [
   "metadata.google.internal",
 ];
 
+const FOR_TLS = ["https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"];
+const JAVA_OPTIONS = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS", "JAVA_OPTS"];
+const JAVA_PROXY = /-D\S*(proxyHost|useSystemProxies)/i;
+
+export interface ProxyOptions {
+  /** Further hosts that need no proxy. */
+  readonly direct?: readonly string[];
+  /** Whether the agent may also be the proxy for TLS, which Go's and Java's gRPC use for plaintext too. */
+  readonly takesTls: boolean;
+  /** The program's arguments, which may name a proxy for Java. */
+  readonly command?: readonly string[];
+  /** Default: JAVA_TOOL_OPTIONS, which every version reads. */
+  readonly javaVariable?: string;
+}
+
 /**
- * The variables that make `http://SERVICE.weir/` work in every language. None when `env` sets an `http_proxy`, even to nothing.
- * @param direct further hosts that need no proxy
+ * The variables that send a program's HTTP and gRPC through its agent, in every language. A proxy that is set already, even
+ * to nothing, is kept; with an `http_proxy`, none is added.
  */
 export function proxyVariables(
   env: Environment,
   agentUrl: string,
-  direct: readonly string[] = [],
+  options: ProxyOptions,
 ): Record<string, string> {
+  const { direct = [], takesTls, command = [], javaVariable = "JAVA_TOOL_OPTIONS" } = options;
   if (env["http_proxy"] !== undefined || env["HTTP_PROXY"] !== undefined) return {};
-  const excepted = [env["no_proxy"] ?? env["NO_PROXY"] ?? "", ...NEVER_PROXIED, ...direct];
-  const noProxy = excepted.filter((part) => part !== "").join(",");
+  const excepted = exceptions(env, [...NEVER_PROXIED, ...direct]);
   // Node's own fetch and http honour these variables only with this setting.
-  const forNode = { NODE_USE_ENV_PROXY: env["NODE_USE_ENV_PROXY"] ?? "1" };
-  return { ...forNode, http_proxy: agentUrl, no_proxy: noProxy, NO_PROXY: noProxy };
+  const plain = {
+    NODE_USE_ENV_PROXY: env["NODE_USE_ENV_PROXY"] ?? "1",
+    http_proxy: agentUrl,
+    ...excepted,
+  };
+  if (!takesTls || FOR_TLS.some((name) => env[name] !== undefined)) return plain;
+  const hasJavaProxy = JAVA_PROXY.test(
+    [...command, ...JAVA_OPTIONS.map((name) => env[name])].join(" "),
+  );
+  const java = [env[javaVariable] || [], javaProperties(agentUrl, excepted.no_proxy)]
+    .flat()
+    .join(" ");
+  return { ...plain, https_proxy: agentUrl, ...(!hasJavaProxy && { [javaVariable]: java }) };
+}
+
+/** `no_proxy` in both spellings, with further hosts. */
+export function exceptions(
+  env: Environment,
+  hosts: readonly string[],
+): { no_proxy: string; NO_PROXY: string } {
+  const text = [env["no_proxy"] ?? env["NO_PROXY"] ?? "", ...hosts]
+    .filter((part) => part !== "")
+    .join(",");
+  return { no_proxy: text, NO_PROXY: text };
+}
+
+/** Java has patterns where others match a domain's subdomains, and knows neither networks nor ports. */
+function javaProperties(agentUrl: string, noProxy: string): string[] {
+  const [, host = "", port = ""] = /^http:\/\/\[?(.*?)\]?:(\d+)$/.exec(agentUrl) ?? [];
+  const patterns = noProxy.split(/[,\s]+/).flatMap((entry) => {
+    if (entry === "*" || /^[\d.]+$|^\$\(\w+\)$/.test(entry)) return entry;
+    const domain = /^(?:\*?\.)?([\w.-]+)$/.exec(entry)?.[1];
+    return domain === undefined ? [] : [domain, `*.${domain}`];
+  });
+  return [
+    ...["http", "https"].flatMap((scheme) => [
+      `-D${scheme}.proxyHost=${host}`,
+      `-D${scheme}.proxyPort=${port}`,
+    ]),
+    `-Dhttp.nonProxyHosts=${[...patterns, "127.*", "[::1]"].join("|")}`,
+  ];
 }

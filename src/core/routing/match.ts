@@ -1,11 +1,13 @@
+import { portOf } from "../model/host-port.ts";
 import { isName } from "../model/names.ts";
 import { MatchIndex } from "./match-index.ts";
 import { rewrittenPath } from "./message-changes.ts";
 import { hostName, prefixMatch, type RouteRequest } from "./request-match.ts";
+import { authoritiesOf, type NamedService, serviceOfName, type Upstream } from "./upstream.ts";
 
 /**
- * Maps a request's host and path to a service. A host name under `.weir` names its service directly;
- * every other request is routed by path prefix.
+ * Maps a request's host and path to a service. A host name under `.weir` and a declared upstream name their
+ * service directly; every other request is routed by path prefix.
  */
 
 /** Routes requests whose path starts with a prefix to a service. */
@@ -35,13 +37,10 @@ export interface RouteTable {
   readonly paths: MatchIndex<PathRoute>;
   /** Names under which the path routes answer, besides addresses, `localhost` and names of the mesh. */
   readonly names: ReadonlySet<string>;
+  /** By `host:port` in lower case. */
+  readonly upstreams: ReadonlyMap<string, NamedService>;
   /** Recently matched hosts and their services: a cache. */
   readonly hosts: Map<string, NamedService>;
-}
-
-interface NamedService {
-  readonly namespace: string;
-  readonly service: string;
 }
 
 /** Bounds the cache of hosts, because clients choose the keys. */
@@ -63,10 +62,14 @@ export function routeTable(
   namespace: string,
   routes: readonly PathRoute[],
   names: readonly string[] = [],
+  declared: readonly Upstream[] = [],
 ): RouteTable {
   const paths = new MatchIndex(routes.map((route) => prefixMatch(route, route.pathPrefix)));
   const known = new Set(names.map((name) => name.toLowerCase()));
-  return { namespace, paths, names: known, hosts: new Map() };
+  const upstreams = new Map(
+    declared.flatMap((one) => authoritiesOf(one).map((key) => [key, one] as const)),
+  );
+  return { namespace, paths, names: known, upstreams, hosts: new Map() };
 }
 
 /**
@@ -79,6 +82,31 @@ export function matchRoute(table: RouteTable, host: string, path: string): Route
   if (named !== undefined) return named;
   const routed = matchPath(table, path);
   return routed !== undefined && isOwnHost(table, host) ? routed : undefined;
+}
+
+/**
+ * For a request on a connection that was opened for one host: a tunnel, or the port of an upstream. That host decides, since
+ * a program may pass on the Host of its own client. Only a tunnel to a name of the mesh takes requests for other services.
+ * @returns `undefined` for a foreign name at a local port, which a web page could have pointed there
+ */
+export function matchVia(
+  table: RouteTable,
+  via: string,
+  host: string,
+  path: string,
+): RouteMatch | undefined {
+  const name = hostName(via);
+  if (name.endsWith(SUFFIX)) return matchRoute(table, host, path) ?? matchHost(table, via, path);
+  const isLocalPort = name.startsWith("127.") || name.startsWith("[");
+  if (isLocalPort && !isOwnHost(table, host) && matchHost(table, host) === undefined)
+    return undefined;
+  return matchHost(table, via, path) ?? matchName(table, via, path);
+}
+
+/** Matches a name that is no declared upstream, once it is known to mean a service of the mesh. */
+export function matchName(table: RouteTable, host: string, path = ""): RouteMatch | undefined {
+  const named = serviceOfName(hostName(host), table.namespace);
+  return named && { ...named, path, strippedPrefix: "" };
 }
 
 /** Whether a route by path would take the request, if its host were a name of this agent. */
@@ -114,7 +142,7 @@ function nameService(table: RouteTable, host: string): NamedService | undefined 
 
 function serviceOf(table: RouteTable, host: string): NamedService | undefined {
   const name = hostName(host);
-  if (!name.endsWith(SUFFIX)) return undefined;
+  if (!name.endsWith(SUFFIX)) return table.upstreams.get(`${name}:${portOf(host) ?? 80}`);
   const labels = name.slice(0, -SUFFIX.length);
   const dot = labels.indexOf(".");
   const service = dot === -1 ? labels : labels.slice(0, dot);

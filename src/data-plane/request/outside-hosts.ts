@@ -19,7 +19,7 @@ const SETTINGS: ServiceSettings = {
   requestTimeoutMs: Number.POSITIVE_INFINITY,
   idleTimeoutMs: 3_600_000,
   retryAttempts: 0,
-  maxConnectionsPerEndpoint: 1_000,
+  maxConnectionsPerEndpoint: 10_000,
 };
 
 /** Hosts outside the mesh, each represented as a service whose only instance is the host itself. */

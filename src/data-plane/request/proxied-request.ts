@@ -31,6 +31,7 @@ import {
   MAYBE_DEAD,
   NOT_PROCESSED,
 } from "./failures.ts";
+import { upstreamAdvice } from "./refusals.ts";
 import type { RequestRouting } from "./request-routing.ts";
 import type { Sessions } from "./sessions.ts";
 
@@ -349,7 +350,11 @@ export class ProxiedRequest implements AttemptListener {
       return;
     }
     const tried = this.#attempts === 1 ? "" : ` after ${this.#attempts} attempts`;
-    const message = `${failure.status}: ${failure.what}${tried}: ${this.#history}. ${failure.advice}`;
+    const isOutside = this.#route === undefined && end === "connect-failed";
+    const advice = isOutside
+      ? `The host is outside the mesh. ${upstreamAdvice(this.#exchange.host)}`
+      : failure.advice;
+    const message = `${failure.status}: ${failure.what}${tried}: ${this.#history}. ${advice}`;
     this.fail(failure.status, failure.reason, message);
   }
 

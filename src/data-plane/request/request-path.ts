@@ -1,19 +1,20 @@
 import type { HashOn } from "../../core/balancing/balancing.ts";
-import { withoutPort } from "../../core/model/host-port.ts";
 import type { Protocol } from "../../core/model/instance.ts";
-import { serviceKey, splitServiceKey } from "../../core/model/names.ts";
+import { splitServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
 import { grpcCodeOfAnswer } from "../../core/resilience/grpc-status.ts";
 import { outcomeOfStatus } from "../../core/resilience/outcome.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import {
-  isRefusedHost,
   matchHost,
+  matchName,
   matchRoute,
+  matchVia,
   type RouteMatch,
   type RouteTable,
 } from "../../core/routing/match.ts";
 import { fieldOf } from "../../core/routing/request-match.ts";
+import type { NamedService } from "../../core/routing/upstream.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, ExchangeHandler, OwnResponse } from "../../ports/exchange.ts";
 import type { Origins } from "../limits/service-limits.ts";
@@ -25,10 +26,12 @@ import { affinityKey } from "./affinity-key.ts";
 import { TrustedProxies } from "./client-address.ts";
 import type { OutsideHosts } from "./outside-hosts.ts";
 import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
+import { tooMany, unknownService, unrouted } from "./refusals.ts";
 import { RequestRouting } from "./request-routing.ts";
 import { type RoutedServices, Router } from "./router.ts";
 import type { Sessions } from "./sessions.ts";
 import { ShadowCopies } from "./shadow-copies.ts";
+import type { UndeclaredNames } from "./undeclared-names.ts";
 
 /** Finds services by name. */
 export interface ServiceLookup extends RoutedServices {
@@ -65,6 +68,8 @@ export interface RequestPathOptions {
   readonly tracing?: Tracing | undefined;
   /** Forwards requests of local programs to hosts outside the mesh. Default: such requests are rejected. */
   readonly outside?: OutsideHosts | undefined;
+  /** Finds the services among such hosts. Default: none is one. */
+  readonly undeclared?: UndeclaredNames | undefined;
 }
 
 /** Local programs can reach the network themselves, so forwarding their requests gives them no new access. */
@@ -89,6 +94,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
   #routes: RouteTable;
   readonly #maxInFlight: number;
   readonly #outside: OutsideHosts | undefined;
+  readonly #undeclared: UndeclaredNames | undefined;
   #inFlight = 0;
   /** Requests in flight whose service is not known yet. */
   #waiting = 0;
@@ -115,6 +121,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     this.#origins = { place: "callers", callerOf: caller, addressOf };
     this.#routes = options.routes;
     this.#outside = options.outside;
+    this.#undeclared = options.undeclared;
     this.#maxInFlight = options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT;
   }
 
@@ -128,27 +135,38 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     this.trustedProxies = trustedProxies;
   }
 
-  handle(exchange: Exchange): void {
-    const nowMs = this.clock.nowMs();
+  handle(exchange: Exchange, via?: string): void {
     this.#inFlight += 1;
-
     const { traffic, host, path, isForAnyHost } = exchange;
-    const outside = isForAnyHost === true ? this.#outsideOf(exchange) : undefined;
-    if (outside !== undefined) {
-      const request = new ProxiedRequest(this, exchange, undefined, nowMs);
-      if (this.#hasRoom(outside.stats.inFlight)) request.start(outside, nowMs);
-      else request.fail(503, "UO", `Too many requests to ${host} are in flight: retry later.`);
-      return;
-    }
-    const route =
-      traffic === "tcp" ? matchHost(this.#routes, host) : matchRoute(this.#routes, host, path);
-    const request = new ProxiedRequest(this, exchange, route, nowMs);
-    if (route === undefined) {
-      this.#refuse(request, exchange);
-      return;
-    }
+    const routes = this.#routes;
+    if (via !== undefined) this.#route(exchange, matchVia(routes, via, host, path), true);
+    else if (isForAnyHost === true && this.#mayLeave(exchange)) {
+      const isService = this.#undeclared?.isService(host) ?? false;
+      if (typeof isService === "boolean") this.#leave(exchange, isService);
+      else void isService.then((isSo) => this.#leave(exchange, isSo));
+    } else if (traffic === "tcp") this.#route(exchange, matchHost(routes, host));
+    else this.#route(exchange, matchRoute(routes, host, path));
+  }
 
-    this.#enter(request, exchange, route, nowMs);
+  #route(exchange: Exchange, route: RouteMatch | undefined, isAtLocalPort = false): void {
+    const nowMs = this.clock.nowMs();
+    const request = new ProxiedRequest(this, exchange, route, nowMs);
+    if (route !== undefined) this.#enter(request, exchange, route, nowMs);
+    else request.fail(...unrouted(this.#routes, exchange, isAtLocalPort));
+  }
+
+  /** For a host that no setting names. */
+  #leave(exchange: Exchange, isService: boolean): void {
+    const { host, path } = exchange;
+    const outside = isService ? undefined : this.#outside?.get(host);
+    if (outside === undefined) {
+      this.#route(exchange, matchName(this.#routes, host, path));
+      return;
+    }
+    const nowMs = this.clock.nowMs();
+    const request = new ProxiedRequest(this, exchange, undefined, nowMs);
+    if (this.#hasRoom(outside.stats.inFlight)) request.start(outside, nowMs);
+    else request.fail(503, "UO", `Too many requests to ${host} are in flight: retry later.`);
   }
 
   /** For a public port, whose requests go only where a rule of the route's service sends them. @param route or the response */
@@ -268,7 +286,9 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
   }
 
   async protocolOf(host: string): Promise<Protocol | undefined> {
-    const route = matchHost(this.#routes, host);
+    const route =
+      matchHost(this.#routes, host) ??
+      ((await this.#undeclared?.isService(host)) ? matchName(this.#routes, host) : undefined);
     if (route === undefined) return undefined;
     const { namespace, service } = route;
     const found =
@@ -279,22 +299,13 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
   }
 
   /** Checked before path prefixes, which apply to requests to the agent itself and not to those through it. */
-  #outsideOf({ host, clientAddress }: Exchange): UpstreamService | undefined {
-    if (this.#outside === undefined || !THIS_MACHINE.trusts(clientAddress)) return undefined;
-    return matchHost(this.#routes, host) === undefined ? this.#outside.get(host) : undefined;
+  #mayLeave({ host, clientAddress }: Exchange): boolean {
+    if (this.#outside === undefined || matchHost(this.#routes, host) !== undefined) return false;
+    return THIS_MACHINE.trusts(clientAddress);
   }
 
   ended(): void {
     this.#inFlight -= 1;
-  }
-
-  /** Says why there is no route. */
-  #refuse(request: ProxiedRequest, exchange: Exchange): void {
-    const { host, path, isForAnyHost } = exchange;
-    // Not 404, which a program would take for the answer of the host that it asked.
-    if (isForAnyHost === true) request.fail(502, "NR", outsideMesh(host));
-    else if (isRefusedHost(this.#routes, host, path)) request.fail(403, "BR", foreignHost(host));
-    else request.fail(404, "NR", noRoute(exchange));
   }
 
   /**
@@ -306,7 +317,11 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     return ownInFlight <= this.#maxInFlight - this.#inFlight;
   }
 
-  #wait(request: ProxiedRequest, route: Named, start: (service: UpstreamService) => void): void {
+  #wait(
+    request: ProxiedRequest,
+    route: NamedService,
+    start: (service: UpstreamService) => void,
+  ): void {
     this.#waiting += 1;
     const found = this.#table.waitFor(route.namespace, route.service, SERVICE_WAIT_MS);
     found
@@ -315,7 +330,8 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       })
       .then(
         (service) => {
-          if (service === undefined) request.fail(503, "NR", unknownService(route));
+          if (service === undefined)
+            request.fail(503, "NR", unknownService(route, SERVICE_WAIT_MS));
           else start(service);
         },
         (error: unknown) => request.fail(503, "UH", `The service cannot be looked up: ${error}.`),
@@ -331,48 +347,4 @@ function statusResponse(status: number, { rule }: Decision, isPublic: boolean): 
 
 function isUnmatched({ earlier, rule, rules }: Decision): boolean {
   return earlier === undefined ? rule === rules.fallback : isUnmatched(earlier);
-}
-
-type Named = Pick<RouteMatch, "namespace" | "service">;
-
-function tooMany({ namespace, service }: Named, ownInFlight: number, maxInFlight: number): string {
-  return (
-    `${ownInFlight} requests to ${serviceKey(namespace, service)} are in flight, and this agent has no room for more of them ` +
-    `(${maxInFlight} in all): the service is slower than its requests come; look at its instances, and retry later.`
-  );
-}
-
-function noRoute({ host, path }: Exchange): string {
-  return (
-    `No route for host "${host}" and path "${path.slice(0, 200)}": use SERVICE.weir or ` +
-    "SERVICE.NAMESPACE.weir as the host, or add a route with this pathPrefix to the agent's configuration."
-  );
-}
-
-/** Protects against web pages that point their own domain at this agent. */
-function foreignHost(host: string): string {
-  const name = withoutPort(host);
-  return (
-    `This agent's routes do not answer to the name "${name}", because any web page could give it to this machine: ` +
-    `use an IP address or localhost, or add the name to the agent's settings: routeHosts: ["${name}"]`
-  );
-}
-
-/** The agent connects to instances only, so that its clients cannot reach the rest of the network through it. */
-function outsideMesh(host: string): string {
-  const name = withoutPort(host);
-  return (
-    `"${name}" is not a service of the mesh (SERVICE.weir or SERVICE.NAMESPACE.weir), and this agent connects to nothing else. ` +
-    `Name it in no_proxy, so that programs ask it without this agent: no_proxy=${name}`
-  );
-}
-
-function unknownService({ namespace, service }: Named): string {
-  const key = serviceKey(namespace, service);
-  return (
-    `Service ${key} is not known: no answer about it within ${SERVICE_WAIT_MS} ms. ` +
-    "The control plane may be away, just started or cut off. " +
-    `Check the name with "weir services -n ${namespace}", or register an instance: ` +
-    `weir register ${service} HOST:PORT -n ${namespace}`
-  );
 }

@@ -1,5 +1,5 @@
 import { connect, type LookupFunction, type Socket } from "node:net";
-import { splitHostPort } from "../../core/model/host-port.ts";
+import { joinHostPort, splitHostPort } from "../../core/model/host-port.ts";
 import type { Address } from "../../core/model/instance.ts";
 import { lookupHost } from "../host-lookup.ts";
 
@@ -8,10 +8,36 @@ type DialOptions = { readonly noDelay: true } & (
   | { readonly host: string; readonly port: number; readonly lookup: LookupFunction }
 );
 
+const OWN_PORTS = new Set<string>();
+
 /** For `net.connect`. Names go through the shared resolver, so that a slow name server cannot take all of Node's threads. */
 export function dialOptions({ kind, value }: Address, port: number): DialOptions {
   if (kind === "unix") return { path: value, noDelay: true };
-  return { host: value, port, lookup: lookupHost, noDelay: true };
+  if (OWN_PORTS.size === 0) return { host: value, port, lookup: lookupHost, noDelay: true };
+  // Node looks up no IP address, and only a lookup can fail a connect.
+  const host = OWN_PORTS.has(joinHostPort(value, port)) ? "loop.invalid" : value;
+  return { host, port, lookup: lookupOther(value, port), noDelay: true };
+}
+
+/** Keeps this process from connecting to a port of its own that forwards connections, which would loop. */
+export function neverDial(address: string): void {
+  OWN_PORTS.add(address);
+}
+
+export function dialAgain(address: string): void {
+  OWN_PORTS.delete(address);
+}
+
+/** The agent may read the same hosts file as its program. */
+function lookupOther(host: string, port: number): LookupFunction {
+  return (_name, options, callback) =>
+    lookupHost(host, options, (error, found, family) => {
+      const ips = typeof found === "string" ? [found] : (found ?? []).map(({ address }) => address);
+      if (!ips.some((ip) => OWN_PORTS.has(joinHostPort(ip, port))))
+        return callback(error, found, family);
+      const message = `${joinHostPort(host, port)} is a port of this agent itself; register the instance with its own IP address and port`;
+      callback(new Error(message), "");
+    });
 }
 
 /** Opens a connection. @param address `host:port`, or the path of a Unix socket */

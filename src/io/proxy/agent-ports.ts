@@ -3,7 +3,7 @@ import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import type { BindOptions } from "../listener/listen.ts";
 import { openInbound } from "./inbound-listener.ts";
-import { ProxyListener } from "./proxy-listener.ts";
+import { ProxyListener, type UpstreamPort } from "./proxy-listener.ts";
 import { type TcpEntrance, TcpListener, type TcpListenerOptions } from "./tcp/tcp-listener.ts";
 
 export interface AgentPortsOptions extends TcpListenerOptions, BindOptions {
@@ -11,6 +11,7 @@ export interface AgentPortsOptions extends TcpListenerOptions, BindOptions {
   readonly listen: string;
   readonly security: ListenerSecurity;
   readonly tcp: readonly TcpEntrance[];
+  readonly upstreamPorts?: readonly UpstreamPort[] | undefined;
   readonly inbound: readonly InboundEntrance[];
   /** Adds mutual TLS to the inbound ports. */
   readonly identity?: MeshIdentity | undefined;
@@ -34,6 +35,8 @@ export async function openAgentPorts(options: AgentPortsOptions) {
   try {
     const main = kept(new ProxyListener({ handler, pools, security }));
     const listenAddress = await main.listen(options.listen, { takeOver, mayMove });
+    for (const port of options.upstreamPorts ?? [])
+      await main.listenFor(port, takeOver, options.log);
     const tcpAddresses: string[] = [];
     for (const port of options.tcp)
       tcpAddresses.push(await kept(new TcpListener(port, options)).listen(takeOver));

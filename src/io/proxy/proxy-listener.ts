@@ -1,7 +1,9 @@
 import type { Socket } from "node:net";
 import type { Caller, ExchangeHandler } from "../../ports/exchange.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
+import type { Log } from "../../ports/log.ts";
 import type { MeshPort } from "../identity/mesh-port.ts";
+import { dialAgain, neverDial } from "../listener/dial.ts";
 import { type Listener, type ListenOptions, listen, sweepEvery } from "../listener/listen.ts";
 import { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
@@ -10,7 +12,15 @@ import { Http2ClientConnection } from "./http2/client-connection.ts";
 import { MUX_PROTOCOL } from "./mux/frames.ts";
 import { MuxServer } from "./mux/mux-server.ts";
 import type { ClientRelay, RelayContext } from "./relay-context.ts";
-import { TunnelConnection } from "./tcp/tunnel-connection.ts";
+import { refusalLog } from "./tcp/tcp-listener.ts";
+import { type Tunnel, TunnelConnection } from "./tcp/tunnel-connection.ts";
+
+/** A port for the connections to one declared address. */
+export interface UpstreamPort {
+  readonly listen: string;
+  /** As the program calls it: `orders:8080`. */
+  readonly host: string;
+}
 
 export interface ProxyListenerOptions {
   readonly handler: ExchangeHandler;
@@ -39,14 +49,12 @@ const PORT = {
 /** Accepts client connections. Each starts as HTTP/1.1 and switches when the preface of HTTP/2 arrives. */
 export class ProxyListener {
   readonly #context: RelayContext;
-  /** For connections inside tunnels, whose token was checked at the CONNECT. */
-  readonly #tunnelContext: RelayContext;
   readonly #certificates: ListenerSecurity["certificates"];
   readonly #mesh: MeshPort | undefined;
   readonly #headTimeoutMs: number;
   /** By socket. Connections get their relay after the TLS handshake. */
   readonly #relays = new Map<Socket, ClientRelay>();
-  #listener: Listener | undefined;
+  readonly #listeners: Listener[] = [];
   #stopSweep: (() => void) | undefined;
 
   constructor({ handler, pools, headTimeoutMs, security = {}, mesh, edge }: ProxyListenerOptions) {
@@ -65,13 +73,6 @@ export class ProxyListener {
       },
       openTunnel: (socket, host, bytes) => this.#openTunnel(socket, host, bytes),
     };
-    this.#tunnelContext = {
-      ...this.#context,
-      tokens: undefined,
-      speakHttp2: (socket, bytes) => {
-        this.#relays.set(socket, new Http2ClientConnection(this.#tunnelContext, socket, bytes));
-      },
-    };
     this.#headTimeoutMs = headTimeoutMs ?? DEFAULT_HEAD_TIMEOUT_MS;
     this.#certificates = security.certificates;
   }
@@ -84,9 +85,26 @@ export class ProxyListener {
   async listen(address: string, options: Partial<ListenOptions> = {}): Promise<string> {
     const protocols = this.#mesh === undefined ? PORT.protocols : [MUX_PROTOCOL, ...PORT.protocols];
     const port = { ...PORT, protocols, certificates: this.#certificates, ...options };
-    this.#listener = await listen(address, port, (socket) => this.#accept(socket));
+    const listener = await listen(address, port, (socket) => this.#accept(socket));
+    this.#listeners.push(listener);
     this.#stopSweep = sweepEvery(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));
-    return this.#listener.bound;
+    return listener.bound;
+  }
+
+  /** Opens a further port, whose connections are all for one host. @throws MeshError when it cannot be bound. */
+  async listenFor(
+    { listen: address, host }: UpstreamPort,
+    takeOver: boolean,
+    log: Log,
+  ): Promise<void> {
+    const port = { name: `the upstream ${host}`, flag: "--upstream", takeOver };
+    const refused = refusalLog(log, address, host);
+    const listener = await listen(address, port, (socket) => {
+      socket.once("close", () => this.#relays.delete(socket));
+      this.#openTunnel(socket, host, undefined, refused);
+    });
+    this.#listeners.push(listener);
+    neverDial(listener.bound);
   }
 
   /**
@@ -99,15 +117,14 @@ export class ProxyListener {
    */
   async stop(graceMs: number, idleGraceMs = graceMs): Promise<void> {
     this.#context.isStopping = true;
-    this.#tunnelContext.isStopping = true;
     for (const relay of this.#relays.values()) relay.drain();
     const idle = setTimeout(() => {
       // Also for connections that become idle later, because their clients may be about to send a request.
       this.#context.maxIdleMs = idleGraceMs;
-      this.#tunnelContext.maxIdleMs = idleGraceMs;
       this.#sweep(0);
     }, idleGraceMs);
-    await this.#listener?.stop(graceMs);
+    await Promise.all(this.#listeners.map((one) => one.stop(graceMs)));
+    for (const { bound } of this.#listeners) dialAgain(bound);
     clearTimeout(idle);
     this.#stopSweep?.();
   }
@@ -130,12 +147,29 @@ export class ProxyListener {
     this.#relays.set(socket, new ClientConnection(this.#context, socket, caller));
   }
 
-  #openTunnel(socket: Socket, host: string, bytes: Buffer): void {
+  #openTunnel(socket: Socket, host: string, bytes?: Buffer, refused?: Tunnel["refused"]): void {
     const speakHttp = () => {
-      this.#relays.set(socket, new ClientConnection(this.#tunnelContext, socket));
+      this.#relays.set(socket, new ClientConnection(this.#contextVia(host), socket));
     };
-    const tunnel = new TunnelConnection(this.#context, socket, host, bytes, speakHttp);
+    const tunnel = new TunnelConnection(this.#context, socket, { host, speakHttp, refused }, bytes);
     this.#relays.set(socket, tunnel);
+  }
+
+  /** For the requests inside a tunnel, whose token was checked at the CONNECT. It inherits, so that a stop reaches it. */
+  #contextVia(host: string): RelayContext {
+    const { handler } = this.#context;
+    const own: Pick<RelayContext, "tokens" | "handler" | "speakHttp2"> = {
+      tokens: undefined,
+      handler: {
+        handle: (exchange) => handler.handle(exchange, host),
+        protocolOf: (other) => handler.protocolOf(other),
+      },
+      speakHttp2: (socket, bytes) => {
+        this.#relays.set(socket, new Http2ClientConnection(context, socket, bytes));
+      },
+    };
+    const context: RelayContext = Object.assign(Object.create(this.#context), own);
+    return context;
   }
 
   #sweep(elapsedMs: number): void {

@@ -17,7 +17,10 @@ export async function openRequestPorts(options: RequestPortsOptions) {
   const { gateway, edge, pools, log, workers, takeOver = false } = options;
   if (gateway === undefined || edge === undefined) {
     const bound = await openAgentPorts(options);
-    return { ...bound, asBound: { listen: bound.listenAddress } };
+    return {
+      ...bound,
+      asBound: { listen: bound.listenAddress, upstreamPorts: options.upstreamPorts },
+    };
   }
   const { openGatewayPorts } = await import("../../../io/gateway-ports.ts");
   const own = { ...gateway, maxConnections: Math.ceil(gateway.maxConnections / workers) };

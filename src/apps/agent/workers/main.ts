@@ -1,4 +1,5 @@
 /** A further process of an agent with `--workers`. It knows only its primary. */
+import { systemNameResolver } from "../../../io/host-lookup.ts";
 import "../../../io/no-debugger.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
 import { newFastRandom } from "../../../core/model/fast-random.ts";
@@ -34,6 +35,7 @@ const ALONE = {
   openApi: noControlPlane,
   lastKnownGood: { load: () => undefined, save: () => Promise.resolve() },
   prober: proberByKind(PROBERS),
+  nameResolver: systemNameResolver,
 };
 
 /** @returns takes all later messages */

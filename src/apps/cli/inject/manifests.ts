@@ -77,6 +77,7 @@ function injectObject(
     checkShape(pod);
     const { edits, warnings, settings } = inject(pod, {
       ...target,
+      namespace: metadata?.namespace,
       readYaml: (yaml) => parse(yaml),
     });
     checkSettings(settings);
@@ -99,7 +100,9 @@ function checkShape(pod: unknown): void {
 
 /** Finds now what would keep the agent from starting. */
 function checkSettings(settings: string): void {
-  const fileText = settings.replaceAll("$(POD_IP)", "192.0.2.1").replaceAll(/\$\(\w+\)/g, "pod");
+  const fileText = settings
+    .replaceAll(/\$\((POD|HOST)_IP\)/g, "192.0.2.1")
+    .replaceAll(/\$\(\w+\)/g, "pod");
   try {
     agentConfigFrom({ flags: {}, env: {}, fileText });
   } catch (error) {

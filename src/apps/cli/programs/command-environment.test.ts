@@ -1,11 +1,13 @@
 import { expect, test } from "vitest";
+import { readUpstreams } from "../../../core/routing/upstream.ts";
+import { placeUpstreams } from "../../../core/routing/upstream-places.ts";
 import { commandEnvironment } from "./command-environment.ts";
 
 const agent = { listenAddress: "127.0.0.1:15001", adminAddress: "127.0.0.1:15000", isTls: false };
 const url = "http://127.0.0.1:15001";
 
 test("a command gets its agent as http_proxy, except for this machine and the metadata service of its cloud", () => {
-  const env = commandEnvironment({ PATH: "/bin", no_proxy: "db.internal" }, agent, false);
+  const env = commandEnvironment({ PATH: "/bin", no_proxy: "db.internal" }, agent);
   expect(env).toMatchObject({ PATH: "/bin", WEIR_AGENT: url, http_proxy: url });
   expect(env["no_proxy"]).toBe(
     "db.internal,localhost,127.0.0.1,::1,169.254.169.254,metadata.google.internal",
@@ -22,7 +24,7 @@ test.each([
   "a command's http_proxy stays as it is when $why",
   ({ env = {}, needsToken = false, isTls = false }) => {
     const WEIR_AGENT = isTls ? url.replace("http", "https") : url;
-    expect(commandEnvironment(env, { ...agent, isTls }, needsToken)).toEqual({
+    expect(commandEnvironment(env, { ...agent, isTls, needsToken })).toEqual({
       ...env,
       WEIR_AGENT,
     });
@@ -31,5 +33,44 @@ test.each([
 
 test("an agent that listens on all addresses is reached on loopback", () => {
   const everywhere = { ...agent, listenAddress: "0.0.0.0:15001" };
-  expect(commandEnvironment({}, everywhere, false)).toMatchObject({ http_proxy: url });
+  expect(commandEnvironment({}, everywhere)).toMatchObject({ http_proxy: url });
+});
+
+test("Go's gRPC and Java get the agent too, and Java keeps its options and the exceptions", () => {
+  const env = commandEnvironment(
+    { JAVA_TOOL_OPTIONS: "-Xmx1g", no_proxy: ".corp,10.0.0.0/8" },
+    agent,
+  );
+  expect(env["https_proxy"]).toBe(url);
+  expect(env["JAVA_TOOL_OPTIONS"]).toMatch(
+    /^-Xmx1g -Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort=15001 -Dhttps.proxyHost=127.0.0.1 -Dhttps.proxyPort=15001 -Dhttp.nonProxyHosts=corp\|\*\.corp\|localhost\|\S*169.254.169.254\S*$/,
+  );
+});
+
+test.each([
+  { why: "a company has set HTTPS_PROXY", env: { HTTPS_PROXY: "http://proxy:3128" } },
+  { why: "it has all_proxy", env: { all_proxy: "socks5://proxy" } },
+  { why: "the agent would refuse to forward it", listenAddress: "10.0.0.7:15001" },
+])(
+  "a command's TLS goes as before when $why",
+  ({ env = {}, listenAddress = agent.listenAddress }) => {
+    const made = commandEnvironment(env, { ...agent, listenAddress });
+    expect([made["https_proxy"], made["JAVA_TOOL_OPTIONS"]]).toEqual([undefined, undefined]);
+  },
+);
+
+test("Java keeps a proxy that its command names", () => {
+  const env = commandEnvironment({}, agent, ["java", "-Dhttps.proxyHost=proxy", "Main"]);
+  expect(env["JAVA_TOOL_OPTIONS"]).toBeUndefined();
+});
+
+test("upstreams pass a company's proxy by, and one without a listener is refused", () => {
+  const company = { http_proxy: "http://proxy:3128", no_proxy: "corp" };
+  const withOwn = (ownPorts: number[]) => {
+    const placing = { salt: "", ownPorts, isCaptured: false };
+    const placed = placeUpstreams(readUpstreams(["a=db:5432"], "default").upstreams, placing);
+    return commandEnvironment(company, { ...agent, upstreams: { placed } });
+  };
+  expect(withOwn([])).toMatchObject({ ...company, no_proxy: "corp,db" });
+  expect(() => withOwn([5432])).toThrow(/cannot call db:5432.*--capture/);
 });

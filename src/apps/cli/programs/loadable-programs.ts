@@ -73,14 +73,10 @@ export function loadablePrograms(options: ProgramOptions): Programs {
         };
       });
     },
-    async agent(flags, command) {
-      const { agentConfigFrom } = await import("../../agent/config.ts");
-      const read = () => {
-        const { file, ...input } = inputOf(flags);
-        return agentConfigFrom({ ...input, fileText: file?.text, filePath: file?.path });
-      };
-      return loadableAgent(read, command, options);
-    },
+    agent: async (flags, command) =>
+      loadableAgent(await agentReader(() => inputOf(flags)), command, options),
+    capture: async (flags) =>
+      loadableCapture((await agentReader(() => inputOf({ ...flags, capture: true })))()),
     gateway: (flags) => loadableGateway(() => inputOf(flags, "WEIR_GATEWAY_CONFIG"), context),
     kubernetes: async (flags) =>
       loadableController(inputOf(flags, "WEIR_KUBERNETES_CONFIG"), context),
@@ -111,6 +107,22 @@ export function loadablePrograms(options: ProgramOptions): Programs {
 function textInput(input: Input, text: string, config: unknown): Input {
   if (config === undefined) return { ...input, file: { path: "--config-text", text } };
   throw new MeshError("INVALID_ARGUMENT", "give --config or --config-text, but not both");
+}
+
+async function agentReader(inputOf: () => Input): Promise<() => AgentConfig> {
+  const { agentConfigFrom } = await import("../../agent/config.ts");
+  return () => {
+    const { file, ...input } = inputOf();
+    return agentConfigFrom({ ...input, fileText: file?.text, filePath: file?.path });
+  };
+}
+
+function loadableCapture(config: AgentConfig): Configured {
+  return configured([], {}, async () => {
+    await (await import("../../agent/main.ts")).runCapture(config);
+    const lines = ["The rules are set. Start the agent with the same settings and --capture."];
+    return { lines, stop: async () => undefined, ended: Promise.resolve(EXIT.ok) };
+  });
 }
 
 function loadableAgent(

@@ -47,6 +47,8 @@ export interface Programs {
   server(flags: Flags): Promise<Configured>;
   /** @param command program and arguments to start once the agent is ready; empty for none. */
   agent(flags: Flags, command: readonly string[]): Promise<Configured>;
+  /** Sets the rules of an agent's `--capture`, then ends. */
+  capture(flags: Flags): Promise<Configured>;
   gateway(flags: Flags): Promise<Configured>;
   kubernetes(flags: Flags): Promise<Configured>;
   dev(flags: Flags): Promise<Configured>;
@@ -67,6 +69,16 @@ export async function defineProgram(name: ProgramName) {
       command.argument("[command...]", "program to start once the agent is ready");
     withFlags(command).action(() =>
       runProgram(context, verdict, () => programs[name](command.opts<Flags>(), command.args)),
+    );
+  };
+}
+
+/** `weir capture`, which takes the settings of an agent. */
+export async function defineCapture() {
+  const withFlags = await flagsOf("agent");
+  return (command: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
+    withFlags(command).action(() =>
+      runProgram(context, verdict, () => programs.capture(command.opts<Flags>())),
     );
   };
 }

@@ -49,10 +49,11 @@ export function withCommand(options: RunCommandOptions): Omit<Configured, "setti
     const { agent, running } = await options.startAgent();
     const { log } = agent;
     if (!isReaped) log.warn({}, NO_REAPER);
+    const env = await environmentOf(options, agent, running);
     if (!(await untilReady(context, agent, stopped))) return running;
-    const env = commandEnvironment(context.env, agent, agent.needsToken);
+    const wrapped = [...(agent.upstreams?.hosts?.prefix(env) ?? []), ...command];
     const sharesTerminal = terminal === "shared";
-    const started = new StartedCommand({ command, env, sharesTerminal, context, log });
+    const started = new StartedCommand({ command: wrapped, env, sharesTerminal, context, log });
     signals.forwardTo(started);
     return {
       lines: running.lines,
@@ -70,6 +71,19 @@ export function withCommand(options: RunCommandOptions): Omit<Configured, "setti
     };
   };
   return { stopSignals, start };
+}
+
+async function environmentOf(
+  { context, command }: RunCommandOptions,
+  agent: RunningAgent,
+  running: RunningProgram,
+) {
+  try {
+    return commandEnvironment(context.env, agent, command);
+  } catch (error) {
+    await running.stop();
+    throw error;
+  }
 }
 
 const NO_REAPER =

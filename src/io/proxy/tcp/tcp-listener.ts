@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { ExchangeHandler } from "../../../ports/exchange.ts";
 import type { Log } from "../../../ports/log.ts";
+import { dialAgain, neverDial } from "../../listener/dial.ts";
 import { type Listener, listen } from "../../listener/listen.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
 import type { EndpointPools } from "../endpoint-pools.ts";
@@ -36,11 +37,12 @@ export class TcpListener {
   readonly #options: TcpListenerOptions;
   readonly #entrance: TcpEntrance;
   #listener: Listener | undefined;
-  #warnedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #refused: (why: string) => void;
 
   constructor(entrance: TcpEntrance, options: TcpListenerOptions) {
     this.#options = options;
     this.#entrance = entrance;
+    this.#refused = refusalLog(options.log, entrance.listen, entrance.host);
   }
 
   /** @returns the address with the port that was bound. @throws MeshError when it cannot be bound. */
@@ -54,6 +56,7 @@ export class TcpListener {
     } as const;
     this.#listener = await listen(address, port, (socket) => this.#accept(socket));
     const { bound } = this.#listener;
+    neverDial(bound);
     this.#options.log.info({ listen: bound, service: host }, "forwarding TCP connections");
     return bound;
   }
@@ -61,6 +64,7 @@ export class TcpListener {
   /** Stops accepting connections. Resolves when all are closed. @param graceMs closes the rest after this time. */
   async stop(graceMs: number): Promise<void> {
     await this.#listener?.stop(graceMs);
+    dialAgain(this.#listener?.bound ?? "");
   }
 
   #accept(socket: Socket): void {
@@ -91,12 +95,19 @@ export class TcpListener {
 
   #refuse(socket: Socket, why: string): void {
     resetSocket(socket);
-    const nowMs = performance.now();
-    if (nowMs - this.#warnedAtMs < WARNING_INTERVAL_MS) return;
-    this.#warnedAtMs = nowMs;
-    const { listen, host } = this.#entrance;
-    this.#options.log.warn({ listen, host, why }, "a TCP connection was refused");
+    this.#refused(why);
   }
+}
+
+/** @returns logs why a port's connection was refused */
+export function refusalLog(log: Log, listen: string, host: string): (why: string) => void {
+  let warnedAtMs = Number.NEGATIVE_INFINITY;
+  return (why) => {
+    const nowMs = performance.now();
+    if (nowMs - warnedAtMs < WARNING_INTERVAL_MS) return;
+    warnedAtMs = nowMs;
+    log.warn({ listen, host, why }, "a TCP connection was refused");
+  };
 }
 
 function addressesOf(socket: Socket): ProxiedAddresses | undefined {

@@ -18,38 +18,36 @@ const MAX_LINGER_MS = 5_000;
 
 const NOTHING = Buffer.alloc(0);
 
+/** The host that a connection was opened for, and what it is handed to. */
+export interface Tunnel {
+  readonly host: string;
+  /** Hands the connection over to the HTTP relay, as if it had just been accepted. */
+  readonly speakHttp: () => void;
+  /** Set at the port of an upstream, whose client sent no CONNECT and can be told nothing. */
+  readonly refused?: ((why: string) => void) | undefined;
+}
+
 /**
- * A client's connection after its CONNECT, until its protocol is known: HTTP is balanced by request, everything
+ * A client's connection after its CONNECT, or at the port of an upstream, until its protocol is known: HTTP is balanced by request, everything
  * else by connection.
  */
 export class TunnelConnection implements ClientRelay {
   readonly #context: RelayContext;
   readonly #socket: Socket;
-  readonly #host: string;
-  readonly #speakHttp: () => void;
+  readonly #tunnel: Tunnel;
   /** `passive` while another object uses the connection, `listening` for the client's first bytes. */
   #phase: "passive" | "listening" | "refused" = "passive";
   #heard: Buffer = NOTHING;
   #waitedMs = 0;
 
-  /**
-   * @param bytes received after the head of the CONNECT.
-   * @param speakHttp hands the connection over to the HTTP relay, as if it had just been accepted.
-   */
-  constructor(
-    context: RelayContext,
-    socket: Socket,
-    host: string,
-    bytes: Buffer,
-    speakHttp: () => void,
-  ) {
+  /** @param bytes received after the head of the CONNECT. */
+  constructor(context: RelayContext, socket: Socket, tunnel: Tunnel, bytes: Buffer = NOTHING) {
     this.#context = context;
     this.#socket = socket;
-    this.#host = host;
-    this.#speakHttp = speakHttp;
+    this.#tunnel = tunnel;
     socket.pause();
     if (bytes.length > 0) socket.unshift(bytes);
-    context.handler.protocolOf(host).then(
+    context.handler.protocolOf(tunnel.host).then(
       (protocol) => {
         // TCP servers may send first, so there is no waiting. Unknown hosts are refused by the exchange.
         if (protocol === undefined || protocol === "tcp") this.#connect(false);
@@ -64,6 +62,7 @@ export class TunnelConnection implements ClientRelay {
     this.#waitedMs += elapsedMs;
     const isUnclear = this.#phase === "listening" && this.#heard.length > 0;
     if (isUnclear && this.#waitedMs >= MAX_UNCLEAR_MS) this.#passOn("other");
+    if (this.#isSilent) this.#askAgain();
     const maxMs = this.#phase === "refused" ? MAX_LINGER_MS : this.#context.maxIdleMs;
     if (!isUnclear && this.#waitedMs > maxMs) this.#socket.destroy();
   }
@@ -71,11 +70,23 @@ export class TunnelConnection implements ClientRelay {
   /** Nothing to do: open connections continue, and idle ones reach their timeout. */
   drain(): void {}
 
+  get #isSilent(): boolean {
+    return this.#phase === "listening" && this.#heard.length === 0;
+  }
+
+  /** The protocol of a service without instances is unknown, and its client may be waiting for a greeting. */
+  #askAgain(): void {
+    this.#context.handler.protocolOf(this.#tunnel.host).then(
+      (protocol) => protocol === "tcp" && this.#isSilent && this.#passOn("other"),
+      () => undefined,
+    );
+  }
+
   #listen(): void {
     const socket = this.#socket;
     if (socket.destroyed) return;
     this.#phase = "listening";
-    socket.write(ESTABLISHED);
+    if (this.#tunnel.refused === undefined) socket.write(ESTABLISHED);
     socket.on("data", this.#received);
     socket.on("end", this.#ended);
     socket.resume();
@@ -105,26 +116,29 @@ export class TunnelConnection implements ClientRelay {
       return;
     }
     socket.unshift(this.#heard);
-    this.#speakHttp();
+    this.#tunnel.speakHttp();
     socket.resume();
   }
 
-  /** @param isEstablished the client has received its 200, and would take an error for its service's response. */
-  #connect(isEstablished: boolean): void {
+  /** @param wasTold the client has received its 200, and would take an error for its service's response. */
+  #connect(wasTold: boolean): void {
     const { handler, pools } = this.#context;
+    const { host, refused } = this.#tunnel;
+    const isEstablished = wasTold || refused !== undefined;
     const socket = this.#socket;
     const client = {
       socket,
       address: socket.remoteAddress ?? "",
       preamble: this.#heard,
-      status: 200,
+      status: refused === undefined ? 200 : 0,
       connected: () => void (isEstablished || socket.write(ESTABLISHED)),
       refuse: (refusal: Refusal) => {
+        refused?.(refusal.message);
         if (isEstablished) resetSocket(socket);
         else this.#refuse(refusal);
       },
     };
-    handler.handle(new TcpExchange(this.#host, client, pools));
+    handler.handle(new TcpExchange(host, client, pools));
   }
 
   #refuse(refusal: Refusal): void {

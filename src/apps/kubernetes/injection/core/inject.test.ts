@@ -30,7 +30,7 @@ function injected(pod: Pod, target: Parameters<typeof inject>[1] = TARGET) {
     if (op === "add" && Array.isArray(parent)) parent.splice(Number(path.at(-1)), 0, value);
     else parent[path.at(-1) ?? ""] = value;
   }
-  const [agent] = result.spec.initContainers;
+  const agent = result.spec.initContainers.find(({ name }: Container) => name === "weir-agent");
   const settings = JSON.parse(agent.args[2]);
   return { pod: result, agent, settings, app: result.spec.containers[0], warnings };
 }
@@ -91,15 +91,18 @@ describe("an injected pod", () => {
     expect(pod.spec.volumes).toEqual([{ name: "weir-state", emptyDir: {} }]);
   });
 
-  it.each([aPod(), CALLER, { ...CALLER, metadata: {} }])(
-    "stays the same when it is injected again",
-    (pod) => {
-      const once = injected(pod).pod;
-      expect(injected(once)).toMatchObject({ warnings: [] });
-      expect(injected(once).pod).toEqual(once);
-      expect(injected(once, { ...TARGET, image: "weir:2" }).agent.image).toBe("weir:2");
-    },
-  );
+  it.each([
+    aPod(),
+    CALLER,
+    { ...CALLER, metadata: {} },
+    aPod({ annotations: { upstream: "db:80,cart:8080", capture: "true" } }),
+    aPod({ annotations: { upstream: "db:80" }, app: { envFrom: [{}] } }),
+  ])("stays the same when it is injected again", (pod) => {
+    const once = injected(pod).pod;
+    expect(injected(once)).toMatchObject({ warnings: [] });
+    expect(injected(once).pod).toEqual(once);
+    expect(injected(once, { ...TARGET, image: "weir:2" }).agent.image).toBe("weir:2");
+  });
 
   it("keeps the program's own proxy, exceptions and hook", () => {
     const names = ({ app }: { app: Container }) => app.env?.map(({ name }) => name);
@@ -110,7 +113,7 @@ describe("an injected pod", () => {
     expect(own.warnings).toEqual([expect.stringContaining("keeps its own preStop hook")]);
     expect(names(injected(aPod({ annotations: { proxy: "false" } })))).toEqual(["WEIR_AGENT"]);
     const { app } = injected(aPod({ app: { env: [{ name: "no_proxy", value: "db" }] } }));
-    expect(app.env[0].value).toMatch(/^db,localhost,.*\.svc,/);
+    expect(app.env[0].value).toMatch(/^db,localhost,.*,\$\(KUBERNETES_SERVICE_HOST\),/);
   });
 
   it("takes further ports and settings from annotations", () => {
@@ -178,5 +181,88 @@ describe("the webhook", () => {
       allowed: false,
       status: { message: expect.stringContaining("has no effect without") },
     });
+  });
+});
+
+describe("a pod with upstreams", () => {
+  const variable = (app: Container, name: string) =>
+    app.env?.find((one) => one.name === name)?.value;
+
+  it("gets their names, and stays restricted also for a low port", () => {
+    const given = aPod({ annotations: { upstream: "postgres:5432, web.edge:80" } });
+    const { pod, settings } = injected(given, { ...TARGET, namespace: "shop" });
+    expect(settings.upstream).toEqual(["postgres:5432", "web.edge:80"]);
+    expect(pod.spec.hostAliases).toEqual([
+      {
+        ip: expect.stringMatching(/^127\./),
+        hostnames: [
+          "postgres.shop.svc.cluster.local",
+          "postgres.shop.svc",
+          "postgres.shop",
+          "postgres",
+        ],
+      },
+      {
+        ip: expect.stringMatching(/^127\./),
+        hostnames: ["web.edge.svc.cluster.local", "web.edge.svc", "web.edge"],
+      },
+    ]);
+    expect(pod.spec.securityContext).toEqual({
+      sysctls: [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }],
+    });
+    expect(pod.spec.initContainers).toHaveLength(1);
+  });
+
+  it("never calls itself: a name on its own port is for the proxy alone", () => {
+    const annotations = { upstream: "cart:8080" };
+    const { pod, warnings } = injected(aPod({ annotations }));
+    expect(pod.spec.hostAliases).toEqual([
+      { ip: expect.stringMatching(/^239\./), hostnames: ["cart"] },
+    ]);
+    expect(warnings).toEqual([expect.stringContaining("weir.mesh/capture")]);
+    expect(() => injected(aPod({ annotations: { ...annotations, proxy: "false" } }))).toThrow(
+      "cart:8080",
+    );
+  });
+
+  it("with capture, gives NET_ADMIN only to a container that ends before the agent", () => {
+    const { pod, agent, warnings } = injected(
+      aPod({ annotations: { upstream: "cart:8080", capture: "true" } }),
+    );
+    expect(pod.spec.initContainers[0]).toMatchObject({
+      args: ["capture", ...agent.args.slice(1)],
+      securityContext: { capabilities: { add: ["NET_ADMIN"] } },
+    });
+    expect(agent.securityContext.capabilities).toEqual({ drop: ["ALL"] });
+    expect([pod.spec.hostAliases[0].ip.slice(0, 4), warnings]).toEqual(["127.", []]);
+  });
+
+  it("hides no https_proxy that may come from a ConfigMap, unless it says so", () => {
+    const app = { envFrom: [{}] };
+    expect(variable(injected(aPod({ app })).app, "https_proxy")).toBeUndefined();
+    expect(
+      variable(injected(aPod({ app, annotations: { proxy: "true" } })).app, "https_proxy"),
+    ).toBe("http://127.0.0.1:15001");
+  });
+
+  it("sends cluster DNS names to the agent after an earlier release's injection", () => {
+    const value =
+      "db,localhost,127.0.0.1,::1,169.254.169.254,metadata.google.internal,.svc,.cluster.local";
+    const env = [
+      { name: "http_proxy", value: "http://127.0.0.1:15001" },
+      { name: "no_proxy", value },
+    ];
+    const fresh = injected(aPod({ app: { env: [{ name: "no_proxy", value: "db" }] } }));
+    expect(variable(injected(aPod({ app: { env } })).app, "no_proxy")).toBe(
+      variable(fresh.app, "no_proxy"),
+    );
+  });
+
+  it.each([
+    [{ upstream: "postgres" }, "weir.mesh/upstream: postgres is no upstream"],
+    [{ capture: "yes" }, "weir.mesh/capture must be"],
+    [{ settings: '{"upstream":[]}' }, "use weir.mesh/upstream"],
+  ])("is refused with %j", (annotations, why) => {
+    expect(() => injected(aPod({ annotations }))).toThrow(why);
   });
 });

@@ -1,17 +1,22 @@
-import { proxyVariables } from "../../../../core/model/proxy-variables.ts";
+import { CAPTURE_PORT } from "../../../../core/routing/upstream-places.ts";
 import {
   AGENT_CONTAINER,
   AGENT_LABEL,
   annotationOf,
+  CAPTURE_CONTAINER,
   type Container,
   type Edit,
   type Pod,
 } from "./pod.ts";
 import { type ControlPlaneOfPods, podAccess, RESTRICTED } from "./pod-access.ts";
 import { podInstance, refusal } from "./pod-instance.ts";
+import { podUpstreams } from "./pod-upstreams.ts";
+import { podVariables } from "./pod-variables.ts";
 
 export interface Injection extends ControlPlaneOfPods {
   readonly image: string;
+  /** Of the workload, for a pod that does not name its own. */
+  readonly namespace?: string | undefined;
   /** @throws Error for a text that is no YAML */
   readonly readYaml: (text: string) => unknown;
 }
@@ -24,15 +29,21 @@ export interface Injected {
   readonly settings: string;
 }
 
-const AGENT_URL = "http://127.0.0.1:15001";
 const PROBE_PORT = 15_003;
 const AGENT_PORTS = [15_000, 15_001, PROBE_PORT];
 const LEAVE_FILE = "/var/lib/weir/leave";
 
-/** Cluster DNS needs no agent. */
-const DIRECT = [".svc", ".cluster.local"];
-
-const ANNOTATIONS = ["service", "port", "protocol", "instance", "settings", "resources", "proxy"];
+const ANNOTATIONS = [
+  "service",
+  "port",
+  "protocol",
+  "instance",
+  "settings",
+  "resources",
+  "proxy",
+  "upstream",
+  "capture",
+];
 const FOR_A_SERVICE = ["port", "protocol", "instance"];
 
 const FIELDS = {
@@ -57,41 +68,80 @@ export function inject(pod: Pod, injection: Injection): Injected {
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const { volumes, ...access } = podAccess(injection);
-  const agent = agentContainer(pod, injection, access, warn);
+  const upstreams = podUpstreams(pod, pod.metadata?.namespace ?? injection.namespace, portsOf(pod));
+  const agent = agentContainer(pod, injection, { ...access, upstream: upstreams.texts }, warn);
+  for (const one of upstreams.proxyOnly)
+    warn(
+      `only clients that follow proxy settings can call ${one}, because the pod listens on that port; for others, set weir.mesh/capture: "true"`,
+    );
   const { containers, initContainers } = pod.spec;
-  const isProxied = annotationOf(pod, "proxy") !== "false";
+  const proxy = annotationOf(pod, "proxy");
   const forPrograms = (list: "containers" | "initContainers") =>
     (pod.spec[list] ?? []).flatMap((one, i) =>
-      one.name === AGENT_CONTAINER ? [] : variableEdits(one, ["spec", list, i], isProxied),
+      [AGENT_CONTAINER, CAPTURE_CONTAINER].includes(one.name)
+        ? []
+        : namedEdits(["spec", list, i, "env"], one.env, podVariables(one, proxy, upstreams)),
     );
   const serves = annotationOf(pod, "service") !== undefined;
   const edits = [
     labelEdit(pod),
+    ...upstreams.edits,
     ...forPrograms("containers"),
     ...forPrograms("initContainers"),
     ...(serves ? containers.flatMap((one, i) => hookEdits(one, i, warn)) : []),
     // First, so that other init containers can call services too.
-    ...namedEdits(["spec", "initContainers"], initContainers, [agent], 0),
+    ...namedEdits(
+      ["spec", "initContainers"],
+      initContainers,
+      [agent, ...(isCaptured(pod) ? [captureContainer(agent)] : [])],
+      true,
+    ),
     ...namedEdits(["spec", "volumes"], pod.spec.volumes, volumes),
   ];
   return { edits, warnings, settings: agent.args.at(-1) ?? "" };
 }
 
+function isCaptured(pod: Pod): boolean {
+  return annotationOf(pod, "capture") === "true";
+}
+
+function portsOf(pod: Pod): number[] {
+  const declared = pod.spec.containers
+    .flatMap(({ ports }) => ports ?? [])
+    .map(({ containerPort }) => containerPort);
+  return [...declared, ...(annotationOf(pod, "port") ?? "").split(",").map(Number)];
+}
+
+/** It ends before the agent starts, which needs no privileges then. */
+function captureContainer({ image, args, env }: ReturnType<typeof agentContainer>) {
+  const capabilities = { drop: ["ALL"], add: ["NET_ADMIN"] };
+  const securityContext = { ...RESTRICTED, capabilities, runAsNonRoot: false, runAsUser: 0 };
+  return {
+    name: CAPTURE_CONTAINER,
+    image,
+    args: ["capture", ...args.slice(1)],
+    env,
+    resources: RESOURCES,
+    securityContext,
+  };
+}
+
 function check(pod: Pod, { pin }: Injection): void {
-  const { hostNetwork, serviceAccountName: account = "default", containers } = pod.spec;
+  const { hostNetwork, serviceAccountName: account = "default" } = pod.spec;
   if (hostNetwork === true)
     throw refusal("with hostNetwork, every program on the node could call through its agent");
-  const taken = containers
-    .flatMap(({ ports }) => ports ?? [])
-    .find(({ containerPort }) => AGENT_PORTS.includes(containerPort));
-  if (taken !== undefined) throw refusal(`the agent needs the port ${taken.containerPort}`);
+  const taken = portsOf(pod).find(
+    (port) => AGENT_PORTS.includes(port) || (port === CAPTURE_PORT && isCaptured(pod)),
+  );
+  if (taken !== undefined) throw refusal(`the agent needs the port ${taken}`);
   const unknown = Object.keys(pod.metadata?.annotations ?? {}).find(
     (key) => key.startsWith("weir.mesh/") && !ANNOTATIONS.includes(key.slice("weir.mesh/".length)),
   );
   if (unknown !== undefined)
     throw refusal(`${unknown} is no annotation of pods; known: ${ANNOTATIONS.join(", ")}`);
-  if (!["true", "false"].includes(annotationOf(pod, "proxy") ?? "true"))
-    throw refusal('weir.mesh/proxy must be "true" or "false"');
+  for (const name of ["proxy", "capture"])
+    if (!["true", "false"].includes(annotationOf(pod, name) ?? "true"))
+      throw refusal(`weir.mesh/${name} must be "true" or "false"`);
   const service = annotationOf(pod, "service");
   const idle = FOR_A_SERVICE.find((name) => annotationOf(pod, name) !== undefined);
   if (service === undefined && idle !== undefined)
@@ -105,7 +155,11 @@ function check(pod: Pod, { pin }: Injection): void {
 function agentContainer(
   pod: Pod,
   injection: Injection,
-  { env, volumeMounts }: Omit<ReturnType<typeof podAccess>, "volumes">,
+  {
+    env,
+    volumeMounts,
+    upstream,
+  }: Omit<ReturnType<typeof podAccess>, "volumes"> & { upstream: readonly string[] },
   warn: (text: string) => void,
 ) {
   const mapOf = (name: string) => annotatedMap(pod, name, injection);
@@ -117,11 +171,16 @@ function agentContainer(
     id: "$(POD_NAME).$(WEIR_NAMESPACE)",
     // The other half is the program's.
     drainDeadline: `${Math.min(20, graceSeconds / 2)}s`,
+    ...(isCaptured(pod) && { capture: true, captureAllow: ["$(HOST_IP)"] }),
     ...mapOf("settings"),
+    ...(upstream.length > 0 && { upstream }),
     sidecar: { host: "$(POD_IP)", port: PROBE_PORT, leaveFile: LEAVE_FILE },
     instances,
   };
-  const fields = Object.entries(FIELDS).map(([name, fieldPath]) => ({
+  const fields = Object.entries({
+    ...FIELDS,
+    ...(isCaptured(pod) && { HOST_IP: "status.hostIP" }),
+  }).map(([name, fieldPath]) => ({
     name,
     valueFrom: { fieldRef: { fieldPath } },
   }));
@@ -164,6 +223,9 @@ function annotatedMap(pod: Pod, name: string, { readYaml }: Injection): object |
     "stateDir",
     "service",
   ];
+  const apart = ["upstream", "capture"].find((key) => key in value);
+  if (apart !== undefined)
+    throw refusal(`weir.mesh/${name} cannot set ${apart}; use weir.mesh/${apart}`);
   const fixed = own.find((key) => key in value);
   if (fixed !== undefined) throw refusal(`weir.mesh/${name} cannot set ${fixed} in a pod`);
   return value;
@@ -174,22 +236,6 @@ function labelEdit({ metadata }: Pod): Edit {
   if (!metadata) return { op: "add", path: ["metadata"], value: { labels } };
   if (!metadata.labels) return { op: "add", path: ["metadata", "labels"], value: labels };
   return { op: "add", path: ["metadata", "labels", AGENT_LABEL], value: "true" };
-}
-
-function variableEdits({ env }: Container, path: Edit["path"], isProxied: boolean): Edit[] {
-  const given = Object.fromEntries((env ?? []).map(({ name, value = "" }) => [name, value]));
-  const wanted = {
-    WEIR_AGENT: AGENT_URL,
-    ...(isProxied && proxyVariables(given, AGENT_URL, DIRECT)),
-  };
-  // One that comes from a ConfigMap or a Secret cannot be extended.
-  const isReference = (name: string) => env?.some((one) => one.name === name && "valueFrom" in one);
-  const entries = Object.entries(wanted).map(([name, value]) => ({ name, value }));
-  return namedEdits(
-    [...path, "env"],
-    env,
-    entries.filter(({ name }) => !isReference(name)),
-  );
 }
 
 function hookEdits(
@@ -208,17 +254,18 @@ function hookEdits(
   return [];
 }
 
-/** Replaces the entries of the same name in a list, and adds the others. @param at where; default: at the end */
+/** Replaces the entries of the same name in a list, and adds the others. @param isFirst each goes before all; default: after all */
 function namedEdits(
   path: Edit["path"],
   list: readonly { readonly name: string }[] | null | undefined,
   entries: readonly { readonly name: string }[],
-  at?: number,
+  isFirst = false,
 ): Edit[] {
-  if (!list) return [{ op: "add", path, value: entries }];
-  let end = at ?? list.length;
+  if (!list) return [{ op: "add", path, value: isFirst ? entries.toReversed() : entries }];
+  let end = list.length;
   return entries.map((value) => {
     const i = list.findIndex(({ name }) => name === value.name);
-    return { op: i < 0 ? "add" : "replace", path: [...path, i < 0 ? end++ : i], value };
+    if (i >= 0) return { op: "replace", path: [...path, i], value };
+    return { op: "add", path: [...path, isFirst ? 0 : end++], value };
   });
 }

@@ -1,12 +1,19 @@
 /** The parts of a pod, or of a pod's template, that injection reads. */
 export interface Pod {
   readonly metadata?: {
+    readonly namespace?: string;
     readonly labels?: Readonly<Record<string, string>> | null;
     readonly annotations?: Readonly<Record<string, string>> | null;
   } | null;
   readonly spec: {
     readonly serviceAccountName?: string;
     readonly hostNetwork?: boolean;
+    readonly hostAliases?:
+      | readonly { readonly ip: string; readonly hostnames?: readonly string[] }[]
+      | null;
+    readonly securityContext?: {
+      readonly sysctls?: readonly { readonly name: string }[] | null;
+    } | null;
     readonly terminationGracePeriodSeconds?: number;
     readonly containers: readonly Container[];
     readonly initContainers?: readonly Container[] | null;
@@ -17,6 +24,9 @@ export interface Pod {
 export interface Container {
   readonly name: string;
   readonly env?: readonly { readonly name: string; readonly value?: string }[] | null;
+  readonly envFrom?: readonly unknown[] | null;
+  readonly command?: readonly string[] | null;
+  readonly args?: readonly string[] | null;
   readonly ports?: readonly ContainerPort[] | null;
   readonly lifecycle?: {
     readonly preStop?: { readonly httpGet?: { readonly port?: unknown } } | null;
@@ -50,6 +60,8 @@ export interface Edit {
 export const AGENT_LABEL = "weir.mesh/agent";
 
 export const AGENT_CONTAINER = "weir-agent";
+
+export const CAPTURE_CONTAINER = "weir-capture";
 
 /** The value of an annotation `weir.mesh/NAME`. */
 export function annotationOf({ metadata }: Pod, name: string): string | undefined {

@@ -1,0 +1,58 @@
+import { hash64 } from "../../../../core/model/hash.ts";
+import { splitHostPort } from "../../../../core/model/host-port.ts";
+import { loopbackAddress } from "../../../../core/routing/upstream.ts";
+import { CAPTURE_PORT, type PlacedUpstream } from "../../../../core/routing/upstream-places.ts";
+
+export interface CaptureWish {
+  /** The same at each start of an agent, so that it replaces its own rules. */
+  readonly salt: string;
+  readonly upstreams: readonly PlacedUpstream[];
+  readonly closedPorts: readonly number[];
+  /** Networks that may connect to those. */
+  readonly allowed: readonly string[];
+}
+
+export interface CaptureRules {
+  readonly table: string;
+  /** For `nft -f`, which applies all of it or nothing. */
+  readonly script: string;
+  /** A connection to this address's `PROOF_PORT` arrives at its `CAPTURE_PORT` exactly when these rules are in force. */
+  readonly proofAddress: string;
+}
+
+export const PROOF_PORT = 15_005;
+
+/** The rules contain only addresses and numbers that the settings have validated, and no name. */
+export function captureRules({ salt, upstreams, closedPorts, allowed }: CaptureWish): CaptureRules {
+  const table = `weir_${hash64(salt).toString(16)}`;
+  const redirects = upstreams.flatMap(({ names, address, port, listen = "" }) =>
+    names.length === 0 ? [] : redirect(address, port, splitHostPort(listen).host),
+  );
+  const ports = `tcp dport { ${[...new Set(closedPorts)].join(", ")} }`;
+  const exceptions = allowed.map(
+    (network) => `${network.includes(":") ? "ip6" : "ip"} saddr ${network} ${ports} accept`,
+  );
+  const closing =
+    closedPorts.length === 0 ? [] : [...exceptions, `iif != "lo" ${ports} reject with tcp reset`];
+  const proofAddress = loopbackAddress([table, ...redirects, ...closing].join());
+  const script = [
+    `table inet ${table}`,
+    `delete table inet ${table}`,
+    `table inet ${table} {`,
+    ...chain("upstreams", "nat hook output priority -100", [
+      ...redirects,
+      redirect(proofAddress, PROOF_PORT, proofAddress),
+    ]),
+    ...chain("own_ports", "filter hook input priority 0", closing),
+    "}\n",
+  ];
+  return { table, script: script.join("\n"), proofAddress };
+}
+
+function redirect(address: string, port: number, to: string): string {
+  return `ip daddr ${address} tcp dport ${port} dnat ip to ${to}:${CAPTURE_PORT}`;
+}
+
+function chain(name: string, type: string, rules: readonly string[]): string[] {
+  return [`  chain ${name} {`, ...[`type ${type};`, ...rules].map((line) => `    ${line}`), "  }"];
+}

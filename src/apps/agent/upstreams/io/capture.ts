@@ -1,0 +1,51 @@
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { CAPTURE_PORT } from "../../../../core/routing/upstream-places.ts";
+import { listen } from "../../../../io/listener/listen.ts";
+import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
+import { type CaptureRules, PROOF_PORT } from "../core/capture-rules.ts";
+
+/** Not on the path of ordinary users. */
+const NFT = "/usr/sbin/nft";
+
+const PROOF_TIMEOUT_MS = 5_000;
+
+/**
+ * Sets the rules, unless `weir capture` has done so for an agent without privileges.
+ * @returns removes what this process has set, unless a successor has replaced it @throws MeshError
+ */
+export async function capture(rules: CaptureRules): Promise<() => void> {
+  const { output, problem } = nft(["--echo", "--handle", "--file", "-"], rules.script);
+  if (!(await isInForce(rules))) {
+    const why = problem ?? "the rules have no effect";
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      `--capture cannot set its rules: ${why}. It needs Linux, the package nftables and NET_ADMIN. Or run \`weir capture\` with the same settings as root, before the agent`,
+    );
+  }
+  const handle = [...output.matchAll(/^add table inet \S+ # handle (\d+)/gm)].at(-1)?.[1];
+  return () => void (handle && nft(["delete", "table", "inet", "handle", handle]));
+}
+
+function nft(args: readonly string[], input = ""): { output: string; problem: string | undefined } {
+  const program = existsSync(NFT) ? NFT : "nft";
+  const { status, stdout, stderr, error } = spawnSync(program, args, { input, encoding: "utf8" });
+  const problem = stderr ? `nft says ${stderr.trim().split("\n")[0]}` : error?.message;
+  return status === 0 ? { output: stdout, problem: undefined } : { output: "", problem };
+}
+
+async function isInForce({ proofAddress: host }: CaptureRules): Promise<boolean> {
+  const port = { name: "--capture", flag: "another program's settings", takeOver: true };
+  const proof = await listen(`${host}:${CAPTURE_PORT}`, port, (socket) => socket.destroy());
+  const target = { kind: "tcp", host, port: PROOF_PORT } as const;
+  const { ok } = await tcpProber.probe(target, PROOF_TIMEOUT_MS, new AbortController().signal);
+  await proof.stop();
+  return ok;
+}
+
+/** With most network plugins, the kubelet's probes come from there. */
+export function defaultGateways(): string[] {
+  const routes = readFileSync("/proc/net/route", "utf8").matchAll(/^\S+\t0{8}\t(?!0{8})(\w{8})/gm);
+  return Array.from(routes, ([, hex = ""]) => Buffer.from(hex, "hex").reverse().join("."));
+}

@@ -1,0 +1,158 @@
+import { writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { joinHostPort } from "../../../core/model/host-port.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import {
+  hostsOf,
+  type PlacedUpstream,
+  type Placing,
+  placeUpstreams,
+} from "../../../core/routing/upstream-places.ts";
+import { errorParts } from "../../../io/error-text.ts";
+import { makeFolder } from "../../../io/file/make-folder.ts";
+import { hostsText, type OwnHosts, ownHosts, systemHosts } from "../../../io/hosts-file.ts";
+import { listen } from "../../../io/listener/listen.ts";
+import type { UpstreamPort } from "../../../io/proxy/proxy-listener.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { AgentConfig } from "../config.ts";
+import { captureRules } from "./core/capture-rules.ts";
+import { capture, defaultGateways } from "./io/capture.ts";
+
+/** The declared upstreams of a running agent. */
+export interface OpenUpstreams {
+  readonly placed: readonly PlacedUpstream[];
+  readonly ports: readonly UpstreamPort[];
+  /** Set when the command needs a hosts file of its own, and can have one. */
+  readonly hosts: OwnHosts | undefined;
+  stop(): void;
+}
+
+/** Finds the place of each upstream, sets the rules of capture, and says what cannot work. @throws MeshError */
+export async function openUpstreams(
+  config: AgentConfig,
+  hasCommand: boolean,
+  log: Log,
+): Promise<OpenUpstreams> {
+  const placing = placingOf(config, hasCommand);
+  const refusals = await refusalsOf(placeUpstreams(config.upstream, placing), config.takeOver);
+  const placed = placeUpstreams(config.upstream, { ...placing, refusals });
+  const unresolved = placed.filter(
+    ({ names, host, address }) => names.length > 0 && placing.hosts.get(host) !== address,
+  );
+  const own = hasCommand && unresolved.length > 0 ? ownHosts(hostsOf(placed)) : undefined;
+  const hosts = typeof own === "object" ? own : undefined;
+  try {
+    if (hosts === undefined)
+      reportUnresolved(
+        unresolved,
+        placing,
+        hasCommand ? String(own) : savedHosts(config, placed),
+        log,
+      );
+    for (const { host, port, problem } of placed)
+      if (problem !== undefined) log.warn({}, proxyOnly(`${host}:${port}`, problem));
+    const release = config.capture ? await captureFor(config) : undefined;
+    const ports = placed.flatMap(({ listen, host, port }) =>
+      listen === undefined ? [] : { listen, host: joinHostPort(host, port) },
+    );
+    const stop = (): void => {
+      hosts?.remove();
+      release?.();
+    };
+    return { placed, ports, hosts, stop };
+  } catch (error) {
+    hosts?.remove();
+    throw error;
+  }
+}
+
+/** Sets the rules of `--capture`. @returns removes them @throws MeshError */
+export function captureFor(config: AgentConfig): Promise<() => void> {
+  const placing = placingOf(config, false);
+  const closed = config.instances.filter(({ isPortClosed }) => isPortClosed);
+  return capture(
+    captureRules({
+      salt: placing.salt,
+      upstreams: placeUpstreams(config.upstream, placing),
+      closedPorts: closed.flatMap(({ instance }) => instance.ports.map(({ port }) => port)),
+      allowed: [...config.captureAllow, ...(config.sidecar ? defaultGateways() : [])],
+    }),
+  );
+}
+
+function placingOf(
+  config: AgentConfig,
+  hasCommand: boolean,
+): Placing & { hosts: Map<string, string> } {
+  const { id, listen, sidecar, capture: isCaptured, instances } = config;
+  // Jobs without an id may run side by side, and nothing but their own hosts file has their addresses.
+  const unnamed = hasCommand && !isCaptured ? String(process.pid) : listen;
+  return {
+    salt: sidecar === undefined ? id || unnamed : "",
+    ownPorts: instances.flatMap(({ instance }) => instance.ports.map(({ port }) => port)),
+    isCaptured,
+    hosts: systemHosts(),
+  };
+}
+
+async function refusalsOf(
+  placed: readonly PlacedUpstream[],
+  takeOver: boolean,
+): Promise<Map<string, string>> {
+  const refusals = new Map<string, string>();
+  for (const { listen: address, names, port } of placed) {
+    if (address === undefined || names.length === 0) continue;
+    const reasons: Readonly<Record<string, string>> = {
+      EADDRINUSE: `another program of this machine listens on port ${port}`,
+      EACCES: `port ${port} needs privileges`,
+    };
+    await listen(address, { name: "", flag: "", takeOver }, (socket) => socket.destroy()).then(
+      (listener) => listener.stop(),
+      ({ cause }: Error) =>
+        refusals.set(address, reasons[errorParts(cause).code] ?? errorParts(cause).message),
+    );
+  }
+  return refusals;
+}
+
+/** In place, because a mount does not follow a file that is replaced. @returns how a program gets it */
+function savedHosts({ stateDir }: AgentConfig, placed: readonly PlacedUpstream[]): string {
+  const path = resolve(join(stateDir, "hosts"));
+  if (hostsOf(placed).size === 0) return "";
+  makeFolder(stateDir);
+  writeFileSync(path, hostsText(hostsOf(placed)));
+  return `it does not start the program; with systemd, give that BindReadOnlyPaths=${path}:/etc/hosts`;
+}
+
+/** @throws MeshError when a name leads to the program itself */
+function reportUnresolved(
+  unresolved: readonly PlacedUpstream[],
+  { hosts }: Placing,
+  why: string,
+  log: Log,
+): void {
+  const lines = [...hostsOf(unresolved.map((one) => ({ ...one, names: [one.host] })))].map(
+    (entry) => entry.flat().join(" "),
+  );
+  const fix = `Add to the program's /etc/hosts, or to extra_hosts in Compose: ${lines.join("; ")}`;
+  const looping = unresolved.find(
+    ({ host, problem }) => problem && hosts?.get(host)?.startsWith("127."),
+  );
+  if (looping !== undefined)
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      `/etc/hosts gives ${looping.host} an address of this machine, and ${looping.problem}, so calls would go there. ${fix}`,
+    );
+  if (lines.length > 0)
+    log.warn(
+      {},
+      `the agent cannot give the program the names of its upstreams (${why}). Without them, clients that ignore proxy settings go around the mesh. ${fix}`,
+    );
+}
+
+function proxyOnly(upstream: string, problem: string): string {
+  return (
+    `only clients that follow proxy settings can call ${upstream}, because ${problem}. HTTP and gRPC clients do; others get ` +
+    '"network is unreachable". For those, add --capture, or use another port: --upstream SERVICE=127.0.0.1:PORT'
+  );
+}

@@ -1,0 +1,71 @@
+import { readUpstreams } from "../../../../core/routing/upstream.ts";
+import { hostsOf, placeUpstreams } from "../../../../core/routing/upstream-places.ts";
+import { annotationOf, type Edit, type Pod } from "./pod.ts";
+import { refusal } from "./pod-instance.ts";
+
+/** Safe by Pod Security `restricted`. */
+const LOW_PORTS = { name: "net.ipv4.ip_unprivileged_port_start", value: "0" };
+
+/** The addresses that Weir gives names. */
+const OWN_ADDRESS = /^(127|239)\.(12[89]|1[3-9]\d|2\d\d)\./;
+
+export interface PodUpstreams {
+  /** For the agent's setting. */
+  readonly texts: readonly string[];
+  readonly edits: readonly Edit[];
+  /** The names that have a listener. */
+  readonly names: readonly string[];
+  /** `host:port` of those that have none. */
+  readonly proxyOnly: readonly string[];
+}
+
+/**
+ * Gives the names in the annotation `weir.mesh/upstream` their addresses.
+ * @param namespace `undefined` when the manifest has none; then only names as they are written resolve
+ * @throws MeshError INVALID_ARGUMENT
+ */
+export function podUpstreams(
+  pod: Pod,
+  namespace: string | undefined,
+  ownPorts: readonly number[],
+): PodUpstreams {
+  const texts = (annotationOf(pod, "upstream") ?? "").split(/[\s,]+/).filter((text) => text !== "");
+  const { upstreams, problems } = readUpstreams(texts, namespace ?? "default");
+  const [problem] = problems.values();
+  if (problem !== undefined) throw refusal(`weir.mesh/upstream: ${problem}`);
+  const isCaptured = annotationOf(pod, "capture") === "true";
+  const written =
+    namespace === undefined
+      ? upstreams.map((one) => ({ ...one, names: one.names.filter((name) => name === one.host) }))
+      : upstreams;
+  const placed = placeUpstreams(written, { salt: "", ownPorts, isCaptured });
+  const listening = placed.filter(({ listen }) => listen !== undefined);
+  const needsLowPort = listening.some(
+    ({ port, names }) => port < 1_024 && (!isCaptured || names.length === 0),
+  );
+  return {
+    texts,
+    edits: [...aliasEdits(pod, hostsOf(placed)), ...(needsLowPort ? lowPortEdits(pod) : [])],
+    names: listening.flatMap(({ names }) => names),
+    proxyOnly: placed.flatMap(({ listen, host, port }) => (listen ? [] : `${host}:${port}`)),
+  };
+}
+
+function aliasEdits({ spec }: Pod, hosts: ReadonlyMap<string, string[]>): Edit[] {
+  const others = (spec.hostAliases ?? []).filter(({ ip }) => !OWN_ADDRESS.test(ip));
+  const names = [...hosts.values()].flat();
+  const taken = others
+    .flatMap(({ hostnames }) => hostnames ?? [])
+    .find((name) => names.includes(name));
+  if (taken !== undefined) throw refusal(`${taken} is an upstream, and also in its hostAliases`);
+  const value = [...others, ...Array.from(hosts, ([ip, hostnames]) => ({ ip, hostnames }))];
+  const isSame = hosts.size === 0 && value.length === (spec.hostAliases?.length ?? 0);
+  return isSame ? [] : [{ op: "add", path: ["spec", "hostAliases"], value }];
+}
+
+function lowPortEdits({ spec: { securityContext } }: Pod): Edit[] {
+  const sysctls = securityContext?.sysctls ?? [];
+  if (sysctls.some(({ name }) => name === LOW_PORTS.name)) return [];
+  const value = { ...securityContext, sysctls: [...sysctls, LOW_PORTS] };
+  return [{ op: "add", path: ["spec", "securityContext"], value }];
+}

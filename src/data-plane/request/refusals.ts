@@ -1,0 +1,75 @@
+import { portOf, withoutPort } from "../../core/model/host-port.ts";
+import { isName, serviceKey } from "../../core/model/names.ts";
+import { isRefusedHost, type RouteTable } from "../../core/routing/match.ts";
+import { hostName } from "../../core/routing/request-match.ts";
+import type { NamedService } from "../../core/routing/upstream.ts";
+import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
+
+/** The response to a request without a route. */
+export function unrouted(
+  routes: RouteTable,
+  exchange: Exchange,
+  isAtLocalPort: boolean,
+): [status: number, ReasonFlag, message: string] {
+  const { host, path, isForAnyHost } = exchange;
+  // Not 404, which a program would take for the answer of the host that it asked.
+  if (isForAnyHost === true && !isAtLocalPort) return [502, "NR", outsideMesh(host)];
+  if (isAtLocalPort || isRefusedHost(routes, host, path)) return [403, "BR", foreignHost(host)];
+  return [404, "NR", noRoute(exchange)];
+}
+
+/** For a host outside the mesh that cannot be reached, and may have been meant as a service. */
+export function upstreamAdvice(host: string): string {
+  const name = hostName(host);
+  const address = `${name}:${portOf(host) ?? 80}`;
+  if (!isName(name))
+    return `If it stands for a service, start the agent with --upstream SERVICE=${address}.`;
+  return `If it is a service, call it as ${name}.weir, or start the agent with --upstream ${address}.`;
+}
+
+export function tooMany(
+  { namespace, service }: NamedService,
+  ownInFlight: number,
+  maxInFlight: number,
+): string {
+  return (
+    `${ownInFlight} requests to ${serviceKey(namespace, service)} are in flight, and this agent has no room for more of them ` +
+    `(${maxInFlight} in all): the service is slower than its requests come; look at its instances, and retry later.`
+  );
+}
+
+function noRoute({ host, path }: Exchange): string {
+  return (
+    `No route for host "${host}" and path "${path.slice(0, 200)}": use SERVICE.weir or ` +
+    "SERVICE.NAMESPACE.weir as the host, or add a route with this pathPrefix to the agent's configuration."
+  );
+}
+
+/** Protects against web pages that point their own domain at this agent. */
+function foreignHost(host: string): string {
+  const name = withoutPort(host);
+  return (
+    `This agent's routes do not answer to the name "${name}", because any web page could give it to this machine: ` +
+    `use an IP address or localhost, or add the name to the agent's settings: routeHosts: ["${name}"]`
+  );
+}
+
+/** The agent connects to instances only, so that its clients cannot reach the rest of the network through it. */
+function outsideMesh(host: string): string {
+  const name = withoutPort(host);
+  return (
+    `"${name}" is not a service of the mesh (SERVICE.weir or SERVICE.NAMESPACE.weir), and this agent connects to nothing else. ` +
+    `Name it in no_proxy, so that programs ask it without this agent: no_proxy=${name}. ` +
+    upstreamAdvice(host)
+  );
+}
+
+export function unknownService({ namespace, service }: NamedService, waitedMs: number): string {
+  const key = serviceKey(namespace, service);
+  return (
+    `Service ${key} is not known: no answer about it within ${waitedMs} ms. ` +
+    "The control plane may be away, just started or cut off. " +
+    `Check the name with "weir services -n ${namespace}", or register an instance: ` +
+    `weir register ${service} HOST:PORT -n ${namespace}`
+  );
+}

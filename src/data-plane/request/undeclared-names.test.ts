@@ -1,0 +1,68 @@
+import { expect, test } from "vitest";
+import { quietLog } from "../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { UndeclaredNames } from "./undeclared-names.ts";
+
+function namesOf(
+  isInPod: boolean,
+  resolving: string[],
+  services: Map<string, boolean | undefined>,
+) {
+  const [clock, warnings] = [new FakeClock(), [] as string[]];
+  const names = new UndeclaredNames({
+    ...{ clock, isInPod, namespace: "shop" },
+    log: { ...quietLog, warn: (_, text) => void warnings.push(text) },
+    resolver: {
+      addresses: async (name) =>
+        resolving.includes(name) ? ["192.0.2.1"] : Promise.reject(new Error("ENOTFOUND")),
+    },
+    exists: async ({ namespace, service }) => services.get(`${namespace}/${service}`),
+  });
+  return { names, clock, warnings };
+}
+
+const SERVICES = new Map([
+  ["shop/orders", true],
+  ["shop/wiki", false],
+  ["com/example", true],
+  ["edge/web", true],
+]);
+
+test.each([
+  { where: "on a machine", host: "orders:8080", isService: true },
+  { where: "on a machine", host: "wiki", isService: false },
+  { where: "on a machine", host: "web.edge", isService: false },
+  { where: "in a pod", host: "orders:8080", isService: true },
+  { where: "in a pod", host: "web.edge", isService: true },
+  { where: "in a pod", host: "web.edge.svc.cluster.local:80", isService: true },
+  { where: "in a pod", host: "wiki.shop.svc", isService: false },
+  { where: "in a pod", host: "example.com", isService: false },
+  { where: "in a pod", host: "web-0.web.edge.svc", isService: false },
+])("$where, $host is a service: $isService", async ({ where, host, isService }) => {
+  const { names, warnings } = namesOf(where === "in a pod", ["web.edge.svc"], SERVICES);
+  expect([await names.isService(host), warnings]).toEqual([isService, []]);
+});
+
+test("a service's name that is also a host stays that host, and the log names the flag once", async () => {
+  const { names, clock, warnings } = namesOf(false, ["orders"], SERVICES);
+  expect(await names.isService("orders:9100")).toBe(false);
+  clock.advance(5_000);
+  expect(names.isService("orders:9100")).toBe(false);
+  await new Promise(setImmediate);
+  expect(warnings).toEqual([expect.stringContaining("--upstream orders:9100")]);
+});
+
+test("without a control plane a pod keeps what it knew, and says what goes around the mesh", async () => {
+  const services = new Map<string, boolean | undefined>(SERVICES);
+  const { names, clock, warnings } = namesOf(true, [], services);
+  await names.isService("orders");
+  services.clear();
+  clock.advance(5_000);
+  names.isService("orders");
+  expect([await names.isService("cart"), names.isService("orders")]).toEqual([false, true]);
+  expect(warnings).toEqual([expect.stringContaining("weir.mesh/upstream: cart:80")]);
+  services.set("shop/cart", true);
+  clock.advance(5_000);
+  names.isService("cart");
+  await expect.poll(() => names.isService("cart")).toBe(true);
+});

@@ -1,0 +1,111 @@
+import { portOf } from "../../core/model/host-port.ts";
+import { hostName } from "../../core/routing/request-match.ts";
+import { type NamedService, serviceOfName } from "../../core/routing/upstream.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Log } from "../../ports/log.ts";
+import type { NameResolver } from "../../ports/name-resolver.ts";
+
+/** Clients choose the keys. */
+const MAX_NAMES = 1_000;
+
+/** An older decision is still used while the next one is made. */
+const REVIEW_AFTER_MS = 2_000;
+
+export interface UndeclaredNamesOptions {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly resolver: NameResolver;
+  readonly namespace: string;
+  readonly isInPod: boolean;
+  /** Resolves with `undefined` when no control plane says so in time. */
+  readonly exists: (named: NamedService) => Promise<boolean | undefined>;
+}
+
+interface Decision {
+  isService: boolean | undefined;
+  atMs: number;
+  pending: Promise<void> | undefined;
+  wasReported: boolean;
+}
+
+/**
+ * Decides whether a name that a program asks its proxy for, and that is no declared upstream, means a service of the mesh.
+ * In a pod, a Service's DNS names do. On a machine a short name does unless it resolves, since that host may have other ports.
+ */
+export class UndeclaredNames {
+  readonly #options: UndeclaredNamesOptions;
+  readonly #decisions = new Map<string, Decision>();
+
+  constructor(options: UndeclaredNamesOptions) {
+    this.#options = options;
+  }
+
+  /** @returns for the first request to a name, a promise that never rejects */
+  isService(host: string): boolean | Promise<boolean> {
+    const { clock, namespace, isInPod } = this.#options;
+    const name = hostName(host);
+    const named = isInPod || !name.includes(".") ? serviceOfName(name, namespace) : undefined;
+    if (named === undefined || name === "localhost") return false;
+    const decision = this.#decisionOf(name);
+    if (clock.nowMs() - decision.atMs >= REVIEW_AFTER_MS)
+      decision.pending ??= this.#review(decision, named, host);
+    return (
+      decision.isService ??
+      Promise.resolve(decision.pending).then(() => decision.isService === true)
+    );
+  }
+
+  #decisionOf(name: string): Decision {
+    const known = this.#decisions.get(name);
+    if (known !== undefined) return known;
+    if (this.#decisions.size >= MAX_NAMES) this.#decisions.clear();
+    const decision = {
+      isService: undefined,
+      atMs: -Infinity,
+      pending: undefined,
+      wasReported: false,
+    };
+    this.#decisions.set(name, decision);
+    return decision;
+  }
+
+  async #review(decision: Decision, named: NamedService, host: string): Promise<void> {
+    const { clock, isInPod, exists } = this.#options;
+    const name = hostName(host);
+    const isDomain =
+      isInPod && name.split(".").length === 2 && !(await this.#resolves(`${name}.svc`));
+    if (isDomain) decision.isService = false;
+    else if (!isInPod && (await this.#resolves(name))) {
+      decision.isService = false;
+      void exists(named).then((isSo) => isSo && this.#report(decision, host, RESOLVES));
+    } else {
+      const isSo = await exists(named);
+      decision.isService = isSo ?? decision.isService ?? false;
+      if (isInPod && isSo === undefined && !decision.isService)
+        this.#report(decision, host, UNKNOWN);
+    }
+    decision.atMs = clock.nowMs();
+    decision.pending = undefined;
+  }
+
+  #resolves(name: string): Promise<boolean> {
+    return this.#options.resolver.addresses(name).then(
+      (found) => found.length > 0,
+      () => false,
+    );
+  }
+
+  #report(decision: Decision, host: string, why: string): void {
+    if (decision.wasReported) return;
+    decision.wasReported = true;
+    const upstream = `${hostName(host)}:${portOf(host) ?? 80}`;
+    const how = this.#options.isInPod ? "the annotation weir.mesh/upstream:" : "--upstream";
+    this.#options.log.warn(
+      {},
+      `calls to ${upstream} go around the mesh, ${why}; to call the service, add ${how} ${upstream}`,
+    );
+  }
+}
+
+const RESOLVES = "because that name is a host as well as a service";
+const UNKNOWN = "because no control plane has said whether that name is a service";

@@ -1,0 +1,98 @@
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { errorText } from "./error-text.ts";
+
+const HOSTS = "/etc/hosts";
+
+const MOUNT = `mount --bind "$0" ${HOSTS} && exec "$@"`;
+
+/** The first address of each name in the machine's hosts file. */
+export function systemHosts(): Map<string, string> {
+  const hosts = new Map<string, string>();
+  for (const line of systemText().split("\n")) {
+    const [address = "", ...names] = line.replace(/#.*/, "").trim().toLowerCase().split(/\s+/);
+    for (const name of names) if (!hosts.has(name)) hosts.set(name, address);
+  }
+  return hosts;
+}
+
+/** The machine's hosts file, with these names at these addresses and no others. */
+export function hostsText(entries: ReadonlyMap<string, readonly string[]>): string {
+  const own = new Set([...entries.values()].flat());
+  const others = systemText()
+    .split("\n")
+    .map((line) =>
+      line
+        .replace(/#.*/, "")
+        .trim()
+        .split(/\s+/)
+        .filter((word) => !own.has(word.toLowerCase())),
+    )
+    .filter((words) => words.length > 1);
+  return [...entries, ...others].map((words) => `${words.flat().join(" ")}\n`).join("");
+}
+
+function systemText(): string {
+  try {
+    return readFileSync(HOSTS, "utf8");
+  } catch {
+    return "";
+  }
+}
+
+/** How to start a program that sees a hosts file of its own. */
+export interface OwnHosts {
+  /** To be put before its command. The program keeps its process id, its user and its environment. */
+  prefix(env: Readonly<Record<string, string | undefined>>): string[];
+  /** Once the program has ended. */
+  remove(): void;
+}
+
+/** Tries it with a lookup, since containers and some systems forbid it, and a name service cache ignores it. @returns or why it does not work */
+export function ownHosts(entries: ReadonlyMap<string, readonly string[]>): OwnHosts | string {
+  let folder = "";
+  const remove = (): void => void (folder && rmSync(folder, { recursive: true, force: true }));
+  try {
+    folder = mkdtempSync(join(tmpdir(), "weir-hosts-"));
+    const file = join(folder, "hosts");
+    writeFileSync(file, hostsText(entries));
+    const wrapper = wrapperFor(file);
+    checkLookup(wrapper, entries);
+    return { prefix: (env) => [...wrapper, ...keptVariables(env)], remove };
+  } catch (error) {
+    remove();
+    return errorText(error);
+  }
+}
+
+/** Root needs no user namespace, in which it could not change its user any more, as nginx and PostgreSQL do. */
+function wrapperFor(file: string): string[] {
+  const mount = ["--mount", "--propagation", "slave", "sh", "-c", MOUNT, file];
+  if (process.getuid?.() === 0) return ["unshare", ...mount];
+  const dropping = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all"];
+  return ["unshare", "--map-current-user", "--keep-caps", ...mount, ...dropping];
+}
+
+function checkLookup(
+  [program = "", ...args]: readonly string[],
+  entries: ReadonlyMap<string, readonly string[]>,
+): void {
+  const [[address, [name = ""]] = ["", []]] = entries;
+  const lookup = "dns.lookup(process.argv[1], 4, (_, address) => console.log(address))";
+  const { stdout, stderr, error } = spawnSync(
+    program,
+    [...args, process.execPath, "-e", lookup, name],
+    { encoding: "utf8" },
+  );
+  if (error !== undefined) throw error;
+  if (stdout.trim() !== address)
+    throw new Error(stderr.trim().split("\n")[0] || "lookups ignore that file");
+}
+
+/** Some shells drop variables whose names have dots or hyphens. */
+function keptVariables(env: Readonly<Record<string, string | undefined>>): string[] {
+  const odd = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name));
+  return odd.length === 0 ? [] : ["env", "--", ...odd.map(([name, value]) => `${name}=${value}`)];
+}

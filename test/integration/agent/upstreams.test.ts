@@ -1,0 +1,181 @@
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { get, Agent as HttpAgent } from "node:http";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { ownHosts } from "../../../src/io/hosts-file.ts";
+import { anAgent } from "../../support/agent.ts";
+import { freePort } from "../../support/free-port.ts";
+import { aControlPlaneServer, aServer, registered } from "../../support/mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { allOf, tcpService } from "../../support/tcp-service.ts";
+import { MAIN, WeirProcess } from "../../support/weir-process.ts";
+
+const tried = ownHosts(new Map([["127.200.0.1", ["weir-test"]]]));
+const hasOwnHosts = typeof tried === "object";
+if (hasOwnHosts) tried.remove();
+
+/** Two instances of `orders`, which respond with their names. */
+async function meshWithOrders(): Promise<string> {
+  const { address } = await aControlPlaneServer();
+  for (const id of ["one", "two"]) {
+    const { port } = await aServer((_, response) => response.end(id));
+    await registered(address, id, port, { defaults: { protocol: "http1", policy: "round_robin" } });
+  }
+  return address;
+}
+
+async function greeter(controlPlane: string): Promise<void> {
+  const { port } = await tcpService((socket) => socket.end("hello"));
+  await registered(controlPlane, "db-1", port, { service: "db", protocol: "tcp" });
+}
+
+function ask(host: string, port: number, agent?: HttpAgent, headers = {}): Promise<string> {
+  return new Promise((resolve, reject) => {
+    get({ host, port, agent, headers }, async (response) => {
+      resolve(`${response.statusCode} ${Buffer.concat(await response.toArray())}`);
+    }).on("error", reject);
+  });
+}
+
+/** Runs a script of Node's as the agent's command, to its end. */
+async function run(controlPlane: string, flags: string[], script: string, env = {}) {
+  const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--server", controlPlane];
+  const command = [process.execPath, "--no-warnings", "--input-type=module", "-e", script];
+  const agent = new WeirProcess(["agent", ...ports, ...flags, "--", ...command], {
+    cwd: scratchFolder(),
+    env,
+  });
+  onTestFinished(() => void agent.end("SIGKILL"));
+  const code = await agent.exited;
+  return { code, output: agent.stdout + agent.stderr };
+}
+
+/** As a client that knows no proxy: prints what comes, or the error's code. */
+const RAW = `import { connect } from "node:net";
+const raw = (host, port, text = "") => new Promise((resolve) => {
+  let heard = "";
+  const socket = connect(port, host, () => socket.write(text));
+  socket.on("data", (part) => (heard += part)).on("end", () => resolve(heard)).on("error", ({ code }) => resolve(code));
+});`;
+
+test("a local port balances the requests of one connection, and refuses a web page's name", async () => {
+  const port = await freePort();
+  await anAgent(await meshWithOrders(), `upstream: [orders=127.0.0.1:${port}]`);
+  const agent = new HttpAgent({ keepAlive: true, maxSockets: 1 });
+  onTestFinished(() => agent.destroy());
+  const answers = [await ask("127.0.0.1", port, agent), await ask("127.0.0.1", port, agent)];
+  expect(answers.sort()).toEqual(["200 one", "200 two"]);
+  expect(await ask("127.0.0.1", port, agent, { host: "evil.example.com" })).toMatch(
+    /^403 .*routeHosts/,
+  );
+});
+
+test("a client that waits for a greeting gets it, also from a service that starts later", async () => {
+  const { address } = await aControlPlaneServer();
+  const port = await freePort();
+  await anAgent(address, `upstream: [db=127.0.0.1:${port}]`);
+  const early = allOf(connect(port, "127.0.0.1"));
+  await greeter(address);
+  expect(String(await early)).toBe("hello");
+  expect(String(await allOf(connect(port, "127.0.0.1")))).toBe("hello");
+});
+
+test.each([
+  "upstream: [orders=127.0.0.1:PORT]",
+  "tcp: [{ listen: 127.0.0.1:PORT, service: orders }]",
+])("an instance at the agent's own port makes no loop: %s", async (settings) => {
+  const { address } = await aControlPlaneServer();
+  const port = await freePort();
+  await registered(address, "wrong", port);
+  const { listenAddress } = await anAgent(address, settings.replace("PORT", `${port}`));
+  const answer = await ask("127.0.0.1", Number(listenAddress.split(":")[1]), undefined, {
+    host: "orders.weir",
+  });
+  expect(answer).toMatch(/^502 .*is a port of this agent itself/);
+});
+
+test("an agent without a command writes a hosts file, and two agents have different addresses", async () => {
+  const [controlPlane, port] = [await meshWithOrders(), await freePort()];
+  const addresses = [];
+  for (const id of ["a", "b"]) {
+    const stateDir = scratchFolder();
+    await anAgent(controlPlane, "", { id, stateDir, upstream: [`orders:${port}`] });
+    addresses.push(
+      /^(\S+) .* orders$/m.exec(readFileSync(join(stateDir, "hosts"), "utf8"))?.[1] ?? "",
+    );
+  }
+  expect(addresses[0]).not.toBe(addresses[1]);
+  for (const one of addresses)
+    expect(await ask(one, port, undefined, { host: "shop.example.com" })).toMatch(/^200/);
+});
+
+test.skipIf(!hasOwnHosts)(
+  "a command calls its old addresses with any client, and keeps its variables",
+  async () => {
+    const [controlPlane, port] = [await meshWithOrders(), await freePort()];
+    await greeter(controlPlane);
+    const script = `${RAW}
+    const get = "GET / HTTP/1.1\\r\\nhost: orders\\r\\n";
+    const both = await raw("orders.default.svc", ${port}, get + "\\r\\n" + get + "connection: close\\r\\n\\r\\n");
+    console.log("saw", await raw("db", ${port}), both.match(/one|two/g).sort().join(), process.env["a.b"], process.getuid());`;
+    const flags = ["--upstream", `orders:${port}`, "--upstream", `db:${port}`, "--workers", "2"];
+    const { output } = await run(controlPlane, flags, script, { "a.b": "kept" });
+    expect(output).toContain(`saw hello one,two kept ${process.getuid?.()}`);
+  },
+);
+
+test.skipIf(!hasOwnHosts)(
+  "on the program's own port, a call goes by the proxy or fails, and never to the program",
+  async () => {
+    const [controlPlane, port] = [await meshWithOrders(), await freePort()];
+    const script = `${RAW}
+    import { createServer } from "node:http";
+    await new Promise((resolve) => createServer((_, response) => response.end("itself")).listen(${port}, resolve));
+    console.log("saw", await raw("orders", ${port}), await (await fetch("http://orders:${port}/")).text());
+    process.exit();`;
+    const flags = ["--service", "web", "--port", `${port}`, "--upstream", `orders:${port}`];
+    const { output } = await run(controlPlane, flags, script);
+    expect(output).toMatch(/saw ENETUNREACH (one|two)/);
+    expect(output).toMatch(/only clients that follow proxy settings can call orders:.*--capture/);
+    const behindCompany = await run(controlPlane, flags, script, {
+      http_proxy: "http://127.0.0.1:9",
+    });
+    expect(behindCompany.output).toContain(`the program cannot call orders:${port}`);
+    expect(behindCompany.code).not.toBe(0);
+  },
+);
+
+test("where the program cannot get a hosts file, the agent prints the lines for it", async () => {
+  const flags = ["--upstream", `orders:${await freePort()}`];
+  const { output } = await run(await meshWithOrders(), flags, "console.log('ran')", {
+    PATH: "/none",
+  });
+  expect(output).toMatch(/extra_hosts in Compose: 127\.[\d.]+ orders/);
+  expect(output).toContain("ran");
+});
+
+const hasNftables = spawnSync("unshare", ["-rn", "nft", "add", "table", "inet", "t"]).status === 0;
+
+test.skipIf(!hasNftables)(
+  "capture needs NET_ADMIN, or rules of `weir capture` for the same settings [full]",
+  () => {
+    const weir = `${process.execPath} ${MAIN}`;
+    const plain = "setpriv --bounding-set=-net_admin";
+    const agent = (port: number) =>
+      `${weir} agent --capture --service web --port ${port} --address 127.0.0.1 -- nft list tables`;
+    const script = `ip link set lo up
+    ${plain} ${agent(80)}; echo "first $?"
+    ${agent(80)}; echo "left: $(nft list tables)."
+    ${weir} capture --service web --port 81 --id a; nft list ruleset
+    ${plain} ${weir} agent --capture --service web --port 82 --id a -- true
+    ${plain} ${weir} agent --capture --service web --port 81 --id a -- echo started`;
+    const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
+    const { stdout, stderr } = spawnSync("unshare", ["-rn", "sh", "-c", script], options);
+    expect(stderr.match(/--capture cannot set its rules.*weir capture/g)).toHaveLength(2);
+    expect(stdout).toMatch(
+      /first [1-9].*table inet weir_.*left: \.\n.*dport 81 reject.*\nstarted\n/s,
+    );
+  },
+);
