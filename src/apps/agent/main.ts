@@ -21,6 +21,7 @@ import { startAdminPorts } from "./io/admin-ports.ts";
 import { openRequestPorts } from "./io/request-ports.ts";
 import { IDLE_GRACE_MS, PROBERS, requestWorld, STOP_GRACE_MS } from "./io/request-world.ts";
 import { assembleAgent } from "./start.ts";
+import { takenPorts } from "./taken-ports.ts";
 import type { OpenUpstreams } from "./upstreams/main.ts";
 
 /** Machines that start together wait for their control plane. */
@@ -80,6 +81,8 @@ export async function runAgent(
   let stopWorkloads: (() => void) | undefined;
   let upstreams: OpenUpstreams | undefined;
   try {
+    if (startedFor.hasCommand)
+      for (const warning of await takenPorts(config, systemNetwork)) log.warn({}, warning);
     upstreams = await upstreamsOf(config, startedFor, log);
     joined = await joinedIdentity(config, log, JOIN_PATIENCE_MS);
     const identity = joined?.identity ?? startedFor.identity;

@@ -80,6 +80,11 @@ export function proxyOnlyAddress(name: string): string {
   return `239.${lowBytes(name)}`;
 }
 
+/** Whether an address may be one of those two kinds. */
+export function isUpstreamAddress(ip: string): boolean {
+  return /^(127|239)\.(12[89]|1[3-9]\d|2\d\d)\./.test(ip);
+}
+
 function lowBytes(seed: string): string {
   const hash = hash32(seed);
   return [128 + (hash & 127), (hash >>> 7) & 255, 1 + ((hash >>> 15) % 254)].join(".");

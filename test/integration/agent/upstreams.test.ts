@@ -156,6 +156,13 @@ test("where the program cannot get a hosts file, the agent prints the lines for 
   expect(output).toContain("ran");
 });
 
+test("an agent says when another one's upstream holds the port of its program", async () => {
+  const [controlPlane, port] = [await meshWithOrders(), await freePort()];
+  await anAgent(controlPlane, "", { upstream: [`orders:${port}`] });
+  const { output } = await run(controlPlane, ["--service", "orders", "--port", `${port}`], "");
+  expect(output).toMatch(new RegExp(`another agent listens on 127[.\\d]+:${port} for an upstream`));
+});
+
 const hasNftables = spawnSync("unshare", ["-rn", "nft", "add", "table", "inet", "t"]).status === 0;
 
 test.skipIf(!hasNftables)(

@@ -1,13 +1,10 @@
-import { readUpstreams } from "../../../../core/routing/upstream.ts";
+import { isUpstreamAddress, readUpstreams } from "../../../../core/routing/upstream.ts";
 import { hostsOf, placeUpstreams } from "../../../../core/routing/upstream-places.ts";
 import { annotationOf, type Edit, type Pod } from "./pod.ts";
 import { refusal } from "./pod-instance.ts";
 
 /** Safe by Pod Security `restricted`. */
 const LOW_PORTS = { name: "net.ipv4.ip_unprivileged_port_start", value: "0" };
-
-/** The addresses that Weir gives names. */
-const OWN_ADDRESS = /^(127|239)\.(12[89]|1[3-9]\d|2\d\d)\./;
 
 export interface PodUpstreams {
   /** For the agent's setting. */
@@ -52,7 +49,7 @@ export function podUpstreams(
 }
 
 function aliasEdits({ spec }: Pod, hosts: ReadonlyMap<string, string[]>): Edit[] {
-  const others = (spec.hostAliases ?? []).filter(({ ip }) => !OWN_ADDRESS.test(ip));
+  const others = (spec.hostAliases ?? []).filter(({ ip }) => !isUpstreamAddress(ip));
   const names = [...hosts.values()].flat();
   const taken = others
     .flatMap(({ hostnames }) => hostnames ?? [])
