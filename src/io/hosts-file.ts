@@ -1,10 +1,14 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { errorText } from "./error-text.ts";
 
 const HOSTS = "/etc/hosts";
+
+/** Ports below this one need a capability. */
+const FIRST_FREE_PORT = "/proc/sys/net/ipv4/ip_unprivileged_port_start";
+const DEFAULT_FIRST_FREE_PORT = 1_024;
 
 const MOUNT = `mount --bind "$0" ${HOSTS} && exec "$@"`;
 
@@ -50,11 +54,18 @@ export interface OwnHosts {
   remove(): void;
 }
 
-/** Tries it with a lookup, since containers and some systems forbid it, and a name service cache ignores it. @returns or why it does not work */
-export function ownHosts(entries: ReadonlyMap<string, readonly string[]>): OwnHosts | string {
+/**
+ * Tries it with a lookup, since containers and some systems forbid it, and a name service cache ignores it.
+ * @param ownPorts on which the program must still be able to listen @returns or why it does not work
+ */
+export function ownHosts(
+  entries: ReadonlyMap<string, readonly string[]>,
+  ownPorts: readonly number[] = [],
+): OwnHosts | string {
   let folder = "";
   const remove = (): void => void (folder && rmSync(folder, { recursive: true, force: true }));
   try {
+    checkPorts(ownPorts);
     folder = mkdtempSync(join(tmpdir(), "weir-hosts-"));
     const file = join(folder, "hosts");
     writeFileSync(file, hostsText(entries));
@@ -73,6 +84,17 @@ function wrapperFor(file: string): string[] {
   if (process.getuid?.() === 0) return ["unshare", ...mount];
   const dropping = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all"];
   return ["unshare", "--map-current-user", "--keep-caps", ...mount, ...dropping];
+}
+
+/** In a user namespace no capability counts for the machine's network, neither an inherited one nor that of the program's file. */
+function checkPorts(ports: readonly number[]): void {
+  if (process.getuid?.() === 0) return;
+  const firstFree = existsSync(FIRST_FREE_PORT)
+    ? Number(readFileSync(FIRST_FREE_PORT, "utf8"))
+    : DEFAULT_FIRST_FREE_PORT;
+  const low = ports.find((port) => port < firstFree);
+  if (low !== undefined)
+    throw new Error(`that takes a user namespace, in which it could not listen on port ${low}`);
 }
 
 function checkLookup(

@@ -163,6 +163,30 @@ test("an agent says when another one's upstream holds the port of its program", 
   expect(output).toMatch(new RegExp(`another agent listens on 127[.\\d]+:${port} for an upstream`));
 });
 
+/** A network of its own, and a user other than root who keeps the capability for its low ports. */
+const AS_USER = ["--map-user=1000", "--map-group=1000", "--keep-caps", "--net"];
+const canBeUser = spawnSync("unshare", [...AS_USER, "ip", "link", "set", "lo", "up"]).status === 0;
+
+test.skipIf(!canBeUser).each([
+  [8080, /^listens; db is 127\./m],
+  [80, /could not listen on port 80.*extra_hosts.*^listens$/ms],
+])("an ordinary user's program with upstreams can listen on port %i [full]", (port, output) => {
+  const weir = `${process.execPath} ${MAIN}`;
+  const program = `net.createServer().listen(${port}, () => {
+    const [, address] = /^(\\S+) .* db$/m.exec(fs.readFileSync("/etc/hosts", "utf8")) ?? [];
+    console.log(address ? "listens; db is " + address : "listens");
+    process.exit();
+  })`;
+  const script = `ip link set lo up
+    ${weir} server --settle-after 0s >/dev/null 2>&1 &
+    ${weir} agent --service web --port ${port} --upstream db:5432 -- ${process.execPath} -e "$0" 2>&1
+    kill $!; wait`;
+  const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
+  expect(spawnSync("unshare", [...AS_USER, "sh", "-c", script, program], options).stdout).toMatch(
+    output,
+  );
+});
+
 const hasNftables = spawnSync("unshare", ["-rn", "nft", "add", "table", "inet", "t"]).status === 0;
 
 test.skipIf(!hasNftables)(

@@ -39,7 +39,8 @@ export async function openUpstreams(
   const unresolved = placed.filter(
     ({ names, host, address }) => names.length > 0 && placing.hosts.get(host) !== address,
   );
-  const own = hasCommand && unresolved.length > 0 ? ownHosts(hostsOf(placed)) : undefined;
+  const own =
+    hasCommand && unresolved.length > 0 ? ownHosts(hostsOf(placed), placing.ownPorts) : undefined;
   const hosts = typeof own === "object" ? own : undefined;
   try {
     if (hosts === undefined)
