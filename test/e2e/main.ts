@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--seed N] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|application|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--seed N] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 
 import { differential } from "../conformance/differential/differential.ts";
@@ -7,6 +7,7 @@ import { gatewayOperation } from "../conformance/kubernetes/gateway-api/operatio
 import { kubernetesMesh } from "../conformance/kubernetes/mesh/mesh.ts";
 import { relayConformance } from "../conformance/relay.ts";
 import { alarms } from "./alarms/alarms.ts";
+import { application } from "./application/application.ts";
 import { sessionCookies } from "./balancing/session-cookies.ts";
 import { smallFleet } from "./balancing/small-fleet.ts";
 import { natsOutage } from "./cluster/nats-outage.ts";
@@ -59,6 +60,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     "xds-deploy": xdsDeploy,
     "identity-clients": identityClients,
     "rate-limit": rateLimit,
+    application: (_, say) => application(say),
     haproxy,
     dashboard,
     alarms,
@@ -78,7 +80,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--seed N] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|application|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--seed N] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

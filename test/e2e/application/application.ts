@@ -1,0 +1,210 @@
+import { waitUntil } from "../../support/wait-until.ts";
+import { Network } from "../cluster/network.ts";
+import { type Run, runOf } from "../harness/scale.ts";
+import { Stage, type Started } from "../harness/stage.ts";
+import { Caller, CLIENTS, type Client, speaksHttp } from "./callers.ts";
+import { type Container, outputOf } from "./containers.ts";
+import { type Mesh, PATIENCE_MS, SERVICES, type Service, startMesh } from "./mesh.ts";
+
+const SERVICE_NAMES = Object.keys(SERVICES) as Service[];
+
+/** Callers that start together, so that their starts do not starve the programs that run. */
+const GROUP = 3;
+
+/** The agent then sets no proxy, so every client needs the captured address. Nothing listens there. */
+const COMPANY_PROXY = ["http_proxy=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9"];
+
+interface Instance {
+  readonly service: Service;
+  readonly container: Container;
+  readonly agent: Started;
+}
+
+/**
+ * An application whose programs keep their addresses, in a strict mesh on three hosts, through a rolling deploy:
+ * without privileges, and then with `--capture`. Needs root, to make the hosts.
+ */
+export function application(say: (line: string) => void): Promise<Run> {
+  const whyNot = Network.whyNot();
+  if (whyNot !== undefined) throw new Error(whyNot);
+  return Stage.run(say, async (stage) => {
+    const mesh = await startMesh(stage);
+    const rounds = [new Round(mesh, "plain"), new Round(mesh, "capture")];
+    for (const round of rounds) await round.run();
+    const callers = rounds.flatMap((round) => round.callers);
+    const sum = (count: (caller: Caller) => number): number =>
+      callers.reduce((total, caller) => total + count(caller), 0);
+    const answered = callers.filter(({ answers }) => answers.length > 0);
+    const figures = {
+      clients: new Set(answered.map(({ client }) => client)).size,
+      requests: sum(({ requests }) => requests),
+      failed: sum(({ failures }) => failures.length),
+      unbalanced: new Set(rounds.flatMap(({ unbalanced }) => unbalanced)).size,
+      bypassed: sum(({ bypassed }) => bypassed),
+      failed_by_design: sum(({ failedByDesign }) => failedByDesign),
+    };
+    return runOf("application", figures, [
+      ...rounds.flatMap(({ shortfalls }) => shortfalls),
+      ...callers.flatMap(({ container: { name }, failures, bypassed }) => [
+        ...(failures.length > 0 ? [`${name}: ${failures.length} failed: ${failures[0]}`] : []),
+        ...(bypassed > 0 ? [`${name}: ${bypassed} calls went around the mesh`] : []),
+      ]),
+    ]);
+  });
+}
+
+/** The application, from its start to its stop. */
+class Round {
+  readonly callers: Caller[] = [];
+  readonly unbalanced: Client[] = [];
+  readonly shortfalls: string[] = [];
+  readonly #mesh: Mesh;
+  readonly #mode: "plain" | "capture";
+  readonly #flags: readonly string[];
+  readonly #instances = new Set<Instance>();
+
+  constructor(mesh: Mesh, mode: "plain" | "capture") {
+    this.#mesh = mesh;
+    this.#mode = mode;
+    this.#flags = mode === "capture" ? ["--capture"] : [];
+  }
+
+  async run(): Promise<void> {
+    for (const [place, service] of SERVICE_NAMES.entries()) {
+      await this.#startInstance(service, "1a", place);
+      await this.#startInstance(service, "1b", place + 1);
+      await waitUntil(`${service} has two instances`, PATIENCE_MS, () =>
+        this.#mesh.weir("endpoints", service, "--wait", "2"),
+      );
+    }
+    this.#note("two instances of each service run");
+    const callers = await this.#startCallers(CLIENTS, "", []);
+    await this.#checkBalance(callers);
+    await this.#callDirectly(callers.filter(({ client }) => speaksHttp(client)));
+    for (const old of [...this.#instances]) await this.#replace(old);
+    await this.#checkBalance(callers);
+    await Promise.all(callers.map((caller) => caller.stop()));
+    if (this.#mode === "capture") {
+      const others = await this.#startCallers(
+        CLIENTS.filter(speaksHttp),
+        "-proxied",
+        COMPANY_PROXY,
+      );
+      await this.#checkBalance(others);
+      await Promise.all(others.map((caller) => caller.stop()));
+    }
+    this.#note("the clients have stopped");
+    await Promise.all([...this.#instances].map((instance) => this.#stop(instance)));
+  }
+
+  async #startInstance(service: Service, suffix: string, place: number): Promise<Instance> {
+    const { port, protocol, command } = SERVICES[service];
+    const name = `${service}-${this.#mode}-${suffix}`;
+    const container = await this.#mesh.containers.create(name, place);
+    const agent = await this.#mesh.agent(container, service, [
+      ...[...this.#flags, "--service", service, "--port", `${port}`, "--protocol", protocol],
+      ...["--", "sh", "-c", command, `state/${name}-data`],
+    ]);
+    const instance = { service, container, agent };
+    this.#instances.add(instance);
+    this.#publish();
+    return instance;
+  }
+
+  async #stop(instance: Instance): Promise<void> {
+    this.#instances.delete(instance);
+    this.#publish();
+    instance.agent.signal("SIGTERM");
+    await instance.agent.exited;
+  }
+
+  #publish(): void {
+    this.#mesh.containers.publish(
+      [...this.#instances].map(({ service, container }) => ({ name: service, ip: container.ip })),
+    );
+  }
+
+  async #replace(old: Instance): Promise<void> {
+    const { name, host } = old.container;
+    const { container } = await this.#startInstance(old.service, `2${name.at(-1)}`, host);
+    await waitUntil(`${container.name} answers`, PATIENCE_MS, () =>
+      this.callers.some(({ answers }) => answers.includes(container.name)),
+    );
+    await this.#stop(old);
+    this.#note(`${container.name} has replaced ${name}`);
+  }
+
+  async #startCallers(
+    clients: readonly Client[],
+    suffix: string,
+    variables: readonly string[],
+  ): Promise<Caller[]> {
+    const start = async (client: Client, place: number): Promise<Caller> => {
+      const { name, calls, command } = client;
+      const container = await this.#mesh.containers.create(`${name}-${this.#mode}${suffix}`, place);
+      const own = speaksHttp(client) ? ["--service", name, "--port", "8080"] : [];
+      const upstream = ["--upstream", `${calls}:${SERVICES[calls].port}`];
+      const args = [...this.#flags, ...own, ...upstream, "--", ...command];
+      const agent = await this.#mesh.agent(container, name, args, variables);
+      const caller = new Caller(client, container, agent);
+      await caller.nextCall();
+      return caller;
+    };
+    const callers: Caller[] = [];
+    for (let first = 0; first < clients.length; first += GROUP)
+      callers.push(...(await Promise.all(clients.slice(first, first + GROUP).map(start))));
+    this.callers.push(...callers);
+    this.#note(`${callers.length} clients call${suffix && ", with a company's proxy set"}`);
+    return callers;
+  }
+
+  async #checkBalance(callers: readonly Caller[]): Promise<void> {
+    const check = async (caller: Caller): Promise<void> => {
+      const own = [...this.#instances].filter(({ service }) => service === caller.client.calls);
+      const problem = await caller.imbalance(own.map(({ container }) => container.name));
+      if (problem === undefined) return;
+      this.unbalanced.push(caller.client);
+      this.shortfalls.push(`${caller.container.name}: ${problem}`);
+    };
+    await Promise.all(callers.map(check));
+  }
+
+  /**
+   * Without an agent, from another host. Capture must refuse that. Without it, the run proves that
+   * there is a way around the mesh, and that `bypassed` would count it.
+   */
+  async #callDirectly(listening: readonly Caller[]): Promise<void> {
+    const strangers = [
+      await this.#mesh.containers.create(`stranger-${this.#mode}-a`, 0),
+      await this.#mesh.containers.create(`stranger-${this.#mode}-b`, 1),
+    ] as const;
+    const ports = [
+      ...[...this.#instances].map((one) => [one.container, SERVICES[one.service].port] as const),
+      ...listening.map(({ container }) => [container, 8080] as const),
+    ];
+    for (const [{ name, ip, host }, port] of ports) {
+      const connect = ["bash", "-c", `: < /dev/tcp/${ip}/${port} && echo open`];
+      const outcome = await outputOf(strangers[host === 0 ? 1 : 0], connect);
+      if (!outcome.includes(this.#mode === "capture" ? "Connection refused" : "open\n"))
+        this.shortfalls.push(`a direct connection to ${name}:${port}: ${outcome.trim()}`);
+    }
+    if (this.#mode === "plain")
+      for (const service of SERVICE_NAMES) await this.#bypass(strangers[0], service);
+  }
+
+  async #bypass(container: Container, service: Service): Promise<void> {
+    const client = CLIENTS.findLast(({ calls }) => calls === service) as Client;
+    // `timeout` passes the signal on to the program's children.
+    const command = [...container.within(), "timeout", "1h", ...client.command];
+    const program = this.#mesh.stage.foreign(`${client.name}-without-agent`, command);
+    const caller = new Caller(client, container, program);
+    await caller.nextCall();
+    await caller.stop();
+    if (caller.bypassed !== caller.requests)
+      this.shortfalls.push(`${client.name} without an agent was not counted as a bypass`);
+  }
+
+  #note(line: string): void {
+    this.#mesh.stage.note(`${this.#mode}: ${line}`);
+  }
+}

@@ -1,0 +1,127 @@
+import { execFile, spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { type Machine, Network } from "../cluster/network.ts";
+import type { Stage } from "../harness/stage.ts";
+
+const run = promisify(execFile);
+
+const NODE_MODULES = fileURLToPath(new URL("../../../node_modules", import.meta.url));
+
+const HOSTS = 3;
+
+/** After the addresses of the hosts. */
+const FIRST_ADDRESS = 20;
+
+/** `nobody` and its group. */
+export const USER_ID = 65_534;
+
+/** A network namespace on a host's bridge. Commands there have its name as their host name, and run as an ordinary user. */
+export interface Container {
+  readonly name: string;
+  readonly ip: string;
+  readonly host: number;
+  /** Put before a command, it runs there, without capabilities but those named. */
+  within(capabilities?: readonly string[]): string[];
+}
+
+/** Three hosts, on which every program has an address of its own, and so can have port 8080. */
+export class Containers {
+  readonly #network: Network;
+  readonly #folder: string;
+  readonly #variables: readonly string[];
+  readonly #namespaces: string[] = [];
+
+  /** @param variables the whole environment of commands */
+  constructor(stage: Stage, variables: readonly string[]) {
+    this.#network = Network.create(stage, HOSTS);
+    this.#folder = stage.directory;
+    this.#variables = variables;
+    const remove = (): undefined => {
+      for (const name of this.#namespaces.splice(0)) spawnSync("ip", ["netns", "del", name]);
+    };
+    stage.onClose(remove);
+    process.once("exit", remove);
+    this.publish([]);
+  }
+
+  /** Of the run's own machine. */
+  get ip(): string {
+    return this.#network.ip;
+  }
+
+  async bridgeHosts(): Promise<void> {
+    for (const host of this.#network.machines)
+      await ip(host.name, [
+        "link add br0 up type bridge",
+        "link set eth0 master br0",
+        "addr flush dev eth0",
+        `addr add ${host.ip}/24 dev br0`,
+      ]);
+  }
+
+  /** Makes names resolve to real addresses in all containers, as the DNS of Compose does. */
+  publish(names: readonly { readonly name: string; readonly ip: string }[]): void {
+    const lines = [{ name: "localhost", ip: "127.0.0.1" }, ...names];
+    writeFileSync(
+      join(this.#folder, "hosts"),
+      lines.map((one) => `${one.ip} ${one.name}\n`).join(""),
+    );
+  }
+
+  /** @param place counts through the hosts */
+  async create(name: string, place: number): Promise<Container> {
+    const host = place % HOSTS;
+    const { name: machine } = this.#network.machines[host] as Machine;
+    const number = FIRST_ADDRESS + this.#namespaces.length;
+    const namespace = `${machine}c${number}`;
+    const address = this.ip.replace(/\d+$/, String(number));
+    this.#namespaces.push(namespace);
+    await ip(machine, [
+      `netns add ${namespace}`,
+      `link add c${number} type veth peer name eth0 netns ${namespace}`,
+      `link set c${number} master br0 up`,
+    ]);
+    await ip(namespace, [`addr add ${address}/24 dev eth0`, "link set eth0 up", "link set lo up"]);
+    const within = (capabilities: readonly string[] = []) =>
+      this.#within(namespace, name, capabilities);
+    return { name, ip: address, host, within };
+  }
+
+  #within(namespace: string, name: string, capabilities: readonly string[]): string[] {
+    const kept = ["-all", ...capabilities.map((one) => `+${one}`)].join();
+    const prepare = [
+      `hostname ${name}`,
+      "mount -t tmpfs tmpfs /dev/shm",
+      "mount --bind hosts /etc/hosts",
+      'mount --bind "$0" node_modules',
+      'exec "$@"',
+    ];
+    return [
+      ...["ip", "netns", "exec", namespace, "unshare", "--uts", "--ipc"],
+      ...["env", "--chdir", this.#folder],
+      ...["sh", "-c", prepare.join(" && "), NODE_MODULES],
+      ...["setpriv", `--reuid=${USER_ID}`, `--regid=${USER_ID}`, "--clear-groups"],
+      ...[`--inh-caps=${kept}`, `--ambient-caps=${kept}`, `--bounding-set=${kept}`],
+      ...["env", "-i", ...this.#variables],
+    ];
+  }
+}
+
+async function ip(namespace: string, commands: readonly string[]): Promise<void> {
+  for (const command of commands) {
+    const words = command.split(" ");
+    await run("ip", words[0] === "netns" ? words : ["-n", namespace, ...words]);
+  }
+}
+
+/** Runs a command in a container to its end. @returns all its output, whatever its exit code */
+export async function outputOf(container: Container, command: readonly string[]): Promise<string> {
+  const [program = "", ...args] = [...container.within(), ...command];
+  const { stdout, stderr } = await run(program, args).catch(
+    (error: { stdout: string; stderr: string }) => error,
+  );
+  return stdout + stderr;
+}

@@ -1,0 +1,61 @@
+import { execFile } from "node:child_process";
+import { mkdir } from "node:fs/promises";
+import { tmpdir, userInfo } from "node:os";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { findPostgres } from "../../support/postgres.ts";
+import { MAIN } from "../../support/weir-process.ts";
+import { condaProgram } from "../harness/conda-program.ts";
+import { buildGo } from "../harness/grpc-programs.ts";
+import { javaProgram } from "../harness/java-program.ts";
+import { pythonWith } from "../harness/python-packages.ts";
+
+const run = promisify(execFile);
+
+const SOURCES = fileURLToPath(new URL("programs", import.meta.url));
+const GO_MODULE = fileURLToPath(new URL("../grpc/programs", import.meta.url));
+
+/** Kept for the next run. */
+const BUILDS = join(tmpdir(), `weir-application-${userInfo().uid}`);
+
+/** Exact versions, so that a run tells of Weir and not of what was published today. */
+const PYTHON_PACKAGES = [
+  ...["grpcio==1.86.1", "typing-extensions==4.16.0", "requests==2.34.2", "urllib3==2.8.1"],
+  ...["idna==3.22", "certifi==2026.10.19.post1", "charset-normalizer==3.5.3"],
+];
+
+/**
+ * Copies Weir and the application's programs into a folder, since an ordinary user can read none of their builds.
+ * @returns the variables that find them @throws Error that names a missing tool
+ */
+export async function install(folder: string): Promise<string[]> {
+  const postgres = findPostgres();
+  if (postgres === undefined)
+    throw new Error("PostgreSQL is not installed; try: apt-get install postgresql");
+  const python = join(BUILDS, "python");
+  const [go, [, , classPath = ""], redis] = await Promise.all([
+    buildGo(GO_MODULE, "caller", join(SOURCES, "caller.go")),
+    javaProgram(SOURCES, BUILDS, "Caller"),
+    condaProgram("redis-server", "7.2.11"),
+    pythonWith(python, PYTHON_PACKAGES, "import grpc, requests"),
+  ]);
+  await mkdir(join(folder, "bin"));
+  await mkdir(join(folder, "node_modules"));
+  const copies = {
+    programs: SOURCES,
+    weir: join(MAIN, "../../../.."),
+    "bin/node": process.execPath,
+    "bin/caller": go,
+    java: classPath.split(":")[0] ?? "",
+    python,
+  };
+  for (const [name, source] of Object.entries(copies))
+    await run("cp", ["-rL", source, join(folder, name)]);
+  await run("chmod", ["-R", "a+rX", folder]);
+  return [
+    `PATH=${folder}/bin:${postgres}:${dirname(redis)}:/usr/local/bin:/usr/bin:/bin`,
+    `PYTHONPATH=${folder}/python`,
+    `CLASSPATH=${folder}/java:${folder}/java/*`,
+  ];
+}

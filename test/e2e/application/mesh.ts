@@ -1,0 +1,84 @@
+import { chown, mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { freePort } from "../../support/free-port.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import type { Stage, Started } from "../harness/stage.ts";
+import { type Container, Containers, USER_ID } from "./containers.ts";
+import { install } from "./install.ts";
+
+/** Only ends a hang: many programs start side by side. */
+export const PATIENCE_MS = 180_000;
+
+/** Each instance has data of its own, and is told its name. */
+const POSTGRES = [
+  'initdb -D "$0" -U shop --auth=trust --no-sync --locale=C >/dev/null',
+  'echo "host all all all trust" >> "$0/pg_hba.conf"',
+  'exec postgres -D "$0" -h "*" -k "" -F --cluster_name="$(hostname)"',
+].join(" && ");
+const REDIS = 'exec redis-server --protected-mode no --save "" --dbfilename "$(hostname)"';
+
+/** What the callers call. All listen on every address of their container. */
+export const SERVICES = {
+  orders: { port: 8080, protocol: "grpc", command: "exec node programs/service.mjs orders" },
+  catalog: { port: 8080, protocol: "http1", command: "exec node programs/service.mjs catalog" },
+  postgres: { port: 5432, protocol: "tcp", command: POSTGRES },
+  redis: { port: 6379, protocol: "tcp", command: REDIS },
+} as const;
+
+export type Service = keyof typeof SERVICES;
+
+/** A strict mesh, and the hosts of its programs. */
+export interface Mesh {
+  readonly stage: Stage;
+  readonly containers: Containers;
+  /** Runs a command as the operator. @returns its output */
+  weir(...args: string[]): Promise<string>;
+  /** Starts `weir agent ARGS` with an identity. It has NET_ADMIN if ARGS has `--capture`, and no other capability. */
+  agent(
+    container: Container,
+    identity: string,
+    args: readonly string[],
+    variables?: readonly string[],
+  ): Promise<Started>;
+}
+
+/** Installs the programs, and starts the control plane on the run's own machine. */
+export async function startMesh(stage: Stage): Promise<Mesh> {
+  const found = await install(stage.directory);
+  const state = join(stage.directory, "state");
+  await mkdir(state);
+  await chown(state, USER_ID, USER_ID);
+  const containers = new Containers(stage, [...found, `TMPDIR=${state}`]);
+  await containers.bridgeHosts();
+  const weir = await startServer(stage, `${containers.ip}:${await freePort()}`);
+  const tokens = new Map<string, Promise<string>>();
+  const agent: Mesh["agent"] = async ({ name, within }, identity, args, variables = []) => {
+    const token =
+      tokens.get(identity) ?? weir("token", "create", "--service", identity, "--uses", "8");
+    tokens.set(identity, token);
+    return stage.foreign(name, [
+      ...within(args.includes("--capture") ? ["net_admin"] : []),
+      ...[...variables, `WEIR_JOIN=${(await token).trim()}`],
+      ...["node", "weir/dist/apps/cli/main.js", "agent", "--state-dir", `state/${name}`],
+      // On a busy machine, a handshake may take longer than the default.
+      ...["--timeouts-connect", "10s", ...args],
+    ]);
+  };
+  return { stage, containers, weir, agent };
+}
+
+async function startServer(stage: Stage, address: string): Promise<Mesh["weir"]> {
+  const run = async (...args: string[]): Promise<string> => {
+    const { exit, stdout, stderr } = await stage.command([...args, "--identity", "operator"]);
+    if (exit !== 0) throw new Error(`weir ${args.join(" ")} ended with ${exit}: ${stderr}`);
+    return stdout;
+  };
+  await run("init", "--state-dir", "server");
+  stage.weir("server", [
+    ...["server", "--state-dir", "server", "--require-ca", "--settle-after", "0s"],
+    ...["--listen", address, "--advertise", address, "--admin", "127.0.0.1:0"],
+  ]);
+  const weir = (...args: string[]): Promise<string> => run(...args, "--server", address);
+  await waitUntil("the mesh is strict", PATIENCE_MS, () => weir("security", "strict"));
+  return weir;
+}
