@@ -39,6 +39,9 @@ export interface ParsedSettings<T> {
   readonly placeOf: (path: readonly PropertyKey[]) => string;
 }
 
+/** Variables of the commands that replace a setting's default. It still counts as one, so a token's address comes first. */
+const STAND_INS: Readonly<Record<string, string>> = { controlPlane: "WEIR_SERVER" };
+
 /** The value of a flag or variable, and its name. */
 interface Given {
   readonly value: unknown;
@@ -56,10 +59,16 @@ export function parseSettings<T>(schema: z.ZodType<T>, raw: RawSettings): Parsed
   const file = raw.file && ("values" in raw.file ? raw.file : readSettingsFile(raw.file, schema));
   const leaves = leavesOf(schema);
   const merged = structuredClone(file?.values ?? {}) as Record<string, unknown>;
-  const places = new Map<string, string>();
+  const [places, standIns] = [new Map<string, string>(), new Map<string, string>()];
   for (const leaf of leaves) {
     const given = givenOf(leaf, raw);
-    if (given === undefined) continue;
+    if (given === undefined) {
+      const name = STAND_INS[leaf.path.join(".")] ?? "";
+      if (!raw.env[name] || valueAt(merged, leaf.path) !== undefined) continue;
+      standIns.set(leaf.path.join("."), name);
+      put(merged, leaf.path, typed(raw.env[name], leaf));
+      continue;
+    }
     places.set(leaf.path.join("."), given.source);
     put(merged, leaf.path, given.value);
   }
@@ -74,11 +83,12 @@ export function parseSettings<T>(schema: z.ZodType<T>, raw: RawSettings): Parsed
   const strict =
     schema instanceof z.ZodObject ? (schema.strict() as unknown as z.ZodType<T>) : schema;
   const result = strict.safeParse(merged);
-  if (!result.success) throw settingsError(violationsOf(schema, result.error), placeOf);
+  const sourceOf = (path: readonly PropertyKey[]) => standIns.get(String(path[0])) ?? placeOf(path);
+  if (!result.success) throw settingsError(violationsOf(schema, result.error), sourceOf);
   const sources = leaves.map(({ path }) => {
     const isSaid = valueAt(merged, path) !== undefined;
     const value = withoutSecrets(valueAt(result.data, path));
-    return { name: path.join("."), value, source: isSaid ? placeOf(path) : "default" };
+    return { name: path.join("."), value, source: isSaid ? sourceOf(path) : "default" };
   });
   return { settings: result.data, sources, placeOf };
 }

@@ -363,3 +363,25 @@ test("an instance in a file is named by its host and port, unless it has an id",
     "7",
   ]);
 });
+
+test("WEIR_SERVER replaces the default control plane, and nothing else", () => {
+  const env = { WEIR_SERVER: "cp:7500" };
+  const config = agentConfigFrom({ flags: {}, env });
+  expect(config).toMatchObject({ controlPlane: ["cp:7500"], isControlPlaneDefault: true });
+  expect(config.sources).toContainEqual({
+    name: "controlPlane",
+    value: ["cp:7500"],
+    source: "WEIR_SERVER",
+  });
+  const fileText = "controlPlane: [own:1]";
+  expect(agentConfigFrom({ flags: {}, env, fileText }).controlPlane).toEqual(["own:1"]);
+  expect(() => agentConfigFrom({ flags: {}, env: { WEIR_SERVER: "cp" } })).toThrow(
+    "WEIR_SERVER: controlPlane",
+  );
+});
+
+test("the default that the help shows for the endpoints of a pool is accepted", () => {
+  const poolOf = (poolMaxEndpoints: string) =>
+    agentConfigFrom({ flags: { poolMaxEndpoints }, env: {} }).pool;
+  expect([poolOf("all").maxEndpoints, poolOf("20").maxEndpoints]).toEqual([undefined, 20]);
+});

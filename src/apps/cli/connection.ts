@@ -102,15 +102,14 @@ export async function withApi<T>(
 /** The addresses of the control plane, from flag, variable, identity or default. @throws UsageError */
 export function serversOf(context: CliContext, options: AccessOptions): readonly string[] {
   if (options.server !== undefined) return options.server;
-  const fromEnv = context.env["WEIR_SERVER"];
-  if (fromEnv === undefined || fromEnv === "") {
-    const joined = context.joinedServers(accessOf(context, options));
-    return joined.length > 0 ? joined : [DEFAULT_SERVER];
-  }
+  const name = context.env["WEIR_SERVER"] ? "WEIR_SERVER" : "WEIR_CONTROL_PLANE";
+  const joined = name === "WEIR_SERVER" ? [] : context.joinedServers(accessOf(context, options));
+  if (joined.length > 0) return joined;
+  const fromEnv = context.env[name] || DEFAULT_SERVER;
   try {
     return parseServers(fromEnv);
   } catch {
-    throw new UsageError(`WEIR_SERVER is "${fromEnv}"; write HOST:PORT like ${DEFAULT_SERVER}`);
+    throw new UsageError(`${name} is "${fromEnv}"; write HOST:PORT like ${DEFAULT_SERVER}`);
   }
 }
 

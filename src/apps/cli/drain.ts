@@ -1,6 +1,6 @@
-import { type Command, InvalidArgumentError } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { counted } from "../../core/model/counted.ts";
-import { formatDuration, parseDuration } from "../../core/model/duration-text.ts";
+import { durationText, formatDuration, parseDuration } from "../../core/model/duration-text.ts";
 import type { LeaseName } from "../../ports/attach-source.ts";
 import type { DrainReport, PendingDrain } from "../../ports/control-plane-api.ts";
 import { type ConnectionOptions, serviceOf, withApi, withConnection } from "./connection.ts";
@@ -30,11 +30,13 @@ const PENDING_COLUMNS: readonly Column<PendingDrain>[] = [
 /** `weir drain SERVICE INSTANCE`: ends with SAFE when the process may be killed. */
 export function defineDrain(command: Command, context: CliContext, verdict: Verdict): void {
   withInstance(command)
-    .option(
-      "--deadline <duration>",
-      "how long to wait for agents, at most 10m; 0 does not wait",
-      parseDeadline,
-      DEFAULT_DEADLINE_MS,
+    .addOption(
+      new Option(
+        "--deadline <duration>",
+        "how long to wait for agents, at most 10m; 0 does not wait",
+      )
+        .argParser(parseDeadline)
+        .default(DEFAULT_DEADLINE_MS, durationText(DEFAULT_DEADLINE_MS)),
     )
     .action(async (service: string, instanceId: string, options: DrainOptions) => {
       const lease = leaseOf(context, options, service, instanceId);

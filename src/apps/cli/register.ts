@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { AUTO, ownAddress } from "../../client/own-address.ts";
 import { readBalancing } from "../../core/balancing/balancing.ts";
 import { POLICY_NAMES } from "../../core/balancing/policy.ts";
-import { formatDuration, parseDuration } from "../../core/model/duration-text.ts";
+import { durationText, formatDuration, parseDuration } from "../../core/model/duration-text.ts";
 import {
   DEFAULT_WEIGHT,
   formatAddress,
@@ -63,7 +63,11 @@ export function defineRegister(command: Command, context: CliContext, verdict: V
     .addOption(
       new Option("--protocol <name>", "protocol of the port").choices(PROTOCOLS).default("http1"),
     )
-    .option("--lease <duration>", "removed after this silence", parseLease, DEFAULT_LEASE_MS)
+    .addOption(
+      new Option("--lease <duration>", "removed after this silence")
+        .argParser(parseLease)
+        .default(DEFAULT_LEASE_MS, durationText(DEFAULT_LEASE_MS)),
+    )
     .option("--once", "register and exit; the lease ends unless something renews it")
     .action(async (text: string, address: string, options: RegisterOptions) => {
       const where = await withOwnAddress(context, options, address);

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { SettingSource } from "../../config/parse-settings.ts";
-import { setting } from "../../config/setting.ts";
+import { namesOf, setting } from "../../config/setting.ts";
+import { DOOR_NAMES } from "../../core/model/door.ts";
 import { type AgentConfig, agentConfigFrom, SCHEMAS } from "../agent/config.ts";
 import {
   type ServerConfig,
@@ -51,43 +52,26 @@ export const devSchema = z.object({
 
 /** @throws MeshError INVALID_ARGUMENT */
 export function devConfigFrom({ flags, env, file }: DevConfigInput): DevConfig {
-  const {
-    serverListen,
-    serverAdmin,
-    dns,
-    consul,
-    eureka,
-    nacos,
-    nacosHttp,
-    stateDir,
-    settleAfter,
-    ...shared
-  } = flags;
-  const { tokenFile, insecure, ...agentFlags } = shared;
-  const logFormat = flags["logFormat"] ?? env["WEIR_LOG_FORMAT"];
-  const tokens = tokenFile ?? env["WEIR_TOKEN_FILE"];
-  const folder = stateDir ?? env["WEIR_STATE_DIR"] ?? DEFAULT_STATE_DIR;
+  const given = (name: string): unknown =>
+    flags[name] ?? (env[namesOf([name]).variable] || undefined);
+  const { insecure } = flags;
+  const [tokens, folder] = [given("tokenFile"), given("stateDir") ?? DEFAULT_STATE_DIR];
   const server = serverConfigFrom({
     flags: {
-      listen: serverListen,
-      admin: serverAdmin,
-      dns: dns ?? (env["WEIR_DNS"] || undefined),
-      consul: consul ?? (env["WEIR_CONSUL"] || undefined),
-      eureka: eureka ?? (env["WEIR_EUREKA"] || undefined),
-      nacos: nacos ?? (env["WEIR_NACOS"] || undefined),
-      nacosHttp: nacosHttp ?? (env["WEIR_NACOS_HTTP"] || undefined),
+      ...Object.fromEntries([...DOOR_NAMES, "logFormat"].map((name) => [name, given(name)])),
+      listen: given("serverListen"),
+      admin: given("serverAdmin"),
       stateDir: `${folder}/server`,
-      settleAfter: settleAfter ?? SETTLE_AFTER,
+      settleAfter: given("settleAfter") ?? SETTLE_AFTER,
       tokenFile: tokens,
       insecure,
-      logFormat: logFormat === "" ? undefined : logFormat,
     },
     // Variables such as WEIR_LISTEN apply to the agent only: two programs cannot share a port.
     env: {},
   });
   const agent = agentConfigFrom({
     flags: {
-      ...agentFlags,
+      ...flags,
       stateDir: `${folder}/agent`,
       controlPlane: server.settings.listen,
       tokenFile: tokens,

@@ -25,7 +25,12 @@ export interface RunningDev {
 
 /** Starts a control plane, then an agent that uses it. When the agent cannot start, the control plane is stopped too. */
 export async function runDev(config: DevConfig, softwareVersion: string): Promise<RunningDev> {
-  const server = await runServer(config.server, softwareVersion);
+  const server = await runServer(config.server, softwareVersion).catch((error: unknown) => {
+    // Here those two flags are the agent's.
+    if (error instanceof Error)
+      error.message = error.message.replace(/ with --(listen|admin)/, " with --server-$1");
+    throw error;
+  });
   try {
     // With port 0, the address is known only once the server runs.
     const agent = await runAgent(

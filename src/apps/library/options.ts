@@ -73,7 +73,9 @@ export function meshConfigFrom(
   const unset = Object.entries(VARIABLES).filter(([name]) => values[name] === undefined);
   const parsed = parseSettings(meshSchema, {
     flags: {},
-    env: Object.fromEntries(unset.map(([, variable]) => [variable, env[variable]])),
+    env: Object.fromEntries(
+      [...unset.map(([, variable]) => variable), "WEIR_SERVER"].map((name) => [name, env[name]]),
+    ),
     file: { values, placeOf: () => "Mesh.connect" },
   });
   const given = withTokenAddresses(parsed.settings, parsed.placeOf(["controlPlane"]) === "default");

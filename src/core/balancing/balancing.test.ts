@@ -11,6 +11,10 @@ test.each([
     { policy: "adaptive", session: "cookie:cart", sessionDrainMs: 600_000 },
   ],
   [
+    "random?session=cookie:a&sessionDrain=1m30s",
+    { policy: "random", session: "cookie:a", sessionDrainMs: 90_000 },
+  ],
+  [
     "random?sessionDrain=30s&session=header:x-home",
     { policy: "random", session: "header:x-home", sessionDrainMs: 30_000 },
   ],

@@ -1,3 +1,4 @@
+import { parseDuration } from "../model/duration-text.ts";
 import { echo } from "../model/text.ts";
 import { isPolicyName, POLICY_NAMES, type PolicyName } from "./policy.ts";
 
@@ -33,8 +34,6 @@ const FIELD = /^(header|cookie):[!#$%'*+\-.^_`|~0-9A-Za-z]{1,64}$/;
 /** No valid text is longer. */
 export const MAX_BALANCING_CHARACTERS = 256;
 
-const UNITS_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000 };
-
 /** Longer than most sessions, and short enough for a timer. */
 const MAX_SESSION_DRAIN_MS = 24 * 3_600_000;
 
@@ -50,8 +49,7 @@ const PARAMETERS: Readonly<Record<string, Parameter>> = {
   session: (value) =>
     FIELD.test(value) ? { session: value } : "is not cookie:NAME or header:NAME",
   sessionDrain: (value) => {
-    const [, figure, unit = ""] = /^(\d{1,5})([smh])$/.exec(value) ?? [];
-    const sessionDrainMs = Number(figure) * (UNITS_MS[unit] ?? 0);
+    const sessionDrainMs = Math.round(parseDuration(value) ?? Number.NaN);
     return sessionDrainMs <= MAX_SESSION_DRAIN_MS
       ? { sessionDrainMs }
       : "is not a time up to 24h; write 30s, 10m or 1h";

@@ -83,6 +83,12 @@ describe("the address of the control plane", () => {
       because: "the environment names it",
     },
     {
+      line: "services",
+      env: { WEIR_CONTROL_PLANE: "c:3" },
+      address: "c:3",
+      because: "that of agents does",
+    },
+    {
       line: "services --server b:2",
       env: { WEIR_SERVER: "a:1" },
       address: "b:2",
