@@ -34,3 +34,35 @@ test("requests for the findings within five seconds share one check", async () =
   clock.advance(5_001);
   expect(await ids()).not.toContain("single-instance");
 });
+
+test("a service that fails stays so while it is not called, and recovers by successes", () => {
+  const { clock, plane } = aPlane();
+  const collector = new AlarmCollector(plane);
+  const failedAfter = (succeeded: number, failed: number): number | undefined => {
+    const endpoints = [
+      {
+        id: "a",
+        succeeded,
+        failed,
+        cancelled: 0,
+        inFlight: 0,
+        ejectedBy: 0,
+        latency: [6],
+        latencySumMs: 6,
+      },
+    ];
+    plane.traffic.reported({
+      namespace: "default",
+      service: "orders",
+      source: "",
+      endpoints,
+      retries: 0,
+      unavailable: 0,
+    });
+    clock.advance(2_000);
+    collector.facts([], []).services?.[0]?.measured;
+    clock.advance(30_000);
+    return collector.facts([], []).services?.[0]?.measured?.failed;
+  };
+  expect([failedAfter(0, 6), failedAfter(6, 0)]).toEqual([6, 0]);
+});

@@ -28,6 +28,7 @@ export interface WatchedPlane extends JudgedPlane {
 export class AlarmCollector {
   readonly #plane: WatchedPlane;
   readonly #drainingSinceMs = new Map<ServiceKey, number>();
+  readonly #failing = new Set<ServiceKey>();
 
   constructor(plane: WatchedPlane) {
     this.#plane = plane;
@@ -63,16 +64,15 @@ export class AlarmCollector {
   #measurer(frozen: ReadonlySet<string>, nowMs: number) {
     const { replica, traffic } = this.#plane;
     const figures = new Map(traffic.book.services(nowMs).map((one) => [one.key, one]));
-    for (const key of this.#drainingSinceMs.keys()) {
-      if (!replica.registry.services.has(key)) this.#drainingSinceMs.delete(key);
-    }
+    for (const known of [this.#drainingSinceMs, this.#failing])
+      for (const key of known.keys()) if (!replica.registry.services.has(key)) known.delete(key);
     return ({ key, states }: RegisteredService): ServiceMeasures => {
       const isFrozen = frozen.has("fleet") || frozen.has(key);
       const { perSecond, failedShare, p99Ms } = figures.get(key) ?? NO_TRAFFIC;
       return {
         usableCount: states.healthy + states.draining + (isFrozen ? states.suspect : 0),
         isMuted: this.#isMuted(key, states.draining > 0, nowMs),
-        ...(failedShare > 0 ? this.#lastMinutes(key, nowMs) : NONE_FAILS),
+        ...(failedShare > 0 || this.#failing.has(key) ? this.#lastMinutes(key, nowMs) : NONE_FAILS),
         perSecond,
         p99Ms,
       };
@@ -89,18 +89,20 @@ export class AlarmCollector {
     return nowMs - sinceMs < DRAIN_MUTES_MS;
   }
 
-  /** Steps are seconds, so rates are counts. */
+  /** Steps are seconds, so rates are counts. A pause is no recovery: a service that is rarely called may fail every time. */
   #lastMinutes(key: ServiceKey, nowMs: number): Pick<ServiceMeasures, "ended" | "failed"> {
-    let [ended, failed, failedAtMs] = [0, 0, Number.NEGATIVE_INFINITY];
-    for (const { atMs, perSecond, failedShare } of this.#plane.traffic.book.history(
-      key,
-      "fine",
-      nowMs,
-    )) {
+    let [ended, failed, failedAtMs, calledAtMs] = [0, 0, Number.NEGATIVE_INFINITY, 0];
+    const steps = this.#plane.traffic.book.history(key, "fine", nowMs);
+    for (const { atMs, perSecond, failedShare } of steps) {
       ended += perSecond;
       failed += perSecond * failedShare;
+      if (perSecond > 0) calledAtMs = atMs;
       if (failedShare > 0) failedAtMs = atMs;
     }
-    return nowMs - failedAtMs > STILL_FAILS_MS ? NONE_FAILS : { ended, failed };
+    const hasRecovered =
+      failed === 0 || (calledAtMs > failedAtMs && nowMs - failedAtMs > STILL_FAILS_MS);
+    if (hasRecovered) this.#failing.delete(key);
+    else this.#failing.add(key);
+    return hasRecovered ? NONE_FAILS : { ended, failed };
   }
 }
