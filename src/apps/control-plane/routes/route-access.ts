@@ -23,6 +23,8 @@ import {
   emptyBackends,
   healthyCount,
   ignoredParts,
+  isTcpOnly,
+  skippedByTcp,
   unreachable,
 } from "./core/review.ts";
 import type { RouteService } from "./ports/route-service.ts";
@@ -72,6 +74,7 @@ export function routeAccess(
       const warnings = [
         ...ignoredParts(rules, xds.clientsOf(service)),
         ...unreachable(rules),
+        ...skippedByTcp(rules, endpointsOf),
         ...emptyBackends(rules, endpointsOf),
       ];
       const more =
@@ -111,7 +114,7 @@ function explained(
   const decision = decide(
     rules,
     request,
-    { path, strippedPrefix: "" },
+    isTcpOnly(endpointsOf(service)) ? undefined : { path, strippedPrefix: "" },
     {
       // The first backend that can serve: only a sticky split has one answer.
       random: () => 1,

@@ -8,6 +8,7 @@ import { fencesIn } from "../../../../test/support/text-fences.ts";
 import { registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { resourceKey } from "../../../core/resources/resource.ts";
+import { ExplainRouteRequest } from "../../../gen/weir/v1/route.ts";
 import { DEFAULT_PLAN } from "../rollouts/core/rollout.ts";
 import type { ControlPlane } from "../start.ts";
 
@@ -150,4 +151,17 @@ test("only a Route with later fields waits for a replica that does not know them
 
 test.each([...fencesIn("docs/routes.md", "route")])("the example %s is valid", async (_, text) => {
   await expect(apply(withOrders().plane, parse(text).spec)).resolves.toHaveLength(1);
+});
+
+test("rules of a service that takes only TCP get a warning, and explain no connection", async () => {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock);
+  registerOrders(plane, 1, { ports: [{ name: "db", port: 5432, protocol: "tcp" }] });
+  clock.advance(10);
+  const spec = { rules: [{ name: "all", timeout: "1s" }] };
+  const { warnings } = plane.access.routes.review(ME, ORDERS, JSON.stringify(spec));
+  expect(warnings).toEqual([expect.stringContaining("do not apply to TCP connections")]);
+  await apply(plane, spec);
+  const asked = ExplainRouteRequest.decode(new Uint8Array());
+  expect(plane.access.routes.explain(ME, ORDERS, asked).steps).toMatchObject([{ rule: "default" }]);
 });

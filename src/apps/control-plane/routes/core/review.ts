@@ -39,6 +39,21 @@ export function unreachable({ index }: ServiceRules): string[] {
   });
 }
 
+/** Whether all that reaches these instances is connections, which no rule takes. */
+export function isTcpOnly(endpoints: readonly Endpoint[] = []): boolean {
+  return (
+    endpoints.length > 0 &&
+    endpoints.every(({ ports }) => ports.every(({ protocol }) => protocol === "tcp"))
+  );
+}
+
+export function skippedByTcp({ index, service }: ServiceRules, endpointsOf: EndpointsOf): string[] {
+  if (index.matches.length === 0 || !isTcpOnly(endpointsOf(service))) return [];
+  return [
+    "its rules do not apply to TCP connections, and all its instances have the protocol tcp; only `backends` beside them count",
+  ];
+}
+
 function implies(narrow: Condition, wide: Condition): boolean {
   if (narrow.source !== wide.source || narrow.name !== wide.name) return false;
   const { exact, prefix, regex, present } = narrow.text;
