@@ -39,7 +39,7 @@ export async function withInboundAddress(
   // A program with the mark in its own metadata takes mutual TLS itself.
   const staysDirect = isDirect || instance.address.kind === "unix" || speaksMeshTls(instance);
   let placed = local;
-  if (inbound === AUTO) placed = await atOwnAddress(local, "auto", around);
+  if (inbound === AUTO) placed = await atOwnAddress(local, around);
   else if (inbound === undefined && around.isJoined && !staysDirect)
     placed = await byDefault(local, around);
   if (!around.isJoined || placed.inbound === undefined) return placed;
@@ -60,21 +60,21 @@ async function byDefault(
     ...(isElsewhere && { addressChoice: "default" }),
   };
   // Without a route the address is chosen later, as for an instance without an inbound port.
-  return atOwnAddress(behind, behind.addressChoice ?? "default", around).catch(() => ({
+  return atOwnAddress(behind, around).catch(() => ({
     ...behind,
     inbound: "0.0.0.0:0",
   }));
 }
 
+/** Loopback only where the control plane is reached there: a secured one refuses it from any other address. */
 async function atOwnAddress(
   local: InboundInstance,
-  choice: NonNullable<LocalInstance["addressChoice"]>,
   { controlPlanes, network }: InboundSurroundings,
 ): Promise<InboundInstance> {
   const { addressChoice, ...given } = local;
   if (addressChoice === undefined)
     return { ...local, inbound: `${listenHost(local.instance.address, network)}:0` };
-  const address = { kind: "ip", value: await ownAddress(choice, controlPlanes, network) } as const;
+  const address = { kind: "ip", value: await ownAddress("auto", controlPlanes, network) } as const;
   return {
     ...given,
     instance: { ...local.instance, address },

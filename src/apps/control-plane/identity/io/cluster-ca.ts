@@ -1,7 +1,10 @@
 import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
 import { isAccountHolder } from "../../../../core/identity/token-text.ts";
 import type { CaFacts } from "../../../../core/identity/trust.ts";
+import { hostOf } from "../../../../core/model/host-port.ts";
+import { isThisMachine } from "../../../../core/model/loopback.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { systemNetwork } from "../../../../io/local-network.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
@@ -139,7 +142,7 @@ export class ClusterCa {
   /** Records a member that joined without a record: by `weir init`, or before a backup or an upgrade. */
   noteHolder({ name, peer, holder = "", services = [] }: Principal): void {
     if (holder.includes("."))
-      this.#sharedHolders.seen(holder, peer.slice(0, peer.lastIndexOf(":")), this.#clock.nowMs());
+      this.#sharedHolders.seen(holder, machineOf(peer), this.#clock.nowMs());
     const { role = "replica", name: own = "" } = parseSpiffeId(name) ?? {};
     const { authority } = this.shared.current;
     if (role === "replica" || !holder.includes(".") || isAccountHolder(holder)) return;
@@ -289,4 +292,10 @@ export class ClusterCa {
         ended(job !== "certificate" && error instanceof MeshError ? "" : error.message),
     );
   }
+}
+
+/** A caller on this machine may come from any of its addresses. */
+function machineOf(peer: string): string {
+  const host = hostOf(peer).replace(/^::ffff:/, "");
+  return isThisMachine(host) || systemNetwork.has(host) ? "" : host;
 }
