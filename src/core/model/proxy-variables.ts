@@ -43,13 +43,42 @@ export function proxyVariables(
     ...excepted,
   };
   if (!takesTls || FOR_TLS.some((name) => env[name] !== undefined)) return plain;
-  const hasJavaProxy = JAVA_PROXY.test(
-    [...command, ...JAVA_OPTIONS.map((name) => env[name])].join(" "),
-  );
+  const hasJavaProxy = JAVA_PROXY.test(javaOptionsOf(env, command));
   const java = [env[javaVariable] || [], javaProperties(agentUrl, excepted.no_proxy)]
     .flat()
     .join(" ");
   return { ...plain, https_proxy: agentUrl, ...(!hasJavaProxy && { [javaVariable]: java }) };
+}
+
+/**
+ * Sends the calls to these names past proxies that are not the agent, and know nothing of the mesh.
+ * @returns the variables, and what the user must do
+ */
+export function pastOtherProxies(
+  env: Environment,
+  names: readonly string[],
+  command: readonly string[],
+): { variables: Record<string, string>; advice: string | undefined } {
+  const options = javaOptionsOf(env, command);
+  const variables = exceptions(env, names);
+  if (!JAVA_PROXY.test(options)) return { variables, advice: undefined };
+  const list = names.join("|");
+  if (options.includes("nonProxyHosts")) {
+    const isListed = names.some((name) => options.split(/[=|\s"']/).includes(name));
+    return {
+      variables,
+      advice: isListed
+        ? undefined
+        : `Java has a proxy of its own: add ${list} to its -Dhttp.nonProxyHosts, or calls to upstreams go there`,
+    };
+  }
+  const java =
+    `${env["JAVA_TOOL_OPTIONS"] ?? ""} -Dhttp.nonProxyHosts=localhost|127.*|[::1]|${list}`.trim();
+  return { variables: { ...variables, JAVA_TOOL_OPTIONS: java }, advice: undefined };
+}
+
+function javaOptionsOf(env: Environment, command: readonly string[]): string {
+  return [...command, ...JAVA_OPTIONS.map((name) => env[name])].join(" ");
 }
 
 /** `no_proxy` in both spellings, with further hosts. */

@@ -210,3 +210,12 @@ test.skipIf(!hasNftables)(
     );
   },
 );
+
+test.skipIf(!hasNftables)("capture outlasts a reload of the firewall [full]", () => {
+  const program = "nft flush ruleset; until nft list tables | grep weir_; do sleep 0.2; done";
+  const script = `ip link set lo up; ${process.execPath} ${MAIN} agent --capture -- sh -c '${program}'`;
+  const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
+  expect(spawnSync("unshare", ["-rn", "sh", "-c", script], options).stdout).toContain(
+    "table inet weir_",
+  );
+});

@@ -15,8 +15,8 @@ import { listen } from "../../../io/listener/listen.ts";
 import type { UpstreamPort } from "../../../io/proxy/proxy-listener.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { AgentConfig } from "../config.ts";
-import { captureRules } from "./core/capture-rules.ts";
-import { capture, defaultGateways } from "./io/capture.ts";
+import { type CaptureRules, captureRules } from "./core/capture-rules.ts";
+import { capture, defaultGateways, keepCaptured } from "./io/capture.ts";
 
 /** The declared upstreams of a running agent. */
 export interface OpenUpstreams {
@@ -24,6 +24,8 @@ export interface OpenUpstreams {
   readonly ports: readonly UpstreamPort[];
   /** Set when the command needs a hosts file of its own, and can have one. */
   readonly hosts: OwnHosts | undefined;
+  /** The names that lead the command to a listener. */
+  readonly direct: readonly string[];
   stop(): void;
 }
 
@@ -52,7 +54,7 @@ export async function openUpstreams(
       );
     for (const { host, port, problem } of placed)
       if (problem !== undefined) log.warn({}, proxyOnly(`${host}:${port}`, problem));
-    const release = config.capture ? await captureFor(config) : undefined;
+    const release = config.capture ? await keepCaptured(rulesOf(config), log) : undefined;
     const ports = placed.flatMap(({ listen, host, port }) =>
       listen === undefined ? [] : { listen, host: joinHostPort(host, port) },
     );
@@ -60,25 +62,32 @@ export async function openUpstreams(
       hosts?.remove();
       release?.();
     };
-    return { placed, ports, hosts, stop };
+    const direct = placed.flatMap(({ listen, names, address }) =>
+      names.filter(
+        (name) => listen && (hosts !== undefined || placing.hosts.get(name) === address),
+      ),
+    );
+    return { placed, ports, hosts, direct: [...new Set(direct)], stop };
   } catch (error) {
     hosts?.remove();
     throw error;
   }
 }
 
-/** Sets the rules of `--capture`. @returns removes them @throws MeshError */
-export function captureFor(config: AgentConfig): Promise<() => void> {
+/** Sets the rules of `--capture`, and leaves them. @throws MeshError */
+export async function captureFor(config: AgentConfig): Promise<void> {
+  await capture(rulesOf(config));
+}
+
+function rulesOf(config: AgentConfig): CaptureRules {
   const placing = placingOf(config, false);
   const closed = config.instances.filter(({ isPortClosed }) => isPortClosed);
-  return capture(
-    captureRules({
-      salt: placing.salt,
-      upstreams: placeUpstreams(config.upstream, placing),
-      closedPorts: closed.flatMap(({ instance }) => instance.ports.map(({ port }) => port)),
-      allowed: [...config.captureAllow, ...(config.sidecar ? defaultGateways() : [])],
-    }),
-  );
+  return captureRules({
+    salt: placing.salt,
+    upstreams: placeUpstreams(config.upstream, placing),
+    closedPorts: closed.flatMap(({ instance }) => instance.ports.map(({ port }) => port)),
+    allowed: [...config.captureAllow, ...(config.sidecar ? defaultGateways() : [])],
+  });
 }
 
 function placingOf(
@@ -153,7 +162,7 @@ function reportUnresolved(
 
 function proxyOnly(upstream: string, problem: string): string {
   return (
-    `only clients that follow proxy settings can call ${upstream}, because ${problem}. HTTP and gRPC clients do; others get ` +
-    '"network is unreachable". For those, add --capture, or use another port: --upstream SERVICE=127.0.0.1:PORT'
+    `only clients that follow proxy settings can call ${upstream}, because ${problem}. Most HTTP and gRPC clients do, and need nothing else. Others get ` +
+    '"network is unreachable"; for those, add --capture, or use another port: --upstream SERVICE=127.0.0.1:PORT'
   );
 }

@@ -69,8 +69,32 @@ test("upstreams pass a company's proxy by, and one without a listener is refused
   const withOwn = (ownPorts: number[]) => {
     const placing = { salt: "", ownPorts, isCaptured: false };
     const placed = placeUpstreams(readUpstreams(["a=db:5432"], "default").upstreams, placing);
-    return commandEnvironment(company, { ...agent, upstreams: { placed } });
+    return commandEnvironment(company, { ...agent, upstreams: { placed, direct: ["db"] } });
   };
   expect(withOwn([])).toMatchObject({ ...company, no_proxy: "corp,db" });
   expect(() => withOwn([5432])).toThrow(/cannot call db:5432.*--capture/);
+});
+
+test("names with a listener need no proxy, also for a Java that has its own", () => {
+  const upstreams = { placed: [], direct: ["db"] };
+  const warnings: string[] = [];
+  const made = (...command: string[]) =>
+    commandEnvironment({}, { ...agent, upstreams }, command, (text) => warnings.push(text));
+  expect(made()).toMatchObject({
+    no_proxy: expect.stringMatching(/^db,localhost/),
+    JAVA_TOOL_OPTIONS: expect.stringContaining("nonProxyHosts=db|"),
+  });
+  expect(made("-Dhttp.proxyHost=corp")["JAVA_TOOL_OPTIONS"]).toBe(
+    "-Dhttp.nonProxyHosts=localhost|127.*|[::1]|db",
+  );
+  made("-Dhttp.proxyHost=corp", "-Dhttp.nonProxyHosts=a|db");
+  expect(warnings).toEqual([]);
+  made("-Dhttp.proxyHost=corp", "-Dhttp.nonProxyHosts=a");
+  expect(warnings).toEqual([expect.stringContaining("add db to its -Dhttp.nonProxyHosts")]);
+});
+
+test("the agent says when its http_proxy hides an all_proxy", () => {
+  const warnings: string[] = [];
+  commandEnvironment({ all_proxy: "socks5://proxy" }, agent, [], (text) => warnings.push(text));
+  expect(warnings).toEqual([expect.stringContaining("set http_proxy to keep it")]);
 });

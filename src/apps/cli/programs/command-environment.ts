@@ -1,6 +1,6 @@
 import { isLoopback } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { exceptions, proxyVariables } from "../../../core/model/proxy-variables.ts";
+import { pastOtherProxies, proxyVariables } from "../../../core/model/proxy-variables.ts";
 import type { PlacedUpstream } from "../../../core/routing/upstream-places.ts";
 import type { CliContext } from "../context.ts";
 import { type AgentAddresses, scheme } from "./program-lines.ts";
@@ -10,7 +10,9 @@ type Environment = CliContext["env"];
 export interface CommandAgent extends AgentAddresses {
   /** Then it is no proxy of the command, because the variable would have to hold the token. */
   readonly needsToken?: boolean;
-  readonly upstreams?: { readonly placed: readonly PlacedUpstream[] } | undefined;
+  readonly upstreams?:
+    | { readonly placed: readonly PlacedUpstream[]; readonly direct: readonly string[] }
+    | undefined;
 }
 
 /**
@@ -21,6 +23,7 @@ export function commandEnvironment(
   env: Environment,
   agent: CommandAgent,
   command: readonly string[] = [],
+  warn: (text: string) => void = () => undefined,
 ): Environment {
   // An agent that listens on all addresses is reachable on loopback.
   const address = agent.listenAddress
@@ -28,23 +31,26 @@ export function commandEnvironment(
     .replace(/^\[::\]:/, "[::1]:");
   const url = `${scheme(agent)}://${address}`;
   const { WEIR_JOIN: _secret, ...inherited } = env;
-  const placed = agent.upstreams?.placed ?? [];
+  const { placed = [], direct = [] } = agent.upstreams ?? {};
+  const stranded = placed.filter(({ problem }) => problem !== undefined);
+  // Some clients match exceptions by their end alone.
+  const names = direct.filter((name) => !stranded.some(({ host }) => host.endsWith(name)));
+  // A listener keeps the Host that a client has set, which a proxy takes for the destination.
+  const past = names.length === 0 ? undefined : pastOtherProxies(env, names, command);
+  const given = { ...inherited, ...past?.variables };
   // The agent forwards to hosts outside the mesh only for clients on loopback. Few clients can use a proxy over TLS.
   const options = { takesTls: isLoopback(address), command };
-  const proxies = agent.isTls || agent.needsToken ? {} : proxyVariables(env, url, options);
-  const own = { ...inherited, WEIR_AGENT: url, ...proxies };
-  if (placed.length === 0 || "https_proxy" in proxies) return own;
-  const stranded = placed.find(({ problem }) => problem !== undefined);
-  if (stranded !== undefined) throw new MeshError("INVALID_ARGUMENT", unreachable(stranded));
-  // Another proxy knows nothing of the mesh.
-  return {
-    ...own,
-    ...exceptions(
-      own,
-      placed.flatMap(({ names }) => names),
-    ),
-  };
+  const proxies = agent.isTls || agent.needsToken ? {} : proxyVariables(given, url, options);
+  const [first] = stranded;
+  if (first !== undefined && !("JAVA_TOOL_OPTIONS" in proxies))
+    throw new MeshError("INVALID_ARGUMENT", unreachable(first));
+  if (past?.advice !== undefined) warn(past.advice);
+  if ("http_proxy" in proxies && (env["all_proxy"] || env["ALL_PROXY"])) warn(HIDES_ALL_PROXY);
+  return { ...given, WEIR_AGENT: url, ...proxies };
 }
+
+const HIDES_ALL_PROXY =
+  "the agent's http_proxy comes before all_proxy, so plain HTTP to hosts outside the mesh goes past that proxy; set http_proxy to keep it";
 
 function unreachable({ host, port, problem }: PlacedUpstream): string {
   return (

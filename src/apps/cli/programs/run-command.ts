@@ -79,7 +79,7 @@ async function environmentOf(
   running: RunningProgram,
 ) {
   try {
-    return commandEnvironment(context.env, agent, command);
+    return commandEnvironment(context.env, agent, command, (text) => agent.log.warn({}, text));
   } catch (error) {
     await running.stop();
     throw error;

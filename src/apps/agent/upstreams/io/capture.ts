@@ -4,12 +4,50 @@ import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { CAPTURE_PORT } from "../../../../core/routing/upstream-places.ts";
 import { listen } from "../../../../io/listener/listen.ts";
 import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
+import type { Log } from "../../../../ports/log.ts";
 import { type CaptureRules, PROOF_PORT } from "../core/capture-rules.ts";
 
 /** Not on the path of ordinary users. */
 const NFT = "/usr/sbin/nft";
 
 const PROOF_TIMEOUT_MS = 5_000;
+
+/** A check is one connection on loopback. */
+const CHECK_MS = 1_000;
+
+const GONE =
+  "the rules of --capture are gone, as after a reload of the firewall: the program's ports are open, and it may call itself. Run `weir capture` again";
+
+/**
+ * Sets the rules, and sets them again when a firewall has flushed them.
+ * @returns ends that, and removes them @throws MeshError
+ */
+export async function keepCaptured(rules: CaptureRules, log: Log): Promise<() => void> {
+  let release = await capture(rules);
+  let timer: NodeJS.Timeout | undefined;
+  let [isStopped, isGone] = [false, false];
+  const check = async (): Promise<void> => {
+    if (!(await isInForce(rules)) && !isStopped && !isGone) {
+      release = await capture(rules);
+      log.warn({}, "the rules of --capture were removed, and are set again");
+      if (isStopped) release();
+    }
+    isGone &&= !(await isInForce(rules));
+  };
+  const failed = (err: unknown): void => {
+    if (!isGone) log.error({ err }, GONE);
+    isGone = true;
+  };
+  const later = (): void => {
+    if (!isStopped) timer = setTimeout(() => void check().catch(failed).then(later), CHECK_MS);
+  };
+  later();
+  return () => {
+    isStopped = true;
+    clearTimeout(timer);
+    release();
+  };
+}
 
 /**
  * Sets the rules, unless `weir capture` has done so for an agent without privileges.
