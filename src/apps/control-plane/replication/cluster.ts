@@ -25,7 +25,7 @@ import { ClusterContact } from "./cluster-contact.ts";
 import type { ClusterMembers, MemberEvents } from "./cluster-members.ts";
 import { ClusterViews } from "./cluster-views.ts";
 import { LaterLife } from "./later-life.ts";
-import { MissingReplicas } from "./missing-replicas.ts";
+import { isAlone, MissingReplicas } from "./missing-replicas.ts";
 import { MixedReleases } from "./mixed-releases.ts";
 import { MonotonicReads } from "./monotonic-reads.ts";
 import { OrphanKeeper } from "./orphan-keeper.ts";
@@ -284,25 +284,18 @@ export class Cluster {
 
   /** While cut off, a replica cannot know what is missing; afterwards that has to arrive first. */
   #tellCompleteness(): void {
-    const { discovery, clock } = this.#context;
+    const { discovery, clock, loaded } = this.#context;
     this.#restoreCopies();
     if (discovery.awaitsPeers && clock.nowMs() - this.#startedAtMs >= WAIT_FOR_PEERS_MS)
       discovery.metPeers();
     if (this.contact.isCutOff) discovery.setCutOff(true);
     else if (this.isSynced) {
       discovery.setCutOff(false);
-      if (discovery.awaitsPeers && !this.#mayHaveUnmetPeers()) discovery.metPeers();
+      const hasMet =
+        this.members.hearsAny || isAlone(loaded.header?.peers, this.#options.leadership);
+      if (discovery.awaitsPeers && hasMet) discovery.metPeers();
       if (!discovery.isRestored && this.#hasAllOfSettledPeer()) discovery.restored();
     }
-  }
-
-  /** Peers that are down may have run longer. With an empty disk, silence proves nothing unless this is the cluster's first leader. */
-  #mayHaveUnmetPeers(): boolean {
-    const { leadership } = this.#options;
-    const { peers } = this.#context.loaded.header ?? {};
-    if (this.members.hearsAny) return false;
-    if (peers !== undefined) return peers.length > 0;
-    return leadership !== undefined && leadership.term() !== 1;
   }
 
   #restoreCopies(): void {

@@ -9,6 +9,7 @@ import {
 } from "../../../core/replication/membership.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
+import type { Leadership } from "../../../ports/leadership.ts";
 import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
 import { type ClusterMembers, isGivenUp, isSilent } from "./cluster-members.ts";
 import { ReplicaPorts } from "./replica-ports.ts";
@@ -169,4 +170,16 @@ export class MissingReplicas {
         mayServe: silentMs < SUSPECT_AFTER_MS,
       }));
   }
+}
+
+/**
+ * Whether a replica that hears no other one has none to wait for. Peers that are down may have run longer, and with an empty disk
+ * only the cluster's first leader can tell.
+ */
+export function isAlone(
+  formerPeers: readonly unknown[] | undefined,
+  leadership: Leadership | undefined,
+): boolean {
+  if (formerPeers !== undefined) return formerPeers.length === 0;
+  return leadership === undefined || leadership.term() === 1;
 }
