@@ -8,7 +8,6 @@ import { fencesIn } from "../../../../test/support/text-fences.ts";
 import { registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { resourceKey } from "../../../core/resources/resource.ts";
-import { ExplainRouteRequest } from "../../../gen/weir/v1/route.ts";
 import { DEFAULT_PLAN } from "../rollouts/core/rollout.ts";
 import type { ControlPlane } from "../start.ts";
 
@@ -162,6 +161,12 @@ test("rules of a service that takes only TCP get a warning, and explain no conne
   const { warnings } = plane.access.routes.review(ME, ORDERS, JSON.stringify(spec));
   expect(warnings).toEqual([expect.stringContaining("do not apply to TCP connections")]);
   await apply(plane, spec);
-  const asked = ExplainRouteRequest.decode(new Uint8Array());
+  const asked = {
+    headers: new Map(),
+    method: "",
+    path: "",
+    caller: "",
+    clientAddress: "",
+  } as never;
   expect(plane.access.routes.explain(ME, ORDERS, asked).steps).toMatchObject([{ rule: "default" }]);
 });
