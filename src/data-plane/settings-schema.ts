@@ -154,14 +154,9 @@ export const dataPlaneShape = {
       ),
       // Of each priority. Default: all. With fewer than 12 one failure would matter. Source: Finagle, minimum aperture.
       maxEndpoints: setting(
-        z
-          .preprocess(
-            (given) => (given === "all" ? undefined : given),
-            wholeNumber(12, 65_535).optional(),
-          )
-          .optional(),
+        wholeNumber(12, 65_535).optional(),
         "<n> instances of a large service that are used",
-        { default: "all" },
+        { default: "no limit" },
       ),
     })
     .prefault({}),

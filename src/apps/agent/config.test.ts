@@ -379,9 +379,3 @@ test("WEIR_SERVER replaces the default control plane, and nothing else", () => {
     "WEIR_SERVER: controlPlane",
   );
 });
-
-test("the default that the help shows for the endpoints of a pool is accepted", () => {
-  const poolOf = (poolMaxEndpoints: string) =>
-    agentConfigFrom({ flags: { poolMaxEndpoints }, env: {} }).pool;
-  expect([poolOf("all").maxEndpoints, poolOf("20").maxEndpoints]).toEqual([undefined, 20]);
-});

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { SettingSource } from "../../config/parse-settings.ts";
-import { namesOf, setting } from "../../config/setting.ts";
+import { setting } from "../../config/setting.ts";
 import { DOOR_NAMES } from "../../core/model/door.ts";
 import { type AgentConfig, agentConfigFrom, SCHEMAS } from "../agent/config.ts";
 import {
@@ -28,6 +28,21 @@ const DEFAULT_STATE_DIR = ".weir";
 /** Short, because the only agent connects within a moment. */
 const SETTLE_AFTER = "2s";
 
+/** For the settings that are not only the agent's. */
+const VARIABLES = {
+  stateDir: "WEIR_STATE_DIR",
+  serverListen: "WEIR_SERVER_LISTEN",
+  serverAdmin: "WEIR_SERVER_ADMIN",
+  settleAfter: "WEIR_SETTLE_AFTER",
+  dns: "WEIR_DNS",
+  consul: "WEIR_CONSUL",
+  eureka: "WEIR_EUREKA",
+  nacos: "WEIR_NACOS",
+  nacosHttp: "WEIR_NACOS_HTTP",
+  tokenFile: "WEIR_TOKEN_FILE",
+  logFormat: "WEIR_LOG_FORMAT",
+} as const;
+
 const { shape: ofServer } = serverSchema;
 const { shape: ofAgent } = SCHEMAS.agent[1];
 
@@ -52,13 +67,15 @@ export const devSchema = z.object({
 
 /** @throws MeshError INVALID_ARGUMENT */
 export function devConfigFrom({ flags, env, file }: DevConfigInput): DevConfig {
-  const given = (name: string): unknown =>
-    flags[name] ?? (env[namesOf([name]).variable] || undefined);
+  const given = (name: keyof typeof VARIABLES): unknown =>
+    flags[name] ?? (env[VARIABLES[name]] || undefined);
   const { insecure } = flags;
   const [tokens, folder] = [given("tokenFile"), given("stateDir") ?? DEFAULT_STATE_DIR];
   const server = serverConfigFrom({
     flags: {
-      ...Object.fromEntries([...DOOR_NAMES, "logFormat"].map((name) => [name, given(name)])),
+      ...Object.fromEntries(
+        [...DOOR_NAMES, "logFormat" as const].map((name) => [name, given(name)]),
+      ),
       listen: given("serverListen"),
       admin: given("serverAdmin"),
       stateDir: `${folder}/server`,
