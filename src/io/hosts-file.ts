@@ -35,7 +35,12 @@ export function hostsText(entries: ReadonlyMap<string, readonly string[]>): stri
         .filter((word) => !own.has(word.toLowerCase())),
     )
     .filter((words) => words.length > 1);
-  return [...entries, ...others].map((words) => `${words.flat().join(" ")}\n`).join("");
+  // glibc takes a name with a final dot for another one, and would ask the name server.
+  const rooted = Array.from(entries, ([address, names]) => [
+    address,
+    ...names.map((name) => `${name}.`),
+  ]);
+  return [...entries, ...rooted, ...others].map((words) => `${words.flat().join(" ")}\n`).join("");
 }
 
 function systemText(): string {

@@ -60,7 +60,8 @@ export function pastOtherProxies(
   command: readonly string[],
 ): { variables: Record<string, string>; advice: string | undefined } {
   const options = javaOptionsOf(env, command);
-  const variables = exceptions(env, names);
+  // Beside other entries, curl takes it for a name.
+  const variables = (env["no_proxy"] ?? env["NO_PROXY"]) === "*" ? {} : exceptions(env, names);
   if (!JAVA_PROXY.test(options)) return { variables, advice: undefined };
   const list = names.join("|");
   if (options.includes("nonProxyHosts")) {

@@ -119,7 +119,7 @@ test.skipIf(!hasOwnHosts)(
     const script = `${RAW}
     const get = "GET / HTTP/1.1\\r\\nhost: orders\\r\\n";
     const both = await raw("orders.default.svc", ${port}, get + "\\r\\n" + get + "connection: close\\r\\n\\r\\n");
-    console.log("saw", await raw("db", ${port}), both.match(/one|two/g).sort().join(), process.env["a.b"], process.getuid());`;
+    console.log("saw", await raw("db.", ${port}), both.match(/one|two/g).sort().join(), process.env["a.b"], process.getuid());`;
     const flags = ["--upstream", `orders:${port}`, "--upstream", `db:${port}`, "--workers", "2"];
     const { output } = await run(controlPlane, flags, script, { "a.b": "kept" });
     expect(output).toContain(`saw hello one,two kept ${process.getuid?.()}`);

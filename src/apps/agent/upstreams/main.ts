@@ -1,4 +1,5 @@
 import { writeFileSync } from "node:fs";
+import { hostname } from "node:os";
 import { join, resolve } from "node:path";
 import { joinHostPort } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
@@ -29,6 +30,9 @@ export interface OpenUpstreams {
   stop(): void;
 }
 
+const OWN_NAME =
+  "an upstream has this machine's name, which leads the program to its agent now: let it listen on 0.0.0.0 or an IP address, not on that name";
+
 /** Finds the place of each upstream, sets the rules of capture, and says what cannot work. @throws MeshError */
 export async function openUpstreams(
   config: AgentConfig,
@@ -54,6 +58,8 @@ export async function openUpstreams(
       );
     for (const { host, port, problem } of placed)
       if (problem !== undefined) log.warn({}, proxyOnly(`${host}:${port}`, problem));
+    if (placed.some(({ names }) => names.includes(hostname().toLowerCase())))
+      log.warn({}, OWN_NAME);
     const release = config.capture ? await keepCaptured(rulesOf(config), log) : undefined;
     const ports = placed.flatMap(({ listen, host, port }) =>
       listen === undefined ? [] : { listen, host: joinHostPort(host, port) },

@@ -98,3 +98,10 @@ test("the agent says when its http_proxy hides an all_proxy", () => {
   commandEnvironment({ all_proxy: "socks5://proxy" }, agent, [], (text) => warnings.push(text));
   expect(warnings).toEqual([expect.stringContaining("set http_proxy to keep it")]);
 });
+
+test("a no_proxy for all hosts stays as it is beside a company's proxy", () => {
+  const env = { http_proxy: "http://proxy:3128", no_proxy: "*" };
+  expect(
+    commandEnvironment(env, { ...agent, upstreams: { placed: [], direct: ["db"] } }),
+  ).toMatchObject(env);
+});

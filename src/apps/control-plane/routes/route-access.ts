@@ -134,7 +134,7 @@ function explained(
   const { redirect } = decision;
   return {
     steps,
-    path: decision.path,
+    path: decision.path || path,
     redirect: redirect ? `${redirect.status} ${redirect.location}` : "",
   };
 }
