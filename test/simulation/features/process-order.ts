@@ -98,6 +98,11 @@ function follow(
       if (reason !== "superseded" || silent.has(entry.life) || !entry.isRunning()) return;
       // It has no claim, even where the eviction has not arrived.
       if (entry.isEvicted) return;
+      // A later process ended it elsewhere, and the news of that one may follow the news of one that returned after it.
+      if (world.ledger.rivalsOf(entry).some((rival) => isEarlier(entry, rival))) {
+        silent.add(entry.life);
+        return;
+      }
       // The ledger learns of a registration when the registry is done with it.
       queueMicrotask(() => {
         const state = plane.registry.records.stateOf(service.key, id);
