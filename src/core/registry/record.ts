@@ -238,12 +238,15 @@ export function sameDefaults(
   return a?.protocol === b?.protocol && a?.policy === b?.policy;
 }
 
-/** The one that ended last stays, however early a wrong clock has dated it: other replicas may still hold it as live. */
+/**
+ * Other replicas may still hold as live the one that ended last, and the last that ended by itself, which no successor
+ * explains. Both stay, however early a wrong clock has dated them.
+ */
 function trimmed(former: InstanceState): InstanceState {
   if (former.length <= MAX_FORMER) return former;
-  const endHlc = ({ end }: ProcessState): number => end?.hlc ?? 0;
-  const last = former
-    .slice(MAX_FORMER - 1)
-    .reduce((latest, one) => (endHlc(one) > endHlc(latest) ? one : latest));
-  return [...former.slice(0, MAX_FORMER - 1), last];
+  const oldest = former.slice(MAX_FORMER - 2);
+  const byEnd = oldest.toSorted((a, b) => (b.end?.hlc ?? 0) - (a.end?.hlc ?? 0));
+  const ownEnd = byEnd.find(({ end }) => end?.reason !== "superseded");
+  const kept = [...new Set([byEnd[0], ownEnd ?? byEnd[0], ...oldest])].slice(0, 2);
+  return [...former.slice(0, MAX_FORMER - 2), ...oldest.filter((one) => kept.includes(one))];
 }
