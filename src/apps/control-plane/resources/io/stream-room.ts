@@ -45,6 +45,7 @@ export class StreamRoom {
   /** The attempt to free storage that is under way, which all waiting writes share. Never rejects. */
   #freeing: Promise<boolean> | undefined;
   #reserving: Promise<void> | undefined;
+  #lastTurn: Promise<unknown> = Promise.resolve();
   #freedCount = 0;
   /** After a failure, only a refusal or the next `tend` tries again. */
   #hasFailed = false;
@@ -58,7 +59,19 @@ export class StreamRoom {
   }
 
   /** As `NatsBucket.put`, with room made for it. */
-  async put(change: NewRevision, previous: number): Promise<Revision | undefined> {
+  put(change: NewRevision, previous: number): Promise<Revision | undefined> {
+    return this.#inTurn(() => this.#put(change, previous));
+  }
+
+  /** In a tight store, no write may be under way while the reserve that covers it is released. */
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    if (!this.#capacity.isTight) return work();
+    const result = this.#lastTurn.then(work);
+    this.#lastTurn = result.catch(() => undefined);
+    return result;
+  }
+
+  async #put(change: NewRevision, previous: number): Promise<Revision | undefined> {
     const write = (): Promise<Revision | undefined> => this.#bucket.put(change, previous);
     const bytes = roomFor(change);
     const writeWithin = (): Promise<Revision | undefined> =>
@@ -94,7 +107,8 @@ export class StreamRoom {
     this.#hasFailed = false;
     this.#capacity.doubt(isWanted);
     const hasHistory = this.#bucket.usage.replacedBytes > NEGLIGIBLE_BYTES;
-    if (isRefusing && !(hasHistory && (await this.#halve()))) await this.#release();
+    if (isRefusing && !(hasHistory && (await this.#halve())))
+      await this.#inTurn(() => this.#release());
     await this.#keepBudget(0);
     await this.#raise().catch((error: unknown) => this.#warn(error));
   }
