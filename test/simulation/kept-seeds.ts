@@ -46,4 +46,6 @@ export const KEPT_SEEDS: readonly { readonly seed: number; readonly found: strin
   { seed: 688, found: "a replica filled the store, unaware that another had released the reserve" },
   { seed: 3453, found: "a saved copy brought back a process whose end had made room for others" },
   { seed: 463, found: "a new replica did not wait for a frozen one that its peer had mentioned" },
+  { seed: 4285, found: "a write filled the store while another one released the reserve" },
+  { seed: 4546, found: "a drain did not wait for a replica that was unheard since the start" },
 ];

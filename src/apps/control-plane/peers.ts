@@ -10,6 +10,8 @@ export interface Peers {
   /** True while this replica hears too few others to know which are missing. */
   readonly isIsolated: boolean;
   members(): readonly MemberView[];
+  /** Those that this run has never heard, and that may have clients. */
+  unmet(): readonly { readonly replicaId: string; readonly silentMs: number }[];
   /** @returns one outcome for each lease; `undefined` when the owner cannot be reached or does not answer */
   renew(
     replicaId: string,
@@ -24,6 +26,7 @@ export const NO_PEERS: Peers = {
   isSynced: true,
   isIsolated: false,
   members: () => [],
+  unmet: () => [],
   renew: () => Promise.resolve(undefined),
   pending: () => Promise.resolve("there are no others"),
 };

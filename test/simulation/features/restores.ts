@@ -82,10 +82,16 @@ function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined 
   laws.hasRepair = true;
   laws.forgetPromises();
   call(replica, async () => {
-    await store.shared?.repair().finally(() => {
+    try {
+      await store.shared?.repair();
+    } catch (error) {
+      // Resources that filled the former stream leave no room for the reserve. The operator does as the error says.
+      if (/storage is used up/.test(String(error))) jetStreamOf(world).capacityBytes *= 1.1;
+      throw error;
+    } finally {
       laws.forgetPromises();
       ended();
-    });
+    }
     world.say(`${replica.name} has repaired`);
     for (const revision of known) laws.promise(revision, order);
   });

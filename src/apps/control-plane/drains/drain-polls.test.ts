@@ -45,3 +45,9 @@ test("an answer from before this process was paused is not used", async () => {
   await null;
   expect(answers()).toEqual([NO_AGENTS]);
 });
+
+test("a replica that was not heard since the start counts as one that may have agents", () => {
+  const unmet = () => [{ replicaId: "other", silentMs: 9_000 }];
+  const polls = new DrainPolls({ ...NO_PEERS, unmet }, "self", new FakeClock());
+  expect(polls.reports()).toMatchObject([{ replicaId: "other", state: "dead", silentMs: 9_000 }]);
+});

@@ -55,7 +55,12 @@ export class DrainPolls {
   }
 
   reports(): PeerReport[] {
-    return knownReplicas(this.#peers.members(), this.#replicaId).map((replica) => ({
+    const known = knownReplicas(this.#peers.members(), this.#replicaId);
+    const unmet = this.#peers
+      .unmet()
+      .filter(({ replicaId }) => !known.some((one) => one.replicaId === replicaId))
+      .map(({ replicaId, silentMs }) => ({ replicaId, silentMs, state: "dead" as const }));
+    return [...known, ...unmet].map((replica) => ({
       ...replica,
       answer: this.#answerOf(replica.replicaId),
     }));

@@ -176,6 +176,7 @@ export class Cluster {
     this.calls = new OwnerCalls({
       ...{ ...options, log, origin: self },
       members: () => this.list(),
+      unmet: () => missing.list().filter((one) => one.isUnmet && one.mayServe),
       isIsolated: () => members.membership.isIsolated,
       isSynced,
     });

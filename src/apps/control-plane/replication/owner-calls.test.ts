@@ -57,6 +57,7 @@ function callsOf(replicaId: string, bus: FakeBus): OwnerCalls {
     ...{ bus, codec, subjects, log: quietLog },
     origin: { replicaId, epoch: 1 },
     members: () => [aMember()],
+    unmet: () => [],
     isIsolated: () => false,
     isSynced: () => true,
   });

@@ -42,6 +42,7 @@ export interface OwnerCallsOptions {
   readonly origin: Origin;
   readonly log: Log;
   readonly members: () => readonly MemberView[];
+  readonly unmet: Peers["unmet"];
   /** This replica hears too few others to declare any of them dead. */
   readonly isIsolated: () => boolean;
   /** This replica has all records of the replicas that it hears. */
@@ -66,6 +67,10 @@ export class OwnerCalls implements Peers {
 
   members(): readonly MemberView[] {
     return this.#options.members();
+  }
+
+  unmet(): ReturnType<Peers["unmet"]> {
+    return this.#options.unmet();
   }
 
   /** Answers other replicas from now on. @returns stops that */
