@@ -58,11 +58,11 @@ test("without a control plane a pod keeps what it knew, and says what goes aroun
   await names.isService("orders");
   services.clear();
   clock.advance(5_000);
-  names.isService("orders");
+  void names.isService("orders");
   expect([await names.isService("cart"), names.isService("orders")]).toEqual([false, true]);
   expect(warnings).toEqual([expect.stringContaining("weir.mesh/upstream: cart:80")]);
   services.set("shop/cart", true);
   clock.advance(5_000);
-  names.isService("cart");
+  void names.isService("cart");
   await expect.poll(() => names.isService("cart")).toBe(true);
 });

@@ -110,7 +110,7 @@ test("a new replica serves no service from a stream that lacks an Access, until 
   await cluster.api().backups.repairStore({});
   await waitUntil("it has the Access", PATIENCE_MS, () => specAt(second));
   expect(await specAt(second)).toBe(allowing("web"));
-  await expect(list()).resolves.toEqual([]);
+  await expect(list()).resolves.toEqual({ services: [] });
 }, 180_000);
 
 test("a restored replica serves no caller until it has read what was revoked since [full]", async () => {
