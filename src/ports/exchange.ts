@@ -224,9 +224,10 @@ export interface ExchangeHandler {
    * service that is not known yet, as `handle` does.
    *
    * @param host `orders.weir`, with or without a port.
-   * @returns HTTP when the protocol is not set; `undefined` for a host outside the mesh.
+   * @param fallback for a service without instances. Default: HTTP.
+   * @returns `undefined` for a host outside the mesh.
    */
-  protocolOf(host: string): Promise<Protocol | undefined>;
+  protocolOf(host: string, fallback?: Protocol): Promise<Protocol | undefined>;
 }
 
 /** A header of the mesh itself, for the final response. */

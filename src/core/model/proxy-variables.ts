@@ -60,8 +60,7 @@ export function pastOtherProxies(
   command: readonly string[],
 ): { variables: Record<string, string>; advice: string | undefined } {
   const options = javaOptionsOf(env, command);
-  // Beside other entries, curl takes it for a name.
-  const variables = (env["no_proxy"] ?? env["NO_PROXY"]) === "*" ? {} : exceptions(env, names);
+  const variables = exceptions(env, names);
   if (!JAVA_PROXY.test(options)) return { variables, advice: undefined };
   const list = names.join("|");
   if (options.includes("nonProxyHosts")) {
@@ -87,10 +86,24 @@ export function exceptions(
   env: Environment,
   hosts: readonly string[],
 ): { no_proxy: string; NO_PROXY: string } {
-  const text = [env["no_proxy"] ?? env["NO_PROXY"] ?? "", ...hosts]
-    .filter((part) => part !== "")
-    .join(",");
+  const given = noProxyOf(env);
+  // Beside other entries, curl takes `*` for a name.
+  const text = given === "*" ? given : [given, ...hosts].filter((part) => part !== "").join(",");
   return { no_proxy: text, NO_PROXY: text };
+}
+
+/** The entry of the program's `no_proxy` that sends a call to one of these names past every proxy. */
+export function exceptionFor(env: Environment, names: readonly string[]): string | undefined {
+  return noProxyOf(env)
+    .split(/[,\s]+/)
+    .find((entry) => {
+      const domain = entry.toLowerCase().replace(/^\*?\./, "");
+      return entry === "*" || names.some((name) => `.${name}`.endsWith(`.${domain}`));
+    });
+}
+
+function noProxyOf(env: Environment): string {
+  return env["no_proxy"] ?? env["NO_PROXY"] ?? "";
 }
 
 /** Java has patterns where others match a domain's subdomains, and knows neither networks nor ports. */

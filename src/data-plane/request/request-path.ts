@@ -285,7 +285,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     request.start(service, nowMs, routing);
   }
 
-  async protocolOf(host: string): Promise<Protocol | undefined> {
+  async protocolOf(host: string, fallback: Protocol = "http1"): Promise<Protocol | undefined> {
     const route =
       matchHost(this.#routes, host) ??
       ((await this.#undeclared?.isService(host)) ? matchName(this.#routes, host) : undefined);
@@ -295,7 +295,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       this.#table.lookup(namespace, service) ??
       (await this.#table.waitFor(namespace, service, SERVICE_WAIT_MS));
     // HTTP for unknown services: HTTP clients show the error message, while most hide why a tunnel was refused.
-    return found?.protocol ?? "http1";
+    return found?.protocol ?? fallback;
   }
 
   /** Checked before path prefixes, which apply to requests to the agent itself and not to those through it. */

@@ -162,7 +162,7 @@ export class ProxyListener {
       tokens: undefined,
       handler: {
         handle: (exchange) => handler.handle(exchange, host),
-        protocolOf: (other) => handler.protocolOf(other),
+        protocolOf: (other, fallback) => handler.protocolOf(other, fallback),
       },
       speakHttp2: (socket, bytes) => {
         this.#relays.set(socket, new Http2ClientConnection(context, socket, bytes));

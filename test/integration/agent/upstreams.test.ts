@@ -82,6 +82,13 @@ test("a client that waits for a greeting gets it, also from a service that start
   expect(String(await allOf(connect(port, "127.0.0.1")))).toBe("hello");
 });
 
+test("a client that waits for a greeting is refused while its service has no instance", async () => {
+  const { address } = await aControlPlaneServer();
+  const port = await freePort();
+  await anAgent(address, `upstream: [db=127.0.0.1:${port}]`);
+  await expect(connect(port, "127.0.0.1").toArray()).rejects.toThrow("ECONNRESET");
+});
+
 test.each([
   "upstream: [orders=127.0.0.1:PORT]",
   "tcp: [{ listen: 127.0.0.1:PORT, service: orders }]",

@@ -105,3 +105,28 @@ test("a no_proxy for all hosts stays as it is beside a company's proxy", () => {
     commandEnvironment(env, { ...agent, upstreams: { placed: [], direct: ["db"] } }),
   ).toMatchObject(env);
 });
+
+test.each([
+  [{ no_proxy: "*" }, 'no_proxy has "*"'],
+  [{ NO_PROXY: "corp,.weir" }, 'no_proxy has ".weir"'],
+  [{ http_proxy: "http://proxy:3128" }, "http_proxy is set already"],
+  [{ http_proxy: "" }, undefined],
+  [{ no_proxy: "myweir" }, undefined],
+])("with %j, the agent says why SERVICE.weir cannot reach it: %s", (env, cause) => {
+  const warnings: string[] = [];
+  commandEnvironment(env, agent, [], (text) => warnings.push(text));
+  expect(warnings.map((text) => text.split(", so calls")[0])).toEqual(cause ? [cause] : []);
+});
+
+test("an upstream that needs the proxy is refused when no_proxy excepts it", () => {
+  const placing = { salt: "", ownPorts: [8080], isCaptured: false };
+  const placed = placeUpstreams(readUpstreams(["orders:8080"], "default").upstreams, placing);
+  const warnings: string[] = [];
+  const start = (no_proxy: string) =>
+    commandEnvironment({ no_proxy }, { ...agent, upstreams: { placed, direct: [] } }, [], (text) =>
+      warnings.push(text),
+    );
+  expect(() => start("*")).toThrow(/cannot call orders:8080.*"\*" in no_proxy/);
+  start(".cluster.local");
+  expect(warnings).toEqual([expect.stringContaining("orders.default.svc.cluster.local:8080")]);
+});

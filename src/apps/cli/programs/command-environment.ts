@@ -1,6 +1,6 @@
 import { isLoopback } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { pastOtherProxies, proxyVariables } from "../../../core/model/proxy-variables.ts";
+import { exceptionFor, pastOtherProxies, proxyVariables } from "../../../core/model/proxy-variables.ts";
 import type { PlacedUpstream } from "../../../core/routing/upstream-places.ts";
 import type { CliContext } from "../context.ts";
 import { type AgentAddresses, scheme } from "./program-lines.ts";
@@ -44,9 +44,35 @@ export function commandEnvironment(
   const [first] = stranded;
   if (first !== undefined && !("JAVA_TOOL_OPTIONS" in proxies))
     throw new MeshError("INVALID_ARGUMENT", unreachable(first));
+  for (const upstream of stranded) checkExceptions(env, upstream, warn);
   if (past?.advice !== undefined) warn(past.advice);
-  if ("http_proxy" in proxies && (env["all_proxy"] || env["ALL_PROXY"])) warn(HIDES_ALL_PROXY);
+  const isProxy = "http_proxy" in proxies;
+  const exception = exceptionFor(env, ["service.weir"]);
+  const isBypassed = isProxy ? exception !== undefined : Boolean(env["http_proxy"] || env["HTTP_PROXY"]);
+  if (isBypassed && placed.length === 0) warn(noMeshNames(isProxy ? exception : undefined));
+  if (isProxy && (env["all_proxy"] || env["ALL_PROXY"])) warn(HIDES_ALL_PROXY);
   return { ...given, WEIR_AGENT: url, ...proxies };
+}
+
+/** @throws MeshError when the name that the program was declared to call goes past the proxy that it needs */
+function checkExceptions(
+  env: Environment,
+  { host, names, port, problem }: PlacedUpstream,
+  warn: (text: string) => void,
+): void {
+  const entry = exceptionFor(env, [host]) ?? exceptionFor(env, names);
+  if (entry === undefined) return;
+  const name = [host, ...names].find((one) => exceptionFor(env, [one]) === entry);
+  const text =
+    `the program cannot call ${name}:${port}: ${problem}, and "${entry}" in no_proxy sends that name past the agent. ` +
+    "Remove the entry, add --capture, or use another port: --upstream SERVICE=127.0.0.1:PORT";
+  if (name === host) throw new MeshError("INVALID_ARGUMENT", text);
+  warn(text);
+}
+
+function noMeshNames(exception: string | undefined): string {
+  const cause = exception === undefined ? "http_proxy is set already" : `no_proxy has "${exception}"`;
+  return `${cause}, so calls to SERVICE.weir do not reach the agent; declare the services that the program calls with --upstream SERVICE:PORT, or use $WEIR_AGENT`;
 }
 
 const HIDES_ALL_PROXY =

@@ -13,6 +13,9 @@ const ESTABLISHED = "HTTP/1.1 200 Connection established\r\n\r\n";
  */
 const MAX_UNCLEAR_MS = 1_000;
 
+/** How long a silent client waits for the first instance of its service, before it is refused. */
+const MAX_UNGREETED_MS = 3_000;
+
 /** How long a refused client may take to read its response and close the connection. */
 const MAX_LINGER_MS = 5_000;
 
@@ -76,7 +79,8 @@ export class TunnelConnection implements ClientRelay {
 
   /** The protocol of a service without instances is unknown, and its client may be waiting for a greeting. */
   #askAgain(): void {
-    this.#context.handler.protocolOf(this.#tunnel.host).then(
+    const fallback = this.#waitedMs < MAX_UNGREETED_MS ? "http1" : "tcp";
+    this.#context.handler.protocolOf(this.#tunnel.host, fallback).then(
       (protocol) => protocol === "tcp" && this.#isSilent && this.#passOn("other"),
       () => undefined,
     );
