@@ -146,7 +146,8 @@ function open(server: Server, address: HostPort, reusePort: boolean): Promise<un
 /** Calls `sweep` at least once a second: one timer for the timeouts of all connections. @returns stops that */
 export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => void): () => void {
   const intervalMs = Math.min(1_000, shortestMs);
-  const timer = setInterval(sweep, intervalMs, intervalMs);
+  // After a stall, timers run before sockets are read: a connection with a waiting request would count as idle.
+  const timer = setInterval(() => setImmediate(sweep, intervalMs), intervalMs);
   return () => clearInterval(timer);
 }
 

@@ -121,7 +121,7 @@ export class ProxyListener {
     const idle = setTimeout(() => {
       // Also for connections that become idle later, because their clients may be about to send a request.
       this.#context.maxIdleMs = idleGraceMs;
-      this.#sweep(0);
+      setImmediate(() => this.#sweep(0));
     }, idleGraceMs);
     await Promise.all(this.#listeners.map((one) => one.stop(graceMs)));
     for (const { bound } of this.#listeners) dialAgain(bound);

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
+import { IDLE_GRACE_MS } from "../../../src/apps/agent/io/request-world.ts";
 import { Load } from "../../support/load.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
@@ -90,16 +91,20 @@ export function headless(scale: Scale, say: (line: string) => void): Promise<Run
   });
 }
 
-/** Its load goes on until it has ended, so that its open connections meet their `connection: close`. */
+/**
+ * Its load goes on for a while, so that its open connections meet their `connection: close`. It ends before the
+ * agent closes the idle ones, since a request that crosses that close fails with any HTTP/1.1 server.
+ */
 async function restartUnderLoad(stage: Stage, load: Load, agent: Agent): Promise<void> {
   const program = agent.program();
   load.setMode(agent.id, "restarting");
   program.signal("SIGTERM");
   const patience = setTimeout(() => program.signal("SIGKILL"), END_TIMEOUT_MS);
+  await delay(IDLE_GRACE_MS / 2);
+  load.setMode(agent.id, "off");
   const exit = await program.exited;
   clearTimeout(patience);
   if (exit !== 0) throw new Error(`${agent.id} ended with ${exit} instead of 0 after SIGTERM`);
-  load.setMode(agent.id, "off");
   stage.note(`${agent.id} has ended`);
   await agent.restart();
   load.setMode(agent.id, "on");
