@@ -1,6 +1,10 @@
 import { isLoopback } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { exceptionFor, pastOtherProxies, proxyVariables } from "../../../core/model/proxy-variables.ts";
+import {
+  exceptionFor,
+  pastOtherProxies,
+  proxyVariables,
+} from "../../../core/model/proxy-variables.ts";
 import type { PlacedUpstream } from "../../../core/routing/upstream-places.ts";
 import type { CliContext } from "../context.ts";
 import { type AgentAddresses, scheme } from "./program-lines.ts";
@@ -47,9 +51,7 @@ export function commandEnvironment(
   for (const upstream of stranded) checkExceptions(env, upstream, warn);
   if (past?.advice !== undefined) warn(past.advice);
   const isProxy = "http_proxy" in proxies;
-  const exception = exceptionFor(env, ["service.weir"]);
-  const isBypassed = isProxy ? exception !== undefined : Boolean(env["http_proxy"] || env["HTTP_PROXY"]);
-  if (isBypassed && placed.length === 0) warn(noMeshNames(isProxy ? exception : undefined));
+  if (placed.length === 0) checkMeshNames(env, isProxy, warn);
   if (isProxy && (env["all_proxy"] || env["ALL_PROXY"])) warn(HIDES_ALL_PROXY);
   return { ...given, WEIR_AGENT: url, ...proxies };
 }
@@ -70,9 +72,14 @@ function checkExceptions(
   warn(text);
 }
 
-function noMeshNames(exception: string | undefined): string {
-  const cause = exception === undefined ? "http_proxy is set already" : `no_proxy has "${exception}"`;
-  return `${cause}, so calls to SERVICE.weir do not reach the agent; declare the services that the program calls with --upstream SERVICE:PORT, or use $WEIR_AGENT`;
+function checkMeshNames(env: Environment, isProxy: boolean, warn: (text: string) => void): void {
+  const exception = isProxy ? exceptionFor(env, ["service.weir"]) : undefined;
+  const hasOtherProxy = !isProxy && Boolean(env["http_proxy"] || env["HTTP_PROXY"]);
+  if (exception === undefined && !hasOtherProxy) return;
+  const cause = hasOtherProxy ? "http_proxy is set already" : `no_proxy has "${exception}"`;
+  warn(
+    `${cause}, so calls to SERVICE.weir do not reach the agent; declare the services that the program calls with --upstream SERVICE:PORT, or use $WEIR_AGENT`,
+  );
 }
 
 const HIDES_ALL_PROXY =
