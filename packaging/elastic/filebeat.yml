@@ -21,8 +21,10 @@ filebeat.inputs:
       - container: ~
 
 processors:
-  # Other lines stay as they are: an agent's log also has those of the program that it started.
+  # Only Weir's own lines are unpacked. An agent's log also has those of the program that it started: they stay as text
+  # in `message`, because the index refuses a line whose fields do not fit its mapping.
   - decode_json_fields:
+      when.regexp.message: '^\{"log\.level":"[a-z]+","@timestamp":"[^"]+","process\.pid":\d+,"host\.hostname":"[^"]*","ecs\.version":"[^"]+","service\.name":"weir-(agent|server|haproxy|mirror|kubernetes)",'
       fields: [message]
       # The fields become those of the event, also `message` and `@timestamp`.
       target: ""

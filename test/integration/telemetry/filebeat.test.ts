@@ -1,0 +1,37 @@
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { parse } from "yaml";
+import { ecsLog } from "../../../src/io/ecs-log.ts";
+import { repositoryFile } from "../../support/text-fences.ts";
+
+const { processors } = parse(
+  readFileSync(repositoryFile("packaging/elastic/filebeat.yml"), "utf8"),
+);
+
+/** Its syntax means the same in Go. */
+const UNPACKED = new RegExp(processors[0].decode_json_fields["when.regexp.message"]);
+
+function lineOf(program: string): string {
+  let written = "";
+  const write = (line: string): void => {
+    written += line;
+  };
+  ecsLog("info", program, { write }).error({ err: new Error("no"), service: "a" }, "it failed");
+  return written;
+}
+
+test.each(["agent", "server", "haproxy", "mirror", "kubernetes"])(
+  "Filebeat unpacks the lines of weir %s",
+  (program) => {
+    expect(lineOf(`weir-${program}`)).toMatch(UNPACKED);
+  },
+);
+
+test.each([
+  JSON.stringify({ level: "error", service: "orders", error: "connection refused" }),
+  JSON.stringify({ error: "a text", quoted: JSON.parse(lineOf("weir-agent")) }),
+  lineOf("weir-agent-tests"),
+  "listening on 8080",
+])("Filebeat leaves a line of the wrapped program as text: %#", (line) => {
+  expect(line).not.toMatch(UNPACKED);
+});
