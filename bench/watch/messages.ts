@@ -113,6 +113,8 @@ export function helloBytes(agentId: string): Buffer {
         seen: [],
         runId: "",
         metricsAddress: "",
+        meshMetricsAddress: "",
+        gatewayRoute: "",
       },
     },
   });

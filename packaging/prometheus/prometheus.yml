@@ -2,6 +2,7 @@
 #
 #   prometheus --config.file packaging/prometheus/prometheus.yml
 #
+# After `weir init`, use prometheus-secure.yml.
 # With --token-file or --tls-cert, the replicas and agents want a token and https here, too: authorization, tls_config.
 global:
   scrape_interval: 15s

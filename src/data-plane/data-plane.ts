@@ -19,6 +19,7 @@ import type { LastKnownGood } from "../ports/last-known-good.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 import type { MeshIdentity } from "../ports/mesh-identity.ts";
 import type { Prober } from "../ports/prober.ts";
+import type { AgentHello } from "../ports/watch-source.ts";
 import { repeat } from "../timing/repeat.ts";
 import { SharedLimits } from "./limits/shared-limits.ts";
 import { MeshSecurity } from "./mesh-security.ts";
@@ -74,8 +75,10 @@ export interface DataPlaneOptions {
   readonly isInPod?: boolean;
   /** Default: requests are not logged. */
   readonly accessLog?: AccessLog;
-  /** Where its metrics are, `host:port`. Default: nowhere. */
-  readonly metricsAddress?: () => string;
+  /** Where its metrics are. Default: nowhere. */
+  readonly metrics?: () => Pick<AgentHello, "metricsAddress" | "meshMetricsAddress">;
+  /** For a gateway: its first Route. */
+  readonly gatewayRoute?: ServiceKey | undefined;
   /** Networks of proxies whose X-Forwarded-For is trusted. Default: none. */
   readonly trustForwardedFor?: readonly string[];
   /** Forwards requests of local programs to hosts outside the mesh. Default: `false`. */
@@ -194,9 +197,9 @@ export class DataPlane {
 
   /** Connects to the control plane. Call it once the listeners accept requests. */
   start(): void {
-    const { config, id, onConnection, onRegistration, metricsAddress } = this.#options;
+    const { config, id, onConnection, onRegistration, metrics, gatewayRoute = "" } = this.#options;
     const { clock, newId } = this.#world;
-    const about = { locality: config.locality, metricsAddress: metricsAddress?.() ?? "" };
+    const about = { locality: config.locality, ...metrics?.(), gatewayRoute };
     const limits = new SharedLimits(this.table, clock);
     const hello = { agentId: id(), runId: newId(), isDataPlane: true, ...about };
     this.#watch = (this.#world.openUplink ?? directUplink)({ table: this.table, limits }, (parts) =>
@@ -215,7 +218,8 @@ export class DataPlane {
       // Taken also without a stream: later it could not be matched with what callers reported.
       const served = this.#options.takeServed?.() ?? [];
       const callers = this.security?.secondPassed() ?? [];
-      const sent = () => this.#traffic.take(this.table.upstreams(), this.#source());
+      const sent = () =>
+        this.#traffic.take(this.table.upstreams(), this.#gateway() ?? this.#source());
       this.#watch?.reportTraffic(() => [...sent(), ...served, ...callers]);
       this.#watch?.reportDemand(() => limits.takeDemand());
       this.table.forgetUnused();
@@ -306,6 +310,12 @@ export class DataPlane {
       .map((key) => `nothing is known of ${key} yet (${server})`);
     const knowsNothing = subscribeAll && !isConnected && this.table.size === 0;
     return knowsNothing ? [...missing, `no service is known yet (${server})`] : missing;
+  }
+
+  /** A gateway reports under the name of its Route, unless a service has that name. */
+  #gateway(): string | undefined {
+    const { gatewayRoute: key } = this.#options;
+    return key && this.table.entry(key)?.set.endpoints().length === 0 ? key : undefined;
   }
 
   /** The service that the requests come from, if the local instances are all of one. */

@@ -213,6 +213,8 @@ export interface AgentView extends Agent {
   readonly identity?: string;
   /** Where its metrics can be read from here, `host:port`; left out when they cannot. */
   readonly metricsAddress?: string | undefined;
+  /** The same for its port with mutual TLS. */
+  readonly meshMetricsAddress?: string | undefined;
 }
 
 /** The part of the status that is cheap to read. `nowMs` and `sinceMs` are monotonic. */

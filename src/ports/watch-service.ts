@@ -34,6 +34,10 @@ export interface WatchHello {
   readonly capabilities?: readonly string[];
   /** Where its metrics are, `host:port` as bound; left out or empty when it has none. */
   readonly metricsAddress?: string;
+  /** The same for its port with mutual TLS. */
+  readonly meshMetricsAddress?: string;
+  /** For a gateway: its first Route, as `NAMESPACE/NAME`. */
+  readonly gatewayRoute?: string;
   /** Its SPIFFE ID, as the guard knows it. */
   readonly identity?: string;
   /** `host:port` that it connects from. */

@@ -18,6 +18,10 @@ export interface AgentHello {
   readonly softwareVersion: string;
   /** Where its metrics are, `host:port` as bound; left out when it has none. */
   readonly metricsAddress?: string;
+  /** The same for its port with mutual TLS. */
+  readonly meshMetricsAddress?: string;
+  /** For a gateway: its first Route, as `NAMESPACE/NAME`. */
+  readonly gatewayRoute?: string;
   /** The newest positions that it received from any replica; absent when it received none. */
   readonly seen?: readonly OriginPosition[];
 }

@@ -8,7 +8,7 @@ import { LIVE, setting } from "../../config/setting.ts";
 import { idField, oneOf, serviceField, wholeNumber } from "../../config/word-fields.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../core/model/signals.ts";
-import { inboundInstanceSchema } from "../../data-plane/inbound-settings.ts";
+import { inboundField, inboundInstanceSchema } from "../../data-plane/inbound-settings.ts";
 import { isNetwork } from "../../data-plane/request/client-address.ts";
 import { dataPlaneShape } from "../../data-plane/settings-schema.ts";
 import { ACCESS_LOG_MODES } from "../../data-plane/telemetry/access-log.ts";
@@ -45,6 +45,10 @@ export const proxyShape = {
     default: "host name and port",
   }),
   admin: setting(address.default("127.0.0.1:15000"), "<host:port> metrics and readiness"),
+  metrics: setting(
+    inboundField.default("auto"),
+    "<auto|none|host:port> where it serves metrics by mutual TLS, once it has joined",
+  ),
   stateDir: setting(
     z.string().min(1).default(".weir/agent"),
     "<folder> folder that keeps the last known endpoints",

@@ -196,7 +196,7 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
   const { agent, pools, workers } = await assembled(config, start);
   const adminOptions = { takeOver: config.takeOver, mayMove: movable.has("admin"), security };
   const pages = workers?.pages(agent.pages, agent.tap) ?? agent.pages;
-  const admin = await startAdminPorts(config, pages, adminOptions);
+  const admin = await startAdminPorts(config, pages, { ...adminOptions, identity });
   const { handler, inbound, edge } = agent;
   const shared = {
     handler,
@@ -215,7 +215,7 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
     throw error;
   });
   const id = config.id === "" ? defaultId(bound.listenAddress) : config.id;
-  const ports = { admin: admin.address, inbound: bound.inboundAddresses };
+  const ports = { ...admin.bound, inbound: bound.inboundAddresses };
   agent.start(id, ports);
   let left: Promise<void> | undefined;
   const leave = (drainMs?: number): Promise<void> => {
@@ -237,7 +237,7 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
   log.info({ id, listen: bound.listenAddress, ...ports }, "the agent is up");
   return {
     ...{ ...bound, log, leave, stop },
-    adminAddress: admin.address,
+    adminAddress: admin.bound.admin,
     isTls: security.certificates !== undefined,
     needsToken: config.tokenFile !== undefined,
     readiness: () => readinessOf(agent.pages),

@@ -3,7 +3,7 @@ import type { LocalInstance } from "../../client/local-instance.ts";
 import type { Reloaded } from "../../config/reload.ts";
 import { withoutPort } from "../../core/model/host-port.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import { serviceKey } from "../../core/model/names.ts";
+import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
 import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
@@ -32,6 +32,15 @@ export interface AgentWorld extends DataPlaneWorld, DrainWorld {
   readonly tap?: Tap;
 }
 
+/** `host:port` each. */
+interface BoundPorts {
+  readonly admin: string;
+  /** The port with mutual TLS; left out or empty without one. */
+  readonly metrics?: string;
+  /** In the order of the agent's `inbound`. */
+  readonly inbound: readonly string[];
+}
+
 /** An agent without listeners; the program that starts it opens the ports. */
 export interface Agent {
   readonly handler: RequestPath;
@@ -49,9 +58,8 @@ export interface Agent {
   /**
    * Connects to the control plane. Call it once the ports are open.
    * @param id unique among agents.
-   * @param bound where its ports are, `host:port` each: the admin pages, and those of `inbound` in their order.
    */
-  start(id: string, bound: { readonly admin: string; readonly inbound: readonly string[] }): void;
+  start(id: string, bound: BoundPorts): void;
   /**
    * Drains and deregisters the local instances. Resolves when no agent sends them requests any more, or after `drainMs`.
    * The agent keeps serving requests meanwhile.
@@ -72,13 +80,13 @@ export function assembleAgent(
 ): Agent {
   const { clock, log } = world;
   let config = first;
-  let [agentId, metricsAddress, isLeaving] = ["", "", false];
+  let [agentId, metrics, isLeaving] = ["", {}, false];
   const tap = new RequestTap(clock);
   const accessLog = new AccessLog(log, config.accessLog, world.tap ?? tap);
   const tracing = tracingOf(config, world);
   const options = {
     id: () => agentId,
-    metricsAddress: () => metricsAddress,
+    metrics: () => metrics,
     ...routingOf(config),
     accessLog,
     passesOutside,
@@ -114,7 +122,7 @@ export function assembleAgent(
     config: () => config,
     start(id, bound) {
       agentId = id;
-      metricsAddress = bound.admin;
+      metrics = { metricsAddress: bound.admin, meshMetricsAddress: bound.metrics ?? "" };
       plane.start();
       addInstances(plane, inbound, bound.inbound);
     },
@@ -150,15 +158,17 @@ function addInstances(
 
 /** A gateway without any of its Routes answers every request with 404. One of several may go while the other ports serve. */
 function whyNoRoute({ table }: DataPlane, gateway: GatewaySettings | undefined): string[] {
-  const keys = new Set(
-    gateway?.ports.map(({ route }) => serviceKey(route.namespace, route.service)),
-  );
+  const keys = new Set(routesOf(gateway));
   const entries = [...keys].map((key) => table.entry(key));
   if (entries.some((one) => one?.origin === "waiting" || one?.upstream.rules !== undefined))
     return [];
   return [...keys].map(
     (key) => `there is no Route ${key}: check --route, or create it with \`weir apply\``,
   );
+}
+
+function routesOf(gateway: GatewaySettings | undefined): ServiceKey[] {
+  return (gateway?.ports ?? []).map(({ route }) => serviceKey(route.namespace, route.service));
 }
 
 /** What the admin pages show of the data plane. */
@@ -199,6 +209,7 @@ function routingOf(config: AgentConfig) {
     maxInFlight,
     upstreams,
     isInPod,
+    gatewayRoute: routesOf(config.gateway)[0],
   };
 }
 

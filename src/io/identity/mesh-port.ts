@@ -19,17 +19,20 @@ export class MeshPort {
   readonly certificates: ServerCertificates;
   readonly #identity: MeshIdentity;
   readonly #lifetimes: ConnectionLifetimes;
-  readonly #service: ServiceKey;
+  readonly #service: ServiceKey | undefined;
   #own: Svid;
 
-  /** @throws MeshError PERMISSION_DENIED when the program did not join for that service */
-  constructor(identity: MeshIdentity, service: ServiceKey) {
+  /**
+   * @param service left out for a port of the program itself, which shows its first identity
+   * @throws MeshError PERMISSION_DENIED when the program did not join for that service
+   */
+  constructor(identity: MeshIdentity, service?: ServiceKey) {
     this.#identity = identity;
     this.#service = service;
     this.#lifetimes = new ConnectionLifetimes(identity);
     const own = this.#current();
-    if (own === undefined) throw notJoinedFor(identity, service);
-    this.#own = own;
+    if (own === undefined && service !== undefined) throw notJoinedFor(identity, service);
+    this.#own = own ?? identity.svids()[0];
     this.certificates = {
       current: () => {
         this.#own = this.#current() ?? this.#own;
@@ -62,6 +65,7 @@ export class MeshPort {
   }
 
   #current(): Svid | undefined {
+    if (this.#service === undefined) return this.#identity.svids()[0];
     const wanted = serviceId(this.#identity.trust().trustDomain, this.#service);
     return this.#identity.svids().find(({ id }) => id === wanted);
   }

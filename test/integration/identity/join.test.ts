@@ -23,7 +23,7 @@ test("a token is traded for an SVID of each of its services, once", async () => 
     "spiffe://weir/ns/shop/svc/cart",
   ]);
   const leaf = new X509Certificate(member.svids()[0].cert);
-  expect(leaf.subjectAltName).toBe("URI:spiffe://weir/ns/default/svc/orders");
+  expect(leaf.subjectAltName).toBe("URI:spiffe://weir/ns/default/svc/orders, DNS:member.weir");
   expect(Date.now() - Date.parse(leaf.validFrom)).toBeGreaterThan(9 * 60_000);
   expect(
     (await apiAt(cluster.address, { member }).registry.listServices({ namespace: "default" }))

@@ -77,7 +77,6 @@ export function adminPages(
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
   const { book, clock } = plane.traffic;
-  const scraped = scrapedIndex();
   const waiting = new WaitingQueries(MAX_WAITING);
   const findings = findingsPage(plane, alarms.report);
   return {
@@ -111,13 +110,7 @@ export function adminPages(
       registry.resolve(caller, key);
       return serviceTrafficPage(book, clock, key);
     },
-    "/prometheus/targets": async ({ caller }) => {
-      // An empty list would take all targets away, and an error leaves them.
-      if (!admin.status(caller).isSettled) return NOT_YET;
-      const instances = await scraped.find(registry.catalog(caller, ""), SCRAPED);
-      const agents = admin.agents(caller, EVERYTHING).items;
-      return { status: 200, body: await prometheusTargets(agents, instances) };
-    },
+    "/prometheus/targets": targetsPage(plane),
     "/trends": ({ caller }) => {
       return trendsPage(book, clock, registry.listServices(caller, "", EVERYTHING).items);
     },
@@ -147,6 +140,22 @@ export function adminPages(
       status: 200,
       body: admin.agents(caller, EVERYTHING).items satisfies AdminPages["agents"],
     }),
+  };
+}
+
+function targetsPage(plane: PageParts): AdminRoutes[string] {
+  const { registry, admin } = plane.access;
+  const scraped = scrapedIndex();
+  return async ({ caller, query }) => {
+    // An empty list would take all targets away, and an error leaves them.
+    if (!admin.status(caller).isSettled) return NOT_YET;
+    const instances = await scraped.find(registry.catalog(caller, ""), SCRAPED);
+    const agents = admin.agents(caller, EVERYTHING).items;
+    const scraping = {
+      hasIdentity: query.get("tls") === "mesh",
+      meshMode: plane.rights.rules?.mode,
+    };
+    return { status: 200, body: await prometheusTargets(agents, instances, scraping) };
   };
 }
 

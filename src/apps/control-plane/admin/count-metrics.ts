@@ -31,7 +31,13 @@ export function countMetrics(text: MetricsText, counts: ServerCounts): void {
     "Answers by DNS, by code.",
     [...counts.dnsAnswers].map(([code, value]) => ({ labels: { code }, value })),
   );
-  const { certificateExpiresAtMs: expiresAtMs } = counts;
+  const { certificateExpiresAtMs: expiresAtMs, ca } = counts;
+  if (ca !== undefined)
+    text.gauge(
+      "weir_ca_expiry_timestamp_seconds",
+      "When the root of the cluster's CA ends, in seconds since 1970.",
+      [{ value: ca.rootExpiresAtMs / 1_000 }],
+    );
   if (expiresAtMs === undefined) return;
   text.gauge(
     "weir_cert_expiry_timestamp_seconds",

@@ -3,8 +3,10 @@ import { aControlPlane, anInput, NO_ALARMS } from "../../../../test/support/cont
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import { NO_LOCALITY } from "../../../core/model/instance.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import type { Listed } from "../reads/endpoint-index.ts";
 import type { ControlPlane } from "../start.ts";
 import { adminPages } from "./admin-pages.ts";
+import { prometheusTargets } from "./prometheus-targets.ts";
 
 const CALLER = { name: "me", peer: "127.0.0.1:1" };
 
@@ -15,10 +17,13 @@ function aSettledPlane(): ControlPlane {
   return plane;
 }
 
-async function targetsOf(plane: ControlPlane): Promise<HttpAnswer> {
+async function targetsOf(
+  plane: ControlPlane,
+  query: Record<string, string> = {},
+): Promise<HttpAnswer> {
   const request = {
     path: "",
-    query: new Map(),
+    query: new Map(Object.entries(query)),
     caller: CALLER,
     signal: AbortSignal.timeout(1_000),
   };
@@ -29,6 +34,8 @@ test.each([
   { says: "/metrics", target: "192.0.2.7:8080", path: "/metrics" },
   { says: ":9100", target: "192.0.2.7:9100", path: "/metrics" },
   { says: ":9100/stats", target: "192.0.2.7:9100", path: "/stats" },
+  { says: ":http/stats", target: "192.0.2.7:8080", path: "/stats" },
+  { says: ":admin", target: undefined, path: "" },
   { says: "yes", target: undefined, path: "" },
   { says: "", target: undefined, path: "" },
 ])("an instance with metrics: $says is scraped at $target", async ({ says, target, path }) => {
@@ -60,6 +67,45 @@ test.each([
     expect((await targetsOf(plane)).body).toEqual(target === undefined ? [] : [group]);
   },
 );
+
+test.each([
+  { query: {}, target: "10.0.0.1:15000", scheme: {} },
+  { query: { tls: "mesh" }, target: "10.0.0.1:40000", scheme: { __scheme__: "https" } },
+])(
+  "a joined agent is listed at $target for the query $query",
+  async ({ query, target, scheme }) => {
+    const plane = aSettledPlane();
+    const about = { isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" };
+    const ports = { metricsAddress: "0.0.0.0:15000", meshMetricsAddress: "10.0.0.1:40000" };
+    const hello = { agentId: "web-1", peer: "10.0.0.1:4000", ...ports, ...about };
+    plane.watches.open(hello, { send: () => true, heartbeat() {}, drain() {}, end() {} });
+    const labels = { job: "weir-agent", agent: "web-1", ...scheme };
+    expect((await targetsOf(plane, query)).body).toEqual([{ targets: [target], labels }]);
+  },
+);
+
+test.each([
+  { says: "/metrics", meshMode: "strict", scheme: "https" },
+  { says: "/metrics", meshMode: "permissive", scheme: undefined },
+  { says: "/metrics", meshMode: "permissive", hasIdentity: true, scheme: "https" },
+  { says: "/metrics", meshMode: "permissive", mode: "strict", scheme: "https" },
+  { says: "/metrics", meshMode: "strict", mode: "permissive", scheme: undefined },
+  { says: "/metrics", meshMode: "strict", mark: "", hasIdentity: true, scheme: undefined },
+  { says: ":9100", meshMode: "strict", hasIdentity: true, scheme: undefined },
+])("an instance has mutual TLS where the scraper can or must use it: %j", async (row) => {
+  const { says, meshMode, mode, mark = "mesh", hasIdentity = false, scheme } = row;
+  const listed = {
+    view: { resources: [{ kind: "Access", spec: JSON.stringify({ mode }) }] },
+    endpoint: {
+      address: { kind: "ip", value: "192.0.2.7" },
+      ports: [{ name: "http", port: 8080 }],
+      locality: NO_LOCALITY,
+      metadata: new Map(Object.entries({ metrics: says, "weir-tls": mark })),
+    },
+  } as unknown as Listed;
+  const groups = await prometheusTargets([], [listed], { meshMode, hasIdentity });
+  expect(groups.map(({ labels }) => labels["__scheme__"])).toEqual([scheme]);
+});
 
 test("a replica that has not heard from all instances takes no target away", async () => {
   expect((await targetsOf(aControlPlane(new FakeClock(), { settleAfterMs: 1_000 }))).status).toBe(

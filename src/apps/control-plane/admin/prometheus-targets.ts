@@ -1,4 +1,8 @@
+import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import { ACCESS_KIND, readAccessSpec } from "../../../core/identity/access-rules.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { joinHostPort } from "../../../core/model/host-port.ts";
+import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
 import type { AgentView } from "../../../ports/registry-service.ts";
 import { EndpointIndex, type Listed } from "../reads/endpoint-index.ts";
 import { Pace } from "../reads/pace.ts";
@@ -9,8 +13,18 @@ interface TargetGroup {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** `/metrics`, `:9100` or `:9100/metrics`: what an instance says in its metadata under `metrics`. */
-const METRICS = /^(?::(\d{1,5}))?(\/[!-~]*)?$/;
+/** What decides whether a target is listed with mutual TLS. */
+export interface Scraping {
+  /** The scraper says that it has a certificate of the mesh. Others get plaintext wherever that is accepted. */
+  readonly hasIdentity: boolean;
+  /** `undefined` in a cluster without a CA. */
+  readonly meshMode: string | undefined;
+}
+
+/** `/metrics`, `:9100`, `:9100/metrics` or `:PORT_NAME/metrics`: what an instance says in its metadata under `metrics`. */
+const METRICS = /^(?::(?:(\d{1,5})|([a-z][a-z0-9-]*)))?(\/[!-~]*)?$/;
+
+const HTTPS = { __scheme__: "https" } as const;
 
 /** The key in the metadata, and the one term of the index. */
 export const SCRAPED = "metrics";
@@ -23,27 +37,49 @@ export function scrapedIndex(): EndpointIndex {
 export async function prometheusTargets(
   agents: readonly AgentView[],
   instances: readonly Listed[],
+  scraping: Scraping,
 ): Promise<TargetGroup[]> {
-  const groups = agents.flatMap(agentTarget);
-  await new Pace().each(instances, (one) => groups.push(...instanceTarget(one)));
+  const groups = agents.flatMap((agent) => agentTarget(agent, scraping));
+  await new Pace().each(instances, (one) => groups.push(...instanceTarget(one, scraping)));
   return groups;
 }
 
-function agentTarget({ id, metricsAddress }: AgentView): TargetGroup[] {
-  if (metricsAddress === undefined) return [];
-  return [{ targets: [metricsAddress], labels: { job: "weir-agent", agent: id } }];
+function agentTarget(agent: AgentView, { hasIdentity }: Scraping): TargetGroup[] {
+  const { id, metricsAddress, meshMetricsAddress } = agent;
+  const labels = { job: "weir-agent", agent: id };
+  if (hasIdentity && meshMetricsAddress !== undefined)
+    return [{ targets: [meshMetricsAddress], labels: { ...labels, ...HTTPS } }];
+  return metricsAddress === undefined ? [] : [{ targets: [metricsAddress], labels }];
 }
 
-function instanceTarget({ view: { namespace, service }, endpoint }: Listed): TargetGroup[] {
+function instanceTarget({ view, endpoint }: Listed, scraping: Scraping): TargetGroup[] {
   const { address, ports, id, locality } = endpoint;
-  const [match, port = String(ports[0]?.port), path = "/metrics"] =
+  const [match, number, name, path = "/metrics"] =
     METRICS.exec(endpoint.metadata.get(SCRAPED) ?? "") ?? [];
-  if (!match || address.kind === "unix") return [];
-  const labels = { job: service, namespace, instance_id: id, zone: locality.zone };
+  const port = number === undefined ? portNamed(endpoint, name) : Number(number);
+  if (!match || port === undefined || address.kind === "unix") return [];
+  // The mark is about the registered ports: any other one is the program's own.
+  const takesTls = speaksMeshTls(endpoint) && ports.some((one) => one.port === port);
+  const isTls = takesTls && (scraping.hasIdentity || isStrict(view, scraping));
+  const labels = {
+    job: view.service,
+    namespace: view.namespace,
+    instance_id: id,
+    zone: locality.zone,
+  };
   return [
     {
-      targets: [joinHostPort(address.value, Number(port))],
-      labels: { ...labels, __metrics_path__: path },
+      targets: [joinHostPort(address.value, port)],
+      labels: { ...labels, __metrics_path__: path, ...(isTls && HTTPS) },
     },
   ];
+}
+
+function isStrict({ resources }: ServiceView, { meshMode }: Scraping): boolean {
+  const spec = resources?.find(({ kind }) => kind === ACCESS_KIND)?.spec;
+  return (readAccessSpec(spec ?? "{}")?.mode ?? meshMode) === "strict";
+}
+
+function portNamed({ ports }: Endpoint, name: string | undefined): number | undefined {
+  return ports.find((one) => name === undefined || one.name === name)?.port;
 }

@@ -33,6 +33,7 @@ export function agentView(watcher: Watcher, nowMs: number): AgentView {
     locality: hello.locality,
     lastRejection,
     metricsAddress: reachable(hello.metricsAddress ?? "", hello.peer),
+    meshMetricsAddress: reachable(hello.meshMetricsAddress ?? "", hello.peer),
     connectedMs: nowMs - watcher.openedAtMs,
     versionsBehind,
   };

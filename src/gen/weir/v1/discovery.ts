@@ -155,6 +155,10 @@ export interface WatchHello {
   runId: string;
   /** Where its metrics are, as HOST:PORT; a host like 0.0.0.0 stands for the address that it connects from. Empty when it has none. */
   metricsAddress: string;
+  /** Where it serves them by mutual TLS, in the same form. Empty when it has not joined. */
+  meshMetricsAddress: string;
+  /** For a gateway: its first Route, as NAMESPACE/NAME. That is its name, unless it has an identity. */
+  gatewayRoute: string;
 }
 
 /** How far a replica has heard one origin of registrations, which is a replica too. */
@@ -653,6 +657,8 @@ function createBaseWatchHello(): WatchHello {
     seen: [],
     runId: "",
     metricsAddress: "",
+    meshMetricsAddress: "",
+    gatewayRoute: "",
   };
 }
 
@@ -681,6 +687,12 @@ export const WatchHello: MessageFns<WatchHello> = {
     }
     if (message.metricsAddress !== "") {
       writer.uint32(66).string(message.metricsAddress);
+    }
+    if (message.meshMetricsAddress !== "") {
+      writer.uint32(82).string(message.meshMetricsAddress);
+    }
+    if (message.gatewayRoute !== "") {
+      writer.uint32(90).string(message.gatewayRoute);
     }
     return writer;
   },
@@ -760,6 +772,22 @@ export const WatchHello: MessageFns<WatchHello> = {
             }
 
             message.metricsAddress = reader.string();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.meshMetricsAddress = reader.string();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.gatewayRoute = reader.string();
             continue;
           }
         }

@@ -68,7 +68,7 @@ function openWatch(
 
 function helloToWire(hello: AgentHello) {
   const { agentId, runId = "", isDataPlane, locality, softwareVersion, seen = [] } = hello;
-  const { metricsAddress = "" } = hello;
+  const { metricsAddress = "", meshMetricsAddress = "", gatewayRoute = "" } = hello;
   const role = isDataPlane
     ? WatcherRole.WATCHER_ROLE_DATA_PLANE
     : WatcherRole.WATCHER_ROLE_OBSERVER;
@@ -81,6 +81,8 @@ function helloToWire(hello: AgentHello) {
     seen: seen.map(positionToWire),
     runId,
     metricsAddress,
+    meshMetricsAddress,
+    gatewayRoute,
   };
 }
 

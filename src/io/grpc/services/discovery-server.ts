@@ -191,6 +191,8 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
         capabilities: announced(hello.capabilities),
         seen: positionsFromWire(hello.seen),
         metricsAddress: hello.metricsAddress.slice(0, 300),
+        meshMetricsAddress: hello.meshMetricsAddress.slice(0, 300),
+        gatewayRoute: hello.gatewayRoute.slice(0, 300),
       },
       this,
     );

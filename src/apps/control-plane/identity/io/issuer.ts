@@ -17,7 +17,10 @@ import type { OpenAuthority } from "./sealed-secrets.ts";
 /** An issuer lives three lives of a leaf and is replaced after one, so that no leaf outlives it. */
 const ISSUER_LIVES = 3;
 
-/** Without a DNS name in a leaf, OpenSSL takes its holder for one, which no name constraint permits. */
+/**
+ * In every member's certificate, for clients such as Prometheus that can only verify a DNS name. Without one, OpenSSL
+ * would also take the holder for it, which no name constraint permits.
+ */
 const MEMBER_NAME = "member.weir";
 
 /** The OID 2.5.29.30 in DER. Source: RFC 5280, 4.2.1.10. */
@@ -56,7 +59,7 @@ export class Issuer {
     const by = await this.#pair(open, root, nowMs);
     const notAfterMs = Math.min(expiresAtMs, nowMs + authority.leafLifeMs);
     const times = { notBeforeMs: nowMs - BACKDATE_MS, notAfterMs };
-    const hosts = !isReplica && isConstrained(authority) ? [MEMBER_NAME] : leaf.hosts;
+    const hosts = isReplica ? leaf.hosts : [MEMBER_NAME];
     const pem = await this.#sign({ ...leaf, ...times, hosts, type: "leaf", by });
     return pem + by.cert + chainOf(authority, root);
   }

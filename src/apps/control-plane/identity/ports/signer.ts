@@ -18,7 +18,7 @@ export interface LeafOrder extends Certificate {
   readonly id: string;
   readonly holder: string;
   readonly services: readonly string[];
-  /** Names and IP addresses; only replicas have some. */
+  /** DNS names and IP addresses. */
   readonly hosts: readonly string[];
 }
 

@@ -1,0 +1,77 @@
+import type { IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
+import type { AdminRoutes } from "../../ports/admin-http.ts";
+import type { Caller } from "../../ports/exchange.ts";
+import type { HttpAnswer } from "../../ports/http-answer.ts";
+import type { MeshIdentity } from "../../ports/mesh-identity.ts";
+import { MeshPort } from "../identity/mesh-port.ts";
+import { type BindOptions, type Listener, listen } from "../listener/listen.ts";
+import { MESH_SERVER_TLS } from "../listener/tls-options.ts";
+import { adminServer } from "./admin-server.ts";
+import { failed } from "./http-caller.ts";
+
+/** A scraper needs one at a time. Those beyond it get a few seconds for their request. */
+const MAX_CONNECTIONS = 64;
+
+const PORT = {
+  name: "the metrics port",
+  flag: "--metrics",
+  protocols: ["http/1.1"],
+  maxConnections: MAX_CONNECTIONS,
+  tls: MESH_SERVER_TLS,
+};
+
+const NEVER = new AbortController().signal;
+
+const READERS_ONLY =
+  "only readers and operators may read an agent's metrics; show the certificate of an identity of `weir token create --role reader --name prometheus`";
+
+/**
+ * Serves `/metrics` and nothing else by mutual TLS, to the roles that may inspect the control plane.
+ * @throws MeshError LISTEN_FAILED
+ */
+export async function startMetricsPort(
+  address: string,
+  page: AdminRoutes[string],
+  { identity, ...options }: BindOptions & { readonly identity: MeshIdentity },
+): Promise<Listener> {
+  const mesh = new MeshPort(identity);
+  const callers = new WeakMap<Socket, Caller>();
+  const server = adminServer(async (request, response) => {
+    // No connection then has to be replaced when a certificate is.
+    response.shouldKeepAlive = false;
+    const { id: name = "", distrust } = callers.get(request.socket) ?? {};
+    const refusal = refusalOfCaller(name, distrust) ?? refusalOfRequest(request);
+    if (refusal !== undefined) return refusal;
+    const caller = { name, peer: request.socket.remoteAddress ?? "" };
+    const asked = { path: "/metrics", query: new Map(), caller, signal: NEVER };
+    return Promise.resolve(asked).then(page).catch(failed);
+  });
+  const accept = (socket: Socket): void => {
+    callers.set(
+      socket,
+      mesh.accepted(socket, () => undefined),
+    );
+    server.accept(socket);
+  };
+  const port = { ...options, ...PORT, certificates: mesh.certificates };
+  const listener = await listen(address, port, accept).catch((error: unknown) => {
+    server.close();
+    throw error;
+  });
+  return { ...listener, stop: () => listener.stop().then(server.close) };
+}
+
+function refusalOfCaller(id: string, distrust: string | undefined): HttpAnswer | undefined {
+  const role = parseSpiffeId(id)?.role;
+  const why = distrust ?? (role === "reader" || role === "operator" ? "" : READERS_ONLY);
+  return why === "" ? undefined : { status: 403, body: `${why}\n` };
+}
+
+function refusalOfRequest({ method, url = "" }: IncomingMessage): HttpAnswer | undefined {
+  if (url.split("?")[0] !== "/metrics")
+    return { status: 404, body: "there is no such page; try /metrics\n" };
+  if (method === "GET" || method === "HEAD") return undefined;
+  return { status: 405, body: "this page is for reading: use GET\n" };
+}

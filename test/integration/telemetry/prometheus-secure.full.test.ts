@@ -1,0 +1,86 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { runAgent } from "../../../src/apps/agent/main.ts";
+import { catchUp } from "../../../src/io/member/catch-up.ts";
+import { aServer } from "../../support/mesh.ts";
+import { findPrometheus, Prometheus } from "../../support/prometheus.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { secureCluster } from "../../support/secure-cluster.ts";
+import { repositoryFile } from "../../support/text-fences.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** Members renew within 30 s of a rotation. */
+const WITHIN_MS = 90_000;
+
+const FOLDER = repositoryFile("packaging/prometheus");
+
+async function joinedAgent(token: string, fileText: string): Promise<void> {
+  const ports = { listen: "127.0.0.1:0", admin: "127.0.0.1:0" };
+  const flags = { ...ports, join: token, stateDir: scratchFolder(), drainDeadline: "0s" };
+  const agent = await runAgent(agentConfigFrom({ flags, env: {}, fileText }), "test");
+  onTestFinished(() => agent.stop());
+}
+
+test.skipIf(findPrometheus("prometheus") === undefined)(
+  "the shipped settings scrape a strict cluster with verification, also after its root is replaced",
+  async () => {
+    vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const cluster = await secureCluster();
+    const { port } = await aServer((request, response) => {
+      response.end(`app_scrapes{by="${request.headers["x-weir-caller"]}"} 7\n`);
+    });
+    const workloads = scratchFolder();
+    await joinedAgent(await cluster.token("reader", ["prometheus"]), `workloadDir: ${workloads}`);
+    await joinedAgent(
+      await cluster.token("service", ["default/orders"]),
+      `instances: [{ service: orders, port: ${port}, metadata: { metrics: /metrics } }]`,
+    );
+    const config = readFileSync(`${FOLDER}/prometheus-secure.yml`, "utf8")
+      .replaceAll("15s", "1s")
+      .replace("alerts.yml", `${FOLDER}/alerts.yml`)
+      .replaceAll("/run/weir", workloads)
+      .replaceAll("127.0.0.1:7401", cluster.server().adminAddress);
+    const prometheus = await Prometheus.start(scratchFolder(), config);
+    onTestFinished(() => prometheus.end());
+
+    const scrapedSince = (sinceMs: number) => async (): Promise<string[]> => {
+      const { activeTargets } = await prometheus.get<{
+        activeTargets: (Record<"scrapeUrl" | "lastScrape" | "lastError", string> & {
+          labels: { job: string };
+        })[];
+      }>("targets");
+      return activeTargets
+        .filter(({ lastScrape }) => Date.parse(lastScrape) > sinceMs)
+        .map(
+          ({ labels, scrapeUrl, lastError }) =>
+            `${labels.job} ${scrapeUrl.split(":")[0]}${lastError}`,
+        )
+        .sort();
+    };
+    const all = ["orders https", "weir https", "weir-agent https", "weir-agent https"];
+    await expect.poll(scrapedSince(0), { timeout: WITHIN_MS }).toEqual(all);
+    await expect
+      .poll(() => prometheus.query("app_scrapes"), { timeout: WITHIN_MS })
+      .toMatchObject([{ value: 7, metric: { by: "spiffe://weir/reader/prometheus" } }]);
+    const years = "round((weir_ca_expiry_timestamp_seconds - time()) / 86400 / 365)";
+    expect(await prometheus.query(years)).toMatchObject([{ value: 10 }]);
+
+    const roots = (): string => readFileSync(join(workloads, "prometheus/bundle.pem"), "utf8");
+    const former = roots();
+    for (const step of ["root", "finish"]) {
+      await waitUntil(`the step ${step}`, WITHIN_MS, async () => {
+        await catchUp(cluster.operator);
+        return cluster
+          .api()
+          .identity.rotate({ step, caCert: "", caKey: "", certificateTtlSeconds: 0 });
+      });
+    }
+    await expect.poll(roots, { timeout: WITHIN_MS }).not.toContain(former.trim());
+    await expect.poll(scrapedSince(Date.now()), { timeout: WITHIN_MS }).toEqual(all);
+    await expect.poll(() => prometheus.query("ALERTS"), { timeout: WITHIN_MS }).toEqual([]);
+  },
+  240_000,
+);
