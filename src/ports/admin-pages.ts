@@ -23,6 +23,8 @@ export interface AdminPages {
     })[];
   };
   readonly findings: readonly Finding[];
+  /** As callers are named in `traffic`. */
+  readonly gateways: { readonly gateways: readonly string[] };
   readonly traffic: { readonly services: readonly ServiceRow[] };
   /** The minutes of the last hour, the newest last, by `NAMESPACE/NAME`. */
   readonly trends: Readonly<

@@ -13,7 +13,7 @@ export interface Probe {
 /** Without `/findings`, which contacts default ports of the machine; `weir check` prints the same findings. */
 const SERVER_PAGES = [
   ...["/version", "/status", "/services", "/members", "/agents", "/events", "/alarms"],
-  ...["/traffic", "/trends", "/prometheus/targets"],
+  ...["/traffic", "/trends", "/gateways", "/prometheus/targets"],
   ...["/instances", "/endpoints", "/traffic", "/policy", "/routes"].map(
     (path) => `${path}?service=orders`,
   ),

@@ -1,6 +1,7 @@
 import type { GrpcService } from "../../io/grpc/server/server.ts";
 import type { AdminRoutes } from "../../ports/admin-http.ts";
 import { backups } from "./backup/feature.ts";
+import { gateways } from "./gateways/feature.ts";
 import { identity } from "./identity/feature.ts";
 import { limits } from "./limits/feature.ts";
 import { policies } from "./policies/feature.ts";
@@ -38,6 +39,7 @@ const FEATURES = {
   rollouts,
   xds,
   backups,
+  gateways,
 } satisfies Record<string, Feature>;
 
 export const RESOURCE_KINDS: readonly ResourceKind[] = Object.values<Feature>(FEATURES).flatMap(

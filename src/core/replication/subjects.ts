@@ -16,7 +16,7 @@ export const ONLY_SHARD = "0";
 /**
  * `delta`: batches of changes. `hb`: heartbeats. `pull`: requests for an origin's records. `ctl`: goodbyes.
  * `call`: requests that only the addressed replica can answer. `traffic`: what agents see of their requests.
- * `limits`: the demand for shared rates.
+ * `limits`: the demand for shared rates. `gateways`: the names of those that are connected.
  * `consul`: TTL reports for the replica that runs the check.
  * `resources`: digests of the resources in force.
  * `alarms`: problems that only one replica sees, and what people were told. `weights`: the factors of `weights: auto`.
@@ -31,6 +31,7 @@ export type SubjectKind =
   | "alarms"
   | "resources"
   | "consul"
+  | "gateways"
   | "limits"
   | "weights";
 

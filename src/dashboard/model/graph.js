@@ -4,7 +4,10 @@ import { keyOf, shortName } from "./mesh.js";
 /** Size of a service on the map, in pixels. */
 export const NODE = { width: 176, height: 40 };
 
-const SPACE = { nodesep: 12, edgesep: 4, ranksep: 90, marginx: 8, marginy: 12 };
+/** Room for the figure and the lock of a call. Each has it, so that nothing moves when a call begins to fail. */
+export const LABEL = { width: 80, height: 14 };
+
+const SPACE = { nodesep: 12, edgesep: 2, ranksep: 40, marginx: 8, marginy: 12 };
 
 /** Stands for clients that are no service of this mesh: their agents serve none, or several. */
 export const OTHERS = "";
@@ -20,6 +23,7 @@ export const OTHERS = "";
  * @property {number} height
  * @property {ReadonlyMap<string, { readonly x: number, readonly y: number }>} nodes their centres
  * @property {ReadonlyMap<string, readonly { readonly x: number, readonly y: number }[]>} lines by `edgeKey`
+ * @property {ReadonlyMap<string, { readonly x: number, readonly y: number }>} labels their centres, by `edgeKey`
  */
 
 /** @param {Pick<Edge, "from" | "to">} edge */
@@ -115,19 +119,24 @@ export function placed({ keys, edges }) {
   const ranker = "tight-tree";
   graph.setGraph({ rankdir: "LR", ranker, ...SPACE });
   for (const key of keys) graph.setNode(idOf(key), { ...NODE });
-  for (const { from, to } of edges) if (from !== to) graph.setEdge(idOf(from), idOf(to), {});
+  const drawn = edges.filter(({ from, to }) => from !== to);
+  for (const { from, to } of drawn)
+    graph.setEdge(idOf(from), idOf(to), { ...LABEL, labelpos: "c" });
   layout(graph);
+  /** @param {Edge} edge @returns {Point & { points: Point[] }} */
+  const routeOf = ({ from, to }) => graph.edge(idOf(from), idOf(to));
   const { width = 0, height = 0 } = graph.graph();
   return {
     width,
     height,
     nodes: new Map(keys.map((key) => [key, graph.node(idOf(key))])),
     lines: new Map(
-      graph.edges().map((/** @type {{ v: string, w: string }} */ { v, w }) => {
-        const points = lineBetween(graph.node(v), graph.edge(v, w).points, graph.node(w));
-        return [edgeKey({ from: v.slice(1), to: w.slice(1) }), points];
-      }),
+      drawn.map((edge) => [
+        edgeKey(edge),
+        lineBetween(graph.node(idOf(edge.from)), routeOf(edge), graph.node(idOf(edge.to))),
+      ]),
     ),
+    labels: new Map(drawn.map((edge) => [edgeKey(edge), routeOf(edge)])),
   };
 }
 
@@ -140,19 +149,23 @@ function idOf(key) {
 
 /**
  * From the right side of a service to the left side of another one. Of the layout's own points only those count that
- * lead past the services between them: each second one, as the others are places for labels.
+ * lead past the services between them, which is each second one, and the place of the label.
  * @param {Point} from
- * @param {readonly Point[]} points
+ * @param {Point & { readonly points: readonly Point[] }} label
  * @param {Point} to
  * @returns {Point[]}
  */
-function lineBetween(from, points, to) {
+function lineBetween(from, label, to) {
   const half = NODE.width / 2;
-  const past = points.slice(1, -1).filter((_, i) => i % 2 === 1);
-  // Level beside a service, so that the line does not run behind it.
-  const level = past.flatMap(({ x, y }) => [
-    { x: x - half, y },
-    { x: x + half, y },
-  ]);
+  const ahead = Math.sign(to.x - from.x) * half;
+  const level = label.points.slice(1, -1).flatMap(({ x, y }, i) => {
+    // Level beside a service, so that the line does not run behind it.
+    if (i % 2 === 1)
+      return [
+        { x: x - ahead, y },
+        { x: x + ahead, y },
+      ];
+    return x === label.x ? [{ x, y }] : [];
+  });
   return [{ x: from.x + half, y: from.y }, ...level, { x: to.x - half, y: to.y }];
 }

@@ -1,5 +1,14 @@
 import { expect, test } from "vitest";
-import { byNamespace, callGraph, edgeKey, NODE, needsGroups, OTHERS, placed } from "./graph.js";
+import {
+  byNamespace,
+  callGraph,
+  edgeKey,
+  LABEL,
+  NODE,
+  needsGroups,
+  OTHERS,
+  placed,
+} from "./graph.js";
 
 const figures = { perSecond: 1, failedShare: 0, refusedShare: 0, p50Ms: 1, p95Ms: 1, p99Ms: 1 };
 const gauges = { inFlight: 0, ejectedBy: 0, retriesPerSecond: 0 };
@@ -70,6 +79,17 @@ test.each([
       Math.abs(a.x - b.x) < NODE.width && Math.abs(a.y - b.y) < NODE.height;
     expect(places.slice(i + 1).filter(overlaps)).toEqual([]);
   }
+});
+
+test("lines that cross have their labels in different places, each on its line", () => {
+  const callers = ["default/a", "default/b", "default/c"];
+  const { labels, lines } = placed(
+    callGraph([aService("x", ...callers), aService("y", ...callers)], ""),
+  );
+  const ys = Array.from(labels.values(), ({ y }) => y).sort((a, b) => a - b);
+  expect(ys).toHaveLength(6);
+  expect(ys.slice(1).filter((y, i) => y - (ys[i] ?? 0) < LABEL.height)).toEqual([]);
+  for (const [key, { x, y }] of labels) expect(lines.get(key)).toContainEqual({ x, y });
 });
 
 test("services that call each other are on the map, too", () => {

@@ -2,15 +2,22 @@ import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { addressOf } from "../model/address.js";
 import { failures, rate, success } from "../model/figures.js";
-import { edgeKey, isGroup, NODE, nameOf, namespaceOf, OTHERS } from "../model/graph.js";
+import { edgeKey, isGroup, LABEL, NODE, nameOf, namespaceOf, OTHERS } from "../model/graph.js";
 import { keyOf } from "../model/mesh.js";
 import { groupTrouble, troubleOf } from "../model/trouble.js";
+import { fitted, widthOf } from "./text-width.js";
 
-/** More labels than these would cover each other; then only calls that fail have one. */
+/** More labels than these cannot be taken in; then only calls that fail have one. */
 const MAX_LABELS = 30;
 
-/** What fits into a node. */
-const NAME_LENGTH = 21;
+/** Between a box and its text. */
+const PADDING = 12;
+
+/** A lock and the gap after it. */
+const LOCK_WIDTH = 13;
+
+/** As in topology.css. */
+const FONTS = { name: "600 14px", detail: "12px", label: "600 11px" };
 
 /**
  * @typedef {import("../model/graph.js").Edge} Edge
@@ -23,10 +30,11 @@ const NAME_LENGTH = 21;
  *   services: readonly import("../model/mesh.js").Service[],
  *   graph: import("../model/graph.js").CallGraph,
  *   places: import("../model/graph.js").Placed,
+ *   gateways: readonly string[],
  *   focus: string,
  * }} props
  */
-export function CallMap({ services, graph, places, focus }) {
+export function CallMap({ services, graph, places, gateways, focus }) {
   const [isWhole, setIsWhole] = useState(false);
   const { width, height } = places;
   const window = useRef(/** @type {HTMLDivElement | null} */ (null));
@@ -40,10 +48,14 @@ export function CallMap({ services, graph, places, focus }) {
       { class: "scroll", ref: window, tabIndex: 0, role: "region", "aria-label": "Map of calls" },
       h("svg", { viewBox: `0 0 ${width} ${height}`, ...size }, [
         ...graph.edges.map((edge) =>
-          h(Line, {
-            key: edgeKey(edge),
+          h(Line, { key: edgeKey(edge), edge, points: places.lines.get(edgeKey(edge)) }),
+        ),
+        // After all lines, so that none is drawn across a label.
+        ...graph.edges.map((edge) =>
+          h(Label, {
+            key: `label ${edgeKey(edge)}`,
             edge,
-            points: places.lines.get(edgeKey(edge)),
+            place: places.labels.get(edgeKey(edge)),
             isLabelled,
           }),
         ),
@@ -56,6 +68,7 @@ export function CallMap({ services, graph, places, focus }) {
               ? services.filter((one) => one.namespace === namespaceOf(key))
               : [],
             place: places.nodes.get(key) ?? { x: 0, y: 0 },
+            isGateway: gateways.includes(key) && !known.get(key)?.instances,
             isFocus: focus !== "" && key === focus,
           }),
         ),
@@ -99,24 +112,49 @@ function showFirst(window, { nodes }) {
   if (window !== null && first !== undefined) window.scrollTop = first.y - window.clientHeight / 2;
 }
 
-/** @param {{ edge: Edge, points: readonly Point[] | undefined, isLabelled: boolean }} props */
-function Line({ edge, points = [], isLabelled }) {
+/** @param {{ edge: Edge, points: readonly Point[] | undefined }} props */
+function Line({ edge, points = [] }) {
   const [first, ...rest] = points;
   // A service that calls itself has no line; the table below lists it.
   if (first === undefined) return null;
-  const isFailing = edge.failedShare >= 0.01;
-  const text = isFailing ? failures(edge) : `${rate(edge.perSecond)}/s`;
-  const next = rest[0] ?? first;
-  const middle = { x: (first.x + next.x) / 2, y: (first.y + next.y) / 2 + 4 };
   const width = 1 + Math.min(4, Math.log10(1 + edge.perSecond) * 1.5);
-  const title = `${nameOf(edge.from)} → ${nameOf(edge.to)}: ${rate(edge.perSecond)}/s, ${success(edge)} % succeed${edge.isEncrypted ? ", encrypted" : ""}`;
-  return h("g", { class: isFailing ? "call failing" : "call" }, [
-    h("title", {}, title),
+  return h("g", { class: isFailing(edge) ? "call failing" : "call" }, [
+    h("title", {}, titleOf(edge)),
     h("path", { d: curve(first, rest), style: { strokeWidth: `${width.toFixed(1)}px` } }),
-    (isLabelled || isFailing) && h("text", middle, text),
-    edge.isEncrypted &&
-      h(Lock, { x: middle.x - 5, y: middle.y - (isLabelled || isFailing ? 23 : 10) }),
   ]);
+}
+
+/** @param {{ edge: Edge, place: Point | undefined, isLabelled: boolean }} props */
+function Label({ edge, place, isLabelled }) {
+  const figure = isFailing(edge) ? failures(edge) : `${rate(edge.perSecond)}/s`;
+  const hasText = isLabelled || isFailing(edge);
+  if (place === undefined || !(hasText || edge.isEncrypted)) return null;
+  const lockWidth = edge.isEncrypted ? LOCK_WIDTH : 0;
+  const text = hasText ? fitted(figure, LABEL.width - lockWidth, FONTS.label) : "";
+  const width = lockWidth + widthOf(text, FONTS.label);
+  const x = place.x - width / 2;
+  return h("g", { class: isFailing(edge) ? "call failing" : "call" }, [
+    h("title", {}, titleOf(edge)),
+    h("rect", {
+      class: "plate",
+      x: x - 2,
+      y: place.y - LABEL.height / 2,
+      width: width + 4,
+      height: LABEL.height,
+    }),
+    edge.isEncrypted && h(Lock, { x, y: place.y - 7 }),
+    hasText && h("text", { x: x + lockWidth, y: place.y + 4 }, text),
+  ]);
+}
+
+/** @param {Edge} edge */
+function isFailing({ failedShare }) {
+  return failedShare >= 0.01;
+}
+
+/** @param {Edge} edge */
+function titleOf(edge) {
+  return `${nameOf(edge.from)} → ${nameOf(edge.to)}: ${rate(edge.perSecond)}/s, ${success(edge)} % succeed${edge.isEncrypted ? ", encrypted" : ""}`;
 }
 
 /** 10 wide and 12 high. @param {Point} corner */
@@ -139,20 +177,26 @@ function curve(first, rest) {
   return `M${first.x.toFixed(1)} ${first.y.toFixed(1)}${pieces.join("")}`;
 }
 
-/** @param {{ name: string, service: import("../model/mesh.js").Service | undefined, members: readonly import("../model/mesh.js").Service[], place: Point, isFocus: boolean }} props */
-function Node({ name, service, members, place, isFocus }) {
+/** @param {{ name: string, service: import("../model/mesh.js").Service | undefined, members: readonly import("../model/mesh.js").Service[], place: Point, isGateway: boolean, isFocus: boolean }} props */
+function Node({ name, service, members, place, isGateway, isFocus }) {
   const { width, height } = NODE;
   const transform = `translate(${place.x - width / 2} ${place.y - height / 2})`;
   const trouble = isGroup(name) ? groupTrouble(members) : service && troubleOf(service);
   const title = nameOf(name);
-  const shown = title.length > NAME_LENGTH ? `${title.slice(0, NAME_LENGTH - 1)}…` : title;
-  const detail = isGroup(name) ? trouble?.text : detailOf(name, service, trouble);
+  const about = isGroup(name) ? (trouble?.text ?? "") : detailOf(name, service, trouble);
+  const detail = isGateway ? "gateway" : about;
+  const room = width - 2 * PADDING;
+  const [shownName, shownDetail] = [
+    fitted(title, room, FONTS.name),
+    fitted(detail, room, FONTS.detail),
+  ];
   const box = [
-    h("rect", { width, height, rx: 6 }),
-    h("text", { x: 12, y: 17, class: "name" }, shown),
+    (shownName !== title || shownDetail !== detail) && h("title", {}, `${title}: ${detail}`),
+    h("rect", { width, height, rx: isGateway ? 16 : 6 }),
+    h("text", { x: PADDING, y: 17, class: "name" }, shownName),
     // Keeps the two apart for screen readers.
     " ",
-    h("text", { x: 12, y: 32, class: "detail" }, detail),
+    h("text", { x: PADDING, y: 33, class: "detail" }, shownDetail),
   ];
   const kind = `node ${trouble?.urgency ?? "fine"}${isFocus ? " focus" : ""}`;
   if (isGroup(name))
@@ -161,14 +205,12 @@ function Node({ name, service, members, place, isFocus }) {
       { class: kind, transform, href: addressOf(["topology"], { namespace: namespaceOf(name) }) },
       box,
     );
+  if (isGateway) return h("g", { class: "node gateway", transform }, box);
   if (service === undefined) return h("g", { class: `${kind} outside`, transform }, box);
   const href = isFocus
     ? addressOf(["services", ...name.split("/")])
     : addressOf(["topology"], { service: name });
-  return h("a", { class: kind, transform, href }, [
-    shown !== title && h("title", {}, title),
-    ...box,
-  ]);
+  return h("a", { class: kind, transform, href }, box);
 }
 
 /**
@@ -177,8 +219,8 @@ function Node({ name, service, members, place, isFocus }) {
  * @param {import("../model/trouble.js").Trouble | undefined} trouble
  */
 function detailOf(name, service, trouble) {
-  if (name === OTHERS) return "not of this mesh, or shared";
-  if (service === undefined) return "no longer registered";
+  if (name === OTHERS) return "outside, or shared";
+  if (service === undefined) return "has no instances";
   if (trouble?.urgency === "error" || trouble?.urgency === "warning") return trouble.text;
   return service.perSecond === undefined ? "not called" : `${rate(service.perSecond)}/s`;
 }

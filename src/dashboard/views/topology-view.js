@@ -14,9 +14,12 @@ import {
 } from "../model/graph.js";
 import { keyOf, shortName } from "../model/mesh.js";
 import { successOf } from "../model/sorting.js";
+import { usePolled } from "../polled.js";
 import { CallMap } from "./call-map.js";
 import { Figure, replaceAddress, Search } from "./parts.js";
 import { sortableTable } from "./sortable-table.js";
+
+const GATEWAYS_MS = 5_000;
 
 /** @type {readonly import("./sortable-table.js").Column<import("../model/graph.js").Edge>[]} */
 const COLUMNS = [
@@ -35,6 +38,7 @@ const COLUMNS = [
 export function TopologyView({ services, focus, namespace, group }) {
   /** What is typed, until it names a service. */
   const [typed, setTyped] = useState(/** @type {string | undefined} */ (undefined));
+  const gateways = usePolled("gateways", GATEWAYS_MS).answer?.gateways ?? [];
   const keys = services.map(keyOf);
   const calls = callGraph(services, focus);
   const wantsGroups =
@@ -74,7 +78,7 @@ export function TopologyView({ services, focus, namespace, group }) {
       }),
     ]),
     graph.edges.length === 0 && h(NoCalls, { focus }),
-    graph.edges.length > 0 && h(CallMap, { services, graph, places, focus }),
+    graph.edges.length > 0 && h(CallMap, { services, graph, places, gateways, focus }),
     graph.edges.length > 0 && h(Calls, { graph, isOpen: focus !== "" }),
     focus === "" && silent.length > 0 && graph.edges.length > 0 && h(Silent, { silent }),
   ];

@@ -4,6 +4,7 @@ import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { gatewayConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
+import { serviceKey } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { anInstance } from "../../support/builders.ts";
 import { TestCa } from "../../support/certificates.ts";
@@ -72,6 +73,27 @@ test("each port has its own Route, whose backends name ports and statuses", asyn
   const [head] = await once(session.request(call).end().resume(), "response");
   session.close();
   expect(head["grpc-status"]).toBe("12");
+});
+
+test("a gateway without an identity calls under the name of its Route, and is known as one", async () => {
+  const mesh = await aJoinedMesh();
+  await mesh.apply("Route", { rules: [{ backends: [{ service: "orders" }] }] }, { name: "edge" });
+  await mesh.beside(undefined, (await aServer((_, response) => void response.end())).port);
+  const [port = 0] = await aGateway(mesh.address, { route: "edge", http: "127.0.0.1:0" });
+  const { book, clock } = mesh.plane.traffic;
+  const callers = async (): Promise<string[]> => {
+    await ask({ port }, { headers: { host: "shop" } });
+    return book
+      .callersOf(serviceKey("default", "orders"), clock.nowMs())
+      .map(({ source }) => source);
+  };
+  await expect.poll(callers, { timeout: WITHIN_MS }).toEqual(["default/edge"]);
+  const request = { path: "", query: new Map(), caller: { name: "me", peer: "127.0.0.1:1" } };
+  const page = await mesh.plane.features.pages["/gateways"]?.({
+    ...request,
+    signal: AbortSignal.abort(),
+  });
+  expect(page?.body).toEqual({ gateways: ["default/edge"] });
 });
 
 test("a certificate with a host is shown for that host only, whatever its names", async () => {

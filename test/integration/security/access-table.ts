@@ -139,6 +139,7 @@ export const PAGES: Record<string, Verb | "open"> = {
   "/traffic": "list",
   "/routes?service=orders": "list",
   "/trends": "list",
+  "/gateways": "list",
   "/policy?service=orders": "list",
   "/events": "inspect",
   "/findings": "inspect",

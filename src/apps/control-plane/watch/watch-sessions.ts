@@ -157,6 +157,11 @@ export class WatchSessions implements Follower {
     }
   }
 
+  /** How the connected agents and observers introduced themselves. */
+  hellos(): WatchHello[] {
+    return Array.from(this.#fanOut.watchers, ({ hello }) => hello);
+  }
+
   /** All agents and observers, connected or lost a moment ago. */
   agentViews(): AgentView[] {
     const nowMs = this.#options.clock.nowMs();

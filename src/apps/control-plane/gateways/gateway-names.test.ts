@@ -1,0 +1,40 @@
+import { expect, test } from "vitest";
+import { FakeBusNetwork } from "../../../../test/support/fake-bus-network.ts";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { seededRandom } from "../../../../test/support/seeded-random.ts";
+import { ClusterSubjects } from "../../../core/replication/subjects.ts";
+import type { WatchHello } from "../../../ports/watch-service.ts";
+import { GatewayNames } from "./gateway-names.ts";
+
+type Hello = Pick<WatchHello, "gatewayRoute" | "identity">;
+
+const EDGE = "spiffe://weir/ns/shop/svc/edge";
+
+test.each<[Hello, string[]]>([
+  [{ gatewayRoute: "default/public" }, ["default/public"]],
+  [{ gatewayRoute: "default/public", identity: EDGE }, ["shop/edge"]],
+  [{ gatewayRoute: "default/public", identity: "spiffe://weir/reader/ci" }, []],
+  [{ gatewayRoute: "", identity: EDGE }, []],
+  [{ gatewayRoute: "<b>/public" }, []],
+])("an agent that says %j is the gateway %j", (hello, names) => {
+  const options = { replicaId: "a", clock: new FakeClock(), watches: { hellos: () => [hello] } };
+  expect(new GatewayNames(options).list()).toEqual(names);
+});
+
+test("every replica knows a gateway, until some minutes after it has left", () => {
+  const clock = new FakeClock();
+  const network = new FakeBusNetwork({ clock, random: seededRandom(1) });
+  const connected: Hello[] = [{ gatewayRoute: "default/edge" }];
+  const replicas = Object.entries({ a: connected, b: [] }).map(([replicaId, hellos]) => {
+    const peers = { bus: network.join(replicaId), subjects: new ClusterSubjects("test") };
+    const names = new GatewayNames({ replicaId, clock, peers, watches: { hellos: () => hellos } });
+    names.start();
+    return names;
+  });
+  clock.advance(6_000);
+  connected.pop();
+  clock.advance(120_000);
+  expect(replicas.map((names) => names.list())).toEqual([["default/edge"], ["default/edge"]]);
+  clock.advance(70_000);
+  expect(replicas.map((names) => names.list())).toEqual([[], []]);
+});

@@ -1,0 +1,79 @@
+import { z } from "zod";
+import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
+import { isName } from "../../../core/model/names.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { WatchHello } from "../../../ports/watch-service.ts";
+import { repeat } from "../../../timing/repeat.ts";
+import { Topic, type TopicPeers } from "../topic.ts";
+
+const SHARE_MS = 5_000;
+
+/** Longer than a caller that has left stays in the traffic figures. */
+const KEEP_MS = 180_000;
+
+/** Agents choose the names, and a map with more of them cannot be read. */
+const MAX_NAMES = 1_000;
+
+const schema = z.object({ names: z.array(z.string().max(127)).max(MAX_NAMES) });
+
+export interface GatewayNamesOptions {
+  readonly replicaId: string;
+  readonly clock: Clock;
+  readonly peers?: TopicPeers | undefined;
+  readonly watches: { hellos(): readonly Pick<WatchHello, "gatewayRoute" | "identity">[] };
+}
+
+/** The gateways of all replicas, by the names that they have as callers. */
+export class GatewayNames {
+  readonly #options: GatewayNamesOptions;
+  readonly #seenAtMs = new Map<string, number>();
+
+  constructor(options: GatewayNamesOptions) {
+    this.#options = options;
+  }
+
+  /** @returns how to stop */
+  start(): () => void {
+    const topic = new Topic("gateways", schema, this.#options);
+    const unsubscribe = topic.subscribe(({ names }) => this.#note(names));
+    const stop = repeat(this.#options.clock, SHARE_MS, () => {
+      const names = this.#own();
+      this.#note(names);
+      if (names.length > 0) topic.publish({ names });
+    });
+    return () => {
+      stop();
+      unsubscribe();
+    };
+  }
+
+  list(): string[] {
+    this.#note(this.#own());
+    return [...this.#seenAtMs.keys()].sort();
+  }
+
+  #own(): string[] {
+    return [...new Set(this.#options.watches.hellos().flatMap(namesOf))].slice(0, MAX_NAMES);
+  }
+
+  #note(names: readonly string[]): void {
+    const nowMs = this.#options.clock.nowMs();
+    for (const [name, atMs] of this.#seenAtMs)
+      if (nowMs - atMs > KEEP_MS) this.#seenAtMs.delete(name);
+    for (const name of names)
+      if (this.#seenAtMs.has(name) || this.#seenAtMs.size < MAX_NAMES)
+        this.#seenAtMs.set(name, nowMs);
+  }
+}
+
+/** One with an identity speaks only for that. */
+function namesOf({
+  gatewayRoute = "",
+  identity,
+}: Pick<WatchHello, "gatewayRoute" | "identity">): string[] {
+  if (gatewayRoute === "") return [];
+  const member = parseSpiffeId(identity ?? "");
+  if (member !== undefined) return member.role === "service" ? [member.name] : [];
+  const parts = gatewayRoute.split("/");
+  return parts.length === 2 && parts.every(isName) ? [gatewayRoute] : [];
+}
