@@ -26,7 +26,7 @@ export interface Server {
 }
 
 /** Both servers collect garbage on a signal, and have Node's default heap size. */
-const NODE_FLAGS = ["--expose-gc", "--import", pathOf("gc-on-signal.ts")];
+export const NODE_FLAGS = ["--expose-gc", "--import", pathOf("gc-on-signal.ts")];
 
 export async function startRawServer(): Promise<Server> {
   const address = `127.0.0.1:${await freePort()}`;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Protocol } from "../../src/core/model/instance.ts";
 import { freePort } from "../../test/support/free-port.ts";
 import { ask } from "../../test/support/http-client.ts";
-import { pathOf, startProgram, startWeirServer } from "../processes.ts";
+import { pathOf, type Server, startProgram, startWeirServer } from "../processes.ts";
 import type { Backend } from "./backends.ts";
 import { relaysHttp2 } from "./http2-client.ts";
 import { HOST, type ProxySubject, type RunningProxy } from "./subject.ts";
@@ -88,7 +88,7 @@ export async function startAgent(
   instances: readonly object[],
   protocol: Protocol,
   { program = pathOf("../src/apps/cli/main.ts"), flags = [], launcher = [] }: AgentOptions = {},
-): Promise<RunningProxy> {
+): Promise<Server> {
   const address = `127.0.0.1:${await freePort()}`;
   const admin = `127.0.0.1:${await freePort()}`;
   const directory = mkdtempSync(join(tmpdir(), "weir-bench-agent-"));
@@ -102,8 +102,7 @@ export async function startAgent(
     return answer.status === 200;
   });
   return {
-    address,
-    pid: agent.pid,
+    ...agent,
     async stop() {
       await agent.stop();
       rmSync(directory, { recursive: true, force: true });

@@ -2,6 +2,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { gunzipSync } from "node:zlib";
+import { RequestBook } from "../../src/core/telemetry/request-book.ts";
 import { TrafficBook } from "../../src/core/telemetry/traffic-book.ts";
 import { dashboardFiles } from "../../src/io/http/dashboard-files.ts";
 import { round } from "../median.ts";
@@ -12,6 +13,7 @@ import { LOADS } from "../proxy/loads.ts";
 import { inTurn, withProxies } from "../proxy/rounds.ts";
 import { weirSidecar, weirUnheard } from "../proxy/weir.ts";
 import type { BenchResult } from "../result.ts";
+import { pathGrowth, throughputRatios } from "./outcomes.ts";
 import { trafficOf } from "./traffic.ts";
 
 const AGENTS = 1_000;
@@ -28,12 +30,22 @@ export interface TelemetryOptions {
 
 export async function telemetry(options: TelemetryOptions): Promise<BenchResult> {
   const figures = {
+    ...(await outcomeFigures(options)),
     memory_mb_200_services: round(memoryMb()),
     page_kb: round((await pageBytes()) / 1_000),
     control_plane_cpu_percent_1000_agents: round(await controlPlanePercent(options)),
     ...(await proxyRatios(options)),
   };
   return { figures, peers: {} };
+}
+
+async function outcomeFigures(options: TelemetryOptions): Promise<Record<string, number>> {
+  const { addresses, stop } = await startBackends();
+  try {
+    return { ...(await throughputRatios(addresses, options)), ...(await pathGrowth(addresses)) };
+  } finally {
+    await stop();
+  }
 }
 
 /**
@@ -83,7 +95,7 @@ async function controlPlanePercent({ say }: TelemetryOptions): Promise<number> {
   }
 }
 
-/** What an hour of traffic of services with ten endpoints and three callers each holds. */
+/** What an hour of traffic of services with ten endpoints, ten operations and three callers each holds. */
 function memoryMb(): number {
   setFlagsFromString("--expose-gc");
   const collect: () => void = runInNewContext("gc");
@@ -93,16 +105,19 @@ function memoryMb(): number {
     return heapUsed + arrayBuffers;
   };
   const before = heldBytes();
-  const book = new TrafficBook();
+  const [book, requests] = [new TrafficBook(), new RequestBook()];
   for (let second = 0; second < 3_600; second += 10) {
     for (let service = 0; service < SERVICES; service++) {
       for (const source of ["default/a", "default/b", "default/c"]) {
-        book.record(trafficOf(`service-${service}`, source, 10), second * 1_000);
+        const traffic = trafficOf(`service-${service}`, source, 10);
+        book.record(traffic, second * 1_000);
+        requests.record(traffic, true, second * 1_000);
       }
     }
   }
   const after = heldBytes();
-  if (book.services(3_600_000).length !== SERVICES) throw new Error("services are missing");
+  const counts = [book.services(3_600_000).length, requests.called(3_600_000).length];
+  if (counts.some((count) => count !== SERVICES)) throw new Error("services are missing");
   return (after - before) / 1e6;
 }
 

@@ -1,5 +1,6 @@
 /** One second of traffic, as an agent tells it. */
-import { LatencyHistogram } from "../../src/core/telemetry/latency-histogram.ts";
+import { halfBucketsOf, LatencyHistogram } from "../../src/core/telemetry/latency-histogram.ts";
+import { SUCCESS } from "../../src/core/telemetry/request-outcome.ts";
 import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
 
 const histogram = new LatencyHistogram();
@@ -18,6 +19,14 @@ export function trafficOf(service: string, source: string, endpoints: number): S
       inFlight: 1,
       ejectedBy: 0,
     })),
+    requests: Array.from({ length: endpoints }, (_, i) => {
+      const at = { operation: `GET /things/:id/part-${i}`, endpoint: `${service}-${i}` };
+      const failed = { outcome: "server_error", cause: "500", count: 1 } as const;
+      return [
+        { ...at, ...SUCCESS, count: 19, latency: halfBucketsOf(latency), latencySumMs },
+        { ...at, ...failed, latency: [], latencySumMs: 0 },
+      ];
+    }).flat(),
     retries: 0,
     unavailable: 0,
   };

@@ -1,6 +1,7 @@
 import { LATENCY_BOUNDS_MS } from "../core/telemetry/latency-histogram.ts";
 import type * as wire from "../gen/weir/v1/admin.ts";
 import { endpointStateFromWire, endpointStateToWire } from "../io/wire/endpoint.ts";
+import { outcomeFromWire, outcomeToWire } from "../io/wire/request-outcome.ts";
 import {
   convert,
   list,
@@ -29,7 +30,19 @@ const traffic = optional(
   }),
 );
 
-export const SERVICE_TRAFFIC = message<wire.ServiceFigures>()({ traffic });
+const requests = optional(
+  message<wire.RequestFigures>()({
+    requestsPerSecond: named("perSecond", same<number>()),
+    p50: latency,
+    p95: latency,
+    p99: latency,
+    causes: list(
+      message<wire.RequestCause>()({ outcome: convert(outcomeFromWire, outcomeToWire) }),
+    ),
+  }),
+);
+
+export const SERVICE_TRAFFIC = message<wire.ServiceFigures>()({ traffic, requests });
 
 export const TRAFFIC_DETAIL = message<wire.GetTrafficResponse>()({
   service: required("the service", optional(SERVICE_TRAFFIC)),
@@ -39,11 +52,14 @@ export const TRAFFIC_DETAIL = message<wire.GetTrafficResponse>()({
       traffic,
     }),
   ),
-  callers: list(message<wire.CallerFigures>()({ traffic })),
+  callers: list(message<wire.CallerFigures>()({ traffic, requests })),
+  operations: list(
+    message<wire.OperationFigures>()({ requests: required("an operation's figures", requests) }),
+  ),
 });
 
 /** A service, and what its clients see of it now. */
 export type MeasuredService = ValueOf<typeof SERVICE_TRAFFIC>;
 
-/** One service by instance, ordered by id, and by caller. */
+/** One service by instance, ordered by id, by caller and by operation. */
 export type TrafficDetail = ValueOf<typeof TRAFFIC_DETAIL>;

@@ -31,7 +31,7 @@ import { UndeclaredNames } from "./request/undeclared-names.ts";
 import { type DataPlaneConfig, settingsFor } from "./settings.ts";
 import { AccessLog } from "./telemetry/access-log.ts";
 import type { Tracing } from "./telemetry/request-trace.ts";
-import { TrafficReporter } from "./telemetry/traffic-reporter.ts";
+import { TrafficReporter, withoutOperations } from "./telemetry/traffic-reporter.ts";
 import { directUplink, type OpenUplink, type Uplink } from "./uplink.ts";
 import { AllowedSockets } from "./upstream/allowed-sockets.ts";
 import { poolKey } from "./upstream/attempt-target.ts";
@@ -220,7 +220,10 @@ export class DataPlane {
       const callers = this.security?.secondPassed() ?? [];
       const sent = () =>
         this.#traffic.take(this.table.upstreams(), this.#gateway() ?? this.#source());
-      this.#watch?.reportTraffic(() => [...sent(), ...served, ...callers]);
+      this.#watch?.reportTraffic(() => {
+        const all = [...sent(), ...served, ...callers];
+        return this.#options.config.operations ? all : all.map(withoutOperations);
+      });
       this.#watch?.reportDemand(() => limits.takeDemand());
       this.table.forgetUnused();
       this.table.applyHeld();

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { addresses, duration, words } from "../config/fields.ts";
+import { addresses, duration, flag, words } from "../config/fields.ts";
 import { LIVE, setting } from "../config/setting.ts";
 import { idField, nameField, oneOf, serviceField, wholeNumber } from "../config/word-fields.ts";
 import { isHashOn, readBalancing } from "../core/balancing/balancing.ts";
@@ -113,6 +113,11 @@ export const dataPlaneShape = {
   hashOn: setting(
     hashOn.default("ip"),
     "<ip|path|header:NAME|cookie:NAME> the input of `source_hash`",
+    LIVE,
+  ),
+  operations: setting(
+    flag.default(true),
+    "report requests by gRPC method or HTTP path, with ids folded",
     LIVE,
   ),
   retries: setting(

@@ -2,6 +2,7 @@ import type { AlarmReport } from "../api/alarms.ts";
 import type { ServiceCallers } from "../api/callers.ts";
 import type { ClusterSummary } from "../api/cluster.ts";
 import type { CaFacts } from "../core/identity/trust.ts";
+import type { BadRequests } from "../core/telemetry/request-book.ts";
 import type { CertificateFacts } from "../ports/check-probe.ts";
 import type {
   AgentSummary,
@@ -35,6 +36,8 @@ export interface MeshFacts {
   /** This and the following are only known to a replica's alarms. */
   readonly ca?: CaFacts | undefined;
   readonly rollouts?: readonly RolloutFacts[];
+  /** Services that only a Route defines, by the names that commands take. */
+  readonly routedOnly?: readonly (Pick<ServiceMeasures, "refused"> & { readonly name: string })[];
   /** Their streams broke, and no replica has heard of them since. */
   readonly lostAgents?: readonly Pick<AgentFacts, "id" | "peer" | "lagMs">[];
 }
@@ -69,10 +72,11 @@ export interface ServiceMeasures {
   readonly usableCount: number;
   /** An operator drains one of its instances. */
   readonly isMuted: boolean;
-  /** Requests of the last two minutes; 0 while none fails any more. */
-  readonly ended: number;
-  readonly failed: number;
-  /** Requests of the last 10 to 20 seconds. */
+  /** Server errors and missing responses of the last two minutes; `undefined` while there are none any more. */
+  readonly failed?: BadRequests | undefined;
+  readonly refused?: BadRequests | undefined;
+  readonly abandoned?: BadRequests | undefined;
+  /** Successes of the last 10 to 20 seconds. */
   readonly perSecond: number;
   readonly p99Ms: number | undefined;
 }

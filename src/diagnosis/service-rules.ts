@@ -211,7 +211,7 @@ export const SERVICE_RULES: readonly Rule[] = [
 function isDown(service: ServiceFacts): boolean {
   const { measured, instanceCount } = service;
   if (measured !== undefined)
-    return measured.usableCount === 0 && instanceCount + measured.ended > 0;
+    return measured.usableCount === 0 && (instanceCount > 0 || measured.failed !== undefined);
   const { instances = [] } = service;
   return instances.length > 0 && !instances.some(isUsable);
 }

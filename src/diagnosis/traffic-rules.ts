@@ -1,3 +1,5 @@
+import type { BadRequests } from "../core/telemetry/request-book.ts";
+import { resultText } from "../core/telemetry/request-outcome.ts";
 import type { ServiceMeasures } from "./facts.ts";
 import { type Rule, weir } from "./rule.ts";
 import { nameOf, ofServices } from "./service-rules.ts";
@@ -13,7 +15,7 @@ function ofTraffic(
 ): Rule["find"] {
   return ofServices((service, facts, limit) => {
     const what = service.measured && find(service.measured, limit);
-    return what === undefined ? [] : [{ what, fix: weir(facts, `endpoints ${nameOf(service)}`) }];
+    return what === undefined ? [] : [{ what, fix: weir(facts, `stat ${nameOf(service)}`) }];
   });
 }
 
@@ -24,12 +26,34 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     title: "Too many requests to a service fail",
     why: "Its clients see errors, after all retries.",
     alarm: { forMs: 60_000, limit: 5, limitName: "percent" },
-    find: ofTraffic(({ ended, failed, usableCount }, percent) => {
-      const share = (100 * failed) / Math.max(1, ended);
+    find: ofTraffic(({ failed, usableCount }, percent) =>
       // Without an instance all requests fail: that is an alarm of its own.
-      if (usableCount === 0 || failed < MIN_FAILED || share <= percent) return undefined;
-      return `${rounded(share)} % of its requests failed: ${Math.round(failed)} of ${Math.round(ended)} within two minutes.`;
-    }),
+      usableCount === 0 ? undefined : tooMany(failed, percent, "failed"),
+    ),
+  },
+  {
+    id: "service-refused",
+    severity: "error",
+    title: "The mesh refuses too many requests to a service",
+    why: "An Access, a limit or a rule turns its callers away, and the service never sees them.",
+    alarm: { forMs: 60_000, limit: 10, limitName: "percent" },
+    find(facts, percent) {
+      const find = ({ refused }: Pick<ServiceMeasures, "refused">) =>
+        tooMany(refused, percent, "were refused by the mesh");
+      const routed = (facts.routedOnly ?? []).flatMap((one) => {
+        const what = find(one);
+        return what ? { subject: one.name, what, fix: weir(facts, `stat ${one.name}`) } : [];
+      });
+      return ofTraffic(find)(facts, percent)?.concat(routed);
+    },
+  },
+  {
+    id: "service-abandoned",
+    severity: "warning",
+    title: "Callers give up on too many requests to a service",
+    why: "They leave before the response, mostly because it takes longer than their timeout.",
+    alarm: { forMs: 60_000, limit: 10, limitName: "percent" },
+    find: ofTraffic(({ abandoned }, percent) => tooMany(abandoned, percent, "were abandoned")),
   },
   {
     id: "service-slow",
@@ -44,6 +68,16 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     }),
   },
 ];
+
+function tooMany(bad: BadRequests | undefined, percent: number, how: string): string | undefined {
+  if (bad === undefined) return undefined;
+  const { count, ended, worst } = bad;
+  const share = (100 * count) / ended;
+  if (count < MIN_FAILED || share <= percent) return undefined;
+  const names = [worst.operation, worst.cause && resultText(worst)].filter((one) => one !== "");
+  const mostly = names.length === 0 ? "" : `; the worst is ${names.join(", ")}`;
+  return `${rounded(share)} % of its requests ${how}: ${count} of ${ended} within two minutes${mostly}.`;
+}
 
 function rounded(value: number): number {
   return value < 10 ? Math.round(value * 10) / 10 : Math.round(value);

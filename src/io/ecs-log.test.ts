@@ -20,6 +20,10 @@ const REQUEST: RequestFields = {
   ms: 1.235,
   attempts: 1,
   flags: "",
+  direction: "outbound",
+  client: "203.0.113.7",
+  userAgent: "curl/8",
+  requestId: "r-1",
   traceId: "1f".repeat(16),
   spanId: "2e".repeat(8),
 };
@@ -106,6 +110,7 @@ describe("the access log", () => {
       "http.response.body.bytes": 12,
       "url.domain": "orders.weir",
       "url.path": "/a",
+      "client.ip": "203.0.113.7",
       "event.duration": 1_235_000,
       "trace.id": REQUEST.traceId,
       "span.id": REQUEST.spanId,
@@ -126,6 +131,11 @@ describe("the access log", () => {
     const ended = lineOf((log) => log.request?.({ ...REQUEST, ...end }, "request"));
     expect(ended["event.outcome"]).toBe(outcome);
   });
+});
+
+test("a forwarded address that is no IP address is not indexed as one", () => {
+  const line = lineOf((log) => log.request?.({ ...REQUEST, client: "unknown" }, "request"));
+  expect([line["client.address"], line["client.ip"]]).toEqual(["unknown", undefined]);
 });
 
 describe("the published schema", () => {

@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import { ecsFormat } from "@elastic/ecs-pino-format";
 import { type DestinationStream, type Level, pino } from "pino";
 import { withoutPort } from "../core/model/host-port.ts";
@@ -86,7 +87,8 @@ function codeOf(error: Error): string | undefined {
 }
 
 function requestFields(fields: RequestFields): object {
-  const { method, host, path, status, bytes, ms, traceId, spanId, ...own } = fields;
+  const { method, host, path, status, bytes, ms, traceId, spanId, ...rest } = fields;
+  const { direction, client, userAgent, requestId, ...own } = rest;
   return {
     "event.kind": "event",
     "event.category": ["web"],
@@ -98,6 +100,13 @@ function requestFields(fields: RequestFields): object {
     "http.response.body.bytes": bytes,
     "url.domain": withoutPort(host) || undefined,
     "url.path": path || undefined,
+    "network.direction": direction,
+    "client.address": client,
+    // A forwarded address may be any text, and Elasticsearch refuses the whole line for one that is no IP address.
+    "client.ip":
+      client !== undefined && isIP(client) !== 0 && !client.includes("%") ? client : undefined,
+    "user_agent.original": userAgent,
+    "http.request.id": requestId,
     "trace.id": traceId,
     "span.id": spanId,
     ...weirFields(own),

@@ -3,6 +3,7 @@ import type { ClusterMember } from "../api/cluster.ts";
 import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance } from "../core/model/instance.ts";
 import type { ExplainedWeight } from "../core/model/weight-source.ts";
+import type { RequestFigures } from "../core/telemetry/recent-requests.ts";
 import type { TrafficFigures } from "../core/telemetry/recent-traffic.ts";
 import type { RouteFigures } from "../core/telemetry/route-book.ts";
 import type { RolloutStatus } from "../gen/weir/v1/route.ts";
@@ -33,6 +34,11 @@ export interface AdminPages {
   readonly "traffic?": {
     readonly endpoints: readonly (Figures & { readonly id: string })[];
     readonly callers: ServiceRow["callers"];
+    /** Failing ones first. */
+    readonly operations: readonly {
+      readonly name: string;
+      readonly requests: RequestsRow | undefined;
+    }[];
     readonly lastMinutes: readonly HistoryRow[];
     readonly lastHour: readonly HistoryRow[];
   };
@@ -60,11 +66,14 @@ export type Received<T> =
       : { readonly [K in keyof T]: Received<T[K]> };
 
 /** `null` stands for no latency, and for one beyond the last bucket. */
-export type Figures = {
-  readonly [K in keyof TrafficFigures]: undefined extends TrafficFigures[K]
-    ? number | null
-    : number;
+export type Figures<Of = TrafficFigures> = {
+  readonly [K in keyof Of]: undefined extends Of[K] ? number | null : number;
 };
+
+/** What callers saw. The figures beside it count attempts. */
+export interface RequestsRow extends Figures<Omit<RequestFigures, "causes">> {
+  readonly causes: readonly (RequestFigures["causes"][number] & { readonly text: string })[];
+}
 
 /** With its instances by state; without figures when it had no traffic during the last hour. */
 export interface ServiceRow extends Partial<Figures>, Readonly<Record<EndpointState, number>> {
@@ -73,8 +82,10 @@ export interface ServiceRow extends Partial<Figures>, Readonly<Record<EndpointSt
   readonly instances: number;
   /** What its instances ask for, or `""`. */
   readonly balancing: string;
+  readonly requests?: RequestsRow | undefined;
   readonly callers: readonly (Figures & {
     readonly source: string;
+    readonly requests?: RequestsRow | undefined;
     readonly isEncrypted?: boolean;
   })[];
 }

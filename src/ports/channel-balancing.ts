@@ -5,6 +5,7 @@ import type { ServiceKey } from "../core/model/names.ts";
 import type { Outcome } from "../core/model/outcome.ts";
 import type { Decision } from "../core/routing/decide.ts";
 import type { RouteRequest } from "../core/routing/request-match.ts";
+import type { RequestResult } from "../core/telemetry/request-outcome.ts";
 
 /**
  * Balancing for clients that keep a connection to each endpoint: the mesh lists the endpoints and picks
@@ -72,6 +73,14 @@ export interface CallRoute {
  */
 export type ChannelServiceState = "waiting" | "overdue" | "known";
 
+export interface EndedCall {
+  readonly path: string;
+  /** Of its last attempt; `""` without one. */
+  readonly endpointId: string;
+  readonly result: RequestResult;
+  readonly latencyMs: number;
+}
+
 /** One channel's subscription to a service. */
 export interface ChannelService {
   readonly key: ServiceKey;
@@ -93,6 +102,9 @@ export interface ChannelService {
 
   /** @returns `undefined` for a service without rules, whose calls `pick` takes */
   route(request: RouteRequest, path: string): CallRoute | undefined;
+
+  /** Counts a call after its last attempt. */
+  callEnded(call: EndedCall, route: CallRoute | undefined): void;
 
   /** Why no endpoint can take a call, and what to do; for people. */
   whyEmpty(): string;

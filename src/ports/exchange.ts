@@ -78,6 +78,9 @@ export interface AttemptListener {
    */
   dropsResponse?(status: number): boolean;
 
+  /** The agent beside the endpoint refused the request; `cause` is the value of its header. Called before `attemptEnded`. */
+  refusedBy?(cause: string): void;
+
   /**
    * Called exactly once for each attempt.
    *
@@ -138,6 +141,8 @@ export interface OwnResponse {
   readonly message: string;
   /** Names in lower case. */
   readonly headers: readonly (readonly [name: string, value: string])[];
+  /** The rule or limit that refuses the request, as `RequestResult.cause` names it. */
+  readonly by?: string;
   /** For a gRPC call. Default: the code that stands for `status`. */
   readonly grpcCode?: number;
 }

@@ -26,6 +26,18 @@ export interface RequestFields {
   readonly attempts: number;
   /** Why no response was relayed, and whether it was tried again; `""` for neither. */
   readonly flags: string;
+  /** `inbound` for a request to an instance of this agent. */
+  readonly direction?: "inbound" | "outbound";
+  /** From here on as in `AccessRecord`. */
+  readonly outcome?: string | undefined;
+  readonly refusedBy?: string | undefined;
+  readonly grpcCode?: string | undefined;
+  readonly operation?: string | undefined;
+  readonly rule?: string | undefined;
+  readonly client?: string | undefined;
+  readonly caller?: string | undefined;
+  readonly userAgent?: string | undefined;
+  readonly requestId?: string | undefined;
   /** Of the client's `traceparent`, if it sent one. */
   readonly traceId: string | undefined;
   readonly spanId: string | undefined;

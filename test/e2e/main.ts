@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|application|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--seed N] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|application|outcomes|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--seed N] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
 import { parseArgs } from "node:util";
 
 import { differential } from "../conformance/differential/differential.ts";
@@ -27,6 +27,7 @@ import { rotate } from "./identity/rotate.ts";
 import { library } from "./library/library.ts";
 import { rateLimit } from "./limits/rate-limit.ts";
 import { nemesis } from "./nemesis/nemesis.ts";
+import { outcomes } from "./outcomes/outcomes.ts";
 import { leave } from "./programs/leave.ts";
 import { programs } from "./programs/programs.ts";
 import { registryFailover } from "./registries/registry-failover.ts";
@@ -61,6 +62,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     "identity-clients": identityClients,
     "rate-limit": rateLimit,
     application: (_, say) => application(say),
+    outcomes,
     haproxy,
     dashboard,
     alarms,
@@ -80,7 +82,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
   };
 
 const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|application|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--seed N] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|application|outcomes|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api [--json] [--small] [--seed N] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

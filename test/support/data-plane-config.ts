@@ -15,6 +15,7 @@ export function dataPlaneConfig(
     services: new Map(),
     policy: "least_request",
     hashOn: "ip",
+    operations: true,
     retries: { attempts: 0, budgetPercent: 20, minPerSecond: 10 },
     timeouts: { connect: 1_000, request: 15_000, idle: 300_000 },
     unixSockets: [],

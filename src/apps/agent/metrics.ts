@@ -1,6 +1,8 @@
 import type { ConnectionState } from "../../client/connection-loop.ts";
 import { MetricsText, type Sample } from "../../core/model/metrics-text.ts";
+import type { ServiceKey } from "../../core/model/names.ts";
 import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
+import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../core/telemetry/request-outcome.ts";
 import { routeMetrics } from "../../core/telemetry/route-metrics.ts";
 import type { AttemptStats } from "../../data-plane/telemetry/service-stats.ts";
 import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
@@ -20,6 +22,8 @@ export interface MetricsInput {
   /** Monotonic; `undefined` before the first message. */
   readonly lastHeardAtMs: number | undefined;
   readonly services: Iterable<ServiceEntry>;
+  /** What each inbound port has counted. */
+  readonly served?: Iterable<readonly [ServiceKey, OutcomeCounts]>;
   readonly inFlight: number;
   readonly process: ProcessFigures;
   /** The certificates in use; none without an identity. */
@@ -42,6 +46,7 @@ export function agentMetrics(input: MetricsInput): string {
     { labels: { version: input.version }, value: 1 },
   ]);
   controlPlane(text, input, services);
+  outcomes(text, services, [...(input.served ?? [])]);
   attempts(text, services);
   const routes = services.flatMap(({ key, upstream }) =>
     Array.from(upstream.stats.routes.all(), (counts) => [key, counts] as const),
@@ -81,6 +86,30 @@ function controlPlane(text: MetricsText, input: MetricsInput, services: ServiceE
     "Endpoints that are kept only because the control plane has not settled.",
     services.map(({ key, set }) => ({ labels: { service: key }, value: set.heldCount })),
   );
+}
+
+function outcomes(
+  text: MetricsText,
+  services: readonly ServiceEntry[],
+  served: readonly (readonly [ServiceKey, OutcomeCounts])[],
+): void {
+  const samples = (service: string, direction: string, all: readonly OutcomeCounts[]) =>
+    REQUEST_OUTCOMES.map((outcome) => ({
+      labels: { service, direction, outcome },
+      value: all.reduce((sum, counts) => sum + counts[outcome], 0),
+    }));
+  const sent = services.flatMap(({ key, upstream }) =>
+    samples(key, "outbound", [upstream.stats.requests.totals]),
+  );
+  const received = [...Map.groupBy(served, ([service]) => service)].flatMap(([service, ports]) =>
+    samples(
+      service,
+      "inbound",
+      ports.map(([, counts]) => counts),
+    ),
+  );
+  const help = "Requests by service, direction and outcome, each once whatever its attempts.";
+  text.counter("weir_agent_outcomes_total", help, [...sent, ...received]);
 }
 
 function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {

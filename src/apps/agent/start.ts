@@ -100,7 +100,7 @@ export function assembleAgent(
   );
   const entrances = inbound.flatMap((ports) => ports.entrances);
   const pages = adminPages({
-    ...figuresOf(plane, world),
+    ...figuresOf(plane, entrances, world),
     whyNotReady: () => [
       ...plane.whyNotReady(),
       ...whyNoRoute(plane, config.gateway),
@@ -174,6 +174,7 @@ function routesOf(gateway: GatewaySettings | undefined): ServiceKey[] {
 /** What the admin pages show of the data plane. */
 function figuresOf(
   plane: DataPlane,
+  entrances: InboundPorts["entrances"],
   { clock, softwareVersion: version, processFigures, identity }: AgentWorld,
 ) {
   return {
@@ -189,6 +190,7 @@ function figuresOf(
         watch: plane.connection,
         lastHeardAtMs: plane.lastHeardAtMs,
         services: plane.table.entries(),
+        served: entrances.map(({ service, handler }) => [service, handler.counter.requests.totals]),
         inFlight: plane.path.inFlight,
         process: processFigures(),
         svids: identity?.svids(),

@@ -1,6 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { formatAddress, type Metadata } from "../../core/model/instance.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
+import { RESULT_OF_ATTEMPT } from "../../core/telemetry/request-outcome.ts";
 import type { RequestRouting } from "../../data-plane/request/request-routing.ts";
 import type { OwnRequest } from "../../data-plane/request/router.ts";
 import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
@@ -59,7 +60,9 @@ export class Pick {
     const nowMs = this.#clock.nowMs();
     const choice = this.#service.choiceOf(this.#routing?.decision.backend.subset);
     this.#service.end(this.load, outcome, this.#startedAtMs, nowMs, nowMs, nowMs, choice);
-    this.#routing?.count(outcome, nowMs - this.#startedAtMs);
+    const latencyMs = nowMs - this.#startedAtMs;
+    this.#routing?.count(outcome, latencyMs);
+    this.#service.stats.requests.add("", this.id, RESULT_OF_ATTEMPT[outcome], latencyMs);
   }
 
   /** Ends a `using` block without a call of `end`. */

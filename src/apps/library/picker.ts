@@ -2,6 +2,7 @@ import { hash32 } from "../../core/model/hash.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
+import { NO_INSTANCE } from "../../core/telemetry/request-outcome.ts";
 import { RequestRouting } from "../../data-plane/request/request-routing.ts";
 import { type OwnRequest, ownRouter, type Router } from "../../data-plane/request/router.ts";
 import { RoutedEntries } from "../../data-plane/upstream/routed-entries.ts";
@@ -102,6 +103,7 @@ export class Picker {
     };
     const cancel = this.#clock.after(timeoutMs, () => {
       stop();
+      entry.upstream.stats.requests.add("", "", NO_INSTANCE, timeoutMs);
       reject(this.#whyNot(namespace, name, options, timeoutMs));
     });
     const look = () => {

@@ -28,6 +28,9 @@ export class ServedPorts {
 
   /** Drops what was counted while no instance was registered: it would look like a burst. */
   reset(): void {
-    for (const counter of this.#counters.values()) counter.take("");
+    for (const counter of this.#counters.values()) {
+      counter.take("");
+      counter.requests.take();
+    }
   }
 }

@@ -327,6 +327,11 @@ export class Registry {
     this.#table.changeCount++;
   }
 
+  /** Keeps a service known, because callers find no instance of it. */
+  missed(namespace: string, name: string): void {
+    this.#table.directory.called(namespace, name);
+  }
+
   forgetOld(time: RegistryTime): void {
     this.tombstones.forgetOld(time);
     for (const { key } of this.#table.directory.forgetOld(time.nowMs, this.retentionMs))

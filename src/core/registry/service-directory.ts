@@ -27,6 +27,11 @@ export class ServiceDirectory {
     return this.find(namespace, name) ?? this.add(serviceKey(namespace, name), namespace, name);
   }
 
+  /** An empty service that is still called is an outage, and must not age. */
+  called(namespace: string, name: string): void {
+    this.findOrAdd(namespace, name).emptySinceMs = 0;
+  }
+
   /**
    * Called now and then: an empty service ages from the first call that finds it so.
    * @param retentionMs for this long, it is reported as empty instead of unknown

@@ -85,6 +85,16 @@ export function halfBucketsOf(
   return halves;
 }
 
+/** The reverse of `halfBucketsOf`. */
+export function bucketsOf(halves: readonly number[]): {
+  latency: number[];
+  latencyLower: number[];
+} {
+  const length = halves.length === 0 ? 0 : (halves.length >> 1) + 1;
+  const latencyLower = Array.from({ length }, (_, i) => halves[2 * i - 1] ?? 0);
+  return { latency: latencyLower.map((lower, i) => lower + (halves[2 * i] ?? 0)), latencyLower };
+}
+
 /** The upper end of a half bucket. */
 export function halfBucketBoundMs(index: number): number {
   return SMALLEST_BOUND_MS * 2 ** (index / (2 * BOUNDS_PER_DOUBLING));

@@ -1,9 +1,12 @@
 import type { Outcome } from "../model/outcome.ts";
 import { LatencyHistogram } from "./latency-histogram.ts";
+import { RequestCounter } from "./request-counter.ts";
 import type { EndpointTraffic } from "./traffic-report.ts";
 
 /** Counts the requests that one instance serves, for all of its callers. */
 export class ServedCounter {
+  /** Also those that the mesh refused. Their rows name no endpoint. */
+  readonly requests = new RequestCounter();
   #inFlight = 0;
   #counts = newCounts();
 

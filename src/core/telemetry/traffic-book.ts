@@ -1,5 +1,6 @@
 import { type ServiceKey, serviceKey } from "../model/names.ts";
 import { RecentTraffic, type TrafficFigures } from "./recent-traffic.ts";
+import { countsOfRequests, requestsOf } from "./request-rows.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
 import { type TrafficPoint, TrafficSeries } from "./traffic-series.ts";
 import { TrafficSum } from "./traffic-sum.ts";
@@ -38,7 +39,7 @@ interface Entry {
   readonly encrypted: WeakSet<RecentTraffic>;
 }
 
-/** The traffic of all services during the last hour: about 10 kB each, and 1 kB for each endpoint and caller. */
+/** The attempts at all services now, and their requests during the last hour: about 10 kB each, and 1 kB for each endpoint and caller. */
 export class TrafficBook {
   readonly #services = new Map<ServiceKey, Entry>();
 
@@ -60,8 +61,9 @@ export class TrafficBook {
     caller.add(sum, gauges, nowMs);
     if (traffic.isEncrypted) entry.encrypted.add(caller);
     else entry.encrypted.delete(caller);
-    entry.fine.add(sum, nowMs);
-    entry.coarse.add(sum, nowMs);
+    const requests = countsOfRequests(requestsOf(traffic));
+    entry.fine.add(requests, nowMs);
+    entry.coarse.add(requests, nowMs);
   }
 
   /** Every service with traffic during the last hour. */

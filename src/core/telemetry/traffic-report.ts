@@ -1,6 +1,19 @@
 /** What agents tell of the requests that they sent; the sums of several agents have the same form. */
+import type { RequestResult } from "./request-outcome.ts";
 
-/** Ended requests, by outcome and latency. */
+/** Requests with the same result. Each counts once, whatever its attempts. */
+export interface RequestCount extends RequestResult {
+  /** `""` when it is not known. */
+  readonly operation: string;
+  /** That had their last attempt; `""` without one. */
+  readonly endpoint: string;
+  readonly count: number;
+  /** Of successes, by half bucket; empty ones at the end are left out. */
+  readonly latency: readonly number[];
+  readonly latencySumMs: number;
+}
+
+/** Ended attempts, by outcome and latency. */
 export interface TrafficCounts {
   readonly succeeded: number;
   /** Of those that succeeded, the ones with a 4xx status. Default: 0. */
@@ -55,6 +68,10 @@ export interface ServiceTraffic {
   readonly retries: number;
   /** Requests that no endpoint could take. */
   readonly unavailable: number;
+  /** Missing from an earlier release: read them with `requestsOf`. */
+  readonly requests?: readonly RequestCount[] | undefined;
+  /** The source has sent requests to instances of it before, so its name is no mistake. */
+  readonly hadInstances?: boolean;
   /** Of a service with rules. */
   readonly routes?: readonly RouteTraffic[];
   /** Counted beside the instances, for all of their callers, some of which report the same requests. */

@@ -1,8 +1,10 @@
 import { sumOfCallers } from "./caller-book.ts";
+import { RequestRows, requestsOf } from "./request-rows.ts";
 import { addCounts, RouteSums } from "./route-book.ts";
 import type {
   CallerTraffic,
   EndpointTraffic,
+  RequestCount,
   RouteTraffic,
   ServiceTraffic,
 } from "./traffic-report.ts";
@@ -47,6 +49,8 @@ class ServiceSum implements ServiceTraffic {
   retries = 0;
   unavailable = 0;
   isEncrypted = true;
+  hadInstances = false;
+  readonly #requests = new RequestRows();
   readonly #callers = new Map<string, CallerTraffic>();
   readonly #openPorts = new Set<string>();
   readonly #endpoints = new Map<string, EndpointSum>();
@@ -67,7 +71,14 @@ class ServiceSum implements ServiceTraffic {
     return [...this.#routes.byName.values()];
   }
 
-  add({ endpoints, retries, unavailable, routes = [] }: ServiceTraffic): void {
+  get requests(): readonly RequestCount[] {
+    return this.#requests.all;
+  }
+
+  add(traffic: ServiceTraffic): void {
+    const { endpoints, retries, unavailable, routes = [], hadInstances = false } = traffic;
+    this.hadInstances ||= hadInstances;
+    for (const row of requestsOf(traffic)) this.#requests.add(row);
     for (const route of routes)
       addCounts(
         this.#routes.of(route, (empty) => empty),

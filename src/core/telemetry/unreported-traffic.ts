@@ -1,4 +1,7 @@
-import type { EndpointTraffic, ServiceTraffic } from "./traffic-report.ts";
+import { countOf } from "./recent-requests.ts";
+import { isAnswered } from "./request-outcome.ts";
+import { requestsOf, scaled } from "./request-rows.ts";
+import type { EndpointTraffic, RequestCount, ServiceTraffic } from "./traffic-report.ts";
 
 /** Both reports of a request wait up to a second in an agent, and another one in a replica. */
 const MAX_SKEW_MS = 3_000;
@@ -6,7 +9,16 @@ const MAX_SKEW_MS = 3_000;
 interface Heard {
   readonly traffic: ServiceTraffic;
   readonly atMs: number;
+  readonly isOwn: boolean;
 }
+
+/** With whether an agent of this replica counted it. */
+type Unreported = ServiceTraffic & { readonly isOwn: boolean };
+
+const NOTHING = {
+  ...{ succeeded: 0, failed: 0, cancelled: 0, inFlight: 0, ejectedBy: 0 },
+  ...{ latency: [], latencySumMs: 0 },
+};
 
 /** Requests that callers reported, and that are not matched with an instance's report yet. */
 interface Unmatched {
@@ -26,15 +38,15 @@ export class UnreportedTraffic {
   #served: Heard[] = [];
   readonly #unmatched = new WeakMap<EndpointTraffic, Unmatched>();
 
-  add(traffic: ServiceTraffic, nowMs: number): void {
-    const heard = { traffic, atMs: nowMs };
+  add(traffic: ServiceTraffic, nowMs: number, isOwn = false): void {
+    const heard = { traffic, atMs: nowMs, isOwn };
     if (traffic.isServed) this.#served.push(heard);
     else if (this.#sent.get(keyOf(traffic))?.push(heard) === undefined)
       this.#sent.set(keyOf(traffic), [heard]);
   }
 
   /** Call it each second. @returns the unreported part of what instances served some seconds ago */
-  take(nowMs: number): ServiceTraffic[] {
+  take(nowMs: number): Unreported[] {
     const isDue = ({ atMs }: Heard): boolean => nowMs - atMs >= MAX_SKEW_MS;
     const due = Map.groupBy(this.#served.filter(isDue), ({ traffic }) => keyOf(traffic));
     this.#served = this.#served.filter((heard) => !isDue(heard));
@@ -47,13 +59,24 @@ export class UnreportedTraffic {
     return found;
   }
 
-  #unreported(key: string, served: readonly Heard[]): ServiceTraffic[] {
+  #unreported(key: string, served: readonly Heard[]): Unreported[] {
     const sent = (this.#sent.get(key) ?? []).flatMap(({ traffic }) => traffic.endpoints);
     const sentTo = Map.groupBy(sent, ({ id }) => id);
-    return served.flatMap(({ traffic: { namespace, service, endpoints: all } }) => {
-      const endpoints = all.flatMap((one) => this.#rest(one, sentTo.get(one.id) ?? []) ?? []);
-      if (endpoints.length === 0) return [];
-      return { namespace, service, source: "", endpoints, retries: 0, unavailable: 0 };
+    return served.flatMap(({ traffic, isOwn }) => {
+      const rowsAt = Map.groupBy(requestsOf(traffic), ({ endpoint }) => endpoint);
+      const counted = new Map(traffic.endpoints.map((one) => [one.id, one]));
+      const rests = [...new Set([...counted.keys(), ...rowsAt.keys()])].flatMap((id) => {
+        const rows = rowsAt.get(id) ?? [];
+        const all = withRefusals(counted.get(id) ?? { ...NOTHING, id }, rows);
+        const rest = this.#rest(all, sentTo.get(id) ?? []);
+        return rest ? { rest, requests: restOf(rows, countsOf(all), countsOf(rest)) } : [];
+      });
+      if (rests.length === 0) return [];
+      const { namespace, service } = traffic;
+      const endpoints = rests.map(({ rest }) => rest);
+      const requests = rests.flatMap((one) => one.requests);
+      const none = { source: "", retries: 0, unavailable: 0 };
+      return { namespace, service, endpoints, requests, isOwn, ...none };
     });
   }
 
@@ -93,12 +116,26 @@ function countsOf({ succeeded, failed, cancelled, inFlight }: EndpointTraffic): 
   return { succeeded, others: failed + cancelled, inFlight };
 }
 
-/** Whole counts whose running sum follows that of `counts` times `share`. */
-function scaled(counts: ArrayLike<number>, share: number): number[] {
-  let sum = 0;
-  return Array.from(counts, (count) => {
-    const before = Math.round(sum * share);
-    sum += count;
-    return Math.round(sum * share) - before;
+/** The program never saw them, and for their callers they are failed attempts. */
+function withRefusals(served: EndpointTraffic, rows: readonly RequestCount[]): EndpointTraffic {
+  const refused = countOf(rows.filter(({ outcome }) => outcome === "refused"));
+  return { ...served, failed: served.failed + refused };
+}
+
+/** Which operations are left is not known: each gets its share. */
+function restOf(rows: readonly RequestCount[], all: Unmatched, left: Unmatched): RequestCount[] {
+  return (["succeeded", "others"] as const).flatMap((kind) => {
+    const own = rows.filter(({ outcome }) => isAnswered(outcome) === (kind === "succeeded"));
+    const share = left[kind] / Math.max(1, all[kind]);
+    const counts = scaled(
+      own.map(({ count }) => count),
+      share,
+    );
+    return own.flatMap((row, i) => {
+      const count = counts[i] ?? 0;
+      const kept = count / row.count;
+      const times = { latency: scaled(row.latency, kept), latencySumMs: row.latencySumMs * kept };
+      return count === 0 ? [] : { ...row, count, ...times };
+    });
   });
 }

@@ -28,10 +28,10 @@ export function success({ perSecond = 0, failedShare = 0 }) {
 }
 
 /** How many requests fail, in words: rounded up, so that few are not none. @param {{ readonly failedShare?: number }} figures */
-export function failures({ failedShare = 0 }) {
+export function failures({ failedShare = 0 }, verb = "fail") {
   const percent = failedShare * 100;
   const text = percent >= 10 ? percent.toFixed(0) : (Math.ceil(percent * 10) / 10).toFixed(1);
-  return `${text} % fail`;
+  return `${text} % ${verb}`;
 }
 
 /** Milliseconds. @param {number | null | undefined} ms */
@@ -56,14 +56,20 @@ export function refused({ perSecond = 0, refusedShare = 0 }) {
   return refusedShare === 0 ? "0" : short(refusedShare * 100);
 }
 
-/** The shares of all status classes, in words. @param {Partial<import("./mesh.js").Figures>} figures */
-export function statusClasses({ perSecond = 0, failedShare = 0, refusedShare = 0 }) {
+/** The shares of all status classes, in words. @param {import("./mesh.js").Service} service */
+export function statusClasses({ perSecond = 0, failedShare = 0, refusedShare = 0, requests }) {
   if (perSecond === 0) return [];
-  /** @param {number} share */
-  const percent = (share) => `${share <= 0 ? "0" : short(share * 100)} %`;
+  const { refusedShare: byMesh = 0, abandonedShare = 0 } = requests ?? {};
   return [
     `2xx and 3xx: ${percent(1 - failedShare - refusedShare)}`,
     `4xx: ${percent(refusedShare)}`,
-    `5xx or no response: ${percent(failedShare)}`,
+    `5xx or no response: ${percent(failedShare - byMesh - abandonedShare)}`,
+    ...(byMesh > 0 ? [`refused by the mesh: ${percent(byMesh)}`] : []),
+    ...(abandonedShare > 0 ? [`abandoned: ${percent(abandonedShare)}`] : []),
   ];
+}
+
+/** Shares have four digits, so less than this is a rounding error. @param {number} share */
+export function percent(share) {
+  return `${share < 0.000_05 ? "0" : short(share * 100)} %`;
 }

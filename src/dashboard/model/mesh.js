@@ -3,6 +3,7 @@
  * @import { AdminPages, Received } from "../../ports/admin-pages.ts"
  * @typedef {Received<AdminPages>} Pages
  * @typedef {import("../../ports/admin-pages.ts").Figures} Figures
+ * @typedef {import("../../ports/admin-pages.ts").RequestsRow} Requests
  * @typedef {Pages["alarms"]["alarms"][number]} Alarm
  * @typedef {Pages["traffic"]["services"][number] & { readonly alarms?: readonly Alarm[] }} Service
  * @typedef {Pages["traffic?"]} ServiceTraffic
@@ -20,6 +21,25 @@ export function keyOf({ namespace, name }) {
 /** A service's name as people write it: the namespace only when it is not `default`. @param {string} key */
 export function shortName(key) {
   return key.replace(/^default\//, "");
+}
+
+/**
+ * A row with what its callers saw in place of its attempts.
+ * @template {{ readonly requests?: Requests | undefined }} Row
+ * @param {Row} row
+ * @returns {Row & Partial<Figures>}
+ */
+export function asSeen(row) {
+  if (row.requests === undefined) return row;
+  const { perSecond, p50Ms, p95Ms, p99Ms, clientErrorShare, ...shares } = row.requests;
+  const { serverErrorShare, refusedShare, abandonedShare, noResponseShare } = shares;
+  const failedShare = Math.min(1, serverErrorShare + refusedShare + abandonedShare + noResponseShare);
+  return { ...row, perSecond, p50Ms, p95Ms, p99Ms, failedShare, refusedShare: clientErrorShare };
+}
+
+/** @param {readonly Service[]} services @returns {Service[]} */
+export function allAsSeen(services) {
+  return services.map((service) => ({ ...asSeen(service), callers: service.callers.map(asSeen) }));
 }
 
 /** @param {readonly Service[]} services @param {readonly Alarm[]} alarms @returns {Service[]} */

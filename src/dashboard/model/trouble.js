@@ -14,6 +14,9 @@ const ORDER = ["error", "warning", "notice", "fine"];
 const MANY_FAIL = 0.05;
 const SOME_FAIL = 0.01;
 
+/** Browsers drop a few requests whenever a page is left. */
+const SOME_LEAVE = 0.1;
+
 /** What is wrong with a service, the worst first. @param {import("./mesh.js").Service} service @returns {Trouble} */
 export function troubleOf(service) {
   const seen = [...instanceTroubles(service), ...failureTroubles(service)];
@@ -64,10 +67,20 @@ function instanceTroubles({ instances, healthy, unhealthy, suspect, draining, pe
 }
 
 /** @param {import("./mesh.js").Service} service @returns {Trouble[]} */
-function failureTroubles({ failedShare = 0 }) {
-  if (failedShare < SOME_FAIL) return [];
-  const urgency = failedShare >= MANY_FAIL ? "error" : "warning";
-  return [{ urgency, text: failures({ failedShare }) }];
+function failureTroubles({ failedShare: all = 0, requests }) {
+  const { refusedShare = 0, abandonedShare = 0 } = requests ?? {};
+  /** @type {[share: number, some: number, verb: string][]} */
+  const kinds = [
+    [all - refusedShare - abandonedShare, SOME_FAIL, "fail"],
+    [refusedShare, SOME_FAIL, "refused by the mesh"],
+    [abandonedShare, SOME_LEAVE, "abandoned"],
+  ];
+  return kinds
+    .filter(([share, some]) => share >= some)
+    .map(([failedShare, , verb]) => ({
+      urgency: failedShare >= MANY_FAIL ? "error" : "warning",
+      text: failures({ failedShare }, verb),
+    }));
 }
 
 /** @param {Trouble} a @param {Trouble} b */

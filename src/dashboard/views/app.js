@@ -1,7 +1,7 @@
 import { Fragment, h } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { addressOf, readAddress } from "../model/address.js";
-import { withAlarms } from "../model/mesh.js";
+import { allAsSeen, withAlarms } from "../model/mesh.js";
 import { usePolled } from "../polled.js";
 import { keepToken } from "../server.js";
 import { AgentsView } from "./agents-view.js";
@@ -47,7 +47,7 @@ function Page({ tokenGiven }) {
   const report = usePolled("alarms", STATUS_MS).answer;
   const listed = traffic.answer?.services;
   const services = useMemo(
-    () => listed && withAlarms(listed, report?.alarms ?? []),
+    () => listed && withAlarms(allAsSeen(listed), report?.alarms ?? []),
     [listed, report],
   );
   return h(Fragment, {}, [

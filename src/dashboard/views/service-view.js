@@ -8,6 +8,7 @@ import { usePolled } from "../polled.js";
 import { Balancing } from "./balancing.js";
 import { ChangeDialog } from "./change-dialog.js";
 import { InstancesTable } from "./instances-table.js";
+import { Operations } from "./operations-table.js";
 import { Figure, Mark, Table } from "./parts.js";
 import { Routes } from "./routes-view.js";
 import { TrafficChart } from "./traffic-chart.js";
@@ -79,6 +80,7 @@ function KnownService({ service, period, services, server }) {
       statusClasses(service).map((text) => h("span", {}, text)),
     ),
     h(Charts, { traffic: traffic.answer, period }),
+    h(Operations, { operations: traffic.answer?.operations ?? [] }),
     h(Routes, { query }),
     h("section", {}, [
       h("h2", {}, counted(service.instances, "instance")),

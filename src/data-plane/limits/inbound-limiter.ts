@@ -72,7 +72,11 @@ export class InboundLimiter {
     const refuse = (how: string): void => {
       limits.overflowCount++;
       const why = `this instance has its ${max} concurrent requests, and ${how}`;
-      this.#program.refuse(exchange, limits.tooMany(exchange, why, waitMs), admitted);
+      this.#program.refuse(
+        exchange,
+        limits.tooMany(exchange, "(concurrency)", why, waitMs),
+        admitted,
+      );
     };
     if (this.#queue.size >= queue) {
       refuse(`${queue} more wait`);

@@ -78,14 +78,15 @@ export class ServiceLimits {
     worst.limiter.refusedCount++;
     const { name, perSecond, per } = worst.limiter.spec;
     const rate = `${perSecond} requests a second${per ? ` for each ${per}` : ""}`;
-    return this.tooMany(exchange, `the limit "${name}" allows ${rate}`, worst.waitMs);
+    return this.tooMany(exchange, name, `the limit "${name}" allows ${rate}`, worst.waitMs);
   }
 
-  tooMany({ traffic }: Exchange, why: string, waitMs: number): OwnResponse {
+  tooMany({ traffic }: Exchange, name: string, why: string, waitMs: number): OwnResponse {
     const seconds = Math.ceil(waitMs / 1_000);
     const hint = traffic === "grpc" ? [["grpc-retry-pushback-ms", String(waitMs)] as const] : [];
     return {
       ...{ status: 429, reason: "RL", headers: [["retry-after", String(seconds)], ...hint] },
+      by: `limit:${name}`,
       message: `429: too many requests to ${this.#service}: ${why}. Retry in ${seconds} s, or change the service's Limits.`,
     };
   }

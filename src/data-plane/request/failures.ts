@@ -7,6 +7,12 @@ import type { ReasonFlag } from "../../ports/exchange.ts";
  */
 export const MAX_CONNECT_ATTEMPTS = 10;
 
+/**
+ * An endpoint that has requests and answers none for this long may be gone: on open connections, nothing else shows it
+ * before the first request times out.
+ */
+export const MAX_SILENCE_MS = 2_000;
+
 /** Methods that are safe to repeat. Source: RFC 9110, 9.2.2. */
 export const IDEMPOTENT: ReadonlySet<string> = new Set([
   "GET",

@@ -11,6 +11,8 @@ import {
   outcomeOfStatus,
 } from "../../core/resilience/outcome.ts";
 import { spokenOn, type Traffic } from "../../core/routing/port-choice.ts";
+import { operationOf } from "../../core/telemetry/operation.ts";
+import { REFUSED_BY, type RequestResult } from "../../core/telemetry/request-outcome.ts";
 import { ServedCounter } from "../../core/telemetry/served-counter.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type {
@@ -26,6 +28,8 @@ import type {
 import { InboundLimiter } from "../limits/inbound-limiter.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
+import { recordedOf } from "../telemetry/access-record.ts";
+import { resultOf } from "../telemetry/request-result.ts";
 import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
 import type { AccessGate, Admitted } from "./access-gate.ts";
 import { FAILURES } from "./failures.ts";
@@ -58,6 +62,13 @@ const SEEN_AS: { readonly [End in AttemptEnd]?: SeenFailure } = {
   refused: "not-sent",
   reset: "broken",
 };
+
+interface InboundEnd extends Pick<OwnResponse, "status" | "by"> {
+  readonly reason: ReasonFlag | undefined;
+  readonly durationMs?: number;
+  /** Of a stream, until its first part. */
+  readonly latencyMs?: number;
+}
 
 /**
  * Hands requests from other machines to the program of one local instance, and reports its load, which no single client
@@ -120,23 +131,30 @@ export class InboundPath implements ExchangeHandler {
     if (!gate.isReady) {
       const message = `503: the access rules of ${gate.service} are not known yet. Check that its agent reaches the control plane.`;
       exchange.reject(503, "UH", message, "not-sent");
-      this.record(exchange, 503, "UH", 0);
+      this.record(exchange, { status: 503, reason: "UH" });
       return;
     }
     const admission = gate.admit(exchange);
     if ("target" in admission) this.#limiter.admit(exchange, admission);
     else {
-      exchange.reject(403, "AD", `403: ${admission.refusal}.`);
-      this.record(exchange, 403, "AD", 0);
+      const message = `403: ${admission.refusal}.`;
+      const response: OwnResponse = {
+        status: 403,
+        reason: "AD",
+        message,
+        headers: [],
+        by: "access",
+      };
+      this.refuse(exchange, response, undefined);
     }
   }
 
   refuse(exchange: Exchange, response: OwnResponse, admitted: Admitted | undefined): void {
-    const { status, reason, message } = response;
+    const { status, reason, message, headers, by = "" } = response;
     if (admitted !== undefined) this.#gate?.ended(admitted);
     if (exchange.respond === undefined) exchange.reject(status, reason, message);
-    else exchange.respond(response);
-    this.record(exchange, status, reason, 0);
+    else exchange.respond({ ...response, headers: [...headers, [REFUSED_BY, by]] });
+    this.record(exchange, response);
   }
 
   get inFlight(): number {
@@ -167,29 +185,24 @@ export class InboundPath implements ExchangeHandler {
     this.#limiter.slotFreed();
   }
 
-  record(
-    exchange: Exchange,
-    status: number,
-    reason: ReasonFlag | undefined,
-    durationMs: number,
-  ): void {
-    const { accessLog, program } = this;
+  /** Counts and logs a request that has ended. */
+  record(exchange: Exchange, { status, reason, by, durationMs = 0, latencyMs }: InboundEnd): void {
+    const { accessLog, program, counter } = this;
+    const result: RequestResult =
+      by === undefined
+        ? resultOf(exchange, status, reason, durationMs)
+        : { outcome: "refused", cause: by };
+    const operation = operationOf(exchange.traffic, exchange.method, exchange.path);
+    counter.requests.add(operation, "", result, latencyMs ?? durationMs);
     if (!accessLog.wants(status, reason)) return;
-    const { method, host, path, bytesRelayed: bytes } = exchange;
     const { namespace, service, id } = program.instance;
     accessLog.record({
-      isInbound: true,
-      method,
-      host,
-      path,
+      ...recordedOf(exchange, result),
+      ...{ isInbound: true, endpoint: id, status, durationMs, attempts: 1, reason },
       service: serviceKey(namespace, service),
-      endpoint: id,
-      status,
-      bytes,
-      durationMs,
-      attempts: 1,
-      reason,
-      traceparent: exchange.header("traceparent"),
+      clientAddress: exchange.clientAddress || undefined,
+      caller: exchange.caller?.id || undefined,
+      operation: operation || undefined,
     });
   }
 
@@ -232,6 +245,7 @@ class InboundRequest implements AttemptListener {
   readonly #admitted: Admitted | undefined;
   readonly #served: ServedRequest;
   readonly #trace: RequestTrace | undefined;
+  #respondedAtMs: number | undefined;
 
   constructor(path: InboundPath, exchange: Exchange, admitted: Admitted | undefined) {
     this.#admitted = admitted;
@@ -257,7 +271,9 @@ class InboundRequest implements AttemptListener {
   /** The caller reads it. */
   reported(): void {}
 
-  responseBegan(): void {}
+  responseBegan(): void {
+    this.#respondedAtMs = this.#path.clock.nowMs();
+  }
 
   attemptEnded(end: AttemptEnd, status: number, detail: string): void {
     const { served, counter, clock } = this.#path;
@@ -284,6 +300,13 @@ class InboundRequest implements AttemptListener {
 
   #end(status: number, reason: ReasonFlag | undefined, nowMs: number): void {
     this.#trace?.ended(status, reason, nowMs);
-    this.#path.record(this.#exchange, status, reason, nowMs - this.#served.startedAtMs);
+    const { startedAtMs } = this.#served;
+    const latencyMs = (this.#respondedAtMs ?? nowMs) - startedAtMs;
+    this.#path.record(this.#exchange, {
+      status,
+      reason,
+      durationMs: nowMs - startedAtMs,
+      latencyMs,
+    });
   }
 }

@@ -2,7 +2,7 @@ import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../../core/balancing/load-report.ts";
 import { hash32 } from "../../core/model/hash.ts";
 import { formatAddress } from "../../core/model/instance.ts";
-import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
+import { serviceKey } from "../../core/model/names.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
 import type { Random } from "../../core/model/random.ts";
 import {
@@ -13,36 +13,34 @@ import {
 import { drawFault, type Fault, LATE } from "../../core/routing/fault.ts";
 import type { RouteMatch } from "../../core/routing/match.ts";
 import type { Handling } from "../../core/routing/service-rules.ts";
+import { type RequestResult, refusalBy, SUCCESS } from "../../core/telemetry/request-outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
-import type { AccessLog } from "../telemetry/access-log.ts";
 import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
 import type { Ejections, Suspect } from "../upstream/ejections.ts";
 import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { whyNoEndpoint } from "../upstream/why-empty.ts";
 import { affinityKey } from "./affinity-key.ts";
-import type { TrustedProxies } from "./client-address.ts";
 import {
   FAILURES,
   type FailedEnd,
   IDEMPOTENT,
   MAX_CONNECT_ATTEMPTS,
+  MAX_SILENCE_MS,
   MAYBE_DEAD,
   NOT_PROCESSED,
 } from "./failures.ts";
+import { recordSent, type SentContext } from "./record-sent.ts";
 import { upstreamAdvice } from "./refusals.ts";
 import type { RequestRouting } from "./request-routing.ts";
 import type { Sessions } from "./sessions.ts";
 
 /** Shared by all requests of an agent. */
-export interface ProxiedRequestContext {
+export interface ProxiedRequestContext extends SentContext {
   readonly clock: Clock;
   readonly random: Random;
-  readonly accessLog: AccessLog;
   readonly ejections: Ejections;
-  /** Proxies whose X-Forwarded-For is trusted. */
-  readonly trustedProxies: TrustedProxies;
   /** Keeps clients at their endpoints, if the service's policy says so. */
   readonly sessions: Sessions | undefined;
   /** Writes spans of requests; `undefined` while that is off. */
@@ -53,12 +51,6 @@ export interface ProxiedRequestContext {
 
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
-/**
- * An endpoint that has requests and answers none for this long may be gone: on open connections, nothing else shows it
- * before the first request times out.
- */
-const MAX_SILENCE_MS = 2_000;
-
 /** Timers may fire this much before their time. */
 const TIMER_JITTER_MS = 5;
 
@@ -66,6 +58,8 @@ const TIMER_JITTER_MS = 5;
 export class ProxiedRequest implements AttemptListener {
   /** Its client is outside the mesh, so errors do not name instances and their addresses. */
   isPublic = false;
+  /** The service that the client named, once it is known. Requests to hosts outside the mesh have none, and do not count. */
+  called: UpstreamService | undefined;
   readonly #context: ProxiedRequestContext;
   readonly #exchange: Exchange;
   readonly #startedAtMs: number;
@@ -87,6 +81,8 @@ export class ProxiedRequest implements AttemptListener {
   /** When the response began, for attempts that report it. */
   #respondedAtMs: number | undefined;
   #firstByteAtMs: number | undefined;
+  /** By the agent beside the attempt's endpoint. */
+  #refusal: RequestResult | undefined;
   #attempts = 0;
   #tried: EndpointLoad[] | undefined;
   /** Describes the failed attempts, for the error message. */
@@ -104,7 +100,13 @@ export class ProxiedRequest implements AttemptListener {
     this.#route = route;
     this.#startedAtMs = nowMs;
     this.#trace = context.tracing?.begin(exchange, "client", nowMs);
-    if (this.#trace !== undefined) this.#trace.service = this.#serviceKey();
+    if (this.#trace && route) this.#trace.service = serviceKey(route.namespace, route.service);
+  }
+
+  /** Takes the decision of the service's rules, which may end the request before `start`. */
+  routed(routing: RequestRouting<Exchange>): void {
+    this.#routing = routing;
+    this.#service = routing.service;
   }
 
   /** Starts the first attempt. @param nowMs saves reading the clock, which costs more than a pick. */
@@ -154,6 +156,10 @@ export class ProxiedRequest implements AttemptListener {
     this.#load.unanswered = 0;
   }
 
+  refusedBy(cause: string): void {
+    this.#refusal = refusalBy(cause);
+  }
+
   dropsResponse(status: number): boolean {
     if (this.#routing === undefined || !this.#retriesStatus(status)) return false;
     this.#droppedStatus = status;
@@ -176,7 +182,10 @@ export class ProxiedRequest implements AttemptListener {
     const respondedAtMs = this.#respondedAtMs ?? nowMs;
     const beganAtMs = this.#attemptAtMs;
     service.end(load, outcome, beganAtMs, nowMs, respondedAtMs, this.#firstByteAtMs, this.#choice);
-    this.#routing?.count(outcome, respondedAtMs - beganAtMs);
+    const refusal = outcome === "refused" ? this.#refusal : undefined;
+    this.#refusal = undefined;
+    if (refusal !== undefined) service.stats.refusedByMesh(load);
+    this.#routing?.count(refusal ? "failure" : outcome, respondedAtMs - beganAtMs);
     if (dropped !== 0) {
       this.#note(load, service, `status ${status}`);
       this.#begin(service, nowMs);
@@ -186,7 +195,7 @@ export class ProxiedRequest implements AttemptListener {
       if (load.ejection !== undefined) {
         this.#context.ejections.answered({ service, load, traffic }, this.#attemptAtMs);
       }
-      this.#finish(status, undefined, nowMs);
+      this.#finish(status, undefined, nowMs, refusal);
       return;
     }
     this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
@@ -206,7 +215,10 @@ export class ProxiedRequest implements AttemptListener {
     const { status, reason, message } = response;
     if (this.#exchange.respond === undefined) this.#exchange.reject(status, reason, message);
     else this.#exchange.respond(response);
-    this.#finish(status, status < 400 ? undefined : reason, this.#context.clock.nowMs());
+    const nowMs = this.#context.clock.nowMs();
+    const { by } = response;
+    if (status < 400) this.#finish(status, undefined, nowMs, SUCCESS);
+    else this.#finish(status, reason, nowMs, by ? { outcome: "refused", cause: by } : undefined);
   }
 
   get #handling(): Handling | undefined {
@@ -235,10 +247,12 @@ export class ProxiedRequest implements AttemptListener {
       this.#routing?.count(status === LATE ? "failure" : outcomeOfStatus(status), delayMs);
       const isRetried =
         status === LATE ? this.#retries("timed-out", service, nowMs) : this.#retriesStatus(status);
-      const by = `the rule ${this.#routing?.decision.rule.name}`;
+      const name = this.#routing?.decision.rule.name;
+      const message = `the rule ${name} injects this fault`;
       if (isRetried) this.#begin(service, nowMs);
-      else if (status === LATE) this.fail(504, "UT", `504: ${by} delays it beyond its timeout.`);
-      else this.respond({ status, reason: "FI", message: `${by} injects this fault`, headers: [] });
+      else if (status === LATE)
+        this.fail(504, "UT", `504: the rule ${name} delays it beyond its timeout.`);
+      else this.respond({ status, reason: "FI", message, headers: [], by: `rule:${name}` });
     };
     if (delayMs === 0) proceed();
     else clock.after(delayMs, proceed);
@@ -358,30 +372,28 @@ export class ProxiedRequest implements AttemptListener {
     this.fail(failure.status, failure.reason, message);
   }
 
-  #finish(status: number, reason: ReasonFlag | undefined, nowMs: number): void {
+  /** @param known the result, where it does not follow from the status */
+  #finish(
+    status: number,
+    reason: ReasonFlag | undefined,
+    nowMs: number,
+    known?: RequestResult,
+  ): void {
     this.#context.ended();
     this.#trace?.ended(status, reason, nowMs);
-    const { accessLog } = this.#context;
-    if (!accessLog.wants(status, reason)) return;
-    const { method, host, path, bytesRelayed } = this.#exchange;
-    accessLog.record({
-      isInbound: false,
-      method,
-      host,
-      path,
-      service: this.#serviceKey(),
-      endpoint: this.#load?.endpoint.id,
+    recordSent(this.#context, this.#exchange, {
       status,
-      bytes: bytesRelayed,
-      durationMs: nowMs - this.#startedAtMs,
-      attempts: this.#attempts,
       reason,
-      traceparent: this.#exchange.header("traceparent"),
+      known,
+      route: this.#route,
+      called: this.called,
+      chosen: this.#service,
+      decision: this.#routing?.decision,
+      endpointId: this.#load?.endpoint.id,
+      attempts: this.#attempts,
+      isPublic: this.isPublic,
+      durationMs: nowMs - this.#startedAtMs,
+      latencyMs: (this.#respondedAtMs ?? nowMs) - this.#startedAtMs,
     });
-  }
-
-  #serviceKey(): ServiceKey | undefined {
-    if (this.#route === undefined) return undefined;
-    return serviceKey(this.#route.namespace, this.#route.service);
   }
 }

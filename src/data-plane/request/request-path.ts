@@ -87,6 +87,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
   trustedProxies: TrustedProxies;
   readonly sessions: Sessions | undefined;
   readonly tracing: Tracing | undefined;
+  readonly caller: () => string;
   readonly #table: ServiceLookup;
   readonly #router: Router<Exchange>;
   readonly #copies: ShadowCopies;
@@ -109,6 +110,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     this.tracing = options.tracing;
     this.#table = options.table;
     const { table, random, caller = () => "" } = options;
+    this.caller = caller;
     // Not the client's address in place of a missing key: behind a sidecar, all clients have the same one.
     const stickyKey = (exchange: Exchange, field: string): string =>
       field.includes(":")
@@ -191,6 +193,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     // Checked before waiting, because waiting requests use memory as well.
     const ownInFlight = service === undefined ? this.#waiting : service.stats.inFlight;
     if (!this.#hasRoom(ownInFlight)) {
+      request.called = service;
       request.fail(503, "UO", tooMany(route, ownInFlight, this.#maxInFlight));
       return;
     }
@@ -210,6 +213,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
     called: UpstreamService,
     nowMs: number,
   ): void {
+    request.called = called;
     const refusal = called.limits?.refusal(exchange, route.path, this.#origins, nowMs);
     if (refusal === undefined) this.#start(request, exchange, route, called, nowMs);
     else request.respond(refusal);
@@ -236,6 +240,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       return;
     }
     const { decision, service } = routing;
+    request.routed(routing);
     if (decision.redirect !== undefined) {
       const { status, location } = decision.redirect;
       const headers = [
@@ -342,7 +347,8 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
 function statusResponse(status: number, { rule }: Decision, isPublic: boolean): OwnResponse {
   const by = isPublic ? "" : ` It is the response of the rule ${rule.name}.`;
   const message = `Error ${status} (NR).${by}`;
-  return { status, reason: "NR", message, headers: [], grpcCode: grpcCodeOfAnswer(status) };
+  const grpcCode = grpcCodeOfAnswer(status);
+  return { status, reason: "NR", message, headers: [], grpcCode, by: `rule:${rule.name}` };
 }
 
 function isUnmatched({ earlier, rule, rules }: Decision): boolean {

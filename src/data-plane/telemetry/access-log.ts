@@ -1,7 +1,7 @@
 import { withoutQuery } from "../../core/routing/request-target.ts";
 import { readTraceparent } from "../../core/telemetry/traceparent.ts";
 import type { ReasonFlag } from "../../ports/exchange.ts";
-import type { Log } from "../../ports/log.ts";
+import type { Log, RequestFields } from "../../ports/log.ts";
 import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
 import type { RequestTap } from "./request-tap.ts";
 
@@ -50,7 +50,14 @@ export class AccessLog {
     const flags = flagsOf(entry);
     const { traceId, spanId } = readTraceparent(entry.traceparent) ?? {};
     const about = { method, host, path, service, endpoint, status, bytes, ms, attempts, flags };
-    const fields = { ...about, traceId, spanId };
+    const { clientAddress: client, caller, userAgent, requestId } = entry;
+    const { outcome, refusedBy, grpcCode, operation, rule } = entry;
+    const fields: RequestFields = {
+      ...about,
+      direction: entry.isInbound ? "inbound" : "outbound",
+      ...{ outcome, refusedBy, grpcCode, operation, rule },
+      ...{ client, caller, userAgent, requestId, traceId, spanId },
+    };
     if (this.#log.request === undefined) this.#log.info(fields, "request");
     else this.#log.request(fields, "request");
   }

@@ -1,6 +1,8 @@
 import type { ServiceKey } from "../../core/model/names.ts";
+import { grpcStatusName } from "../../core/resilience/grpc-status.ts";
 import { outcomeOfStatus } from "../../core/resilience/outcome.ts";
-import type { ReasonFlag } from "../../ports/exchange.ts";
+import type { RequestOutcome, RequestResult } from "../../core/telemetry/request-outcome.ts";
+import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 
 /** How a request ended. */
 export interface AccessRecord {
@@ -23,6 +25,38 @@ export interface AccessRecord {
   readonly reason: ReasonFlag | undefined;
   /** The client's header; `""` without one. */
   readonly traceparent: string;
+  /** Behind trusted proxies, the address that they passed on. */
+  readonly clientAddress?: string | undefined;
+  /** Its verified SPIFFE ID for an inbound request; else the service that this process calls as. */
+  readonly caller?: string | undefined;
+  /** Of a Route. */
+  readonly rule?: string | undefined;
+  /** The name of a call's status. */
+  readonly grpcCode?: string | undefined;
+  readonly operation?: string | undefined;
+  readonly outcome?: RequestOutcome | undefined;
+  readonly refusedBy?: string | undefined;
+  readonly userAgent?: string | undefined;
+  /** The client's `x-request-id`. */
+  readonly requestId?: string | undefined;
+}
+
+/** Of a header that a client chose. */
+const MAX_HEADER_LENGTH = 256;
+
+/** The fields of a record that come from the request itself, and from its result. */
+export function recordedOf(exchange: Exchange, { outcome, cause }: RequestResult) {
+  const { method, host, path, bytesRelayed: bytes, traffic, grpcStatus } = exchange;
+  const header = (name: string) => exchange.header(name).slice(0, MAX_HEADER_LENGTH) || undefined;
+  const isCall = traffic === "grpc" && grpcStatus !== undefined && outcome !== "abandoned";
+  return {
+    ...{ method, host, path, bytes, outcome },
+    traceparent: exchange.header("traceparent"),
+    grpcCode: isCall ? grpcStatusName(grpcStatus) : undefined,
+    refusedBy: outcome === "refused" ? cause : undefined,
+    userAgent: header("user-agent"),
+    requestId: header("x-request-id"),
+  };
 }
 
 /** Added to the flags of a request that was tried more than once. */

@@ -1,6 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
 import { LatencyHistogram } from "../../core/telemetry/latency-histogram.ts";
+import { RequestCounter } from "../../core/telemetry/request-counter.ts";
 import { RouteStats } from "./route-stats.ts";
 
 /** What happened to the attempts that went to one endpoint, or to any of a service. */
@@ -46,7 +47,17 @@ export class ServiceStats extends AttemptStats {
   /** How often an endpoint was ejected because connecting to it failed. */
   ejections = 0;
   readonly routes = new RouteStats();
+  readonly requests = new RequestCounter();
   readonly #byEndpoint = new WeakMap<EndpointLoad, AttemptStats>();
+
+  /** The attempt that just ended with a 4xx status was refused by the mesh, and so is no success. */
+  refusedByMesh(load: EndpointLoad): void {
+    for (const stats of [this, this.of(load)]) {
+      stats.succeeded -= 1;
+      stats.refused -= 1;
+      stats.failed += 1;
+    }
+  }
 
   /** Attempts to one endpoint; forgotten with its load. */
   of(load: EndpointLoad): AttemptStats {

@@ -1,8 +1,13 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { splitServiceKey } from "../../core/model/names.ts";
+import { RequestRows } from "../../core/telemetry/request-rows.ts";
 import type { ServedCounter } from "../../core/telemetry/served-counter.ts";
-import type { EndpointTraffic, ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
+import {
+  type EndpointTraffic,
+  SERVED_NOTHING,
+  type ServiceTraffic,
+} from "../../core/telemetry/traffic-report.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { AttemptStats, ServiceStats } from "./service-stats.ts";
 
@@ -51,13 +56,16 @@ export class TrafficReporter {
     const routes = service.rules && [...stats.routes.all()].flatMap((one) => one.takeNew() ?? []);
     const isIdle =
       ended === former.ended && stats.inFlight === 0 && unavailable === former.unavailable;
-    if (isIdle && !routes?.length) return undefined;
+    const requests = stats.requests.take();
+    if (isIdle && !routes?.length && requests.length === 0) return undefined;
     const loads = new Set([...service.loads, ...service.retired]);
     this.#services.set(service, { ended, retries, unavailable, loads });
     return {
       ...splitServiceKey(key),
       source,
       endpoints: this.#endpointsOf(new Set([...loads, ...former.loads]), stats),
+      requests,
+      hadInstances: stats.begun > 0,
       ...(routes && { routes }),
       retries: retries - former.retries,
       unavailable: unavailable - former.unavailable,
@@ -106,9 +114,16 @@ export function servedTraffic(
 ): ServiceTraffic[] {
   const { namespace, service, id } = instance;
   const served = counter.take(id);
-  if (served === undefined) return [];
-  const rest = { source: "", retries: 0, unavailable: 0, isServed: true };
-  return [{ namespace, service, endpoints: [served], ...rest }];
+  const requests = counter.requests.take().map((row) => ({ ...row, endpoint: id }));
+  if (served === undefined && requests.length === 0) return [];
+  return [{ ...SERVED_NOTHING, namespace, service, endpoints: served ? [served] : [], requests }];
+}
+
+/** For a process whose setting `operations` is off. */
+export function withoutOperations(traffic: ServiceTraffic): ServiceTraffic {
+  const rows = new RequestRows();
+  for (const row of traffic.requests ?? []) rows.add({ ...row, operation: "" });
+  return { ...traffic, requests: rows.all };
 }
 
 function isEncrypted({ candidates, transport }: UpstreamService): boolean {

@@ -3,16 +3,19 @@ import type { ServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
 import type { RouteRequest } from "../../core/routing/request-match.ts";
 import { isSamePlace } from "../../core/routing/same-place.ts";
+import { operationOf, operationOfRule } from "../../core/telemetry/operation.ts";
 import type {
   CallRoute,
   ChannelEndpoint,
   ChannelService,
   ChannelServiceState,
   ChannelServices,
+  EndedCall,
 } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { RequestRouting } from "../request/request-routing.ts";
 import { type OwnRequest, ownRouter, type Router } from "../request/router.ts";
+import { countRequest } from "../telemetry/count-request.ts";
 import { BalancedEndpoint } from "./channel-endpoint.ts";
 import { type CalledService, RoutedCall } from "./routed-call.ts";
 import { RoutedEntries } from "./routed-entries.ts";
@@ -114,6 +117,15 @@ class BalancedService implements ChannelService, CalledService {
       () => new RequestRouting(this.#router, upstream, rules, own, target, this.clock.nowMs()),
       this,
     );
+  }
+
+  callEnded({ path, ...ended }: EndedCall, route: CallRoute | undefined): void {
+    const called = this.#entry.upstream;
+    const decision = route?.decision;
+    const chosen = decision && this.#router.serviceOf(decision.backend.service, called);
+    const operation =
+      (decision && operationOfRule(decision)) ?? operationOf("grpc", "", decision?.path ?? path);
+    countRequest({ ...ended, called, chosen, decision, operation });
   }
 
   endpointOf(load: EndpointLoad): BalancedEndpoint | undefined {

@@ -22,6 +22,7 @@ const NAMES = [
   "x-forwarded-proto",
   "x-weir-caller",
   "x-weir-reason",
+  "x-weir-refused-by",
   // CGI, WSGI and their kin cannot tell these from the caller's header.
   "x-weir_caller",
   "x_weir-caller",

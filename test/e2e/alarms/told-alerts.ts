@@ -61,10 +61,10 @@ export async function weirAlarms(stage: Stage): Promise<ToldAlerts & { readonly 
 }
 
 /** The shipped alerts in a real Prometheus, which looks every second. @param scrapes the text of `scrape_configs` */
-export async function prometheusAlerts(
+export async function prometheusWithAlerts(
   stage: Stage,
   scrapes: readonly object[],
-): Promise<ToldAlerts> {
+): Promise<Prometheus> {
   const shipped = readFileSync(repositoryFile("packaging/prometheus/alerts.yml"), "utf8");
   const document = parse(shipped.replaceAll("[5m]", `[${MAX_FOR_SECONDS}s]`)) as {
     readonly groups: readonly { readonly rules: { readonly alert?: string; for?: string }[] }[];
@@ -80,10 +80,18 @@ export async function prometheusAlerts(
     scrape_configs: scrapes,
   };
   const prometheus = await Prometheus.start(stage.directory, JSON.stringify(config));
+  stage.onClose(() => prometheus.end());
+  return prometheus;
+}
+
+export async function prometheusAlerts(
+  stage: Stage,
+  scrapes: readonly object[],
+): Promise<ToldAlerts> {
+  const prometheus = await prometheusWithAlerts(stage, scrapes);
   let isOver = false;
-  stage.onClose(() => {
+  stage.onClose(async () => {
     isOver = true;
-    return prometheus.end();
   });
   let present = new Set<string>();
   const seen = new Set<string>();

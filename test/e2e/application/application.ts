@@ -4,6 +4,7 @@ import { type Run, runOf } from "../harness/scale.ts";
 import { Stage, type Started } from "../harness/stage.ts";
 import { Caller, CLIENTS, type Client, speaksHttp } from "./callers.ts";
 import { type Container, outputOf } from "./containers.ts";
+import { findFailingMethod } from "./failing-method.ts";
 import { type Mesh, PATIENCE_MS, SERVICES, type Service, startMesh } from "./mesh.ts";
 
 const SERVICE_NAMES = Object.keys(SERVICES) as Service[];
@@ -41,6 +42,7 @@ export function application(say: (line: string) => void): Promise<Run> {
       failed: sum(({ failures }) => failures.length),
       unbalanced: new Set(rounds.flatMap(({ unbalanced }) => unbalanced)).size,
       bypassed: sum(({ bypassed }) => bypassed),
+      clicks_to_failing_method: Math.max(...rounds.map(({ clicks }) => clicks)),
       failed_by_design: sum(({ failedByDesign }) => failedByDesign),
     };
     return runOf("application", figures, [
@@ -58,6 +60,7 @@ class Round {
   readonly callers: Caller[] = [];
   readonly unbalanced: Client[] = [];
   readonly shortfalls: string[] = [];
+  clicks = 0;
   readonly #mesh: Mesh;
   readonly #mode: "plain" | "capture";
   readonly #flags: readonly string[];
@@ -80,6 +83,7 @@ class Round {
     this.#note("two instances of each service run");
     const callers = await this.#startCallers(CLIENTS, "", []);
     await this.#checkBalance(callers);
+    if (this.#mode === "plain") await this.#findFailingMethod();
     await this.#callDirectly(callers.filter(({ client }) => speaksHttp(client)));
     for (const old of [...this.#instances]) await this.#replace(old);
     await this.#checkBalance(callers);
@@ -95,6 +99,14 @@ class Round {
     }
     this.#note("the clients have stopped");
     await Promise.all([...this.#instances].map((instance) => this.#stop(instance)));
+  }
+
+  async #findFailingMethod(): Promise<void> {
+    const { row, clicks } = await findFailingMethod(this.#mesh);
+    this.clicks = clicks;
+    this.#note(`after ${clicks} clicks the dashboard shows ${row}`);
+    if (!/^shop\.Orders\/Cancel .* 100 % INTERNAL$/.test(row))
+      this.shortfalls.push(`the dashboard's first operation is ${row}`);
   }
 
   async #startInstance(service: Service, suffix: string, place: number): Promise<Instance> {

@@ -31,6 +31,8 @@ export type Service = keyof typeof SERVICES;
 export interface Mesh {
   readonly stage: Stage;
   readonly containers: Containers;
+  /** `HOST:PORT` of the dashboard. */
+  readonly admin: string;
   /** Runs a command as the operator. @returns its output */
   weir(...args: string[]): Promise<string>;
   /** Starts `weir agent ARGS` with an identity. It has NET_ADMIN if ARGS has `--capture`, and no other capability. */
@@ -50,7 +52,8 @@ export async function startMesh(stage: Stage): Promise<Mesh> {
   await chown(state, USER_ID, USER_ID);
   const containers = new Containers(stage, [...found, `TMPDIR=${state}`]);
   await containers.bridgeHosts();
-  const weir = await startServer(stage, `${containers.ip}:${await freePort()}`);
+  const admin = `127.0.0.1:${await freePort()}`;
+  const weir = await startServer(stage, `${containers.ip}:${await freePort()}`, admin);
   const tokens = new Map<string, Promise<string>>();
   const agent: Mesh["agent"] = async ({ name, within }, identity, args, variables = []) => {
     const token =
@@ -64,10 +67,10 @@ export async function startMesh(stage: Stage): Promise<Mesh> {
       ...["--timeouts-connect", "10s", ...args],
     ]);
   };
-  return { stage, containers, weir, agent };
+  return { stage, containers, admin, weir, agent };
 }
 
-async function startServer(stage: Stage, address: string): Promise<Mesh["weir"]> {
+async function startServer(stage: Stage, address: string, admin: string): Promise<Mesh["weir"]> {
   const run = async (...args: string[]): Promise<string> => {
     const { exit, stdout, stderr } = await stage.command([...args, "--identity", "operator"]);
     if (exit !== 0) throw new Error(`weir ${args.join(" ")} ended with ${exit}: ${stderr}`);
@@ -76,7 +79,7 @@ async function startServer(stage: Stage, address: string): Promise<Mesh["weir"]>
   await run("init", "--state-dir", "server");
   stage.weir("server", [
     ...["server", "--state-dir", "server", "--require-ca", "--settle-after", "0s"],
-    ...["--listen", address, "--advertise", address, "--admin", "127.0.0.1:0"],
+    ...["--listen", address, "--advertise", address, "--admin", admin],
   ]);
   const weir = (...args: string[]): Promise<string> => run(...args, "--server", address);
   await waitUntil("the mesh is strict", PATIENCE_MS, () => weir("security", "strict"));

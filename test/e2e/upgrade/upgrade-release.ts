@@ -32,7 +32,7 @@ export function releaseAt(main: string): Release {
 
 /** @param checkout with its packages installed; it is not changed. Default: the release in the git history, built once. */
 export function earlierRelease(
-  stage: Stage,
+  stage: Pick<Stage, "directory" | "note">,
   commit: string,
   checkout: string | undefined,
 ): Release {

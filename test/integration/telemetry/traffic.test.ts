@@ -41,3 +41,41 @@ test("the control plane knows what clients see of a service, and which service a
   const asked = await fetch(`http://${adminAddress}/traffic?service=none`);
   expect(asked.status).toBe(404);
 });
+
+test("each request has one outcome, and its operation names the failing path", async () => {
+  const { address, adminAddress } = await aControlPlaneServer();
+  const { port } = await aServer(({ url = "" }, response) => {
+    if (url !== "/hang") response.writeHead(url.startsWith("/pay") ? 500 : 200).end();
+  });
+  await registered(address, "a", port);
+  const mesh = await aMesh(address);
+  for (const path of ["orders/1", "orders/2?page=1", "pay/3"])
+    await (await mesh.fetch(`http://orders.weir/${path}`)).text();
+  const signal = AbortSignal.timeout(50);
+  await expect(mesh.fetch("http://orders.weir/hang", { signal })).rejects.toThrow();
+  const counted = async () => {
+    const lines = (await (await fetch(`http://${adminAddress}/metrics`)).text()).split("\n");
+    return lines.filter((line) => /^weir_(operation_)?requests_total.* [1-9]/.test(line));
+  };
+  const of = 'service="default/orders"';
+  await expect
+    .poll(counted)
+    .toEqual([
+      `weir_requests_total{${of},outcome="success"} 2`,
+      `weir_requests_total{${of},outcome="server_error"} 1`,
+      `weir_requests_total{${of},outcome="abandoned"} 1`,
+      `weir_operation_requests_total{${of},operation="GET /orders/:id",outcome="success"} 2`,
+      `weir_operation_requests_total{${of},operation="GET /pay/:id",outcome="server_error"} 1`,
+      `weir_operation_requests_total{${of},operation="GET /hang",outcome="abandoned"} 1`,
+    ]);
+});
+
+test("with `operations: false`, requests count and no path leaves the program", async () => {
+  const { address, adminAddress } = await aControlPlaneServer();
+  await registered(address, "a", (await aServer((_request, response) => response.end())).port);
+  const mesh = await aMesh(address, { operations: false });
+  await (await mesh.fetch("http://orders.weir/private")).text();
+  const metrics = async () => (await fetch(`http://${adminAddress}/metrics`)).text();
+  await expect.poll(metrics).toContain('{service="default/orders",outcome="success"} 1');
+  expect(await metrics()).not.toContain("private");
+});

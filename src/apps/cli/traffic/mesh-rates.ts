@@ -1,5 +1,6 @@
 import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
 import { serviceKey } from "../../../core/model/names.ts";
+import { unansweredShare } from "../../../core/telemetry/recent-requests.ts";
 import { busiestFirst, type TrafficRates } from "./traffic-rates.ts";
 
 type Figures = MeasuredService["traffic"];
@@ -10,9 +11,15 @@ export type ServiceMeshDetail = ReturnType<typeof serviceMeshDetail>;
 
 /** A service as `weir stat` publishes it: what the agents of the whole mesh saw during the last 10 to 20 s. */
 export function serviceMeshRates(measured: MeasuredService) {
-  const { instanceCount, servingCount, traffic } = measured;
+  const { instanceCount, servingCount, traffic, requests } = measured;
   const service = serviceKey(measured.namespace, measured.service);
-  return { service, instanceCount, servingCount, ...withRetries(traffic) };
+  return {
+    service,
+    instanceCount,
+    servingCount,
+    ...withRetries(traffic),
+    requests: outcomes(requests),
+  };
 }
 
 /** One service by instance and by caller, the busiest first. */
@@ -23,15 +30,37 @@ export function serviceMeshDetail(detail: TrafficDetail) {
     ejectedBy: traffic?.ejectedBy ?? 0,
     ...rates(traffic),
   }));
-  const callers = detail.callers.map(({ source, traffic }) => ({
+  const callers = detail.callers.map(({ source, traffic, requests }) => ({
     source,
     ...withRetries(traffic),
+    requests: outcomes(requests),
   }));
   return {
     ...serviceMeshRates(detail.service),
     instances: instances.sort(busiestFirst),
     callers: callers.sort(busiestFirst),
+    operations: detail.operations.map(({ name, requests }) => ({
+      name,
+      requests: outcomes(requests),
+    })),
   };
+}
+
+export type Outcomes = ReturnType<typeof outcomes>;
+
+/** What callers saw. @returns `null` without requests during the last hour, and from a server that counts only attempts */
+function outcomes(figures: MeasuredService["requests"]) {
+  if (figures === undefined) return null;
+  const { p50Ms = null, p95Ms = null, p99Ms = null } = figures;
+  return { ...figures, p50Ms, p95Ms, p99Ms };
+}
+
+/** The rates of requests where they are known, else those of attempts. A client error counts as a success here. */
+export function seenRates<Row extends { readonly requests: Outcomes }>(row: Row) {
+  if (row.requests === null) return row;
+  const { perSecond: requestsPerSecond, p50Ms, p95Ms, p99Ms } = row.requests;
+  const successRate = requestsPerSecond === 0 ? null : 1 - unansweredShare(row.requests);
+  return { ...row, requestsPerSecond, successRate, p50Ms, p95Ms, p99Ms };
 }
 
 function withRetries(traffic: Figures) {

@@ -1,6 +1,12 @@
 import { counted } from "../../../core/model/counted.ts";
+import { resultText } from "../../../core/telemetry/request-outcome.ts";
 import { type Column, table } from "../table.ts";
-import type { ServiceMeshDetail, ServiceMeshRates } from "./mesh-rates.ts";
+import {
+  type Outcomes,
+  type ServiceMeshDetail,
+  type ServiceMeshRates,
+  seenRates,
+} from "./mesh-rates.ts";
 import type { TrafficRates } from "./traffic-rates.ts";
 import { RATES, rateText } from "./traffic-table.ts";
 
@@ -11,7 +17,20 @@ interface Row extends TrafficRates {
   readonly instances: string;
   readonly retriesPerSecond?: number;
   readonly ejectedBy?: number;
+  readonly requests?: Outcomes;
 }
+
+/** More would not fit a line. */
+const MAX_CAUSES = 2;
+
+const ERRORS: Column<{ readonly requests?: Outcomes }> = {
+  title: "ERRORS",
+  text: ({ requests }) =>
+    (requests?.causes ?? [])
+      .slice(0, MAX_CAUSES)
+      .map((one) => `${shareText(one.share)} ${resultText(one)}`)
+      .join(", "),
+};
 
 const RETRIES: Column<{ readonly retriesPerSecond?: number }> = {
   title: "RETRIES/S",
@@ -26,35 +45,59 @@ const SERVICES: readonly Column<Row>[] = [
   RETRIES,
 ];
 
+const OPERATIONS: readonly Column<Omit<Row, "instances">>[] = [
+  { title: "OPERATION", text: ({ name }) => name },
+  ...RATES.filter(({ title }) => title !== "IN FLIGHT"),
+  ERRORS,
+];
+
 const INSTANCES: readonly Column<Row>[] = [
   ...SERVICES,
   { title: "EJECTED BY", text: ({ ejectedBy = 0 }) => agentsText(Math.round(ejectedBy)) },
+  ERRORS,
 ];
 
 const CALLERS: readonly Column<ServiceMeshDetail["callers"][number]>[] = [
   { title: "CALLER", text: ({ source }) => source || "others" },
   ...RATES,
   RETRIES,
+  ERRORS,
 ];
+
+const NO_RATES = {
+  ...{ requestsPerSecond: 0, successRate: null, inFlight: 0 },
+  ...{ p50Ms: null, p95Ms: null, p99Ms: null },
+};
 
 /** A line for each service. */
 export function servicesText(services: readonly ServiceMeshRates[], hasColours: boolean): string {
-  return table(SERVICES, services.map(serviceRow), hasColours);
+  return table([...SERVICES, ERRORS], services.map(serviceRow), hasColours);
 }
 
-/** A service with its instances below it, then its callers. */
+/** A service with its instances below it, then its operations and its callers. */
 export function detailText(detail: ServiceMeshDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
     return { ...one, name: `  ${one.id}`, instances: one.state };
   });
   const service = table(INSTANCES, [serviceRow(detail), ...instances], hasColours);
-  if (detail.callers.length === 0) return service;
-  return `${service}\n${table(CALLERS, detail.callers, hasColours)}`;
+  const operations = detail.operations.map((one) => seenRates({ ...NO_RATES, ...one }));
+  const callers = detail.callers.map(seenRates);
+  return [
+    service,
+    ...(operations.length === 0 ? [] : [table(OPERATIONS, operations, hasColours)]),
+    ...(callers.length === 0 ? [] : [table(CALLERS, callers, hasColours)]),
+  ].join("\n");
 }
 
 function serviceRow(service: ServiceMeshRates): Row {
   const { servingCount, instanceCount } = service;
-  return { ...service, name: service.service, instances: `${servingCount}/${instanceCount}` };
+  const instances = `${servingCount}/${instanceCount}`;
+  return { ...seenRates(service), name: service.service, instances };
+}
+
+/** Never rounded down to 0: a failure must show. */
+function shareText(share: number): string {
+  return `${rateText(Math.max(0.1, share * 100))} %`;
 }
 
 function agentsText(count: number): string {

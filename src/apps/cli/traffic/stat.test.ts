@@ -19,7 +19,12 @@ function figures(perSecond: number, more: Partial<Figures> = {}): Figures {
 
 function service(name: string, servingCount: number, traffic: Figures): TrafficDetail {
   const measured = { namespace: "default", service: name, servingCount, instanceCount: 2, traffic };
-  return { service: measured, instances: [], callers: [] };
+  return {
+    service: { ...measured, requests: undefined },
+    instances: [],
+    callers: [],
+    operations: [],
+  };
 }
 
 const ORDERS: TrafficDetail = {
@@ -29,8 +34,8 @@ const ORDERS: TrafficDetail = {
     { id: "o-2", state: "healthy", traffic: figures(30) },
   ],
   callers: [
-    { source: "", traffic: figures(10) },
-    { source: "default/web", traffic: figures(20) },
+    { source: "", traffic: figures(10), requests: undefined },
+    { source: "default/web", traffic: figures(20), requests: undefined },
   ],
 };
 
@@ -43,11 +48,11 @@ test("services with trouble come first, then those with the most requests", asyn
   expect(await cli.run("stat")).toBe(0);
   expect(cli.api.calls).toEqual(["traffic "]);
   expect(cli.out.trimEnd().split("\n")).toEqual([
-    "SERVICE         INSTANCES  REQ/S  SUCCESS  P50  P95  P99  IN FLIGHT  RETRIES/S",
-    "default/orders        1/2     30     90 %  4ms  4ms  4ms        0.3          2",
-    "default/down          0/2      0        -    -    -    -        0.3          0",
-    "default/busy          2/2     99   99.5 %  4ms  4ms  4ms        0.3          0",
-    "default/idle          2/2      0        -    -    -    -        0.3          0",
+    "SERVICE         INSTANCES  REQ/S  SUCCESS  P50  P95  P99  IN FLIGHT  RETRIES/S  ERRORS",
+    "default/orders        1/2     30     90 %  4ms  4ms  4ms        0.3          2  -",
+    "default/down          0/2      0        -    -    -    -        0.3          0  -",
+    "default/busy          2/2     99   99.5 %  4ms  4ms  4ms        0.3          0  -",
+    "default/idle          2/2      0        -    -    -    -        0.3          0  -",
   ]);
 });
 
@@ -57,14 +62,31 @@ test("one service is shown by instance and by caller", async () => {
   expect(cli.api.calls).toEqual(["traffic default/orders"]);
   const columns = "REQ/S  SUCCESS  P50  P95  P99  IN FLIGHT  RETRIES/S";
   expect(cli.out.trimEnd().split("\n")).toEqual([
-    `SERVICE         INSTANCES  ${columns}  EJECTED BY`,
-    "default/orders        1/2     30     90 %  4ms  4ms  4ms        0.3          2  -",
-    "  o-2             healthy     30    100 %  4ms  4ms  4ms        0.3          -  -",
-    "  o-1           unhealthy      0        -    -    -    -        0.3          -  2 agents",
+    `SERVICE         INSTANCES  ${columns}  EJECTED BY  ERRORS`,
+    "default/orders        1/2     30     90 %  4ms  4ms  4ms        0.3          2  -           -",
+    "  o-2             healthy     30    100 %  4ms  4ms  4ms        0.3          -  -           -",
+    "  o-1           unhealthy      0        -    -    -    -        0.3          -  2 agents    -",
     "",
-    `CALLER       ${columns}`,
-    "default/web     20    100 %  4ms  4ms  4ms        0.3          0",
-    "others          10    100 %  4ms  4ms  4ms        0.3          0",
+    `CALLER       ${columns}  ERRORS`,
+    "default/web     20    100 %  4ms  4ms  4ms        0.3          0  -",
+    "others          10    100 %  4ms  4ms  4ms        0.3          0  -",
+  ]);
+});
+
+test("requests take the place of attempts, and operations name their errors", async () => {
+  const none = { clientErrorShare: 0, serverErrorShare: 0, abandonedShare: 0, noResponseShare: 0 };
+  const causes = [{ outcome: "refused", cause: "limit:all", share: 0.75 }] as const;
+  const seen = { perSecond: 8, successShare: 0.25, refusedShare: 0.75, causes };
+  const requests = { ...none, ...seen, p50Ms: 2, p95Ms: 2, p99Ms: 2 };
+  const { service: measured, ...rest } = service("orders", 2, figures(2));
+  const operations = [{ name: "GET /a/:id", requests }];
+  cli.api.measured = [{ ...rest, service: { ...measured, requests }, operations }];
+  await cli.run("stat orders");
+  expect(cli.out.replaceAll(/ +/g, " ").trimEnd().split("\n").slice(1)).toEqual([
+    "default/orders 2/2 8 25 % 2ms 2ms 2ms 0.3 0 - 75 % refused by limit:all",
+    "",
+    "OPERATION REQ/S SUCCESS P50 P95 P99 ERRORS",
+    "GET /a/:id 8 25 % 2ms 2ms 2ms 75 % refused by limit:all",
   ]);
 });
 
@@ -86,6 +108,7 @@ test("programs get all of it", async () => {
         p99Ms: 4,
         inFlight: 0.25,
         retriesPerSecond: 2,
+        requests: null,
       },
     ],
   });

@@ -16,6 +16,7 @@ import type { Verdict } from "../verdict.ts";
 import {
   type ServiceMeshDetail,
   type ServiceMeshRates,
+  seenRates,
   serviceMeshDetail,
   serviceMeshRates,
 } from "./mesh-rates.ts";
@@ -37,7 +38,7 @@ type Stat = { readonly services: readonly ServiceMeshRates[] } | ServiceMeshDeta
 /** `weir stat [SERVICE]`: the traffic of the whole mesh, as the control plane knows it. */
 export function defineStat(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
-    .argument("[service]", "its name, or NAMESPACE/NAME: by instance and by caller")
+    .argument("[service]", "its name, or NAMESPACE/NAME: by instance, operation and caller")
     .option("-w, --watch", "refresh the figures every second, until Ctrl-C")
     .action(async (text: string | undefined, options: StatOptions) => {
       const { terminal } = context;
@@ -90,7 +91,8 @@ function troubledFirst(a: ServiceMeshRates, b: ServiceMeshRates): number {
   return Number(hasTrouble(b)) - Number(hasTrouble(a)) || busiestFirst(a, b);
 }
 
-function hasTrouble({ instanceCount, servingCount, successRate }: ServiceMeshRates): boolean {
+function hasTrouble(service: ServiceMeshRates): boolean {
+  const { instanceCount, servingCount, successRate } = seenRates(service);
   const isDown = instanceCount > 0 && servingCount === 0;
   return isDown || (successRate !== null && 1 - successRate >= SOME_FAIL);
 }

@@ -26,6 +26,12 @@ export class TrafficAccess implements TrafficService {
   }
 
   list(caller: Principal, namespace: string, page: PageRequest): Page<MeasuredService> {
+    const { items, nextPageToken } = this.#registered(caller, namespace, page);
+    const routed = nextPageToken === "" ? this.#routedOnly(namespace) : [];
+    return { items: [...items, ...routed.map((key) => this.#measured(key, 0, 0))], nextPageToken };
+  }
+
+  #registered(caller: Principal, namespace: string, page: PageRequest): Page<MeasuredService> {
     this.#guard.allowAll(caller, "list", namespace);
     const { items, nextPageToken } = this.#replica.listServices(namespace, page);
     const services = items.map(({ key, records, states }) =>
@@ -36,8 +42,9 @@ export class TrafficAccess implements TrafficService {
 
   detail(caller: Principal, key: ServiceKey): TrafficDetail {
     this.#guard.allow(caller, "list", key);
-    const records = this.#replica.listInstances(key, NO_METADATA, EVERYTHING).items;
-    const { book, clock } = this.#traffic;
+    const isRouted = this.#routedOnly("").includes(key);
+    const records = isRouted ? [] : this.#replica.listInstances(key, NO_METADATA, EVERYTHING).items;
+    const { book, requests, clock } = this.#traffic;
     const nowMs = clock.nowMs();
     const figures = new Map(book.endpointsOf(key, nowMs).map((one) => [one.id, one]));
     const serving = records.filter(
@@ -48,7 +55,12 @@ export class TrafficAccess implements TrafficService {
       instances: records.map(({ id, endpoint }) => {
         return { id, state: endpoint.state, traffic: figures.get(id) };
       }),
-      callers: book.callersOf(key, nowMs).map(({ source, ...traffic }) => ({ source, traffic })),
+      callers: book.callersOf(key, nowMs).map(({ source, ...traffic }) => ({
+        source,
+        traffic,
+        requests: requests.figuresOf(key, nowMs, source),
+      })),
+      operations: requests.operationsOf(key, nowMs),
     };
   }
 
@@ -58,7 +70,7 @@ export class TrafficAccess implements TrafficService {
     const { clock, startedAtMs } = this.#traffic;
     const { items, nextPageToken } =
       service === ""
-        ? this.list(caller, namespace, page)
+        ? this.#registered(caller, namespace, page)
         : { items: [{ namespace, service }], nextPageToken: "" };
     // Checks the right, and that the service exists.
     if (service !== "") this.detail(caller, serviceKey(namespace, service));
@@ -71,13 +83,19 @@ export class TrafficAccess implements TrafficService {
     };
   }
 
+  #routedOnly(namespace: string): ServiceKey[] {
+    const keys = this.#traffic.routedOnly();
+    return keys.filter((key) => namespace === "" || splitServiceKey(key).namespace === namespace);
+  }
+
   #measured(key: ServiceKey, instanceCount: number, servingCount: number): MeasuredService {
-    const { book, clock } = this.#traffic;
+    const { book, requests, clock } = this.#traffic;
     return {
       ...splitServiceKey(key),
       instanceCount,
       servingCount,
       traffic: book.figuresOf(key, clock.nowMs()),
+      requests: requests.figuresOf(key, clock.nowMs()),
     };
   }
 }

@@ -104,11 +104,11 @@ export function adminPages(
     "/traffic": (request) => {
       const { caller, query } = request;
       if (!query.has("service")) {
-        return trafficPage(book, clock, registry.listServices(caller, "", EVERYTHING).items);
+        return trafficPage(plane.traffic, registry.listServices(caller, "", EVERYTHING).items);
       }
       const key = serviceIn(request);
       registry.resolve(caller, key);
-      return serviceTrafficPage(book, clock, key);
+      return serviceTrafficPage(plane.traffic, key);
     },
     "/prometheus/targets": targetsPage(plane),
     "/trends": ({ caller }) => {

@@ -62,7 +62,7 @@ test("a service that fails stays so while it is not called, and recovers by succ
     clock.advance(2_000);
     collector.facts([], []).services?.[0]?.measured;
     clock.advance(30_000);
-    return collector.facts([], []).services?.[0]?.measured?.failed;
+    return collector.facts([], []).services?.[0]?.measured?.failed?.count ?? 0;
   };
   expect([failedAfter(0, 6), failedAfter(6, 0)]).toEqual([6, 0]);
 });

@@ -13,6 +13,7 @@ import { clusterMetrics } from "./cluster-metrics.ts";
 import { countMetrics } from "./count-metrics.ts";
 import { diskProblems } from "./disk-problems.ts";
 import { instanceMetrics } from "./instance-metrics.ts";
+import { requestMetrics } from "./request-metrics.ts";
 import { trafficMetrics } from "./traffic-metrics.ts";
 
 /** The parts of a replica that have metrics. */
@@ -22,7 +23,7 @@ export interface MeasuredReplica {
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
   readonly rights: Rights;
-  readonly traffic: Pick<Traffic, "routes" | "totals">;
+  readonly traffic: Pick<Traffic, "requests" | "routes" | "totals">;
 }
 
 /** The server's metrics for Prometheus. */
@@ -63,6 +64,7 @@ export function serverMetrics(
   text.counter("weir_discovery_version", "The newest version of this epoch.", one(status.version));
   const broken = diskProblems(status, resources).length;
   text.gauge("weir_degraded", "Problems of the journal or the snapshot.", one(broken));
+  requestMetrics(text, traffic.requests);
   trafficMetrics(text, traffic.totals);
   routeMetrics(text, "weir_route", traffic.routes.totals());
   countMetrics(text, admin.counts());

@@ -16,7 +16,7 @@ export function trafficMetrics(
   const services = [...totals];
   text.counter(
     "weir_service_requests_total",
-    "Requests that agents sent, by service and outcome: a 5xx and no answer in time are failures.",
+    "Attempts that agents sent, by service and outcome: a 5xx, a refusal by the mesh and no answer in time are failures.",
     services.flatMap(([service, { succeeded, failed, cancelled }]) => [
       { labels: { service, code_class: "success" }, value: succeeded },
       { labels: { service, code_class: "failure" }, value: failed },
@@ -25,7 +25,7 @@ export function trafficMetrics(
   );
   text.histogram(
     "weir_service_request_duration_seconds",
-    "How long those requests took, without cancelled ones.",
+    "How long those attempts took, without cancelled ones.",
     BOUNDS_SECONDS,
     services.map(([service, { latency, latencySumMs }]) => ({
       labels: { service },

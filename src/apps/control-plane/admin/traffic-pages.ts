@@ -1,18 +1,28 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
-import type { TrafficFigures } from "../../../core/telemetry/recent-traffic.ts";
+import type { RequestFigures } from "../../../core/telemetry/recent-requests.ts";
+import { resultText } from "../../../core/telemetry/request-outcome.ts";
 import type { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
 import type { TrafficPoint } from "../../../core/telemetry/traffic-series.ts";
-import type { AdminPages, Figures, HistoryRow, ServiceRow } from "../../../ports/admin-pages.ts";
+import type {
+  AdminPages,
+  Figures,
+  HistoryRow,
+  RequestsRow,
+  ServiceRow,
+} from "../../../ports/admin-pages.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import type { Traffic } from "../traffic/traffic.ts";
+
+type Books = Pick<Traffic, "book" | "requests" | "clock">;
 
 /** `/traffic`: all services, with their instances by state and what their clients see now. */
 export function trafficPage(
-  book: TrafficBook,
-  clock: Clock,
+  traffic: Books,
   services: readonly RegisteredService[],
 ): HttpAnswer<AdminPages["traffic"]> {
+  const { book, requests, clock } = traffic;
   const nowMs = clock.nowMs();
   const figures = new Map(book.services(nowMs).map(({ key, ...of }) => [key, of]));
   const body = services.map(({ key, namespace, name, records, states, defaults }) => {
@@ -24,21 +34,22 @@ export function trafficPage(
       ...states,
       balancing: defaults?.policy ?? "",
       ...(now && asJson(now)),
-      callers: callersAsJson(book, key, nowMs),
+      requests: requestsAsJson(requests.figuresOf(key, nowMs)),
+      callers: callersAsJson(traffic, key, nowMs),
     };
   });
   return { status: 200, body: { services: body } };
 }
 
 /**
- * `/traffic?service=NAME`: one service by endpoint and by caller, and its history as rows of
+ * `/traffic?service=NAME`: one service by endpoint, by caller and by operation, and its history as rows of
  * `[seconds since 1970, requests a second, share that failed, p50 ms, p99 ms]`.
  */
 export function serviceTrafficPage(
-  book: TrafficBook,
-  clock: Clock,
+  traffic: Books,
   key: ServiceKey,
 ): HttpAnswer<AdminPages["traffic?"]> {
+  const { book, requests, clock } = traffic;
   const nowMs = clock.nowMs();
   const bootMs = clock.wallMs() - nowMs;
   const rows = (steps: "fine" | "coarse") =>
@@ -47,17 +58,25 @@ export function serviceTrafficPage(
     status: 200,
     body: {
       endpoints: book.endpointsOf(key, nowMs).map(({ id, ...of }) => ({ id, ...asJson(of) })),
-      callers: callersAsJson(book, key, nowMs),
+      callers: callersAsJson(traffic, key, nowMs),
+      operations: requests
+        .operationsOf(key, nowMs)
+        .map(({ name, requests: of }) => ({ name, requests: requestsAsJson(of) })),
       lastMinutes: rows("fine"),
       lastHour: rows("coarse"),
     },
   };
 }
 
-function callersAsJson(book: TrafficBook, key: ServiceKey, nowMs: number): ServiceRow["callers"] {
+function callersAsJson(
+  { book, requests }: Books,
+  key: ServiceKey,
+  nowMs: number,
+): ServiceRow["callers"] {
   return book.callersOf(key, nowMs).map(({ source, ...of }) => ({
     source,
     ...asJson(of),
+    requests: requestsAsJson(requests.figuresOf(key, nowMs, source)),
     ...(book.isEncrypted(key, source) && { isEncrypted: true }),
   }));
 }
@@ -93,10 +112,19 @@ function minuteOf(steps: readonly TrafficPoint[]): [perSecond: number, failedSha
   return [short(sum / steps.length) ?? 0, short(sum === 0 ? 0 : failed / sum) ?? 0];
 }
 
-function asJson(figures: TrafficFigures): Figures {
+function asJson<Of extends { [Name in keyof Of]: number | undefined }>(figures: Of): Figures<Of> {
   return Object.fromEntries(
-    Object.entries(figures).map(([name, value]) => [name, short(value)]),
-  ) as Figures;
+    Object.entries<number | undefined>(figures).map(([name, value]) => [name, short(value)]),
+  ) as Figures<Of>;
+}
+
+function requestsAsJson(figures: RequestFigures | undefined): RequestsRow | undefined {
+  if (figures === undefined) return undefined;
+  const { causes, ...numbers } = figures;
+  return {
+    ...asJson(numbers),
+    causes: causes.map((one) => ({ ...one, share: short(one.share) ?? 0, text: resultText(one) })),
+  };
 }
 
 function asRow(

@@ -1,4 +1,4 @@
-import type { ServiceKey } from "../../../core/model/names.ts";
+import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
 import type { MeshFacts, RolloutFacts, ServiceMeasures } from "../../../diagnosis/facts.ts";
 import { nameOf } from "../../../diagnosis/service-rules.ts";
@@ -11,13 +11,6 @@ import type { MissingAgent, SeenAgent } from "./core/missing-agents.ts";
 /** A drain takes seconds. One that was forgotten must not silence a service for ever. */
 const DRAIN_MUTES_MS = 3_600_000;
 
-/** A service that has recovered has no failures in its last seconds, but many in its last minutes. */
-const STILL_FAILS_MS = 5_000;
-
-const NO_TRAFFIC = { perSecond: 0, failedShare: 0, p99Ms: undefined };
-
-const NONE_FAILS = { ended: 0, failed: 0 };
-
 /** The parts of a replica that the rules look at. */
 export interface WatchedPlane extends JudgedPlane {
   readonly watches: WatchSessions;
@@ -28,7 +21,6 @@ export interface WatchedPlane extends JudgedPlane {
 export class AlarmCollector {
   readonly #plane: WatchedPlane;
   readonly #drainingSinceMs = new Map<ServiceKey, number>();
-  readonly #failing = new Set<ServiceKey>();
 
   constructor(plane: WatchedPlane) {
     this.#plane = plane;
@@ -42,12 +34,17 @@ export class AlarmCollector {
 
   /** @param frozenElsewhere scopes whose silent instances another replica keeps */
   facts(missing: readonly MissingAgent[], frozenElsewhere: readonly string[]): MeshFacts {
-    const { admin } = this.#plane;
+    const { admin, traffic } = this.#plane;
     const { nowMs, frozen } = admin.status();
     const scopes = new Set([...frozen.map(({ scope }) => scope), ...frozenElsewhere]);
     return Object.assign(meshFacts(this.#plane, undefined, this.#measurer(scopes, nowMs)), {
       ca: admin.ca?.facts(),
       rollouts: this.#rollouts(),
+      routedOnly: traffic.routedOnly().map((key) => {
+        const { namespace, service: name } = splitServiceKey(key);
+        const refused = traffic.requests.badRequests(key, ["refused"], nowMs);
+        return { name: nameOf({ namespace, name }), refused };
+      }),
       lostAgents: missing.map(({ id, peer, sinceMs }) => ({ id, peer, lagMs: nowMs - sinceMs })),
     });
   }
@@ -63,17 +60,19 @@ export class AlarmCollector {
   /** @param frozen services whose silent instances are kept, or `fleet` */
   #measurer(frozen: ReadonlySet<string>, nowMs: number) {
     const { replica, traffic } = this.#plane;
-    const figures = new Map(traffic.book.services(nowMs).map((one) => [one.key, one]));
-    for (const known of [this.#drainingSinceMs, this.#failing])
-      for (const key of known.keys()) if (!replica.registry.services.has(key)) known.delete(key);
+    const { requests } = traffic;
+    for (const key of this.#drainingSinceMs.keys())
+      if (!replica.registry.services.has(key)) this.#drainingSinceMs.delete(key);
     return ({ key, states }: RegisteredService): ServiceMeasures => {
       const isFrozen = frozen.has("fleet") || frozen.has(key);
-      const { perSecond, failedShare, p99Ms } = figures.get(key) ?? NO_TRAFFIC;
+      const { perSecond = 0, successShare = 0, p99Ms } = requests.figuresOf(key, nowMs) ?? {};
       return {
         usableCount: states.healthy + states.draining + (isFrozen ? states.suspect : 0),
         isMuted: this.#isMuted(key, states.draining > 0, nowMs),
-        ...(failedShare > 0 || this.#failing.has(key) ? this.#lastMinutes(key, nowMs) : NONE_FAILS),
-        perSecond,
+        failed: requests.badRequests(key, ["server_error", "no_response"], nowMs),
+        refused: requests.badRequests(key, ["refused"], nowMs),
+        abandoned: requests.badRequests(key, ["abandoned"], nowMs),
+        perSecond: perSecond * successShare,
         p99Ms,
       };
     };
@@ -87,22 +86,5 @@ export class AlarmCollector {
     const sinceMs = this.#drainingSinceMs.get(key) ?? nowMs;
     this.#drainingSinceMs.set(key, sinceMs);
     return nowMs - sinceMs < DRAIN_MUTES_MS;
-  }
-
-  /** Steps are seconds, so rates are counts. A pause is no recovery: a service that is rarely called may fail every time. */
-  #lastMinutes(key: ServiceKey, nowMs: number): Pick<ServiceMeasures, "ended" | "failed"> {
-    let [ended, failed, failedAtMs, calledAtMs] = [0, 0, Number.NEGATIVE_INFINITY, 0];
-    const steps = this.#plane.traffic.book.history(key, "fine", nowMs);
-    for (const { atMs, perSecond, failedShare } of steps) {
-      ended += perSecond;
-      failed += perSecond * failedShare;
-      if (perSecond > 0) calledAtMs = atMs;
-      if (failedShare > 0) failedAtMs = atMs;
-    }
-    const hasRecovered =
-      failed === 0 || (calledAtMs > failedAtMs && nowMs - failedAtMs > STILL_FAILS_MS);
-    if (hasRecovered) this.#failing.delete(key);
-    else this.#failing.add(key);
-    return hasRecovered ? NONE_FAILS : { ended, failed };
   }
 }

@@ -3,6 +3,8 @@ import type { Registry } from "../../../core/registry/registry.ts";
 import { sweepIntervalMs } from "../../../core/registry/retention.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import { CallerBook } from "../../../core/telemetry/caller-book.ts";
+import { RequestBook } from "../../../core/telemetry/request-book.ts";
+import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
 import { RouteBook } from "../../../core/telemetry/route-book.ts";
 import { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
@@ -17,7 +19,7 @@ import { repeat } from "../../../timing/repeat.ts";
 /** How often agents' reports are added up and told to the other replicas. */
 const SHARE_MS = 1_000;
 
-type Services = Pick<Registry, "services" | "retentionMs">;
+type Services = Pick<Registry, "services" | "retentionMs" | "missed">;
 
 /** How replicas tell each other. */
 export interface TrafficPeers {
@@ -29,6 +31,7 @@ export interface TrafficPeers {
 /** The mesh's traffic during the last hour, as agents and instances see it. Replicas share sums, so that each knows everything. */
 export class Traffic {
   readonly book = new TrafficBook();
+  readonly requests = new RequestBook();
   readonly callers = new CallerBook();
   readonly routes = new RouteBook();
   readonly clock: Clock;
@@ -78,6 +81,12 @@ export class Traffic {
     this.#listeners.push(listener);
   }
 
+  /** Services that are called and that only a Route defines, such as that of a gateway. */
+  routedOnly(): ServiceKey[] {
+    const called = this.requests.called(this.clock.nowMs());
+    return called.filter((key) => !this.#registry.services.has(key)).sort();
+  }
+
   /** Records what the agents of other replicas saw. @returns how to stop */
   #hear({ bus, subjects, codec }: TrafficPeers): () => void {
     const subscription = bus.subscribe(subjects.all("traffic"), ({ payload }) => {
@@ -90,6 +99,7 @@ export class Traffic {
   #forget(): void {
     const exists = (key: ServiceKey): boolean => this.#registry.services.has(key);
     this.book.forgetSilent(this.clock.nowMs(), exists);
+    this.requests.forgetSilent(this.clock.nowMs(), exists, this.#registry.retentionMs);
     this.callers.forgetSilent(this.clock.nowMs(), exists);
     this.routes.forgetSilent(this.clock.nowMs());
     for (const key of this.totals.keys()) if (!exists(key)) this.totals.delete(key);
@@ -99,7 +109,10 @@ export class Traffic {
     const sums = this.#own.take();
     this.#record(sums, true);
     const nowMs = this.clock.nowMs();
-    for (const rest of this.#unreported.take(nowMs)) this.book.record(rest, nowMs);
+    for (const rest of this.#unreported.take(nowMs)) {
+      this.book.record(rest, nowMs);
+      this.requests.record(rest, rest.isOwn, nowMs);
+    }
     for (const sum of sums) if (!sum.isServed) this.#count(sum);
     if (this.#peers === undefined || sums.length === 0) return;
     const { bus, subjects, codec } = this.#peers;
@@ -115,13 +128,21 @@ export class Traffic {
     total.failed += unavailable;
   }
 
+  #recordSent(sum: ServiceTraffic, isOwn: boolean, nowMs: number): void {
+    const { namespace, service, hadInstances } = sum;
+    this.book.record(sum, nowMs);
+    this.requests.record(sum, isOwn, nowMs);
+    const isKnown = hadInstances || this.#registry.services.has(serviceKey(namespace, service));
+    if (isKnown && findsNoInstance(sum)) this.#registry.missed(namespace, service);
+  }
+
   #record(sums: readonly ServiceTraffic[], isOwn: boolean): void {
     const nowMs = this.clock.nowMs();
     for (const sum of sums) {
-      if (!sum.isServed) this.book.record(sum, nowMs);
+      if (!sum.isServed) this.#recordSent(sum, isOwn, nowMs);
       else this.callers.record(sum, nowMs);
       this.routes.record(sum, isOwn, nowMs);
-      this.#unreported.add(sum, nowMs);
+      this.#unreported.add(sum, nowMs, isOwn);
       for (const listener of this.#listeners) listener(sum);
     }
   }

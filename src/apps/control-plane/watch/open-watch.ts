@@ -2,6 +2,7 @@ import { MAX_SUBSCRIPTIONS } from "../../../core/discovery/subscription.ts";
 import type { InFlightReport, Nonce, ResourceAck } from "../../../core/discovery/update.ts";
 import type { LimitDemand, LimitShares } from "../../../core/limits/limit-spec.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
+import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices } from "../../../ports/follower.ts";
@@ -90,7 +91,9 @@ export class OpenWatch implements WatchSession {
       const view = one.isServed
         ? this.#context.discovery.find(keyOf(one))
         : this.#watcher.subscriptions.get(keyOf(one))?.view;
-      if (view?.exists) this.#context.traffic?.(one);
+      // A restart makes a replica forget a service without instances, while its outage goes on.
+      const isMissed = one.hadInstances === true && findsNoInstance(one);
+      if (view !== undefined && (view.exists || isMissed)) this.#context.traffic?.(one);
     }
     const toWatch = traffic
       .flatMap((one) => (one.isServed ? keyOf(one) : []))

@@ -22,6 +22,7 @@ import { Duration } from "../../google/protobuf/duration.ts";
 import { Timestamp } from "../../google/protobuf/timestamp.ts";
 import { WatcherRole } from "./discovery.ts";
 import { LeaseKey } from "./registry.ts";
+import { RequestOutcome } from "./traffic.ts";
 import { EndpointState, Locality } from "./types.ts";
 
 export const protobufPackage = "weir.v1";
@@ -572,7 +573,60 @@ export interface ListTrafficRequest {
   pageToken: string;
 }
 
-/** What clients saw during the last 10 to 20 s. Attempts count: a request that is retried counts again. */
+/**
+ * What callers saw during the last 10 to 20 s. Each request counts once, whatever its attempts. The six shares add up to 1,
+ * or are 0 without requests.
+ */
+export interface RequestFigures {
+  /** Requests that ended. */
+  requestsPerSecond: number;
+  /** See RequestOutcome. */
+  successShare: number;
+  /** See RequestOutcome. */
+  clientErrorShare: number;
+  /** See RequestOutcome. */
+  serverErrorShare: number;
+  /** Refused by the mesh. */
+  refusedShare: number;
+  /** See RequestOutcome. */
+  abandonedShare: number;
+  /** See RequestOutcome. */
+  noResponseShare: number;
+  /** Half of the successes took no longer, within 10 %. Absent without any. */
+  p50:
+    | Duration
+    | undefined;
+  /** 95 % of them took no longer. */
+  p95:
+    | Duration
+    | undefined;
+  /** 99 % of them took no longer. */
+  p99:
+    | Duration
+    | undefined;
+  /** Up to five results other than success: the most frequent first, and client errors last. */
+  causes: RequestCause[];
+}
+
+/** One way in which requests ended. */
+export interface RequestCause {
+  /** Never success. */
+  outcome: RequestOutcome;
+  /** As in RequestCount. */
+  cause: string;
+  /** Of all requests: 0 to 1. */
+  share: number;
+}
+
+/** One operation of a service. */
+export interface OperationFigures {
+  /** Such as `GET /orders/:id`, `shop.v1.Orders/Get` or `rule NAME`; `other` stands for those beyond the limit of 100. */
+  name: string;
+  /** What its callers saw. */
+  requests: RequestFigures | undefined;
+}
+
+/** What agents sent during the last 10 to 20 s. Attempts count: a request that is retried counts again. */
 export interface TrafficFigures {
   /** Attempts that ended. */
   requestsPerSecond: number;
@@ -611,7 +665,11 @@ export interface ServiceFigures {
   /** How many of them get requests: those that are healthy or suspect. */
   servingCount: number;
   /** Absent when no agent has sent it a request within the last hour. */
-  traffic: TrafficFigures | undefined;
+  traffic:
+    | TrafficFigures
+    | undefined;
+  /** Absent then too. */
+  requests: RequestFigures | undefined;
 }
 
 /** See AdminService.ListTraffic. */
@@ -644,8 +702,12 @@ export interface InstanceFigures {
 export interface CallerFigures {
   /** The service that asked, as `NAMESPACE/SERVICE`; empty for agents that serve none, or several. */
   source: string;
+  /** Its attempts. */
+  traffic:
+    | TrafficFigures
+    | undefined;
   /** What it saw. */
-  traffic: TrafficFigures | undefined;
+  requests: RequestFigures | undefined;
 }
 
 /** See AdminService.GetTraffic. */
@@ -658,6 +720,8 @@ export interface GetTrafficResponse {
   instances: InstanceFigures[];
   /** Callers of the last minute. */
   callers: CallerFigures[];
+  /** Those that are called now, failing ones first. */
+  operations: OperationFigures[];
 }
 
 /** Asks for all alarms. */
@@ -3001,6 +3065,299 @@ export const ListTrafficRequest: MessageFns<ListTrafficRequest> = {
   },
 };
 
+function createBaseRequestFigures(): RequestFigures {
+  return {
+    requestsPerSecond: 0,
+    successShare: 0,
+    clientErrorShare: 0,
+    serverErrorShare: 0,
+    refusedShare: 0,
+    abandonedShare: 0,
+    noResponseShare: 0,
+    p50: undefined,
+    p95: undefined,
+    p99: undefined,
+    causes: [],
+  };
+}
+
+export const RequestFigures: MessageFns<RequestFigures> = {
+  encode(message: RequestFigures, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.requestsPerSecond !== 0) {
+      writer.uint32(9).double(message.requestsPerSecond);
+    }
+    if (message.successShare !== 0) {
+      writer.uint32(17).double(message.successShare);
+    }
+    if (message.clientErrorShare !== 0) {
+      writer.uint32(25).double(message.clientErrorShare);
+    }
+    if (message.serverErrorShare !== 0) {
+      writer.uint32(33).double(message.serverErrorShare);
+    }
+    if (message.refusedShare !== 0) {
+      writer.uint32(41).double(message.refusedShare);
+    }
+    if (message.abandonedShare !== 0) {
+      writer.uint32(49).double(message.abandonedShare);
+    }
+    if (message.noResponseShare !== 0) {
+      writer.uint32(57).double(message.noResponseShare);
+    }
+    if (message.p50 !== undefined) {
+      Duration.encode(message.p50, writer.uint32(66).fork()).join();
+    }
+    if (message.p95 !== undefined) {
+      Duration.encode(message.p95, writer.uint32(74).fork()).join();
+    }
+    if (message.p99 !== undefined) {
+      Duration.encode(message.p99, writer.uint32(82).fork()).join();
+    }
+    for (const v of message.causes) {
+      RequestCause.encode(v!, writer.uint32(90).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RequestFigures {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRequestFigures();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.requestsPerSecond = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.successShare = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.clientErrorShare = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.serverErrorShare = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.refusedShare = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.abandonedShare = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 57) {
+              break;
+            }
+
+            message.noResponseShare = reader.double();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.p50 = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.p95 = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.p99 = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.causes.push(RequestCause.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRequestCause(): RequestCause {
+  return { outcome: 0, cause: "", share: 0 };
+}
+
+export const RequestCause: MessageFns<RequestCause> = {
+  encode(message: RequestCause, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.outcome !== 0) {
+      writer.uint32(8).int32(message.outcome);
+    }
+    if (message.cause !== "") {
+      writer.uint32(18).string(message.cause);
+    }
+    if (message.share !== 0) {
+      writer.uint32(25).double(message.share);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RequestCause {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRequestCause();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.outcome = reader.int32() as any;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cause = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseOperationFigures(): OperationFigures {
+  return { name: "", requests: undefined };
+}
+
+export const OperationFigures: MessageFns<OperationFigures> = {
+  encode(message: OperationFigures, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.requests !== undefined) {
+      RequestFigures.encode(message.requests, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OperationFigures {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOperationFigures();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.requests = RequestFigures.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseTrafficFigures(): TrafficFigures {
   return {
     requestsPerSecond: 0,
@@ -3146,7 +3503,7 @@ export const TrafficFigures: MessageFns<TrafficFigures> = {
 };
 
 function createBaseServiceFigures(): ServiceFigures {
-  return { namespace: "", service: "", instanceCount: 0, servingCount: 0, traffic: undefined };
+  return { namespace: "", service: "", instanceCount: 0, servingCount: 0, traffic: undefined, requests: undefined };
 }
 
 export const ServiceFigures: MessageFns<ServiceFigures> = {
@@ -3165,6 +3522,9 @@ export const ServiceFigures: MessageFns<ServiceFigures> = {
     }
     if (message.traffic !== undefined) {
       TrafficFigures.encode(message.traffic, writer.uint32(42).fork()).join();
+    }
+    if (message.requests !== undefined) {
+      RequestFigures.encode(message.requests, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -3220,6 +3580,14 @@ export const ServiceFigures: MessageFns<ServiceFigures> = {
             }
 
             message.traffic = TrafficFigures.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.requests = RequestFigures.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -3418,7 +3786,7 @@ export const InstanceFigures: MessageFns<InstanceFigures> = {
 };
 
 function createBaseCallerFigures(): CallerFigures {
-  return { source: "", traffic: undefined };
+  return { source: "", traffic: undefined, requests: undefined };
 }
 
 export const CallerFigures: MessageFns<CallerFigures> = {
@@ -3428,6 +3796,9 @@ export const CallerFigures: MessageFns<CallerFigures> = {
     }
     if (message.traffic !== undefined) {
       TrafficFigures.encode(message.traffic, writer.uint32(18).fork()).join();
+    }
+    if (message.requests !== undefined) {
+      RequestFigures.encode(message.requests, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -3461,6 +3832,14 @@ export const CallerFigures: MessageFns<CallerFigures> = {
             message.traffic = TrafficFigures.decode(reader, reader.uint32());
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.requests = RequestFigures.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3475,7 +3854,7 @@ export const CallerFigures: MessageFns<CallerFigures> = {
 };
 
 function createBaseGetTrafficResponse(): GetTrafficResponse {
-  return { service: undefined, instances: [], callers: [] };
+  return { service: undefined, instances: [], callers: [], operations: [] };
 }
 
 export const GetTrafficResponse: MessageFns<GetTrafficResponse> = {
@@ -3488,6 +3867,9 @@ export const GetTrafficResponse: MessageFns<GetTrafficResponse> = {
     }
     for (const v of message.callers) {
       CallerFigures.encode(v!, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.operations) {
+      OperationFigures.encode(v!, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -3527,6 +3909,14 @@ export const GetTrafficResponse: MessageFns<GetTrafficResponse> = {
             }
 
             message.callers.push(CallerFigures.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.operations.push(OperationFigures.decode(reader, reader.uint32()));
             continue;
           }
         }

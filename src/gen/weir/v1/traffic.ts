@@ -11,6 +11,38 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/traffic.proto";
 
+/** How a request ended for its caller, after all retries. */
+export const RequestOutcome = {
+  /** REQUEST_OUTCOME_UNSPECIFIED - Never sent. */
+  REQUEST_OUTCOME_UNSPECIFIED: 0,
+  /** REQUEST_OUTCOME_SUCCESS - A status below 400, or OK. */
+  REQUEST_OUTCOME_SUCCESS: 1,
+  /** REQUEST_OUTCOME_CLIENT_ERROR - A 4xx status or its gRPC equivalent. */
+  REQUEST_OUTCOME_CLIENT_ERROR: 2,
+  /** REQUEST_OUTCOME_SERVER_ERROR - A 5xx status of the service, or its gRPC equivalent. */
+  REQUEST_OUTCOME_SERVER_ERROR: 3,
+  /** REQUEST_OUTCOME_REFUSED - The mesh refused it. */
+  REQUEST_OUTCOME_REFUSED: 4,
+  /** REQUEST_OUTCOME_ABANDONED - The caller left before the response. */
+  REQUEST_OUTCOME_ABANDONED: 5,
+  /** REQUEST_OUTCOME_NO_RESPONSE - No instance, no connection, a broken one, or a timeout. */
+  REQUEST_OUTCOME_NO_RESPONSE: 6,
+  UNRECOGNIZED: -1,
+} as const;
+
+export type RequestOutcome = typeof RequestOutcome[keyof typeof RequestOutcome];
+
+export namespace RequestOutcome {
+  export type REQUEST_OUTCOME_UNSPECIFIED = typeof RequestOutcome.REQUEST_OUTCOME_UNSPECIFIED;
+  export type REQUEST_OUTCOME_SUCCESS = typeof RequestOutcome.REQUEST_OUTCOME_SUCCESS;
+  export type REQUEST_OUTCOME_CLIENT_ERROR = typeof RequestOutcome.REQUEST_OUTCOME_CLIENT_ERROR;
+  export type REQUEST_OUTCOME_SERVER_ERROR = typeof RequestOutcome.REQUEST_OUTCOME_SERVER_ERROR;
+  export type REQUEST_OUTCOME_REFUSED = typeof RequestOutcome.REQUEST_OUTCOME_REFUSED;
+  export type REQUEST_OUTCOME_ABANDONED = typeof RequestOutcome.REQUEST_OUTCOME_ABANDONED;
+  export type REQUEST_OUTCOME_NO_RESPONSE = typeof RequestOutcome.REQUEST_OUTCOME_NO_RESPONSE;
+  export type UNRECOGNIZED = typeof RequestOutcome.UNRECOGNIZED;
+}
+
 /** What agents saw of the requests that they sent, since they last said so. Sums of several agents have the same form. */
 export interface TrafficReport {
   /** Services with requests since then, or in flight. */
@@ -41,6 +73,36 @@ export interface ServiceTraffic {
   isEncrypted: boolean;
   /** By rule and backend, for a service with rules. */
   routes: RouteTraffic[];
+  /** Each request once, whatever its attempts. */
+  requests: RequestCount[];
+  /** Whether `requests` is filled in. Otherwise the attempts in `endpoints` stand in for them. */
+  countsRequests: boolean;
+  /** The source has sent requests to instances of this service before, so its name is no mistake. */
+  hadInstances: boolean;
+}
+
+/** Requests with the same result. */
+export interface RequestCount {
+  /** Such as `GET /orders/:id` or `shop.v1.Orders/Get`; `other` beyond the limit; empty when it is not known. */
+  operation: string;
+  /** The instance that had their last attempt; empty without one. */
+  endpoint: string;
+  /** How they ended. */
+  outcome: RequestOutcome;
+  /**
+   * Of an error, its HTTP status or gRPC code. Of a refusal, `access`, `overload`, `limit:NAME` or `rule:NAME`. Without a
+   * response, a word such as `timeout`.
+   */
+  cause: string;
+  /** How many. */
+  count: number;
+  /**
+   * How long successes took, as counts by bucket: the first one ends at 0.25 ms, each next one at 1.19 times as much, and the
+   * 73rd has no end. Empty ones at the end are left out.
+   */
+  latency: number[];
+  /** The sum of their times in milliseconds. */
+  latencySumMs: number;
 }
 
 /** The ended attempts of one rule at one of its backends. */
@@ -170,6 +232,9 @@ function createBaseServiceTraffic(): ServiceTraffic {
     openPorts: [],
     isEncrypted: false,
     routes: [],
+    requests: [],
+    countsRequests: false,
+    hadInstances: false,
   };
 }
 
@@ -204,6 +269,15 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
     }
     for (const v of message.routes) {
       RouteTraffic.encode(v!, writer.uint32(162).fork()).join();
+    }
+    for (const v of message.requests) {
+      RequestCount.encode(v!, writer.uint32(242).fork()).join();
+    }
+    if (message.countsRequests !== false) {
+      writer.uint32(248).bool(message.countsRequests);
+    }
+    if (message.hadInstances !== false) {
+      writer.uint32(256).bool(message.hadInstances);
     }
     return writer;
   },
@@ -299,6 +373,156 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
             }
 
             message.routes.push(RouteTraffic.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.requests.push(RequestCount.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 31: {
+            if (tag !== 248) {
+              break;
+            }
+
+            message.countsRequests = reader.bool();
+            continue;
+          }
+          case 32: {
+            if (tag !== 256) {
+              break;
+            }
+
+            message.hadInstances = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRequestCount(): RequestCount {
+  return { operation: "", endpoint: "", outcome: 0, cause: "", count: 0, latency: [], latencySumMs: 0 };
+}
+
+export const RequestCount: MessageFns<RequestCount> = {
+  encode(message: RequestCount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.operation !== "") {
+      writer.uint32(10).string(message.operation);
+    }
+    if (message.endpoint !== "") {
+      writer.uint32(18).string(message.endpoint);
+    }
+    if (message.outcome !== 0) {
+      writer.uint32(24).int32(message.outcome);
+    }
+    if (message.cause !== "") {
+      writer.uint32(34).string(message.cause);
+    }
+    if (message.count !== 0) {
+      writer.uint32(40).uint32(message.count);
+    }
+    if (message.latency.length !== 0) {
+      writer.uint32(50).fork();
+      for (const v of message.latency) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.latencySumMs !== 0) {
+      writer.uint32(57).double(message.latencySumMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RequestCount {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRequestCount();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.operation = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.endpoint = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.outcome = reader.int32() as any;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.cause = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.count = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag === 48) {
+              message.latency.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 50) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.latency.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 7: {
+            if (tag !== 57) {
+              break;
+            }
+
+            message.latencySumMs = reader.double();
             continue;
           }
         }

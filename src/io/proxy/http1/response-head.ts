@@ -40,6 +40,8 @@ export class ResponseHead {
   loadReport = "";
   /** It comes from an agent beside the endpoint, which could not connect to it. */
   isNotSent = false;
+  /** Why that agent refused the request; `""` when it did not. */
+  refusedBy = "";
   /** Why the response cannot be forwarded; `""` if it can. */
   fault = "";
   readonly #text: string;
@@ -125,6 +127,9 @@ export class ResponseHead {
       case "endpoint-load-metrics":
         this.loadReport = reader.value;
         return this.#request.asksForReport;
+      case "x-weir-refused-by":
+        this.refusedBy = reader.value;
+        return false;
       case "proxy-authenticate":
       case "proxy-authentication-info":
       case "proxy-connection":

@@ -178,7 +178,8 @@ export class ResponseRelay {
     return this.#request.upgrade === "" ? SPEAKS_HTTP2 : NO_UPGRADES;
   }
 
-  #accepts({ fault, isNotSent, status }: ResponseHead): boolean {
+  #accepts({ fault, isNotSent, refusedBy, status }: ResponseHead): boolean {
+    if (refusedBy !== "") this.listener?.refusedBy?.(refusedBy);
     if (fault !== "") this.#refuse(fault);
     else if (isNotSent) this.state = "not-sent";
     else if (status >= 400 && this.listener?.dropsResponse?.(status)) this.state = "dropped";

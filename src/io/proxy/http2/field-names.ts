@@ -25,6 +25,7 @@ export type FieldKind =
   | "x-forwarded-prefix"
   | "x-forwarded-proto"
   | "x-weir-reason"
+  | "x-weir-refused-by"
   /** The header that names the caller, in any spelling that servers take for it. */
   | "caller"
   /** Applies to a client and its next proxy only. */
@@ -63,6 +64,7 @@ const READ: ReadonlySet<string> = new Set<FieldKind>([
   "x-forwarded-prefix",
   "x-forwarded-proto",
   "x-weir-reason",
+  "x-weir-refused-by",
 ]);
 
 const HOP: ReadonlySet<string> = new Set([

@@ -157,7 +157,8 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   }
 
   /** A gRPC call has its status in the head only if it fails before its first message. */
-  #isDropped({ status, grpcStatus }: ResponseBlock): boolean {
+  #isDropped({ status, grpcStatus, refusedBy }: ResponseBlock): boolean {
+    if (refusedBy !== "") this.#listener.refusedBy?.(refusedBy);
     const result = grpcStatus === undefined ? status : httpStatusOf(grpcStatus);
     return result >= 400 && this.#listener.dropsResponse?.(result) === true;
   }

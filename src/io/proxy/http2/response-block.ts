@@ -18,6 +18,8 @@ export class ResponseBlock {
   /** What the endpoint reports about its load, as text and as that of gRPC; `""` without a report. Not in `bytes`. */
   loadReport = "";
   grpcReport = "";
+  /** Why an agent beside the endpoint refused the request; `""` when none did. Not in `bytes`. */
+  refusedBy = "";
   /** The self-contained block for the client. */
   bytes: Buffer = NOTHING;
   /** Why it cannot be forwarded; `""` if it can. */
@@ -70,6 +72,9 @@ export class ResponseBlock {
         return false;
       case "endpoint-load-metrics-bin":
         this.grpcReport = reader.value;
+        return false;
+      case "x-weir-refused-by":
+        this.refusedBy = reader.value;
         return false;
       case "invalid":
         this.fault = INVALID_NAME;

@@ -89,6 +89,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
       traceparent: listener.traceparent,
       responseBegan: () => listener.responseBegan(),
       headReceived: () => listener.headReceived?.(),
+      refusedBy: (cause) => listener.refusedBy?.(cause),
       dropsResponse: (status) => listener.dropsResponse?.(status) === true,
       attemptEnded: (end, status, detail) => {
         // A running timer would keep the request in memory.

@@ -32,11 +32,15 @@ const TOKEN = { id: "a", name: "prometheus", expiresAtMs: WALL_MS + DAY_MS, life
 
 const HEALTHY = { ...certificate({ validUntilMs: WALL_MS + 15 * DAY_MS })(wellFacts()), ca: CA };
 
+function ofThousand(count: number) {
+  const worst = { operation: "GET /a", outcome: "server_error", cause: "500" } as const;
+  return { count, ended: 1_000, worst };
+}
+
 const ORDERS: ServiceMeasures = {
   usableCount: 2,
   isMuted: false,
-  ended: 1_000,
-  failed: 20,
+  failed: ofThousand(20),
   perSecond: 10,
   p99Ms: 100,
 };
@@ -91,11 +95,22 @@ function changesOf(
 
 test.each<[string, Partial<MeshFacts>, string]>([
   ["no healthy instance", withService({ usableCount: 0 }), "30 +service-without-endpoints orders"],
-  ["failures", withService({ failed: 51 }), "60 +service-errors orders"],
+  ["failures", withService({ failed: ofThousand(51) }), "60 +service-errors orders"],
   [
     "no healthy instance, so that all requests fail",
-    withService({ usableCount: 0, failed: 1_000 }),
+    withService({ usableCount: 0, failed: ofThousand(1_000) }),
     "30 +service-without-endpoints orders",
+  ],
+  ["refusals", withService({ refused: ofThousand(101) }), "60 +service-refused orders"],
+  [
+    "refusals at a gateway",
+    { routedOnly: [{ name: "edge", refused: ofThousand(101) }] },
+    "60 +service-refused edge",
+  ],
+  [
+    "callers that leave",
+    withService({ abandoned: ofThousand(101) }),
+    "60 +service-abandoned orders",
   ],
   ["latency", withService({ p99Ms: 2_048 }), "300 +service-slow orders"],
   ["an agent that is gone", LOST, "60 +agent-stale agent web"],
@@ -238,9 +253,9 @@ test("an unsettled view starts and ends no alarm of a service", () => {
 });
 
 test("a service without instances matters while clients ask for it", () => {
-  const empty = { usableCount: 0, ended: 0, failed: 0 };
+  const empty = { usableCount: 0, failed: undefined };
   expect(changesOf(aBook(), [[600, withService(empty, [])]])).toEqual([]);
-  const asked = withService({ ...empty, ended: 4, failed: 4 }, []);
+  const asked = withService({ ...empty, failed: ofThousand(4) }, []);
   expect(changesOf(aBook(), [[600, asked]])).toEqual(["30 +service-without-endpoints orders"]);
 });
 

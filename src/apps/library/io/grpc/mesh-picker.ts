@@ -6,7 +6,7 @@ import type {
 } from "../../../../ports/channel-balancing.ts";
 import { MeshCall } from "./mesh-call.ts";
 import type { NoMesh } from "./mesh-registry.ts";
-import { routeOfPick } from "./mesh-selector.ts";
+import { callOfPick } from "./mesh-selector.ts";
 
 /** A connection to one endpoint. */
 export type Leaf = InstanceType<typeof experimental.LeafLoadBalancer>;
@@ -48,7 +48,7 @@ export class MeshPicker implements experimental.Picker {
   }
 
   pick(args: experimental.PickArgs): experimental.PickResult {
-    const route = routeOfPick(args);
+    const route = callOfPick(args)?.route;
     if (route !== undefined) return this.#pickByRule(route, args);
     const first = this.#service.pick(NOTHING_TRIED);
     if (first === undefined) return refusal(this.#service.whyEmpty(), false);
@@ -87,9 +87,10 @@ export class MeshPicker implements experimental.Picker {
     const leaf = this.#connections.leaves.get(endpoint);
     if (leaf?.getConnectivityState() !== State.READY) return undefined;
     const { subchannel } = leaf.getPicker().pick(args);
-    return subchannel === null
-      ? undefined
-      : new MeshCall(this.#service, endpoint, subchannel, this.#retries, route);
+    if (subchannel === null) return undefined;
+    const call = callOfPick(args);
+    if (call !== undefined) call.endpointId = endpoint.id;
+    return new MeshCall(this.#service, endpoint, subchannel, this.#retries, route);
   }
 
   #noneReady(): experimental.PickResult {

@@ -3,6 +3,7 @@ import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
 import { outcomeOfStatus } from "../../../../core/resilience/outcome.ts";
 import { LATE } from "../../../../core/routing/fault.ts";
 import type { HeaderChanges } from "../../../../core/routing/message-changes.ts";
+import { REFUSED_BY } from "../../../../core/telemetry/request-outcome.ts";
 import type { CallRoute } from "../../../../ports/channel-balancing.ts";
 import type { CallListener } from "./mesh-answer.ts";
 
@@ -71,6 +72,7 @@ export class RuledAttempt {
     const details = `the rule ${this.#route.decision.rule.name} injects this fault`;
     const metadata = new Metadata();
     metadata.set("x-weir-reason", "FI");
+    if (this.#status !== LATE) metadata.set(REFUSED_BY, `rule:${this.#route.decision.rule.name}`);
     this.#route.injected(outcomeOfStatus(status), this.#delayMs);
     setImmediate(() =>
       listener.onReceiveStatus({ code: grpcCodeOfStatus(status), details, metadata }),

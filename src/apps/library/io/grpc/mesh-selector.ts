@@ -1,7 +1,8 @@
 import { status as Code, type experimental, type MethodConfig } from "@grpc/grpc-js";
 import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
 import type { Handling } from "../../../../core/routing/service-rules.ts";
-import type { CallRoute, ChannelService } from "../../../../ports/channel-balancing.ts";
+import type { ChannelService } from "../../../../ports/channel-balancing.ts";
+import { CountedCall } from "./counted-call.ts";
 import { RETRY_AT_ONCE } from "./mesh-service-config.ts";
 
 /** Programs call fewer. */
@@ -9,11 +10,11 @@ const MAX_METHODS = 1_000;
 
 const NO_CONFIG: MethodConfig = { name: [] };
 
-/** gRPC hands this object to the picker as it is, so the route goes by reference. */
-type PickInformation = experimental.PickArgs["extraPickInfo"] & { route?: never };
+/** gRPC hands this object to the picker as it is, so the call goes by reference. */
+type PickInformation = experimental.PickArgs["extraPickInfo"] & { call?: never };
 
-export function routeOfPick({ extraPickInfo }: experimental.PickArgs): CallRoute | undefined {
-  return (extraPickInfo as PickInformation | undefined)?.route;
+export function callOfPick({ extraPickInfo }: experimental.PickArgs): CountedCall | undefined {
+  return (extraPickInfo as PickInformation | undefined)?.call;
 }
 
 /**
@@ -32,11 +33,12 @@ export function meshSelector(
       if (byPath.size < MAX_METHODS) byPath.set(path, own);
       const header = (name: string): string => metadata.get(name).join(", ");
       const route = service.route({ method: "POST", host, header }, path);
+      const call = new CountedCall(service, path, route);
       return {
         methodConfig: route === undefined ? own : withHandling(own, route.decision.handling),
-        pickInformation: { route } as PickInformation,
+        pickInformation: { call } as PickInformation,
         status: Code.OK,
-        dynamicFilterFactories: [],
+        dynamicFilterFactories: [call],
       };
     },
     unref: () => undefined,

@@ -2,6 +2,12 @@ import { Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/
 import { ServedLoad } from "../../../../core/balancing/served-load.ts";
 import type { Outcome } from "../../../../core/model/outcome.ts";
 import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
+import { operationOf } from "../../../../core/telemetry/operation.ts";
+import {
+  ABANDONED,
+  type RequestResult,
+  resultOfCall,
+} from "../../../../core/telemetry/request-outcome.ts";
 import type { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
 import { encodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
 import type { Clock } from "../../../../ports/clock.ts";
@@ -25,18 +31,19 @@ export function reportLoadInterceptorOn(
     const counter = path.startsWith(PROBES) ? undefined : counterAt(localPort);
     counter?.begin();
     let isOver = false;
-    const end = (outcome: Outcome): void => {
+    const end = (outcome: Outcome, result: RequestResult): void => {
       if (isOver) return;
       isOver = true;
       const nowMs = clock.nowMs();
       served.end(begun, outcome, nowMs);
       counter?.end(outcome, nowMs - begun.startedAtMs);
+      counter?.requests.add(operationOf("grpc", "", path), "", result, nowMs - begun.startedAtMs);
     };
     return new ServerInterceptingCall(call, {
       start: (next) =>
         next({
           onCancel() {
-            end("cancelled");
+            end("cancelled", ABANDONED);
           },
         }),
       sendStatus(status, next) {
@@ -44,7 +51,7 @@ export function reportLoadInterceptorOn(
         const outcome = outcomeOfCall(status.code);
         const report = encodeOrcaReport(served.report(clock.nowMs(), isOver ? undefined : outcome));
         metadata.set(GRPC_REPORT, Buffer.from(report));
-        end(outcome);
+        end(outcome, resultOfCall(status.code));
         next({ ...status, metadata });
       },
     });

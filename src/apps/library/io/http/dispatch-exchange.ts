@@ -9,6 +9,7 @@ import {
 } from "../../../../core/balancing/orca-report.ts";
 import type { AttemptEnd } from "../../../../core/resilience/outcome.ts";
 import type { MessageChanges } from "../../../../core/routing/message-changes.ts";
+import { REFUSED_BY } from "../../../../core/telemetry/request-outcome.ts";
 import type {
   AddedHeader,
   AttemptLimits,
@@ -269,6 +270,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       inner.abort(UNSENT);
       return;
     }
+    if (status >= 400) this.#listener.refusedBy?.(String(headers[REFUSED_BY] ?? ""));
     if (status >= 400 && this.#listener.dropsResponse?.(status)) {
       this.#drop(inner);
       return;

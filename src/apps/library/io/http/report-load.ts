@@ -4,6 +4,8 @@ import { orcaReport, REPORT_HEADER, REPORT_WISH } from "../../../../core/balanci
 import { ServedLoad } from "../../../../core/balancing/served-load.ts";
 import type { Outcome } from "../../../../core/model/outcome.ts";
 import { outcomeOfStatus } from "../../../../core/resilience/outcome.ts";
+import { operationOf } from "../../../../core/telemetry/operation.ts";
+import { ABANDONED, resultOfStatus } from "../../../../core/telemetry/request-outcome.ts";
 import type { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 
@@ -19,12 +21,16 @@ export function reportLoadOf(
     const isProbe = request.headers["user-agent"] === "weir-probe";
     const counter = isProbe ? undefined : counterAt?.(request.socket.localPort);
     counter?.begin();
+    // Now, because routers rewrite the request's URL.
+    const operation = counter ? operationOf("http", request.method ?? "", request.url ?? "") : "";
     response.once("close", () => {
       const { writableFinished, statusCode } = response;
       const outcome: Outcome = writableFinished ? outcomeOfStatus(statusCode) : "cancelled";
       const nowMs = clock.nowMs();
       served.end(begun, outcome, nowMs);
       counter?.end(outcome, nowMs - begun.startedAtMs);
+      const result = response.headersSent ? resultOfStatus(statusCode) : ABANDONED;
+      counter?.requests.add(operation, "", result, nowMs - begun.startedAtMs);
     });
     if (request.headers[REPORT_WISH.name] === undefined) return;
     onHeaders(response, () => {

@@ -1,0 +1,51 @@
+import type { Labels, MetricsText, Sample } from "../../../core/model/metrics-text.ts";
+import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
+import type { RequestBook } from "../../../core/telemetry/request-book.ts";
+import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/telemetry/request-outcome.ts";
+
+/** What callers see. Each replica counts what its own agents report: the sum over the replicas is the mesh. */
+export function requestMetrics(text: MetricsText, book: RequestBook): void {
+  const services = [...book.totals()];
+  const operations = services.flatMap(([service, totals]) =>
+    Array.from(totals.operations, ([operation, own]) => ({ labels: { service, operation }, own })),
+  );
+  text.counter(
+    "weir_requests_total",
+    "Requests by service and outcome, each once whatever its attempts.",
+    services.flatMap(([service, { outcomes }]) => byOutcome({ service }, outcomes)),
+  );
+  text.counter(
+    "weir_requests_refused_total",
+    "Those that the mesh refused, by `access`, `overload`, `limit:NAME` or `rule:NAME`.",
+    services.flatMap(([service, { refusals }]) =>
+      refusals.map(({ cause: by, count }) => ({ labels: { service, by }, value: count })),
+    ),
+  );
+  text.histogram(
+    "weir_request_success_duration_seconds",
+    "How long the successes took, with their retries.",
+    LATENCY_BOUNDS_MS.map((ms) => ms / 1_000),
+    services.map(([service, { latency, latencySumMs }]) => ({
+      labels: { service },
+      counts: bucketsOf(latency).latency,
+      sum: latencySumMs / 1_000,
+    })),
+  );
+  text.counter(
+    "weir_operation_requests_total",
+    "Requests by service, operation and outcome.",
+    operations.flatMap(({ labels, own }) => byOutcome(labels, own.outcomes)),
+  );
+  text.counter(
+    "weir_operation_success_seconds_total",
+    "The time that the successes of an operation took.",
+    operations.map(({ labels, own }) => ({ labels, value: own.successMs / 1_000 })),
+  );
+}
+
+function byOutcome(labels: Labels, counts: OutcomeCounts): Sample[] {
+  return REQUEST_OUTCOMES.map((outcome) => ({
+    labels: { ...labels, outcome },
+    value: counts[outcome],
+  }));
+}

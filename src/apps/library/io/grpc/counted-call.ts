@@ -1,0 +1,64 @@
+import { status as Code, experimental, type Metadata, type StatusObject } from "@grpc/grpc-js";
+import {
+  NO_INSTANCE,
+  REFUSED_BY,
+  type RequestResult,
+  refusalBy,
+  resultOfCall,
+  SUCCESS,
+  TIMED_OUT,
+} from "../../../../core/telemetry/request-outcome.ts";
+import type { CallRoute, ChannelService } from "../../../../ports/channel-balancing.ts";
+
+/** Counts a call once, with the status that its program gets after gRPC's retries. */
+export class CountedCall extends experimental.BaseFilter {
+  /** Of its last attempt. */
+  endpointId = "";
+  readonly route: CallRoute | undefined;
+  readonly #service: ChannelService;
+  readonly #path: string;
+  readonly #beganAtMs: number;
+  #respondedAtMs: number | undefined;
+  #hasMessage = false;
+
+  constructor(service: ChannelService, path: string, route: CallRoute | undefined) {
+    super();
+    this.route = route;
+    this.#service = service;
+    this.#path = path;
+    this.#beganAtMs = service.nowMs();
+  }
+
+  createFilter(): this {
+    return this;
+  }
+
+  override receiveMetadata(metadata: Metadata): Metadata {
+    this.#respondedAtMs = this.#service.nowMs();
+    return metadata;
+  }
+
+  override receiveMessage(message: Promise<Buffer>): Promise<Buffer> {
+    this.#hasMessage = true;
+    return message;
+  }
+
+  override receiveTrailers(status: StatusObject): StatusObject {
+    const latencyMs = (this.#respondedAtMs ?? this.#service.nowMs()) - this.#beganAtMs;
+    const ended = { path: this.#path, endpointId: this.endpointId, latencyMs };
+    this.#service.callEnded({ ...ended, result: this.#resultOf(status) }, this.route);
+    return status;
+  }
+
+  #resultOf({ code, metadata }: StatusObject): RequestResult {
+    // That is how a caller ends a stream.
+    if (code === Code.OK || (code === Code.CANCELLED && this.#hasMessage)) return SUCCESS;
+    const refusal = refusalBy(String(metadata.get(REFUSED_BY)[0] ?? ""));
+    if (refusal !== undefined) return refusal;
+    // A status that gRPC made up itself has no metadata.
+    const isOwn = metadata.get("content-type").length === 0 && this.#respondedAtMs === undefined;
+    if (isOwn && code === Code.DEADLINE_EXCEEDED) return TIMED_OUT;
+    if (!isOwn || code !== Code.UNAVAILABLE) return resultOfCall(code);
+    return this.endpointId === "" ? NO_INSTANCE : { outcome: "no_response", cause: "reset" };
+  }
+}

@@ -1,0 +1,57 @@
+import { expect, test } from "vitest";
+import { MAX_OPERATIONS, OperationNames, OTHER, operationOf } from "./operation.ts";
+import { resultOfStatus, SUCCESS } from "./request-outcome.ts";
+
+test.each([
+  ["/", "/"],
+  ["/orders/7?token=secret", "/orders/:id"],
+  ["/api/v1beta1/oauth2/s3/", "/api/v1beta1/oauth2/s3/"],
+  ["/users/123e4567-e89b-12d3-a456-426614174000/cart", "/users/:id/cart"],
+  ["/blobs/deadbeefcafebabe0deadbeef", "/blobs/:id"],
+  ["/orders/ORD-2026", "/orders/:id"],
+  ["/users/ann@example.com", "/users/:id"],
+  ["/reset/qXwErTyUiOpAsDfGhJkL", "/reset/:id"],
+  ["/search/caf%C3%A9", "/search/:id"],
+  ["/a/\u001b[2J", "/a/:id"],
+  [
+    "/twirp/acme.orders.v1.OrderService/GetOrderById",
+    "/twirp/acme.orders.v1.OrderService/GetOrderById",
+  ],
+  ["/a/b/c/d/e/f/g/h/i/j", "/a/b/c/d/e/f/g/h/*"],
+])("%s is the operation %s", (path, folded) => {
+  expect(operationOf("http", "GET", path)).toBe(`GET ${folded}`);
+});
+
+test("a call is its method, and what has no usable name is among the others", () => {
+  expect(operationOf("grpc", "POST", "/shop.v1.Orders/Get")).toBe("shop.v1.Orders/Get");
+  expect(operationOf("tcp", "CONNECT", "")).toBe("");
+  expect([
+    operationOf("grpc", "POST", "/a b"),
+    operationOf("http", "OPTIONS", "*"),
+    operationOf("http", "get1", "/"),
+    operationOf("http", "GET", `/${"a".repeat(60)}`.repeat(3)),
+  ]).toEqual(Array(4).fill(OTHER));
+});
+
+test.each([200, 404])(
+  "after a flood of paths with status %i, a real one gets its row",
+  (status) => {
+    const names = new OperationNames();
+    const flood = Array.from({ length: 5_000 }, (_, i) =>
+      names.admit(`p${i}`, resultOfStatus(status)),
+    );
+    expect(new Set(flood).size).toBeLessThanOrEqual(MAX_OPERATIONS / 2 + 1);
+    const seen = [1, 2, 3].map(() => names.admit("GET /cart", SUCCESS));
+    expect(seen.at(-1)).toBe("GET /cart");
+  },
+);
+
+test("idle names make room", () => {
+  const names = new OperationNames();
+  for (let i = 0; i < MAX_OPERATIONS; i++) names.admit(`p${i}`, SUCCESS, 2);
+  expect(names.admit("new", SUCCESS, 2)).toBe(OTHER);
+  names.forgetIdle();
+  names.admit("p7", SUCCESS);
+  expect(names.forgetIdle()).toHaveLength(MAX_OPERATIONS - 1);
+  expect(names.admit("new", SUCCESS)).toBe("new");
+});

@@ -1,0 +1,75 @@
+import type { Outcome } from "../model/outcome.ts";
+import { CLIENT_CLOSED_REQUEST, grpcStatusName, httpStatusOf } from "../resilience/grpc-status.ts";
+
+/** How a request ended for its caller, after all retries. The names are labels of metrics. */
+export const REQUEST_OUTCOMES = [
+  "success",
+  "client_error",
+  "server_error",
+  "refused",
+  "abandoned",
+  "no_response",
+] as const;
+
+export type RequestOutcome = (typeof REQUEST_OUTCOMES)[number];
+
+export type OutcomeCounts = Record<RequestOutcome, number>;
+
+export interface RequestResult {
+  readonly outcome: RequestOutcome;
+  /**
+   * Of an error, its HTTP status or gRPC code. Of a refusal, `access`, `overload`, `limit:NAME` or `rule:NAME`. Without a
+   * response, a word such as `timeout`. Otherwise, and when it is not known, `""`.
+   */
+  readonly cause: string;
+}
+
+export const SUCCESS: RequestResult = { outcome: "success", cause: "" };
+export const ABANDONED: RequestResult = { outcome: "abandoned", cause: "" };
+export const NO_INSTANCE: RequestResult = { outcome: "no_response", cause: "no instance" };
+export const TIMED_OUT: RequestResult = { outcome: "no_response", cause: "timeout" };
+
+/** An inbound listener names the cause of its refusal in this header, which the caller's agent removes. */
+export const REFUSED_BY = "x-weir-refused-by";
+
+const REFUSAL_CAUSE = /^(?:access|overload|(?:limit|rule):[\w.()-]{1,70})$/;
+
+/** @param cause of a header, so it may be anything */
+export function refusalBy(cause: string): RequestResult | undefined {
+  return REFUSAL_CAUSE.test(cause) ? { outcome: "refused", cause } : undefined;
+}
+
+/** @param status 0 for a TCP connection */
+export function resultOfStatus(status: number): RequestResult {
+  if (status < 400) return SUCCESS;
+  if (status === CLIENT_CLOSED_REQUEST) return ABANDONED;
+  return { outcome: status < 500 ? "client_error" : "server_error", cause: String(status) };
+}
+
+export function resultOfCall(code: number): RequestResult {
+  const result = resultOfStatus(httpStatusOf(code));
+  return result.cause === "" ? result : { outcome: result.outcome, cause: grpcStatusName(code) };
+}
+
+/** For a request of which only its last attempt is known. */
+export const RESULT_OF_ATTEMPT: Readonly<Record<Outcome, RequestResult>> = {
+  success: SUCCESS,
+  refused: { outcome: "client_error", cause: "" },
+  failure: { outcome: "server_error", cause: "" },
+  cancelled: ABANDONED,
+};
+
+/** Whether the service did what it was asked, or said that the request was wrong. */
+export function isAnswered(outcome: RequestOutcome): boolean {
+  return outcome === "success" || outcome === "client_error";
+}
+
+/** For people: `503`, `UNAVAILABLE`, `timeout`, `refused by access`. */
+export function resultText({ outcome, cause }: RequestResult): string {
+  if (cause === "") return outcome.replace("_", " ");
+  return outcome === "refused" ? `refused by ${cause}` : cause;
+}
+
+export function noOutcomes(): OutcomeCounts {
+  return { success: 0, client_error: 0, server_error: 0, refused: 0, abandoned: 0, no_response: 0 };
+}

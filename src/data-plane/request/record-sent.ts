@@ -1,0 +1,69 @@
+import { serviceKey } from "../../core/model/names.ts";
+import type { Decision } from "../../core/routing/decide.ts";
+import type { RouteMatch } from "../../core/routing/match.ts";
+import { operationOf, operationOfRule } from "../../core/telemetry/operation.ts";
+import type { RequestResult } from "../../core/telemetry/request-outcome.ts";
+import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
+import type { AccessLog } from "../telemetry/access-log.ts";
+import { recordedOf } from "../telemetry/access-record.ts";
+import { countRequest } from "../telemetry/count-request.ts";
+import { resultOf } from "../telemetry/request-result.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+import type { TrustedProxies } from "./client-address.ts";
+
+export interface SentContext {
+  readonly accessLog: AccessLog;
+  /** Proxies whose X-Forwarded-For is trusted. */
+  readonly trustedProxies: TrustedProxies;
+  /** The service that this process calls others as; `""` when it is not known. */
+  readonly caller: () => string;
+}
+
+interface SentRequest {
+  readonly status: number;
+  readonly reason: ReasonFlag | undefined;
+  /** The result, where it does not follow from the status. */
+  readonly known: RequestResult | undefined;
+  readonly route: RouteMatch | undefined;
+  /** Without it, the request is logged and not counted. */
+  readonly called: UpstreamService | undefined;
+  readonly chosen: UpstreamService | undefined;
+  readonly decision: Decision | undefined;
+  readonly endpointId: string | undefined;
+  readonly attempts: number;
+  readonly isPublic: boolean;
+  readonly durationMs: number;
+  /** Of a stream, until its first part. */
+  readonly latencyMs: number;
+}
+
+/** Decides the outcome of a request that has ended, and counts and logs it. */
+export function recordSent(context: SentContext, exchange: Exchange, sent: SentRequest): void {
+  const { status, durationMs, route, called, chosen, decision, endpointId = "", latencyMs } = sent;
+  const result = sent.known ?? resultOf(exchange, status, sent.reason, durationMs);
+  const operation =
+    (decision && operationOfRule(decision)) ??
+    operationOf(exchange.traffic, exchange.method, (decision ?? route ?? exchange).path);
+  if (called !== undefined)
+    countRequest({ called, chosen, decision, operation, endpointId, result, latencyMs });
+  const reason = sent.reason ?? flagOfRefusal(result);
+  if (!context.accessLog.wants(status, reason)) return;
+  const forwardedFor = exchange.header("x-forwarded-for");
+  context.accessLog.record({
+    ...recordedOf(exchange, result),
+    ...{ isInbound: false, status, durationMs, reason, attempts: sent.attempts },
+    service: route && serviceKey(route.namespace, route.service),
+    endpoint: sent.endpointId,
+    clientAddress:
+      context.trustedProxies.clientOf(exchange.clientAddress, forwardedFor) || undefined,
+    caller: (!sent.isPublic && context.caller()) || undefined,
+    rule: decision?.rule.name,
+    operation: operation || undefined,
+  });
+}
+
+/** For a refusal by the agent beside the instance. */
+function flagOfRefusal({ outcome, cause }: RequestResult): ReasonFlag | undefined {
+  if (outcome !== "refused") return undefined;
+  return cause === "access" ? "AD" : "RL";
+}

@@ -1,0 +1,50 @@
+import { CLIENT_CLOSED_REQUEST } from "../../core/resilience/grpc-status.ts";
+import { isDeadlineOver } from "../../core/resilience/outcome.ts";
+import {
+  ABANDONED,
+  NO_INSTANCE,
+  type RequestResult,
+  resultOfCall,
+  resultOfStatus,
+  SUCCESS,
+  TIMED_OUT,
+} from "../../core/telemetry/request-outcome.ts";
+import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
+
+const NO_RESPONSE: { readonly [Reason in ReasonFlag]?: string } = {
+  NR: "unknown service",
+  UH: NO_INSTANCE.cause,
+  UF: "no connection",
+  UR: "reset",
+  UT: TIMED_OUT.cause,
+  UP: "invalid response",
+};
+
+/**
+ * The outcome of a request that no rule or limit refused.
+ * @param status that the client got; 0 without one. @param reason why no whole response was relayed
+ */
+export function resultOf(
+  exchange: Exchange,
+  status: number,
+  reason: ReasonFlag | undefined,
+  durationMs: number,
+): RequestResult {
+  if (reason === undefined) {
+    const code = exchange.traffic === "grpc" ? exchange.grpcStatus : undefined;
+    return code === undefined ? resultOfStatus(status) : resultOfCall(code);
+  }
+  if (reason === "DC") return resultOfLeaving(exchange, status, durationMs);
+  if (reason === "UO") return { outcome: "refused", cause: "overload" };
+  if (status >= 400 && status < 500) return resultOfStatus(status);
+  return { outcome: "no_response", cause: NO_RESPONSE[reason] ?? "" };
+}
+
+function resultOfLeaving(exchange: Exchange, status: number, durationMs: number): RequestResult {
+  const { timeoutMs = Number.POSITIVE_INFINITY, bytesRelayed, traffic } = exchange;
+  // gRPC clients cancel at their deadline.
+  if (isDeadlineOver(timeoutMs, durationMs)) return TIMED_OUT;
+  if (bytesRelayed === 0) return ABANDONED;
+  // That is how a caller ends a stream of events or a download.
+  return traffic === "grpc" || status === CLIENT_CLOSED_REQUEST ? SUCCESS : resultOfStatus(status);
+}

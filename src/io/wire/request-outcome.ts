@@ -1,0 +1,11 @@
+import { REQUEST_OUTCOMES, type RequestOutcome } from "../../core/telemetry/request-outcome.ts";
+import type * as wire from "../../gen/weir/v1/traffic.ts";
+
+export function outcomeToWire(outcome: RequestOutcome): wire.RequestOutcome {
+  return (REQUEST_OUTCOMES.indexOf(outcome) + 1) as wire.RequestOutcome;
+}
+
+/** An outcome that only a later release knows is no success. */
+export function outcomeFromWire(code: wire.RequestOutcome): RequestOutcome {
+  return REQUEST_OUTCOMES[code - 1] ?? "no_response";
+}

@@ -1,0 +1,28 @@
+import { chromium } from "playwright-core";
+import { findChromium } from "../../support/chromium.ts";
+import { type Mesh, PATIENCE_MS } from "./mesh.ts";
+
+/**
+ * Follows the dashboard from its first page to the first operation of the first service, as an operator would who knows
+ * nothing of the fault. @returns the text of that row, and the clicks that it took
+ */
+export async function findFailingMethod(mesh: Mesh): Promise<{ row: string; clicks: number }> {
+  const executablePath = findChromium();
+  if (executablePath === undefined)
+    throw new Error("this needs Chromium: apt-get install chromium");
+  const token = await mesh.weir("token", "create", "--role", "reader", "--name", "ops", "--bearer");
+  const browser = await chromium.launch({ executablePath });
+  try {
+    const page = await browser.newPage();
+    page.setDefaultTimeout(PATIENCE_MS);
+    await page.goto(`http://${mesh.admin}/`);
+    await page.getByLabel("Token").fill(token.trim());
+    const troubled = page.locator(".services tbody tr:first-child", { hasText: "% fail" });
+    const targets = [page.getByRole("button", { name: "Continue" }), troubled.getByRole("link")];
+    for (const target of targets) await target.click();
+    const row = await page.locator(".operations tbody tr").first().innerText();
+    return { row: row.replaceAll(/\s+/g, " "), clicks: targets.length };
+  } finally {
+    await browser.close();
+  }
+}

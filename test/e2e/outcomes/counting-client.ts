@@ -1,0 +1,93 @@
+import { Client, credentials, status } from "@grpc/grpc-js";
+import { type Dispatcher, Pool, request } from "undici";
+import { MeshError } from "../../../src/core/model/mesh-error.ts";
+import type { Behaviour, Cell } from "./situations.ts";
+
+/** Longer than the timeout of the Route that has one. */
+const PATIENCE_MS = 2_500;
+
+/** By what only the mesh, or only the instances, respond in this run. */
+const BY_STATUS: Readonly<Record<number, string>> = {
+  ...{ 200: "success", 404: "client_error", 500: "server_error", 403: "refused", 429: "refused" },
+  ...{ 502: "no_response", 503: "no_response", 504: "no_response" },
+};
+const BY_CODE: Readonly<Record<number, string>> = {
+  [status.OK]: "success",
+  [status.NOT_FOUND]: "client_error",
+  [status.INTERNAL]: "server_error",
+  [status.PERMISSION_DENIED]: "refused",
+  [status.RESOURCE_EXHAUSTED]: "refused",
+  [status.CANCELLED]: "abandoned",
+  [status.UNAVAILABLE]: "no_response",
+  [status.DEADLINE_EXCEEDED]: "no_response",
+};
+
+export interface Entrances {
+  /** `HOST:PORT`. */
+  readonly agent: string;
+  readonly gateway: string;
+  readonly library: Dispatcher;
+}
+
+let lastId = 0;
+
+/** Sends the requests of one cell, and counts what it gets: the truth. */
+export class CountingClient {
+  readonly cell: Cell;
+  counts: Record<string, number> = {};
+  inFlight = 0;
+  readonly #send: (behaviour: Behaviour, id: string) => Promise<string>;
+  readonly close: () => void;
+  #sentCount = 0;
+
+  constructor(cell: Cell, entrances: Entrances) {
+    this.cell = cell;
+    const { service, way, protocol } = cell;
+    const host = way === "gateway" ? `${service}.test` : `${service}.weir`;
+    if (protocol === "grpc") {
+      const target = way === "library" ? `weir:${service}` : entrances[way];
+      const options = { "grpc.default_authority": host, "grpc.enable_http_proxy": 0 };
+      const client = new Client(target, credentials.createInsecure(), options);
+      this.#send = (behaviour, id) => call(client, behaviour, id);
+      this.close = () => client.close();
+      return;
+    }
+    const pool = way === "library" ? undefined : new Pool(`http://${entrances[way]}`);
+    const origin = way === "library" ? host : entrances[way];
+    const options = { dispatcher: pool ?? entrances.library, headers: { host } };
+    this.#send = (behaviour, id) => get(`http://${origin}/${behaviour}/${id}`, options);
+    this.close = () => void pool?.destroy();
+  }
+
+  async next(): Promise<void> {
+    const { pattern } = this.cell.situation;
+    const behaviour = pattern[this.#sentCount++ % pattern.length] ?? "Ok";
+    this.inFlight += 1;
+    const outcome = await this.#send(behaviour, String(++lastId));
+    this.inFlight -= 1;
+    this.counts[outcome] = (this.counts[outcome] ?? 0) + 1;
+  }
+}
+
+async function get(url: string, options: Parameters<typeof request>[1]): Promise<string> {
+  const signal = AbortSignal.timeout(PATIENCE_MS);
+  try {
+    const { statusCode, body } = await request(url, { ...options, signal });
+    await body.dump();
+    return BY_STATUS[statusCode] ?? `status ${statusCode}`;
+  } catch (error) {
+    if (signal.aborted) return "abandoned";
+    return error instanceof MeshError ? "no_response" : String(error);
+  }
+}
+
+function call(client: Client, behaviour: Behaviour, id: string): Promise<string> {
+  return new Promise((resolve) => {
+    const path = `/shop.Orders/${behaviour}`;
+    const sent = client.makeUnaryRequest(path, Buffer.from, Buffer.from, id, (error) => {
+      clearTimeout(patience);
+      resolve(BY_CODE[error?.code ?? status.OK] ?? String(error));
+    });
+    const patience = setTimeout(() => sent.cancel(), PATIENCE_MS);
+  });
+}

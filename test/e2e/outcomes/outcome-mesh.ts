@@ -1,0 +1,102 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { Mesh } from "../../../src/apps/library/main.ts";
+import { freePort } from "../../support/free-port.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { weirAlarms } from "../alarms/told-alerts.ts";
+import { type Agent, startAgent } from "../harness/agents.ts";
+import type { Stage } from "../harness/stage.ts";
+import type { Entrances } from "./counting-client.ts";
+import { startInstances } from "./instances.ts";
+import type { Cell } from "./situations.ts";
+
+export const PATIENCE_MS = 120_000;
+
+/** Much shorter than the run, so that a service without instances would be forgotten. */
+const RETENTION = "10s";
+
+export interface OutcomeMesh {
+  readonly entrances: Entrances;
+  readonly admin: string;
+  /** Of a reader. */
+  readonly token: string;
+  /** Has the instances of the services that are to be gone. */
+  readonly leaving: Agent;
+  /** Runs a command as the operator. @returns its output */
+  weir(...args: string[]): Promise<string>;
+}
+
+/** A strict mesh with the cells' services, and the three ways to them. */
+export async function startMesh(stage: Stage, cells: readonly Cell[]): Promise<OutcomeMesh> {
+  const address = async () => `127.0.0.1:${await freePort()}`;
+  const [controlPlane, admin, edge] = [await address(), await address(), await address()];
+  const run = async (...args: string[]): Promise<string> => {
+    const { exit, stdout, stderr } = await stage.command([...args, "--identity", "operator"]);
+    if (exit !== 0) throw new Error(`weir ${args.join(" ")} ended with ${exit}: ${stderr}`);
+    return stdout.trim();
+  };
+  const weir = (...args: string[]) => run(...args, "--server", controlPlane);
+  const tokenOf = (...services: string[]) =>
+    weir("token", "create", ...services.flatMap((service) => ["--service", service]));
+  await run("init", "--state-dir", "server");
+  stage.weir("server", [
+    ...["server", "--state-dir", "server", "--settle-after", "0s", "--retention", RETENTION],
+    ...["--listen", controlPlane, "--admin", admin, "--alarms", (await weirAlarms(stage)).path],
+  ]);
+  await waitUntil("the mesh is strict", PATIENCE_MS, () => weir("security", "strict"));
+  const resources = join(stage.directory, "resources.yaml");
+  await writeFile(resources, documentsOf(cells));
+  await weir("apply", "-f", resources);
+
+  const ports = await startInstances(stage);
+  const provide = async (id: string, own: readonly Cell[]): Promise<Agent> => {
+    const instances = own.map(({ service, protocol }) => ({
+      ...{ service, id, probe: { none: true } },
+      ports: [{ name: "main", port: ports[protocol], protocol }],
+    }));
+    const join = await tokenOf(...own.map(({ service }) => service));
+    return startAgent(stage, { id, controlPlane, config: { join, instances } });
+  };
+  const groups = Map.groupBy(cells, ({ situation, way }) => (situation.isGone ? "leaving" : way));
+  const providers = new Map<string, Agent>();
+  for (const [name, own] of groups) providers.set(name, await provide(`at-${name}`, own));
+
+  const servicesBy = (way: Cell["way"]) =>
+    cells.flatMap((cell) => (cell.way === way ? cell.service : []));
+  const caller = { timeouts: { connect: "10s" } };
+  const config = { ...caller, join: await tokenOf("web"), subscribe: servicesBy("agent") };
+  const agent = await startAgent(stage, { id: "web", controlPlane, config });
+  const gatewayAdmin = await address();
+  stage.weir("gateway", [
+    ...["gateway", "--route", "edge", "--http", edge, "--admin", gatewayAdmin],
+    ...["--state-dir", "gateway", "--server", controlPlane, "--timeouts-connect", "10s"],
+    ...["--join", await tokenOf("edge")],
+  ]);
+  await waitUntil("the gateway is ready", PATIENCE_MS, async () => {
+    return (await fetch(`http://${gatewayAdmin}/ready`)).ok;
+  });
+  const library = await Mesh.connect({
+    ...{ ...caller, controlPlane: [controlPlane], subscribe: servicesBy("library") },
+    ...{ join: await tokenOf("shop"), stateDir: join(stage.directory, "library") },
+    timeoutMs: PATIENCE_MS,
+  });
+  stage.onClose(() => library.close());
+  return {
+    entrances: { agent: new URL(agent.origin).host, gateway: edge, library: library.dispatcher },
+    token: await weir("token", "create", "--role", "reader", "--name", "monitor", "--bearer"),
+    leaving: providers.get("leaving") as Agent,
+    ...{ admin, weir },
+  };
+}
+
+function documentsOf(cells: readonly Cell[]): string {
+  const rules = cells.map(({ service }) => ({
+    matches: [{ host: `${service}.test` }],
+    backends: [{ service }],
+  }));
+  const own = cells.flatMap(({ service: name, situation: { resource } }) =>
+    resource ? { ...resource, name } : [],
+  );
+  const all = [...own, { kind: "Route", name: "edge", spec: { rules } }];
+  return all.map((document) => JSON.stringify(document)).join("\n---\n");
+}

@@ -1,0 +1,173 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Prometheus } from "../../support/prometheus.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { prometheusWithAlerts } from "../alarms/told-alerts.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { CountingClient } from "./counting-client.ts";
+import { type OutcomeMesh, PATIENCE_MS, startMesh } from "./outcome-mesh.ts";
+import { cellsOf, WAYS } from "./situations.ts";
+
+const MAX_ERROR = 0.02;
+
+/** Of each cell. With fewer, the ends of `weir stat`'s window would be off by more than the allowed error. */
+const REQUESTS_PER_SECOND = 10;
+
+const MEASURE_MS = 40_000;
+
+/** From a request's end to the metrics in Prometheus. */
+const REPORT_MS = 6_000;
+
+/** By outcome, the field of `weir stat`. */
+const SHARES = {
+  success: "successShare",
+  client_error: "clientErrorShare",
+  server_error: "serverErrorShare",
+  refused: "refusedShare",
+  abandoned: "abandonedShare",
+  no_response: "noResponseShare",
+} as const;
+
+type Counts = Readonly<Record<string, number>>;
+
+/** What Weir shows while the requests go on, by service. */
+interface Shown {
+  readonly stat: ReadonlyMap<string, Counts | null>;
+  readonly worstOperations: ReadonlyMap<string, string>;
+  readonly alerts: readonly { readonly service: string; readonly name: string }[];
+}
+
+/** Counting clients meet each situation at once, and `weir stat`, the metrics, the alerts and the alarms must agree with them. */
+export function outcomes(scale: Scale, say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const cells = cellsOf(scale.isSmall ? ["agent"] : WAYS);
+    const mesh = await startMesh(stage, cells);
+    const clients = cells.map((cell) => new CountingClient(cell, mesh.entrances));
+    stage.onClose(async () => {
+      for (const client of clients) client.close();
+    });
+    await load(clients, 3_000);
+    mesh.leaving.program().signal("SIGTERM");
+    await mesh.leaving.program().exited;
+    const target = { static_configs: [{ targets: [mesh.admin] }] };
+    const scrape = { job_name: "weir", authorization: { credentials: mesh.token }, ...target };
+    const prometheus = await prometheusWithAlerts(stage, [scrape]);
+    await sleep(REPORT_MS);
+    await waitUntil("Prometheus has scraped", PATIENCE_MS, async () => {
+      return (await totalsIn(prometheus)).size > 0;
+    });
+    const before = await totalsIn(prometheus);
+    for (const client of clients) client.counts = {};
+    stage.note(`${cells.length} clients count`);
+    const shown = await load(clients, MEASURE_MS, () => look(mesh, prometheus, clients));
+    await sleep(REPORT_MS);
+    const after = await totalsIn(prometheus);
+    const counted = (service: string, outcome: string): number =>
+      (after.get(`${service} ${outcome}`) ?? 0) - (before.get(`${service} ${outcome}`) ?? 0);
+    const faults = clients.map((client) => faultsOf(client, shown as Shown, counted));
+    const figures = {
+      situations: cells.length,
+      wrong: faults.filter((own) => own.length > 0).length,
+      requests: clients.reduce((sum, { counts }) => sum + sumOf(counts), 0),
+    };
+    return runOf("outcomes", figures, faults.flat());
+  });
+}
+
+/** Sends by the clock. @param atEnd runs after `forMs`, while the requests go on */
+async function load<Result>(
+  clients: readonly CountingClient[],
+  forMs: number,
+  atEnd?: () => Promise<Result>,
+): Promise<Result | undefined> {
+  const timer = setInterval(() => {
+    for (const client of clients) void client.next();
+  }, 1_000 / REQUESTS_PER_SECOND);
+  const result = await sleep(forMs)
+    .then(atEnd)
+    .finally(() => clearInterval(timer));
+  await waitUntil("all requests end", PATIENCE_MS, () => clients.every((one) => !one.inFlight));
+  return result ?? undefined;
+}
+
+async function totalsIn(prometheus: Prometheus): Promise<Map<string, number>> {
+  const series = await prometheus.query("sum by (service, outcome) (weir_requests_total)");
+  return new Map(
+    series.map(({ metric, value }) => [`${nameOf(metric["service"])} ${metric["outcome"]}`, value]),
+  );
+}
+
+async function look(
+  mesh: OutcomeMesh,
+  prometheus: Prometheus,
+  clients: readonly CountingClient[],
+): Promise<Shown> {
+  const headers = { authorization: `Bearer ${mesh.token}` };
+  const page = await fetch(`http://${mesh.admin}/alarms`, { headers });
+  const { alarms } = (await page.json()) as { alarms: { rule: string; subject: string }[] };
+  const firing = await prometheus.query('ALERTS{alertstate="firing", service!=""}');
+  const stat = async (...service: string[]) =>
+    JSON.parse(await mesh.weir("stat", ...service, "-o", "json"));
+  const services: { service: string; requests: Counts | null }[] = (await stat()).services;
+  const worstOperations = new Map<string, string>();
+  for (const { cell } of clients.filter(({ cell }) => cell.situation.name === "method")) {
+    const [{ name = "", requests = undefined } = {}] = (await stat(cell.service)).operations;
+    worstOperations.set(cell.service, `${name} ${requests?.causes[0]?.cause}`);
+  }
+  return {
+    stat: new Map(services.map(({ service, requests }) => [nameOf(service), requests])),
+    worstOperations,
+    alerts: [
+      ...alarms.map(({ rule: name, subject: service }) => ({ service, name })),
+      ...firing.map(({ metric }) => ({
+        service: nameOf(metric["service"]),
+        name: metric["alertname"] ?? "",
+      })),
+    ],
+  };
+}
+
+function faultsOf(
+  { cell, counts }: CountingClient,
+  { stat, worstOperations, alerts }: Shown,
+  counted: (service: string, outcome: string) => number,
+): string[] {
+  const { service, protocol, situation } = cell;
+  const all = sumOf(counts);
+  const faults = Object.keys(counts).flatMap((one) => (one in SHARES ? [] : `a client got ${one}`));
+  for (const [outcome, field] of Object.entries(SHARES)) {
+    const truth = counts[outcome] ?? 0;
+    const [metric, share] = [counted(service, outcome), stat.get(service)?.[field] ?? Number.NaN];
+    if (Math.abs(metric - truth) > MAX_ERROR * all)
+      faults.push(`${outcome}: ${truth} of ${all}, and ${metric} in the metrics`);
+    if (!(Math.abs(share - truth / all) <= MAX_ERROR))
+      faults.push(`${outcome}: ${truth} of ${all}, and a share of ${share} in weir stat`);
+  }
+  const fired = new Set(alerts.flatMap((one) => (one.service === service ? one.name : [])));
+  const [got, wanted] = [[...fired].sort().join(), alertsFor(counts, situation.isGone).join()];
+  if (got !== wanted) faults.push(`fires [${got}] instead of [${wanted}]`);
+  const failing = protocol === "grpc" ? "shop.Orders/Fail INTERNAL" : "GET /Fail/:id 500";
+  const worst = worstOperations.get(service) ?? failing;
+  if (worst !== failing) faults.push(`its first operation is ${worst}`);
+  return faults.map((fault) => `${service}: ${fault}`);
+}
+
+/** Of Prometheus and of Weir. No situation is near a threshold. */
+function alertsFor(counts: Counts, isGone = false): string[] {
+  const has = (...outcomes: string[]): boolean =>
+    outcomes.some((outcome) => (counts[outcome] ?? 0) > 0.15 * sumOf(counts));
+  if (isGone) return ["WeirServiceEmpty", "service-without-endpoints"];
+  return [
+    ...(has("server_error", "no_response") ? ["WeirServiceFailing", "service-errors"] : []),
+    ...(has("refused") ? ["WeirRequestsRefused", "service-refused"] : []),
+    ...(has("abandoned") ? ["WeirRequestsAbandoned", "service-abandoned"] : []),
+  ].sort();
+}
+
+function sumOf(counts: Counts): number {
+  return Object.values(counts).reduce((sum, count) => sum + count, 0);
+}
+
+function nameOf(key = ""): string {
+  return key.replace("default/", "");
+}
