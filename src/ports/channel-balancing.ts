@@ -35,6 +35,9 @@ export interface ChannelEndpoint {
    */
   track(breakOff: (why: string) => void): () => void;
 
+  /** The call that just ended as `refused` was refused by the agent beside it. */
+  refusedByMesh(): void;
+
   /** It told its load with a response. Call it before `end`. */
   reported(report: LoadReport): void;
 

@@ -60,6 +60,10 @@ export class BalancedEndpoint implements ChannelEndpoint {
     return () => this.load.calls?.delete(breakOff);
   }
 
+  refusedByMesh(): void {
+    this.#upstream.stats.refusedByMesh(this.load);
+  }
+
   reported(report: LoadReport, subset?: LabelSubset): void {
     const choice = this.#upstream.choiceOf(subset);
     this.#upstream.reported(this.load, report, this.#clock.nowMs(), choice);

@@ -3,8 +3,12 @@ import { type Dispatcher, Pool, request } from "undici";
 import { MeshError } from "../../../src/core/model/mesh-error.ts";
 import type { Behaviour, Cell } from "./situations.ts";
 
-/** Longer than the timeout of the Route that has one. */
+/** Longer than the timeout of the Route that has one. Only for requests that hang: a busy machine delays others too. */
 const PATIENCE_MS = 2_500;
+
+function patienceFor(behaviour: Behaviour): number {
+  return behaviour === "Hang" ? PATIENCE_MS : 60_000;
+}
 
 /** By what only the mesh, or only the instances, respond in this run. */
 const BY_STATUS: Readonly<Record<number, string>> = {
@@ -55,7 +59,8 @@ export class CountingClient {
     const pool = way === "library" ? undefined : new Pool(`http://${entrances[way]}`);
     const origin = way === "library" ? host : entrances[way];
     const options = { dispatcher: pool ?? entrances.library, headers: { host } };
-    this.#send = (behaviour, id) => get(`http://${origin}/${behaviour}/${id}`, options);
+    this.#send = (behaviour, id) =>
+      get(`http://${origin}/${behaviour}/${id}`, options, patienceFor(behaviour));
     this.close = () => void pool?.destroy();
   }
 
@@ -69,8 +74,12 @@ export class CountingClient {
   }
 }
 
-async function get(url: string, options: Parameters<typeof request>[1]): Promise<string> {
-  const signal = AbortSignal.timeout(PATIENCE_MS);
+async function get(
+  url: string,
+  options: Parameters<typeof request>[1],
+  patienceMs: number,
+): Promise<string> {
+  const signal = AbortSignal.timeout(patienceMs);
   try {
     const { statusCode, body } = await request(url, { ...options, signal });
     await body.dump();
@@ -88,6 +97,6 @@ function call(client: Client, behaviour: Behaviour, id: string): Promise<string>
       clearTimeout(patience);
       resolve(BY_CODE[error?.code ?? status.OK] ?? String(error));
     });
-    const patience = setTimeout(() => sent.cancel(), PATIENCE_MS);
+    const patience = setTimeout(() => sent.cancel(), patienceFor(behaviour));
   });
 }

@@ -34,6 +34,7 @@ class Stage {
         return this.nowMs;
       },
       track: () => () => undefined,
+      refusedByMesh: () => undefined,
       reported: ({ inFlight }) => {
         this.told.push(`${inFlight} in flight`);
       },

@@ -6,6 +6,7 @@ import {
 } from "@grpc/grpc-js";
 import type { Outcome } from "../../../../core/model/outcome.ts";
 import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
+import { REFUSED_BY } from "../../../../core/telemetry/request-outcome.ts";
 import { decodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
 import type {
   CallRoute,
@@ -152,7 +153,10 @@ export class MeshCall implements experimental.PickResult {
         this.#untrack?.();
         this.#readReport(status.metadata);
         // gRPC forgets `onCallEnded` of a call that it starts after it has failed it.
-        this.#end(outcomeOfCall(status.code));
+        const outcome = outcomeOfCall(status.code);
+        const isCounted = this.#beganAtMs !== undefined && outcome === "refused";
+        this.#end(outcome);
+        if (isCounted && status.metadata.get(REFUSED_BY).length > 0) this.#endpoint.refusedByMesh();
         listener.onReceiveStatus(status);
       },
     };
