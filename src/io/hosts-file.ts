@@ -10,7 +10,7 @@ const HOSTS = "/etc/hosts";
 const FIRST_FREE_PORT = "/proc/sys/net/ipv4/ip_unprivileged_port_start";
 const DEFAULT_FIRST_FREE_PORT = 1_024;
 
-const MOUNT = `mount --bind "$0" ${HOSTS} && exec "$@"`;
+const MOUNT = `mount --bind "$1" ${HOSTS} && shift && exec "$@"`;
 
 /** The first address of each name in the machine's hosts file. */
 export function systemHosts(): Map<string, string> {
@@ -85,7 +85,7 @@ export function ownHosts(
 
 /** Root needs no user namespace, in which it could not change its user any more, as nginx and PostgreSQL do. */
 function wrapperFor(file: string): string[] {
-  const mount = ["--mount", "--propagation", "slave", "sh", "-c", MOUNT, file];
+  const mount = ["--mount", "--propagation", "slave", "sh", "-c", MOUNT, "weir", file];
   if (process.getuid?.() === 0) return ["unshare", ...mount];
   const dropping = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all"];
   return ["unshare", "--map-current-user", "--keep-caps", ...mount, ...dropping];

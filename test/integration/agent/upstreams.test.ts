@@ -226,3 +226,16 @@ test.skipIf(!hasNftables)("capture outlasts a reload of the firewall [full]", ()
     "table inet weir_",
   );
 });
+
+test.skipIf(!hasNftables)("agents have a table each, and name one that is left over [full]", () => {
+  const weir = `${process.execPath} ${MAIN}`;
+  const script = `ip link set lo up
+    ${weir} server --settle-after 0s >/dev/null 2>&1 &
+    ${weir} capture --upstream a:80; ${weir} capture --upstream b:80; nft list tables | wc -l
+    ${weir} capture --id web --upstream a:8080
+    ${weir} agent --id web --upstream a:8080 -- true 2>&1
+    kill $!; wait`;
+  const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
+  const { stdout } = spawnSync("unshare", ["-rn", "sh", "-c", script], options);
+  expect(stdout).toMatch(/^2$.*a firewall rule blocks.*nft delete table inet weir_/ms);
+});

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
-import { joinHostPort } from "../../../core/model/host-port.ts";
+import { joinHostPort, splitHostPort } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import {
   hostsOf,
@@ -16,8 +16,8 @@ import { listen } from "../../../io/listener/listen.ts";
 import type { UpstreamPort } from "../../../io/proxy/proxy-listener.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { AgentConfig } from "../config.ts";
-import { type CaptureRules, captureRules } from "./core/capture-rules.ts";
-import { capture, defaultGateways, keepCaptured } from "./io/capture.ts";
+import { type CaptureRules, captureRules, tableOf } from "./core/capture-rules.ts";
+import { accepts, capture, defaultGateways, keepCaptured } from "./io/capture.ts";
 
 /** The declared upstreams of a running agent. */
 export interface OpenUpstreams {
@@ -40,7 +40,11 @@ export async function openUpstreams(
   log: Log,
 ): Promise<OpenUpstreams> {
   const placing = placingOf(config, hasCommand);
-  const refusals = await refusalsOf(placeUpstreams(config.upstream, placing), config.takeOver);
+  const refusals = await refusalsOf(
+    placeUpstreams(config.upstream, placing),
+    config.takeOver,
+    placing,
+  );
   const placed = placeUpstreams(config.upstream, { ...placing, refusals });
   const unresolved = placed.filter(
     ({ names, host, address }) => names.length > 0 && placing.hosts.get(host) !== address,
@@ -102,10 +106,14 @@ function placingOf(
 ): Placing & { hosts: Map<string, string> } {
   const { id, listen, sidecar, capture: isCaptured, instances } = config;
   // Jobs without an id may run side by side, and nothing but their own hosts file has their addresses.
-  const unnamed = hasCommand && !isCaptured ? String(process.pid) : listen;
+  const ownPorts = instances.flatMap(({ instance }) => instance.ports.map(({ port }) => port));
+  // With capture it must outlast a crash, and differ between agents that all have the default `listen`.
+  const own = ownPorts.length > 0 ? ownPorts : config.upstream.map((one) => JSON.stringify(one));
+  const lasting = isCaptured ? [listen, ...own].join() : listen;
+  const unnamed = hasCommand && !isCaptured ? String(process.pid) : lasting;
   return {
     salt: sidecar === undefined ? id || unnamed : "",
-    ownPorts: instances.flatMap(({ instance }) => instance.ports.map(({ port }) => port)),
+    ownPorts,
     isCaptured,
     hosts: systemHosts(),
   };
@@ -114,6 +122,7 @@ function placingOf(
 async function refusalsOf(
   placed: readonly PlacedUpstream[],
   takeOver: boolean,
+  { salt, isCaptured }: Placing,
 ): Promise<Map<string, string>> {
   const refusals = new Map<string, string>();
   for (const { listen: address, names, port } of placed) {
@@ -123,7 +132,14 @@ async function refusalsOf(
       EACCES: `port ${port} needs privileges`,
     };
     await listen(address, { name: "", flag: "", takeOver }, (socket) => socket.destroy()).then(
-      (listener) => listener.stop(),
+      async (listener) => {
+        if (!isCaptured && !(await accepts(splitHostPort(address))))
+          refusals.set(
+            address,
+            `a firewall rule blocks ${address} (if an agent with --capture left it: nft delete table inet ${tableOf(salt)})`,
+          );
+        await listener.stop();
+      },
       ({ cause }: Error) =>
         refusals.set(address, reasons[errorParts(cause).code] ?? errorParts(cause).message),
     );

@@ -24,7 +24,7 @@ export const PROOF_PORT = 15_005;
 
 /** The rules contain only addresses and numbers that the settings have validated, and no name. */
 export function captureRules({ salt, upstreams, closedPorts, allowed }: CaptureWish): CaptureRules {
-  const table = `weir_${hash64(salt).toString(16)}`;
+  const table = tableOf(salt);
   const redirects = upstreams.flatMap(({ names, address, port, listen = "" }) =>
     names.length === 0 ? [] : redirect(address, port, splitHostPort(listen).host),
   );
@@ -47,6 +47,10 @@ export function captureRules({ salt, upstreams, closedPorts, allowed }: CaptureW
     "}\n",
   ];
   return { table, script: script.join("\n"), proofAddress };
+}
+
+export function tableOf(salt: string): string {
+  return `weir_${hash64(salt).toString(16)}`;
 }
 
 function redirect(address: string, port: number, to: string): string {

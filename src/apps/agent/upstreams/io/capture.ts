@@ -1,5 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import type { HostPort } from "../../../../core/model/host-port.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { CAPTURE_PORT } from "../../../../core/routing/upstream-places.ts";
 import { listen } from "../../../../io/listener/listen.ts";
@@ -76,10 +77,14 @@ function nft(args: readonly string[], input = ""): { output: string; problem: st
 async function isInForce({ proofAddress: host }: CaptureRules): Promise<boolean> {
   const port = { name: "--capture", flag: "another program's settings", takeOver: true };
   const proof = await listen(`${host}:${CAPTURE_PORT}`, port, (socket) => socket.destroy());
-  const target = { kind: "tcp", host, port: PROOF_PORT } as const;
-  const { ok } = await tcpProber.probe(target, PROOF_TIMEOUT_MS, new AbortController().signal);
+  const ok = await accepts({ host, port: PROOF_PORT });
   await proof.stop();
   return ok;
+}
+
+export async function accepts(address: HostPort): Promise<boolean> {
+  const target = { kind: "tcp", ...address } as const;
+  return (await tcpProber.probe(target, PROOF_TIMEOUT_MS, new AbortController().signal)).ok;
 }
 
 /** With most network plugins, the kubelet's probes come from there. */
