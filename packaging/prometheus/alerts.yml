@@ -5,19 +5,31 @@
 # critical: requests fail, or soon will. warning: look at it within a day.
 # "operating.md" in a description is docs/operating.md, which has a section for each of these situations.
 groups:
-  # What clients see of each service, for alerts, long histories and dashboards of your own.
+  # What callers see of each service, for alerts, long histories and dashboards of your own. A request counts once,
+  # whatever its retries. What follows `or` counts attempts, and applies until the replicas are upgraded to 0.2.
   - name: weir-recorded
     rules:
       - record: service:weir_requests:rate5m
-        expr: sum by (cluster, service) (rate(weir_service_requests_total[5m]))
-      - record: service:weir_request_failures:ratio_rate5m
-        # Requests that their client gave up say nothing about the service.
         expr: |
-          sum by (cluster, service) (rate(weir_service_requests_total{code_class="failure"}[5m]))
-            / sum by (cluster, service) (rate(weir_service_requests_total{code_class!="cancelled"}[5m]))
+          sum by (cluster, service) (rate(weir_requests_total[5m]))
+          or sum by (cluster, service) (rate(weir_service_requests_total[5m]))
+      - record: service:weir_request_failures:ratio_rate5m
+        expr: |
+          (
+            sum by (cluster, service) (rate(weir_requests_total{outcome=~"server_error|no_response"}[5m]))
+            or sum by (cluster, service) (rate(weir_service_requests_total{code_class="failure"}[5m]))
+          ) / service:weir_requests:rate5m
+      - record: service:weir_request_refusals:ratio_rate5m
+        expr: sum by (cluster, service) (rate(weir_requests_total{outcome="refused"}[5m])) / service:weir_requests:rate5m
+      - record: service:weir_request_abandons:ratio_rate5m
+        expr: sum by (cluster, service) (rate(weir_requests_total{outcome="abandoned"}[5m])) / service:weir_requests:rate5m
+      # Of attempts, also those that failed.
       - record: service:weir_request_duration_seconds:p99_rate5m
         expr: |
           histogram_quantile(0.99, sum by (cluster, service, le) (rate(weir_service_request_duration_seconds_bucket[5m])))
+      - record: service:weir_request_success_duration_seconds:p99_rate5m
+        expr: |
+          histogram_quantile(0.99, sum by (cluster, service, le) (rate(weir_request_success_duration_seconds_bucket[5m])))
 
   - name: weir-services
     rules:
@@ -31,16 +43,44 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.service }} fail"
           description: >-
-            5xx responses, timeouts and requests without an endpoint. `weir top` shows whether single instances fail: drain
-            them. If all do, look at the last deployment, and at what the service itself calls.
+            Their callers got a server error or no response, after all retries. `weir stat SERVICE` shows which operations
+            fail, and `weir top` whether single instances do: drain them. If all do, look at the last deployment, and at what
+            the service itself calls.
+
+      - alert: WeirRequestsRefused
+        # One alert for each rule that takes part.
+        expr: |
+          sum by (cluster, service, by) (rate(weir_requests_refused_total[5m]))
+            / on (cluster, service) group_left () service:weir_requests:rate5m > 0
+          and on (cluster, service) service:weir_request_refusals:ratio_rate5m > 0.1
+          and on (cluster, service) service:weir_requests:rate5m > 0.1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The mesh refuses {{ $value | humanizePercentage }} of the requests to {{ $labels.service }} ({{ $labels.by }})"
+          description: >-
+            access: `weir access callers SERVICE` names the callers that no rule allows. limit: raise that rate in the
+            service's Limits, or slow its callers down. overload: start more instances. rule: that rule of its Route answers
+            in place of the service.
+
+      - alert: WeirRequestsAbandoned
+        expr: service:weir_request_abandons:ratio_rate5m > 0.1 and service:weir_requests:rate5m > 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Callers give up {{ $value | humanizePercentage }} of their requests to {{ $labels.service }}"
+          description: >-
+            They left before the response ended, usually because it hangs. `weir stat SERVICE` shows which operations, and
+            `weir top` which instances.
 
       - alert: WeirServiceSlow
         # One second is a guess: set what your users accept.
-        expr: service:weir_request_duration_seconds:p99_rate5m > 1
+        expr: |
+          (service:weir_request_success_duration_seconds:p99_rate5m or service:weir_request_duration_seconds:p99_rate5m) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "1 % of the requests to {{ $labels.service }} take longer than {{ $value | humanizeDuration }}"
+          summary: "1 % of the successful requests to {{ $labels.service }} take longer than {{ $value | humanizeDuration }}"
           description: >-
             `weir top` shows whether single instances are slow. If all are, start more of them, or look at what the service
             itself calls.
@@ -56,6 +96,64 @@ groups:
           description: >-
             Every request to it fails. `weir endpoints SERVICE` shows what is registered and why it is unhealthy. Start
             instances, or repair their health check.
+
+  - name: weir-rollouts
+    rules:
+      - alert: WeirRolloutRolledBack
+        expr: max by (cluster) (weir_alarms{rule="rollout-rolled-back"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} rollouts were rolled back"
+          description: "The old version has all requests again. `weir rollout status` names the service, and the test that failed."
+
+      - alert: WeirRolloutStalled
+        expr: max by (cluster) (weir_alarms{rule="rollout-stalled"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} rollouts have no verdict after the timeout of their step"
+          description: "`weir rollout status` says what each waits for. Send it more requests, or promote or abort it."
+
+  - name: weir-identities
+    rules:
+      - alert: WeirCaExpires
+        expr: max by (cluster) (weir_alarms{rule="ca-expires-soon"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The root of the CA{{ with $labels.cluster }} of {{ . }}{{ end }} expires soon"
+          description: "Every certificate ends with it. `weir ca status` shows when; replace it with `weir ca rotate`."
+
+      - alert: WeirCertificateNotRenewed
+        expr: max by (cluster) (weir_alarms{rule="certificate-not-renewed"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} agents or replicas cannot renew or save their certificate"
+          description: "When it ends, they can neither call nor be called. `weir check` names them, and says why."
+
+      - alert: WeirAgentCertificateExpires
+        # An agent that reaches no replica cannot report that. Six hours are a quarter of a certificate's default life.
+        expr: |
+          min by (cluster, instance, agent) (weir_agent_certificate_expiry_timestamp_seconds) - time() < 6 * 3600
+          and on (cluster, instance) weir_agent_control_plane_connected == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The agent at {{ $labels.instance }} reaches no replica, and its certificate ends in {{ $value | humanizeDuration }}"
+          description: "From then on it can neither call nor be called. `weir check` on its machine says why it has no connection."
+
+      - alert: WeirTokenExpires
+        expr: max by (cluster) (weir_alarms{rule="token-expires-soon"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} bearer tokens expire soon, or have expired"
+          description: "`weir token list` shows which. Give their clients new ones, and delete the former."
+
+      - alert: WeirCallsRefused
+        expr: sum by (cluster) (rate(weir_rights_refused_total[5m])) > 0.1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The control plane keeps refusing calls for lack of a right, or over a quota"
+          description: The lines of the replicas' logs with the field `audit` name the identity and the rule.
 
   - name: weir-replicas
     rules:
@@ -210,12 +308,12 @@ groups:
         expr: |
           sum by (cluster) (weir_cluster_leader) != 1
           unless on (cluster) (weir_policies_writable == 0 or weir_bus_connected == 0)
-        for: 1h
+        for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} replicas lead{{ with $labels.cluster }} {{ . }}{{ end }} instead of one"
           description: >-
-            Only the cleaning of old policy histories waits for a leader. The log of a replica has the reason: no majority of
+            Without a leader, rollouts neither advance nor roll back. The log of a replica has the reason: no majority of
             the NATS servers, or a missing permission.
 
   - name: weir-instances

@@ -19,6 +19,25 @@ test("the files are what scripts/grafana-dashboards.mjs writes", () => {
   expect(dashboardsIn()).toEqual(dashboardsIn(folder));
 });
 
+test.each([
+  ["Failed", 0, "green"],
+  ["Failed", 1, "red"],
+  ["Refused", 0.11, "red"],
+  ["Healthy instances", 0, "red"],
+  ["Healthy instances", 80, "green"],
+  ["Requests", 5_000, "text"],
+  ["NATS", 0, "red"],
+  ["Leaders", 1, "green"],
+  ["Leaders", 2, "red"],
+  ["CA ends in", 30 * 86_400, "red"],
+])("the figure %s at %d is %s", (name, figure, colour) => {
+  const panel = dashboardsIn()
+    .flatMap(({ panels }) => panels)
+    .find(({ type, title }) => type === "stat" && title === name);
+  const steps = panel?.fieldConfig.defaults.thresholds?.steps ?? [];
+  expect(steps.findLast(({ value }) => figure >= (value ?? figure))?.color).toBe(colour);
+});
+
 describe.each(dashboardsIn())("$title", ({ id, uid, editable, templating, panels }) => {
   const variable = (name: string): Variable | undefined =>
     templating.list.find((one) => one.name === name);
@@ -58,7 +77,7 @@ describe.each(dashboardsIn())("$title", ({ id, uid, editable, templating, panels
     ({ expr }) => {
       const metrics = expr.match(METRIC) ?? [];
       const filtered = expr.match(
-        /\b(?:weir|nodejs|process)_\w+\{job=~"\$job", instance=~"\$instance"[^}]*\}/g,
+        /\b(?:weir_agent_\w+\{agent=~"\$agent"|(?!weir_agent_)\w+\{job=~"\$job", instance=~"\$instance")/g,
       );
       expect(metrics).not.toEqual([]);
       expect(filtered).toHaveLength(metrics.length);
@@ -67,6 +86,13 @@ describe.each(dashboardsIn())("$title", ({ id, uid, editable, templating, panels
       expect(rates).toHaveLength(counters.length);
     },
   );
+
+  test("every figure has colours of its own, and shows the present", () => {
+    for (const { title, fieldConfig, targets } of panels.filter(({ type }) => type === "stat")) {
+      expect(fieldConfig.defaults.thresholds?.steps[0]?.value, title).toBeNull();
+      expect(targets, title).toMatchObject([{ instant: true }]);
+    }
+  });
 
   test("no panel covers another", () => {
     const cells = panels.flatMap(({ gridPos: { x, y, w, h } }) =>

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Prometheus } from "./prometheus.ts";
 import { repositoryFile } from "./text-fences.ts";
 
 export interface Panel {
@@ -13,9 +14,18 @@ export interface Panel {
     readonly w: number;
     readonly h: number;
   };
-  readonly fieldConfig: { readonly defaults: { readonly unit: string } };
+  readonly fieldConfig: {
+    readonly defaults: {
+      readonly unit: string;
+      readonly noValue?: string;
+      readonly thresholds?: {
+        readonly steps: readonly { readonly color: string; readonly value: number | null }[];
+      };
+    };
+  };
   readonly targets: readonly {
     readonly expr: string;
+    readonly instant?: boolean;
     readonly datasource: { readonly uid: string };
   }[];
 }
@@ -45,4 +55,23 @@ export interface Dashboard {
 export function dashboardsIn(folder = repositoryFile("packaging/grafana")): Dashboard[] {
   const files = readdirSync(folder).filter((name) => name.endsWith(".json"));
   return files.map((name) => JSON.parse(readFileSync(join(folder, name), "utf8")));
+}
+
+/** As Grafana fills it in for `default/orders`, when everything else is selected. */
+export function filledIn(expression: string, interval = "6s"): string {
+  return expression
+    .replaceAll(/\$(?:job|instance)\b/g, ".+")
+    .replaceAll("$agent", ".*")
+    .replaceAll("$service", "default/orders")
+    .replaceAll("$__rate_interval", interval);
+}
+
+/** The titles of the panels for which none of the queries gives a value. */
+export async function emptyPanels(prometheus: Prometheus): Promise<string[]> {
+  const empty: string[] = [];
+  for (const { title, targets } of dashboardsIn().flatMap(({ panels }) => panels)) {
+    const answers = await Promise.all(targets.map(({ expr }) => prometheus.query(filledIn(expr))));
+    if (answers.flat().length === 0) empty.push(title);
+  }
+  return empty;
 }

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
+import { dashboardsIn, filledIn } from "../../support/grafana-dashboards.ts";
 import { findPrometheus } from "../../support/prometheus.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { repositoryFile } from "../../support/text-fences.ts";
@@ -34,11 +35,21 @@ const HEALTHY: Readonly<Record<string, string>> = {
   'up{job="weir",instance="a"}': "1",
   'up{job="weir",instance="b"}': "1",
   'weir_service_requests_total{instance="a",service="s",code_class="success"}': "+600",
-  'weir_service_requests_total{instance="a",service="s",code_class="failure"}': "+6",
-  'weir_service_requests_total{instance="a",service="s",code_class="cancelled"}': "+300",
-  'weir_service_request_duration_seconds_bucket{instance="a",service="s",le="0.5"}': "+600",
-  'weir_service_request_duration_seconds_bucket{instance="a",service="s",le="2.0"}': "+605",
-  'weir_service_request_duration_seconds_bucket{instance="a",service="s",le="+Inf"}': "+605",
+  // Attempts that retries made up for.
+  'weir_service_requests_total{instance="a",service="s",code_class="failure"}': "+300",
+  'weir_requests_total{instance="a",service="s",outcome="success"}': "+600",
+  'weir_requests_total{instance="a",service="s",outcome="client_error"}': "+60",
+  'weir_requests_total{instance="a",service="s",outcome="server_error"}': "+6",
+  'weir_requests_total{instance="a",service="s",outcome="no_response"}': "+6",
+  'weir_requests_total{instance="a",service="s",outcome="refused"}': "+6",
+  'weir_requests_total{instance="a",service="s",outcome="abandoned"}': "+30",
+  'weir_requests_refused_total{instance="a",service="s",by="access"}': "+6",
+  'weir_rights_refused_total{instance="a"}': "+1",
+  'weir_agent_certificate_expiry_timestamp_seconds{instance="c",id="x"}': "10000",
+  'weir_agent_control_plane_connected{instance="c"}': "1",
+  'weir_request_success_duration_seconds_bucket{instance="a",service="s",le="0.5"}': "+600",
+  'weir_request_success_duration_seconds_bucket{instance="a",service="s",le="2.0"}': "+605",
+  'weir_request_success_duration_seconds_bucket{instance="a",service="s",le="+Inf"}': "+605",
   'weir_service_instances{instance="a",service="s",state="healthy"}': "1",
   'weir_service_instances{instance="a",service="unused",state="healthy"}': "0",
   'weir_cluster_members{instance="a",state="alive"}': "2",
@@ -78,10 +89,25 @@ const HEALTHY: Readonly<Record<string, string>> = {
 /** What is different when an alert must fire. */
 const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   WeirServiceFailing: {
-    'weir_service_requests_total{instance="a",service="s",code_class="failure"}': "+60",
+    'weir_requests_total{instance="a",service="s",outcome="server_error"}': "+20",
+    'weir_requests_total{instance="a",service="s",outcome="no_response"}': "+20",
   },
+  WeirRequestsRefused: {
+    'weir_requests_total{instance="a",service="s",outcome="refused"}': "+126",
+    'weir_requests_refused_total{instance="a",service="s",by="limit:all"}': "+120",
+  },
+  WeirRequestsAbandoned: {
+    'weir_requests_total{instance="a",service="s",outcome="abandoned"}': "+300",
+  },
+  WeirRolloutRolledBack: { 'weir_alarms{instance="a",rule="rollout-rolled-back"}': "1" },
+  WeirRolloutStalled: { 'weir_alarms{instance="a",rule="rollout-stalled"}': "1" },
+  WeirCaExpires: { 'weir_alarms{instance="a",rule="ca-expires-soon"}': "1" },
+  WeirCertificateNotRenewed: { 'weir_alarms{instance="a",rule="certificate-not-renewed"}': "1" },
+  WeirTokenExpires: { 'weir_alarms{instance="a",rule="token-expires-soon"}': "1" },
+  WeirAgentCertificateExpires: { 'weir_agent_control_plane_connected{instance="c"}': "0" },
+  WeirCallsRefused: { 'weir_rights_refused_total{instance="a"}': "+60" },
   WeirServiceSlow: {
-    'weir_service_request_duration_seconds_bucket{instance="a",service="s",le="0.5"}': "+500",
+    'weir_request_success_duration_seconds_bucket{instance="a",service="s",le="0.5"}': "+500",
   },
   WeirServiceEmpty: {
     'weir_service_instances{instance="a",service="s",state="healthy"}': "0",
@@ -120,7 +146,7 @@ const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 const WITH_CONSEQUENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   WeirServiceEmpty: {
     'weir_service_instances{instance="a",service="s",state="healthy"}': "0",
-    'weir_service_requests_total{instance="a",service="s",code_class="failure"}': "+6000",
+    'weir_requests_total{instance="a",service="s",outcome="no_response"}': "+6000",
   },
   WeirReplicaDown: {
     'up{job="weir",instance="b"}': "0",
@@ -134,6 +160,15 @@ const WITH_CONSEQUENCES: Readonly<Record<string, Readonly<Record<string, string>
     'weir_cluster_peer_agrees{instance="a",peer="b"}': "0",
     'weir_policies_writable{instance="a"}': "0",
     'weir_cluster_leader{instance="a"}': "0",
+  },
+};
+
+/** Services that have only some of the series. */
+const WITH_FEWER_SERIES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  // Its replica is not upgraded yet.
+  WeirServiceFailing: {
+    'weir_service_instances{instance="b",service="old",state="healthy"}': "1",
+    'weir_service_requests_total{instance="b",service="old",code_class="failure"}': "+60",
   },
 };
 
@@ -171,6 +206,23 @@ function unitTest(name: string, fault: Readonly<Record<string, string>>): object
   };
 }
 
+/** @param figures by the titles of their panels */
+function figuresTest(series: Record<string, string>, figures: Record<string, number>): object {
+  const panels = dashboardsIn().flatMap((one) => one.panels.filter(({ type }) => type === "stat"));
+  return {
+    interval: "1m",
+    input_series: Object.entries({ "weir_build_info{}": "1", ...series }).map(([name, text]) => ({
+      series: name.replace("{", '{job="weir",instance="a",'),
+      values: values(text),
+    })),
+    promql_expr_test: Object.entries(figures).map(([name, value]) => ({
+      expr: filledIn(panels.find(({ title }) => title === name)?.targets[0]?.expr ?? "", "5m"),
+      eval_time: "10m",
+      exp_samples: [{ labels: "{}", value }],
+    })),
+  };
+}
+
 test("every alert says how urgent it is, what happened and what to do, and has a fault here", () => {
   for (const { alert, labels, annotations } of RULES) {
     expect(["critical", "warning"], alert).toContain(labels.severity);
@@ -187,11 +239,37 @@ describe.skipIf(findPrometheus("promtool") === undefined)("promtool", () => {
   });
 
   test("sees every fault fire its alert, and a healthy cluster none", () => {
-    const faults = [{ "": {} }, FAULTS, WITH_CONSEQUENCES, WITH_OTHERS].flatMap(Object.entries);
+    const faults = [{ "": {} }, FAULTS, WITH_CONSEQUENCES, WITH_FEWER_SERIES, WITH_OTHERS].flatMap(
+      Object.entries,
+    );
     const path = join(scratchFolder(), "faults.yml");
     const tests = faults.map(([name, fault]) => unitTest(name, fault));
     // JSON is YAML.
     writeFileSync(path, JSON.stringify({ rule_files: [ALERTS], evaluation_interval: "1m", tests }));
+    expect(promtool("test", "rules", path)).toBe("");
+  });
+
+  test("sees Grafana's figures count a request once, and show 0 as 0", () => {
+    const busy = {
+      'weir_service_instances{service="s",state="healthy"}': "2",
+      'weir_registry_instances{state="healthy"}': "2",
+      'weir_requests_total{service="s",outcome="success"}': "+240",
+      'weir_requests_total{service="s",outcome="no_response"}': "+120",
+      'weir_requests_total{service="s",outcome="refused"}': "+120",
+      'weir_requests_total{service="edge",outcome="success"}': "+240",
+    };
+    const tests = [
+      figuresTest(busy, {
+        Requests: 8,
+        Failed: 0.25,
+        Refused: 0.25,
+        Abandoned: 0,
+        "Healthy instances": 2,
+      }),
+      figuresTest({}, { Requests: 0, Failed: 0, Refused: 0, Abandoned: 0, "Healthy instances": 0 }),
+    ];
+    const path = join(scratchFolder(), "figures.yml");
+    writeFileSync(path, JSON.stringify({ evaluation_interval: "1m", tests }));
     expect(promtool("test", "rules", path)).toBe("");
   });
 });

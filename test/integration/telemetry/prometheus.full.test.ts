@@ -9,7 +9,12 @@ import type { RegistrationId } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import type { ControlPlaneApi } from "../../../src/ports/control-plane-api.ts";
 import { anInstance } from "../../support/builders.ts";
-import { dashboardsIn, type Variable } from "../../support/grafana-dashboards.ts";
+import {
+  dashboardsIn,
+  emptyPanels,
+  filledIn,
+  type Variable,
+} from "../../support/grafana-dashboards.ts";
 import { ask } from "../../support/http-client.ts";
 import { aServer } from "../../support/mesh.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
@@ -86,14 +91,6 @@ function configFor(replicas: readonly RunningServer[]): string {
   return text;
 }
 
-/** As Grafana fills it in when everything is selected. */
-function filledIn(expression: string): string {
-  return expression
-    .replaceAll(/\$(?:job|instance)\b/g, ".+")
-    .replaceAll("$service", "default/orders")
-    .replaceAll("$__rate_interval", "6s");
-}
-
 /** The values that a variable offers. */
 async function choices(prometheus: Prometheus, { query }: Variable): Promise<string[]> {
   const text = typeof query === "string" ? query : query.query;
@@ -140,14 +137,12 @@ describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-serv
     ]);
 
     const dashboards = dashboardsIn();
-    const empty = async () => {
-      const queries = dashboards.flatMap(({ panels }) => panels.flatMap(({ targets }) => targets));
-      const answers = await Promise.all(
-        queries.map(({ expr }) => prometheus.query(filledIn(expr))),
-      );
-      return queries.filter((_, i) => answers[i]?.length === 0).map(({ expr }) => expr);
-    };
-    await expect.poll(empty, { timeout: WITHIN_MS }).toEqual([]);
+    await expect
+      .poll(() => emptyPanels(prometheus), { timeout: WITHIN_MS })
+      .toEqual([
+        ...["CA ends in", "Certificate ends in", "Attempts by rule", "Requests of xDS clients"],
+        ...["Attempts by rule and version", "Failed attempts by version"],
+      ]);
     const variables = dashboards.flatMap(({ templating }) => templating.list);
     for (const variable of variables.filter(({ type }) => type === "query")) {
       expect(await choices(prometheus, variable), variable.name).not.toEqual([]);
