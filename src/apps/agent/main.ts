@@ -20,6 +20,7 @@ import { withInboundAddresses } from "./inbound-auto.ts";
 import { startAdminPorts } from "./io/admin-ports.ts";
 import { openRequestPorts } from "./io/request-ports.ts";
 import { IDLE_GRACE_MS, PROBERS, requestWorld, STOP_GRACE_MS } from "./io/request-world.ts";
+import { metricsAddress } from "./metrics-address.ts";
 import { assembleAgent } from "./start.ts";
 import { takenPorts } from "./taken-ports.ts";
 import type { OpenUpstreams } from "./upstreams/main.ts";
@@ -193,10 +194,11 @@ async function newWorkers({ softwareVersion, hasCommand = false, identity, log }
 
 async function startAgent(config: AgentConfig, start: Start): Promise<RunningAgent> {
   const { movable = new Set(), log, security, identity } = start;
+  const metrics = await metricsAddress(config, systemNetwork, identity !== undefined);
   const { agent, pools, workers } = await assembled(config, start);
   const adminOptions = { takeOver: config.takeOver, mayMove: movable.has("admin"), security };
   const pages = workers?.pages(agent.pages, agent.tap) ?? agent.pages;
-  const admin = await startAdminPorts(config, pages, { ...adminOptions, identity });
+  const admin = await startAdminPorts({ ...config, metrics }, pages, { ...adminOptions, identity });
   const { handler, inbound, edge } = agent;
   const shared = {
     handler,

@@ -1,14 +1,15 @@
-import { AUTO, ownAddress } from "../../../client/own-address.ts";
-import { joinHostPort } from "../../../core/model/host-port.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
 import { startAdmin } from "../../../io/http/admin-listener.ts";
 import type { Listener } from "../../../io/listener/listen.ts";
-import { systemNetwork } from "../../../io/local-network.ts";
 import type { AdminRoutes } from "../../../ports/admin-http.ts";
+import type { GatewaySettings } from "../../../ports/gateway.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
-import type { AgentConfig } from "../config.ts";
 
-type PortSettings = Pick<AgentConfig, "admin" | "gateway" | "metrics" | "controlPlane">;
+interface PortSettings {
+  readonly admin: string;
+  readonly gateway?: GatewaySettings;
+  /** `undefined` for no such port. */
+  readonly metrics: string | undefined;
+}
 
 type PortOptions = NonNullable<Parameters<typeof startAdmin>[2]> & {
   readonly takeOver: boolean;
@@ -46,22 +47,11 @@ export async function startAdminPorts(
 }
 
 async function startMetrics(
-  { metrics, controlPlane }: PortSettings,
+  { metrics: address }: PortSettings,
   { "/metrics": page }: AdminRoutes,
   { identity, takeOver }: PortOptions,
 ): Promise<Listener | undefined> {
-  if (page === undefined || metrics === "none") return undefined;
-  if (identity === undefined) {
-    if (metrics === AUTO) return undefined;
-    throw new MeshError("INVALID_ARGUMENT", "--metrics needs an identity: add --join TOKEN");
-  }
+  if (page === undefined || address === undefined || identity === undefined) return undefined;
   const { startMetricsPort } = await import("../../../io/http/metrics-listener.ts");
-  const address = metrics === AUTO ? await freeAddress(controlPlane) : metrics;
   return startMetricsPort(address, page, { identity, takeOver });
-}
-
-/** An agent starts without a route to its control plane too, and then cannot tell its interfaces apart. */
-async function freeAddress(controlPlanes: readonly string[]): Promise<string> {
-  const host = await ownAddress("auto", controlPlanes, systemNetwork).catch(() => "0.0.0.0");
-  return joinHostPort(host, 0);
 }
