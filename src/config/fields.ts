@@ -4,15 +4,22 @@ import { parseHostPort } from "../core/model/host-port.ts";
 
 /** Building blocks of settings: each parses user input, and its error names the expected format. */
 
+const DAY_MS = 86_400_000;
+
 /** Milliseconds, within bounds. */
 export function duration(bounds: { readonly minMs: number; readonly maxMs: number }) {
   return z.union([z.string(), z.number()]).transform((text, context) => {
     const ms = parseDuration(String(text).trim()) ?? Number.NaN;
     if (ms >= bounds.minMs && ms <= bounds.maxMs) return ms;
-    const range = `${durationText(bounds.minMs)}..${durationText(bounds.maxMs)}`;
+    const range = `${durationText(bounds.minMs)}..${boundText(bounds.maxMs)}`;
     context.addIssue(`${text} is not a duration of ${range}; write 250ms, 5s, 5m or 1h`);
     return z.NEVER;
   });
+}
+
+/** The limit of timers, 2147483647ms, tells a reader nothing. */
+function boundText(ms: number): string {
+  return ms < DAY_MS ? durationText(ms) : `${Math.floor(ms / DAY_MS)}d`;
 }
 
 /** `127.0.0.1:7400`, `[::1]:7400` or `host:7400`. */

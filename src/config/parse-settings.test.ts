@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
 import { address, addresses, duration, flag } from "./fields.ts";
-import { parseSettings } from "./parse-settings.ts";
+import { misspeltVariables, parseSettings } from "./parse-settings.ts";
 
 const schema = z.object({
   listen: address.default("127.0.0.1:1"),
@@ -98,4 +98,16 @@ describe("settings", () => {
     });
     expect(() => parse(levels.join("\n"))).toThrow("alias");
   });
+});
+
+test("a variable that is nearly a setting's is named, and those of other programs are not", () => {
+  const env = {
+    WEIR_TIMEOUT_IDLE: "1s",
+    WEIR_TIMEOUTS_IDLE: "1s",
+    WEIR_CA: "a",
+    WEIR_SERVICE_PORT: "1",
+  };
+  expect(misspeltVariables(env, ["timeouts.idle", "id"])).toEqual([
+    "WEIR_TIMEOUT_IDLE is ignored; did you mean WEIR_TIMEOUTS_IDLE?",
+  ]);
 });

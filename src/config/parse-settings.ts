@@ -1,9 +1,10 @@
 import { z } from "zod";
+import { durationText } from "../core/model/duration-text.ts";
 import { type FieldViolation, MeshError } from "../core/model/mesh-error.ts";
 import { shortened } from "../core/model/text.ts";
 import { closest } from "./closest.ts";
 import { keysAt, type Leaf, leavesOf } from "./schema-shape.ts";
-import { namesOf } from "./setting.ts";
+import { isDuration, namesOf } from "./setting.ts";
 import {
   type RawValues,
   type ReadFile,
@@ -28,6 +29,8 @@ export interface SettingSource {
   /** Dotted, for example `timeouts.connect`. */
   readonly name: string;
   readonly value: unknown;
+  /** Of a duration, whose value is in milliseconds: `15s`. */
+  readonly text?: string;
   /** `--state-dir`, `WEIR_STATE_DIR`, `FILE:LINE`, or `default`. */
   readonly source: string;
 }
@@ -85,12 +88,29 @@ export function parseSettings<T>(schema: z.ZodType<T>, raw: RawSettings): Parsed
   const result = strict.safeParse(merged);
   const sourceOf = (path: readonly PropertyKey[]) => standIns.get(String(path[0])) ?? placeOf(path);
   if (!result.success) throw settingsError(violationsOf(schema, result.error), sourceOf);
-  const sources = leaves.map(({ path }) => {
+  const sources = leaves.map((leaf) => {
+    const { path } = leaf;
     const isSaid = valueAt(merged, path) !== undefined;
     const value = withoutSecrets(valueAt(result.data, path));
-    return { name: path.join("."), value, source: isSaid ? sourceOf(path) : "default" };
+    const text = typeof value === "number" && isDuration(leaf) && { text: durationText(value) };
+    return { name: path.join("."), value, source: isSaid ? sourceOf(path) : "default", ...text };
   });
   return { settings: result.data, sources, placeOf };
+}
+
+/** Shorter ones, such as WEIR_CA and WEIR_ID, are all near each other. */
+const MIN_GUESSED_LENGTH = 12;
+
+/** Says which variables are nearly those of a setting. They stay ignored, since they may belong to another program. */
+export function misspeltVariables(env: RawSettings["env"], settings: readonly string[]): string[] {
+  const known = settings.map((name) => namesOf(name.split(".")).variable);
+  return Object.keys(env).flatMap((name) => {
+    const isOwn = name.startsWith("WEIR_") && name.length >= MIN_GUESSED_LENGTH;
+    const guess = isOwn ? closest(name, known) : undefined;
+    return guess === undefined || guess === name
+      ? []
+      : `${name} is ignored; did you mean ${guess}?`;
+  });
 }
 
 /** An invalid setting: its path, and what is wrong. */

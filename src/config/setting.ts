@@ -64,6 +64,10 @@ export function liveKeysOf<Shape extends z.ZodRawShape>(shape: Shape): (keyof Sh
   return Object.keys(shape).filter((key) => FACTS.get(shape[key] as z.ZodType)?.isLive);
 }
 
+export function isDuration({ fields }: Leaf): boolean {
+  return FACTS.get(fields.at(-1) as z.ZodType)?.value === "<duration>";
+}
+
 export function namesOf(path: readonly string[]): { flag: string; variable: string } {
   const words = path.flatMap((key) => key.split(/(?=[A-Z])/)).map((word) => word.toLowerCase());
   return { flag: `--${words.join("-")}`, variable: `WEIR_${words.join("_").toUpperCase()}` };

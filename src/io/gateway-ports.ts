@@ -59,6 +59,7 @@ export async function openGatewayPorts(
       listenAddress: ports[0]?.listen ?? "",
       publicUrls: ports.map((port) => `${schemeOf(port)}://${port.listen}`),
       ports,
+      certificates: new Map(files.map((one) => [one.path, one])),
       tcpAddresses: [],
       inboundAddresses: [],
       stop,

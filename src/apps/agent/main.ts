@@ -13,6 +13,7 @@ import { programLog } from "../../io/program-log.ts";
 import { releaseStartMemory } from "../../io/release-memory.ts";
 import { systemClock } from "../../io/system-clock.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
+import type { ServerCertificates } from "../../ports/certificates.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import type { AgentConfig } from "./config.ts";
@@ -218,7 +219,12 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
   });
   const id = config.id === "" ? defaultId(bound.listenAddress) : config.id;
   const ports = { ...admin.bound, inbound: bound.inboundAddresses };
-  agent.start(id, ports);
+  const certificates = new Map<string, ServerCertificates>(
+    "certificates" in bound ? bound.certificates : [],
+  );
+  if (config.tls.cert && security.certificates)
+    certificates.set(config.tls.cert, security.certificates);
+  agent.start(id, { ...ports, certificates });
   let left: Promise<void> | undefined;
   const leave = (drainMs?: number): Promise<void> => {
     left ??= agent.leave(drainMs);

@@ -26,7 +26,7 @@ export interface MetricsInput {
   readonly served?: Iterable<readonly [ServiceKey, OutcomeCounts]>;
   readonly inFlight: number;
   readonly process: ProcessFigures;
-  /** The certificates in use; none without an identity. */
+  /** The certificates in use: those of its identity, and those of its ports as `file:PATH`. */
   readonly svids?: readonly Pick<Svid, "id" | "expiresAtMs">[] | undefined;
 }
 
@@ -58,7 +58,7 @@ export function agentMetrics(input: MetricsInput): string {
   text.gauge("weir_agent_in_flight", "Requests in flight.", one(input.inFlight));
   text.gauge(
     "weir_agent_certificate_expiry_timestamp_seconds",
-    "When the certificate in use ends, in seconds since 1970.",
+    "When each certificate in use ends, in seconds since 1970: by SPIFFE ID, or `file:PATH` for that of a port.",
     (input.svids ?? []).map(({ id, expiresAtMs }) => ({
       labels: { id },
       value: expiresAtMs / 1_000,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { agentConfigFrom } from "./config.ts";
+import { agentConfigFrom, gatewayConfigFrom } from "./config.ts";
 import { instanceChanges, planAgentReload } from "./reload.ts";
 
 const config = (fileText: string) => agentConfigFrom({ flags: {}, env: {}, fileText });
@@ -35,6 +35,13 @@ test.each([
     expect([again.applied, again.needRestart]).toEqual([[], plan.needRestart]);
   },
 );
+
+test("a gateway names its own settings that need a restart", () => {
+  const of = (more: string) =>
+    gatewayConfigFrom({ flags: {}, env: {}, fileText: `route: edge\nhttp: 127.0.0.1:80\n${more}` });
+  const plan = planAgentReload(of(""), of("headTimeout: 3s\naccessLog: all"));
+  expect([plan.applied, plan.needRestart]).toEqual([["accessLog"], ["headTimeout"]]);
+});
 
 test("the effective settings show what is in use", () => {
   const { sources } = planAgentReload(

@@ -31,7 +31,9 @@ export function planAgentReload(
     const isApplied = applied.some((name) => old.name.split(".")[0] === name);
     return (isApplied ? wanted.sources.find(({ name }) => name === old.name) : undefined) ?? old;
   });
-  const names = needRestart.map((name) => SETTING_OF[name] ?? name);
+  const names = needRestart.flatMap((name) =>
+    name === "gateway" ? gatewayChanges(running, wanted) : (SETTING_OF[name] ?? name),
+  );
   return {
     settings: { ...settings, sources },
     applied,
@@ -40,6 +42,15 @@ export function planAgentReload(
       ...waiting.map((key) => `instance ${key}, which has an inbound port`),
     ],
   };
+}
+
+/** The settings that `gateway` is made of are no fields of the configuration. */
+function gatewayChanges(running: AgentConfig, wanted: AgentConfig): string[] {
+  const before = new Map(running.sources.map(({ name, value }) => [name, value]));
+  return wanted.sources.flatMap(({ name, value }) => {
+    const isOwn = !((name.split(".")[0] ?? "") in wanted);
+    return isOwn && !isDeepStrictEqual(before.get(name), value) ? name : [];
+  });
 }
 
 /** Inbound ports open only at the start, so an instance that has or gets one stays as it is, but for its labels. It can be removed. */

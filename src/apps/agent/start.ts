@@ -13,6 +13,7 @@ import { AccessLog, type Tap } from "../../data-plane/telemetry/access-log.ts";
 import { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
 import { Tracing } from "../../data-plane/telemetry/request-trace.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
+import type { ServerCertificates } from "../../ports/certificates.ts";
 import type { Edge, GatewaySettings } from "../../ports/gateway.ts";
 import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
 import type { SpanWriter } from "../../ports/span-writer.ts";
@@ -39,6 +40,8 @@ interface BoundPorts {
   readonly metrics?: string;
   /** In the order of the agent's `inbound`. */
   readonly inbound: readonly string[];
+  /** Those of its ports, by file. */
+  readonly certificates?: ReadonlyMap<string, ServerCertificates>;
 }
 
 /** An agent without listeners; the program that starts it opens the ports. */
@@ -80,13 +83,14 @@ export function assembleAgent(
 ): Agent {
   const { clock, log } = world;
   let config = first;
-  let [agentId, metrics, isLeaving] = ["", {}, false];
+  let [agentId, isLeaving] = ["", false];
+  let bound: BoundPorts = { admin: "", inbound: [] };
   const tap = new RequestTap(clock);
   const accessLog = new AccessLog(log, config.accessLog, world.tap ?? tap);
   const tracing = tracingOf(config, world);
   const options = {
     id: () => agentId,
-    metrics: () => metrics,
+    metrics: () => ({ metricsAddress: bound.admin, meshMetricsAddress: bound.metrics ?? "" }),
     ...routingOf(config),
     accessLog,
     passesOutside,
@@ -100,7 +104,7 @@ export function assembleAgent(
   );
   const entrances = inbound.flatMap((ports) => ports.entrances);
   const pages = adminPages({
-    ...figuresOf(plane, entrances, world),
+    ...figuresOf(plane, entrances, () => bound.certificates, world),
     whyNotReady: () => [
       ...plane.whyNotReady(),
       ...whyNoRoute(plane, config.gateway),
@@ -120,9 +124,8 @@ export function assembleAgent(
     isServing: () => whyNotServing(plane.instances()).length === 0,
     isConnected: () => plane.connection.isConnected,
     config: () => config,
-    start(id, bound) {
-      agentId = id;
-      metrics = { metricsAddress: bound.admin, meshMetricsAddress: bound.metrics ?? "" };
+    start(id, ports) {
+      [agentId, bound] = [id, ports];
       plane.start();
       addInstances(plane, inbound, bound.inbound);
     },
@@ -175,6 +178,7 @@ function routesOf(gateway: GatewaySettings | undefined): ServiceKey[] {
 function figuresOf(
   plane: DataPlane,
   entrances: InboundPorts["entrances"],
+  certificates: () => BoundPorts["certificates"],
   { clock, softwareVersion: version, processFigures, identity }: AgentWorld,
 ) {
   return {
@@ -193,7 +197,13 @@ function figuresOf(
         served: entrances.map(({ service, handler }) => [service, handler.counter.requests.totals]),
         inFlight: plane.path.inFlight,
         process: processFigures(),
-        svids: identity?.svids(),
+        svids: [
+          ...(identity?.svids() ?? []),
+          ...Array.from(certificates() ?? [], ([path, one]) => ({
+            id: `file:${path}`,
+            expiresAtMs: one.current().expiresAtMs,
+          })),
+        ],
       }),
   };
 }

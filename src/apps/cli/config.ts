@@ -9,7 +9,7 @@ import type { Verdict } from "./verdict.ts";
 
 const COLUMNS: readonly Column<Setting>[] = [
   { title: "SETTING", text: ({ name }) => name },
-  { title: "VALUE", text: ({ value }) => value },
+  { title: "VALUE", text: ({ value, text = value }) => text },
   { title: "SOURCE", text: ({ source }) => source },
 ];
 

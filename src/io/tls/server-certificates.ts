@@ -21,15 +21,16 @@ export interface ServerCertificatePaths {
 /** A listener's certificate from files. Replaced files take effect within two seconds, unusable ones never. */
 export class CertificateFiles implements ServerCertificates {
   readonly #files: ReloadingFiles<ServerCertificate>;
-  readonly #certPath: string;
+  readonly path: string;
   readonly #clock: Clock;
   readonly #log: Log;
+  #hasExpired = false;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   /** @throws MeshError INVALID_ARGUMENT that names the file, the problem and the fix. */
   constructor(paths: ServerCertificatePaths, clock: Clock, log: Log) {
     const { cert, key, clientCa } = paths;
-    this.#certPath = cert;
+    this.path = cert;
     this.#clock = clock;
     this.#log = log;
     this.#files = new ReloadingFiles({
@@ -68,9 +69,11 @@ export class CertificateFiles implements ServerCertificates {
     const leftMs = expiresAtMs - this.#clock.wallMs();
     if (leftMs > WARN_BEFORE_MS) return;
     const nowMs = this.#clock.nowMs();
-    if (nowMs - this.#warnedAtMs < WARN_EVERY_MS) return;
+    const isNews = leftMs <= 0 && !this.#hasExpired;
+    if (nowMs - this.#warnedAtMs < WARN_EVERY_MS && !isNews) return;
+    this.#hasExpired = leftMs <= 0;
     this.#warnedAtMs = nowMs;
-    const fields = { file: this.#certPath, expires: day(new Date(expiresAtMs)) };
+    const fields = { file: this.path, expires: day(new Date(expiresAtMs)) };
     if (leftMs > 0) this.#log.warn(fields, "the certificate expires within a week; renew it");
     else this.#log.error(fields, "the certificate has expired and clients refuse it; renew it");
   }

@@ -59,6 +59,7 @@ async function aGateway(more: object = {}) {
     );
   return {
     ...{ plane, identity, ca, certificates, http, https, secure },
+    admin: gateway.adminAddress,
     plain: (asked: Asked) =>
       ask({ port: http }, { ...asked, headers: { host: HOST, ...asked.headers } }),
     async http2(path: string, headers = {}) {
@@ -184,3 +185,12 @@ test("the command starts, and names what is missing", async () => {
     .toContain("there is no Route default/edge");
   expect((await fetch(url)).status).toBe(404);
 }, 60_000);
+
+test("its metrics say when each of its certificates ends", async () => {
+  const { admin, certificates } = await aGateway();
+  const metrics = await (await fetch(`http://${admin}/metrics`)).text();
+  for (const { cert } of certificates)
+    expect(metrics).toContain(
+      `weir_agent_certificate_expiry_timestamp_seconds{id="file:${cert}"} `,
+    );
+});

@@ -3,6 +3,7 @@ import type { Port, Protocol } from "../../../src/core/model/instance.ts";
 import type { AgentSummary } from "../../../src/ports/control-plane-api.ts";
 import type { anInstance } from "../builders.ts";
 import { agent, agents, type Change, type Fault, localInstance, orders } from "./changes.ts";
+import { WALL_MS } from "./facts.ts";
 
 const GRPC = { id: "py", softwareVersion: "gRPC Go 1" };
 
@@ -225,6 +226,12 @@ export const AGENTS_FAULTS: readonly Fault[] = [
     }),
     says: /magic/,
     mends: /policy: least_request/,
+  },
+  {
+    id: "agent-certificate-expires",
+    change: agent({ certificates: [{ file: "shop.crt", expiresAtMs: WALL_MS + 86_400_000 }] }),
+    says: /It expires at/,
+    mends: /replace the file/,
   },
   {
     id: "retries-refused",

@@ -35,6 +35,8 @@ export const ALARM_FAULTS: readonly Fault[] = [
     mends: /weir endpoints/,
   },
   ...[
+    "service-refused",
+    "service-abandoned",
     "ca-expires-soon",
     "token-expires-soon",
     "certificate-not-renewed",

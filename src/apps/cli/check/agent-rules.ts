@@ -1,5 +1,6 @@
 import { formatDuration } from "../../../core/model/duration-text.ts";
 import { portOf } from "../../../core/model/host-port.ts";
+import { day } from "../../../diagnosis/certificate-rules.ts";
 import { type Found, onlyIf } from "../../../diagnosis/rule.ts";
 import type { AgentPages, CheckRule, LocalAgentFacts } from "./facts.ts";
 
@@ -8,6 +9,8 @@ const MIN_REFUSED = 10;
 
 /** Above one in ten, the budget is exhausted permanently and not only during spikes. */
 const REFUSED_SHARE = 0.1;
+
+const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
 function ofAgent(
   find: (pages: AgentPages, agent: LocalAgentFacts) => readonly Found[],
@@ -153,6 +156,22 @@ export const AGENT_RULES: readonly CheckRule[] = [
           fix: `services: [{ name: ${service}, policy: least_request }]    # in the agent's settings; or update the agent`,
         })),
     ),
+  },
+  {
+    id: "agent-certificate-expires",
+    severity: "warning",
+    title:
+      "The certificate of a gateway's or an agent's port expires within 14 days (error: has expired)",
+    why: "Clients refuse an expired certificate, so all their requests fail.",
+    find: ({ agent, wallMs }) =>
+      agent?.pages?.certificates
+        .filter(({ expiresAtMs }) => expiresAtMs - wallMs < EXPIRY_WARNING_MS)
+        .map(({ file, expiresAtMs }) => ({
+          subject: file,
+          what: `It ${expiresAtMs > wallMs ? "expires" : "expired"} at ${day(expiresAtMs)} UTC.`,
+          fix: "certbot renew    # or replace the file and its key in another way; the program reads them by itself",
+          ...(expiresAtMs <= wallMs && { severity: "error" as const }),
+        })),
   },
   {
     id: "retries-refused",

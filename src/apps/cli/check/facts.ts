@@ -113,6 +113,8 @@ export interface AgentPages {
   }[];
   /** The port for requests of applications, and what answers there; `undefined` when the port is not known. */
   readonly listener: { readonly address: string; readonly port: PortAnswer } | undefined;
+  /** Of its ports. */
+  readonly certificates: readonly { readonly file: string; readonly expiresAtMs: number }[];
   readonly retries: readonly {
     readonly service: string;
     readonly made: number;

@@ -73,6 +73,7 @@ async function gatherPages(
     services: (endpoints?.services ?? []).map((service) => ({ ...service, ageMs: service.ageMs })),
     instances: instances?.instances ?? [],
     listener: await listenerOf(probe, address, listen),
+    certificates: certificatesOf(metrics?.body ?? ""),
     retries: retriesOf(metrics?.body ?? ""),
   };
 }
@@ -107,6 +108,14 @@ function parse<T>(page: { status: number; body: string }, schema: z.ZodType<T>):
   } catch {
     return undefined;
   }
+}
+
+function certificatesOf(metrics: string): AgentPages["certificates"] {
+  const sample = /^weir_agent_certificate_expiry_timestamp_seconds\{id="file:(.*)"\} (\S+)$/gm;
+  return Array.from(metrics.matchAll(sample), ([, file = "", seconds]) => ({
+    file,
+    expiresAtMs: Number(seconds) * 1_000,
+  }));
 }
 
 /** Counts by service, from the agent's Prometheus metrics. */

@@ -1,4 +1,5 @@
 import type { SettingSource } from "../../../config/parse-settings.ts";
+import { misspeltVariables } from "../../../config/parse-settings.ts";
 import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import type { AgentConfig } from "../../agent/config.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
@@ -257,7 +258,9 @@ function configured(
   env: CliContext["env"],
   start: Configured["start"],
 ): Configured {
-  return { settings: [...sources.map(settingOf), ...tokenOf(env)], start };
+  const names = sources.map(({ name }) => name);
+  const warnings = misspeltVariables(env, names);
+  return { settings: [...sources.map(settingOf), ...tokenOf(env)], warnings, start };
 }
 
 /** The token is a secret: `weir config` shows that it is set, but never its value. */
@@ -266,9 +269,9 @@ function tokenOf(env: CliContext["env"]): Setting[] {
   return isSet ? [{ name: "token", value: "(set, not shown)", source: "WEIR_TOKEN" }] : [];
 }
 
-function settingOf({ name, value, source }: SettingSource): Setting {
+function settingOf({ name, value, source, ...rest }: SettingSource): Setting {
   const text = typeof value === "string" ? value : (JSON.stringify(value) ?? "");
-  return { name, value: text, source };
+  return { name, value: text, source, ...rest };
 }
 
 /** @throws MeshError INVALID_ARGUMENT that names the file. */

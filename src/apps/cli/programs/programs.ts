@@ -18,6 +18,8 @@ export type Flags = Readonly<Record<string, string | boolean | readonly string[]
 export interface Setting {
   readonly name: string;
   readonly value: string;
+  /** For people, where it differs. */
+  readonly text?: string;
   /** For example `flag`, `WEIR_LISTEN`, `agent.yaml` or `default`. */
   readonly source: string;
 }
@@ -25,6 +27,8 @@ export interface Setting {
 /** A program with valid settings, ready to start. */
 export interface Configured {
   readonly settings: readonly Setting[];
+  /** About settings that have no effect. */
+  readonly warnings?: readonly string[];
   /** Default: `STOP_SIGNALS`. */
   readonly stopSignals?: readonly StopSignal[];
   /** @param stopped resolves at a stop signal, for a start that waits. */
@@ -123,7 +127,9 @@ export async function readSettings(
   configure: () => Promise<Configured>,
 ): Promise<Configured | undefined> {
   try {
-    return await configure();
+    const configured = await configure();
+    for (const warning of configured.warnings ?? []) terminal.say(`weir: ${printable(warning)}`);
+    return configured;
   } catch (error) {
     terminal.say(`weir: ${problemsOf(error)}`);
     verdict.exitCode = EXIT.config;

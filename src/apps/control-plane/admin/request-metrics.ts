@@ -12,7 +12,10 @@ export function requestMetrics(text: MetricsText, book: RequestBook): void {
   text.counter(
     "weir_requests_total",
     "Requests by service and outcome, each once whatever its attempts.",
-    services.flatMap(([service, { outcomes }]) => byOutcome({ service }, outcomes)),
+    services.flatMap(([service, { outcomes }]) => {
+      const labels = { service };
+      return byOutcome(labels, outcomes);
+    }),
   );
   text.counter(
     "weir_requests_refused_total",

@@ -21,9 +21,11 @@ import type { XdsSessions } from "../xds/xds-sessions.ts";
 import {
   type EndpointsOf,
   emptyBackends,
+  extendedTimeouts,
   healthyCount,
   ignoredParts,
   isTcpOnly,
+  missingPorts,
   skippedByTcp,
   unreachable,
 } from "./core/review.ts";
@@ -76,6 +78,11 @@ export function routeAccess(
         ...unreachable(rules),
         ...skippedByTcp(rules, endpointsOf),
         ...emptyBackends(rules, endpointsOf),
+        ...missingPorts(rules, endpointsOf),
+        ...extendedTimeouts(rules, (key) => {
+          const view = guard.may(caller, "list", key) ? discovery.find(key) : undefined;
+          return view && rulesOf(view).rules;
+        }),
       ];
       const more =
         warnings.length > MAX_WARNINGS ? [`${warnings.length - MAX_WARNINGS} more warnings`] : [];

@@ -96,6 +96,42 @@ export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): st
   });
 }
 
+/** Ports that backends name and that none of their instances has. */
+export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
+  const lines = backendsIn(rules).flatMap(({ backend: { service, port, name } }) => {
+    const ports = (endpointsOf(service) ?? []).flatMap((endpoint) => endpoint.ports);
+    const isMissing =
+      port !== undefined && ports.length > 0 && ports.every((one) => one.name !== port);
+    return isMissing
+      ? `no instance of the backend ${name} has the port ${port}: its requests fail`
+      : [];
+  });
+  return [...new Set(lines)];
+}
+
+/** Timeouts that a backend's own rules replace with a longer one. */
+export function extendedTimeouts(
+  rules: ServiceRules,
+  rulesOf: (service: ServiceKey) => ServiceRules | undefined,
+): string[] {
+  const lines = backendsIn(rules).flatMap(({ rule, backend: { service, subset } }) => {
+    const { timeoutMs = Number.POSITIVE_INFINITY } = rule.handling;
+    const next = service === rules.service || subset !== undefined ? undefined : rulesOf(service);
+    const longer =
+      next?.rules.filter(({ handling }) => (handling.timeoutMs ?? 0) > timeoutMs) ?? [];
+    if (longer.length === 0) return [];
+    const names = namesOf(longer.map(({ name }) => name));
+    return `the timeout of rule ${rule.name} does not hold where the Route of ${service} sets a longer one (in ${names})`;
+  });
+  return [...new Set(lines)];
+}
+
+function backendsIn({ fallback, rules }: ServiceRules): { rule: Rule; backend: Backend }[] {
+  return [fallback, ...rules].flatMap((rule) =>
+    rule.split.backends.map((backend) => ({ rule, backend })),
+  );
+}
+
 const CLIENT_NAMES: Readonly<Record<XdsClientKind, string>> = {
   envoy: "Envoy",
   "envoy-delta": "Envoy",

@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import { readRules } from "../../../../config/route-documents.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
+import { extendedTimeouts, missingPorts } from "./review.ts";
+
+function rulesOf(service: string, spec: object): ServiceRules {
+  const documents = [{ kind: "Route", spec: JSON.stringify(spec) }];
+  return readRules(serviceKey("default", service), documents) as ServiceRules;
+}
+
+test.each([
+  [
+    "10s",
+    [
+      "the timeout of rule short does not hold where the Route of default/orders sets a longer one (in own)",
+    ],
+  ],
+  ["100ms", []],
+])("a backend's own timeout of %s is named if it extends the rule's", (timeout, warnings) => {
+  const edge = rulesOf("edge", {
+    rules: [{ name: "short", timeout: "500ms", backends: [{ service: "orders" }] }],
+  });
+  const orders = rulesOf("orders", { rules: [{ name: "own", timeout }] });
+  expect(extendedTimeouts(edge, () => orders)).toEqual(warnings);
+});
+
+test("a port that no instance has is named", () => {
+  const endpoint = {
+    ports: [{ name: "main", port: 80, protocol: "http1" }],
+  } as unknown as Endpoint;
+  const warnings = (port = "") =>
+    missingPorts(rulesOf("edge", { backends: [{ service: "web", port }] }), () => [endpoint]);
+  expect(warnings("nope")).toEqual([expect.stringContaining("has the port nope")]);
+  expect(warnings("main")).toEqual([]);
+});
