@@ -6,6 +6,8 @@ export interface CheckProbe {
   certificate(address: string, trust: ProbeTrust): Promise<CertificateFacts | undefined>;
   /** Fetches an HTTP page; `undefined` without a response. */
   page(address: string, path: string): Promise<{ status: number; body: string } | undefined>;
+  /** The admin ports that the agents of this machine announce. None is contacted. */
+  announcedAgents(): Promise<readonly string[]>;
 }
 
 /** How to verify a certificate; by default with the system's CAs and the host in the address. */

@@ -6,6 +6,11 @@ export class FakeCheckProbe implements CheckProbe {
   /** By `ADDRESS/PATH`. */
   readonly pages = new Map<string, { status: number; body: string }>();
   readonly certificates = new Map<string, CertificateFacts>();
+  agents: readonly string[] = [];
+
+  async announcedAgents(): Promise<readonly string[]> {
+    return this.agents;
+  }
 
   async port(address: string): Promise<PortAnswer> {
     const kind = this.ports.get(address) ?? "closed";

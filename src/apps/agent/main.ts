@@ -4,6 +4,7 @@ import type { Reloaded } from "../../config/reload.ts";
 import { portOf } from "../../core/model/host-port.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
+import { announceAgent } from "../../io/announced-agents.ts";
 import { clientDependencies } from "../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
 import { type JoinedIdentity, joinedIdentity } from "../../io/joined-identity.ts";
@@ -225,6 +226,7 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
   if (config.tls.cert && security.certificates)
     certificates.set(config.tls.cert, security.certificates);
   agent.start(id, { ...ports, certificates });
+  const withdraw = announceAgent(ports.admin);
   let left: Promise<void> | undefined;
   const leave = (drainMs?: number): Promise<void> => {
     left ??= agent.leave(drainMs);
@@ -235,6 +237,7 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
     await Promise.all([bound.stop(STOP_GRACE_MS, IDLE_GRACE_MS), workers?.stop()]);
     await agent.stop();
     pools.destroy();
+    withdraw();
     await admin.stop();
     security.stop();
   };

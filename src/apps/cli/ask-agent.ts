@@ -41,7 +41,8 @@ export async function askAgent<T>(
   throw new MeshError("PROTOCOL_VIOLATION", message);
 }
 
-function jsonIn(body: string): unknown {
+/** `undefined` for a text that is no JSON. */
+export function jsonIn(body: string): unknown {
   try {
     return JSON.parse(body);
   } catch {

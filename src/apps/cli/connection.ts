@@ -101,11 +101,20 @@ export async function withApi<T>(
 
 /** The addresses of the control plane, from flag, variable, identity or default. @throws UsageError */
 export function serversOf(context: CliContext, options: AccessOptions): readonly string[] {
+  return namedServers(context, options) ?? [DEFAULT_SERVER];
+}
+
+/** The same without the default. @throws UsageError */
+export function namedServers(
+  context: CliContext,
+  options: AccessOptions,
+): readonly string[] | undefined {
   if (options.server !== undefined) return options.server;
   const name = context.env["WEIR_SERVER"] ? "WEIR_SERVER" : "WEIR_CONTROL_PLANE";
   const joined = name === "WEIR_SERVER" ? [] : context.joinedServers(accessOf(context, options));
   if (joined.length > 0) return joined;
-  const fromEnv = context.env[name] || DEFAULT_SERVER;
+  const fromEnv = context.env[name];
+  if (!fromEnv) return undefined;
   try {
     return parseServers(fromEnv);
   } catch {

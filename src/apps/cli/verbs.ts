@@ -16,6 +16,8 @@ export interface Verb {
   readonly name: string;
   /** Empty for a hidden verb that only completion scripts use. */
   readonly description: string;
+  /** It changes nothing, so without a named control plane it may use that of an agent on this machine. */
+  readonly findsServer?: true;
   /** Loads the verb on demand, so that it does not wait for the packages of others. */
   readonly load: () => Promise<DefineVerb>;
 }
@@ -67,36 +69,43 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
   Inspect: [
     {
       name: "services",
+      findsServer: true,
       description: "list the services of all namespaces, or of one",
       load: async () => (await import("./services.ts")).defineServices,
     },
     {
       name: "endpoints",
+      findsServer: true,
       description: "list the instances of a service as agents see them",
       load: async () => (await import("./endpoints.ts")).defineEndpoints,
     },
     {
       name: "explain",
+      findsServer: true,
       description: "show where the next request to a service goes, and why",
       load: async () => (await import("./explain.ts")).defineExplain,
     },
     {
       name: "stat",
+      findsServer: true,
       description: "show how requests go in the whole mesh, by service, instance and caller",
       load: async () => (await import("./traffic/stat.ts")).defineStat,
     },
     {
       name: "top",
+      findsServer: true,
       description: "show the requests to each endpoint as an agent sends them, every second",
       load: async () => (await import("./traffic/top.ts")).defineTop,
     },
     {
       name: "tap",
+      findsServer: true,
       description: "print the requests to a service as they pass an agent",
       load: async () => (await import("./traffic/tap.ts")).defineTap,
     },
     {
       name: "watch",
+      findsServer: true,
       description: "print endpoints as they are added (+), changed (~) and removed (-)",
       load: async () => (await import("./watch.ts")).defineWatch,
     },
@@ -107,6 +116,7 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     },
     {
       name: "agents",
+      findsServer: true,
       description: "list connected and just disconnected agents, and how up to date they are",
       load: async () => (await import("./agents.ts")).defineAgents,
     },
@@ -157,11 +167,13 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     },
     {
       name: "diff",
+      findsServer: true,
       description: "show what `weir apply` would change",
       load: async () => (await import("./resources/apply.ts")).defineDiff,
     },
     {
       name: "get",
+      findsServer: true,
       description: "list resources, or show one or its history",
       load: async () => (await import("./resources/get.ts")).defineGet,
     },
@@ -199,6 +211,7 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     },
     {
       name: "holders",
+      findsServer: true,
       description: "list the people and machines with an identity, since when, and by which token",
       load: async () => (await import("./identity/holders.ts")).defineHolders,
     },
@@ -214,16 +227,19 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     },
     {
       name: "whoami",
+      findsServer: true,
       description: "show your identity on the control plane, and its rights",
       load: async () => (await import("./rights/whoami.ts")).defineWhoami,
     },
     {
       name: "can",
+      findsServer: true,
       description: "ask whether an identity has a right on the control plane, and why",
       load: async () => (await import("./rights/can.ts")).defineCan,
     },
     {
       name: "access",
+      findsServer: true,
       description: "list the callers of services, and suggest access rules from them",
       load: async () => (await import("./access/access.ts")).defineAccess,
     },
@@ -268,6 +284,7 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     },
     {
       name: "members",
+      findsServer: true,
       description: "list the replicas of the cluster, and the state of NATS",
       load: async () => (await import("./members.ts")).defineMembers,
     },

@@ -8,7 +8,9 @@ import type {
   PortAnswer,
   ProbeTrust,
 } from "../../ports/check-probe.ts";
+import { announcedAgents } from "../announced-agents.ts";
 import { dial } from "../listener/dial.ts";
+import { systemNetwork } from "../local-network.ts";
 import { request as httpRequest } from "../node-http.ts";
 import { readTextFile } from "../text-file.ts";
 
@@ -41,7 +43,12 @@ const NOT_ABOUT_TRUST = [
 ];
 
 /** Probes over real sockets. */
-export const socketCheckProbe: CheckProbe = { port: probePort, certificate, page };
+export const socketCheckProbe: CheckProbe = {
+  port: probePort,
+  certificate,
+  page,
+  announcedAgents: () => announcedAgents(systemNetwork.has),
+};
 
 async function probePort(address: string): Promise<PortAnswer> {
   const answer = await knock(address);

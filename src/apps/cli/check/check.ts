@@ -20,6 +20,7 @@ import {
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
+import { useServerOfAgents } from "../local-agents.ts";
 import { printJson } from "../output.ts";
 import type { Verdict } from "../verdict.ts";
 import type { CheckFacts } from "./facts.ts";
@@ -38,6 +39,8 @@ const IN_KUBERNETES = { kubernetes: true };
 
 interface CheckOptions extends ConnectionOptions {
   readonly agent?: string;
+  /** No flag: the agent whose control plane is checked. */
+  readonly foundAgent?: string;
   readonly admin?: string;
   readonly natsMonitor?: readonly string[];
   readonly kubernetes?: boolean;
@@ -95,7 +98,9 @@ export function defineCheck(command: Command, context: CliContext, verdict: Verd
         .default("error"),
     )
     .action(async (options: CheckOptions) => {
-      verdict.exitCode = await check(context, options);
+      const found = await useServerOfAgents(context, options);
+      const located = found && { server: [found.server], foundAgent: found.agent };
+      verdict.exitCode = await check(context, { ...options, ...located });
     });
 }
 
@@ -172,7 +177,10 @@ async function questionOf(context: CliContext, options: CheckOptions): Promise<C
     namespace: namespaceOf(context, options) ?? "",
     adminAddress: options.admin,
     natsMonitors: options.natsMonitor ?? [],
-    agent: { address: options.agent ?? DEFAULT_AGENT, isAsked: options.agent !== undefined },
+    agent: {
+      address: options.agent ?? options.foundAgent ?? DEFAULT_AGENT,
+      isAsked: options.agent !== undefined,
+    },
   };
 }
 

@@ -12,6 +12,8 @@ export interface CheckFacts extends MeshFacts {
   readonly clock: ClockFacts | undefined;
   readonly adminPort: AdminPortFacts | undefined;
   readonly agent: LocalAgentFacts | undefined;
+  /** The admin ports of the other agents on this machine, which are not examined; none with `--agent`. */
+  readonly otherAgents?: readonly string[];
   /** Default ports on this machine that another program uses; checked where Weir does not answer. */
   readonly takenPorts: readonly TakenPort[] | undefined;
   /** Only with `--kubernetes`. */

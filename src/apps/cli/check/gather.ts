@@ -69,6 +69,7 @@ export async function gather(
     gatherControlPlane(context, question),
     gatherAgent(probe, question.agent.address, question.agent.isAsked),
   ]);
+  const announced = agent.isAsked ? [] : await probe.announcedAgents();
   const { server, failure } = plane;
   const [target, adminPort, takenPorts, natsServers] = await Promise.all([
     gatherTarget(probe, question, failure),
@@ -92,6 +93,7 @@ export async function gather(
     clonedReplicaIds: plane.clonedReplicaIds,
     sharedHolders: plane.sharedHolders,
     agent,
+    otherAgents: announced.filter((address) => address !== agent.address),
     takenPorts,
   };
 }

@@ -77,6 +77,10 @@ function lookedAt(facts: CheckFacts): string[] {
   }
   lines.push(`transport      ${target.usesTls ? "TLS" : "plaintext"}`);
   if (agent !== undefined) lines.push(`agent          ${agentLine(agent)}`);
+  if (facts.otherAgents?.length)
+    lines.push(
+      `other agents   ${facts.otherAgents.join(", ")}: not checked; name one with --agent`,
+    );
   if (facts.kubernetes !== undefined) {
     const { server: url, accounts = [] } = facts.kubernetes;
     const names = new Set(accounts.map(({ namespace, name }) => `${namespace}/${name}`));
@@ -110,6 +114,7 @@ export function reportFields(
   return {
     server: facts.target.address,
     agent: facts.agent?.pages === undefined ? null : facts.agent.address,
+    otherAgents: facts.otherAgents ?? [],
     checkedAt: new Date(facts.wallMs).toISOString(),
     findings: findings.map(({ id, severity, subject, what, why, fix }) => ({
       id,

@@ -2,6 +2,7 @@ import type { EventEmitter } from "node:events";
 import { Command, CommanderError, Option } from "commander";
 import { textWithoutSecrets } from "../../../config/without-secrets.ts";
 import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
+import { DEFAULT_SERVER } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf } from "../exit-code.ts";
 import { printable } from "../table.ts";
@@ -21,10 +22,16 @@ export async function runCli(
 ): Promise<number> {
   const verdict: Verdict = { exitCode: EXIT.ok };
   const program = newProgram(context);
+  let running: Command | undefined;
+  program.hook("preAction", (_, command) => {
+    running = command;
+  });
   try {
-    for (const { name, load } of verbsFor(args)) {
+    for (const { name, load, findsServer } of verbsFor(args)) {
       const command = program.commands.find((one) => one.name() === name);
-      if (command !== undefined) (await load())(command, context, verdict, programs);
+      if (command === undefined) continue;
+      (await load())(command, context, verdict, programs);
+      if (findsServer) command.hook("preAction", (_, action) => findServer(context, action));
     }
     addSynonyms(program);
     await program.parseAsync(args, { from: "user" });
@@ -32,8 +39,27 @@ export async function runCli(
   } catch (error) {
     if (error instanceof CommanderError) return commanderExit(context, error);
     context.terminal.say(`weir: ${inWords(error)}`);
+    if (running !== undefined) await adviseServer(context, running, error);
     return exitCodeOf(error);
   }
+}
+
+async function findServer(context: CliContext, command: Command): Promise<void> {
+  const options = command.opts();
+  if (options["server"] !== undefined || options["agent"] !== undefined) return;
+  const found = await (await import("../local-agents.ts")).useServerOfAgents(context, options);
+  if (found !== undefined) command.setOptionValue("server", [found.server]);
+}
+
+/** A command that changes something goes only to a named or the default control plane, and says where another one is. */
+async function adviseServer(context: CliContext, command: Command, error: unknown): Promise<void> {
+  const isUnreachable = error instanceof MeshError && error.code === "UNREACHABLE";
+  if (!isUnreachable || !error.message.includes(DEFAULT_SERVER)) return;
+  const found = await (await import("../local-agents.ts")).serverOfAgents(context, command.opts());
+  if (found === undefined) return;
+  context.terminal.say(
+    `the agent at ${found.agent} has another control plane; to use it, add --server ${found.server}`,
+  );
 }
 
 /** The program with the names of all verbs; their options are defined only when they are needed. */

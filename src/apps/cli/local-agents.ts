@@ -1,0 +1,63 @@
+import { z } from "zod";
+import { parseHostPort } from "../../core/model/host-port.ts";
+import type { CheckProbe } from "../../ports/check-probe.ts";
+import { DEFAULT_AGENT, jsonIn } from "./ask-agent.ts";
+import { type AccessOptions, accessOf, DEFAULT_SERVER, namedServers } from "./connection.ts";
+import type { CliContext } from "./context.ts";
+
+const ENDPOINTS = z.object({
+  controlPlane: z.object({
+    isConnected: z.boolean(),
+    address: z.string().refine((text) => parseHostPort(text) !== undefined),
+  }),
+});
+
+/** The control plane of an agent on this machine. */
+export interface FoundServer {
+  readonly server: string;
+  /** That agent's admin port. */
+  readonly agent: string;
+}
+
+/** The admin ports of this machine's agents, the default one first: an earlier release does not announce itself. */
+export async function localAgents(probe: CheckProbe): Promise<string[]> {
+  const announced = await probe.announcedAgents();
+  const others = announced.filter((address) => address !== DEFAULT_AGENT);
+  const hasDefault =
+    others.length < announced.length || (await probe.port(DEFAULT_AGENT)).kind !== "closed";
+  return hasDefault ? [DEFAULT_AGENT, ...others] : others;
+}
+
+/** @returns `undefined` when a control plane is named, or runs at the default address, or no agent knows another one */
+export async function serverOfAgents(
+  context: CliContext,
+  options: AccessOptions & { readonly agent?: string },
+): Promise<FoundServer | undefined> {
+  if (namedServers(context, options) !== undefined) return undefined;
+  // Every user of this machine can pose as an agent, and name a host that has a public certificate.
+  if (accessOf(context, options).ca === "system") return undefined;
+  const probe = await context.checkProbe();
+  if ((await probe.port(DEFAULT_SERVER)).kind !== "closed") return undefined;
+  const agents = options.agent === undefined ? await localAgents(probe) : [options.agent];
+  const states = (await Promise.all(agents.map((agent) => stateOf(probe, agent)))).flat();
+  const found = states.find(({ isConnected }) => isConnected) ?? states[0];
+  return found?.server === DEFAULT_SERVER ? undefined : found;
+}
+
+/** For a command that changes nothing: uses what `serverOfAgents` finds, and says so. */
+export async function useServerOfAgents(
+  context: CliContext,
+  options: Parameters<typeof serverOfAgents>[1],
+): Promise<FoundServer | undefined> {
+  const found = await serverOfAgents(context, options);
+  if (found !== undefined)
+    context.terminal.say(`using ${found.server}, the control plane of the agent at ${found.agent}`);
+  return found;
+}
+
+async function stateOf(probe: CheckProbe, agent: string) {
+  // No service has this name, so the page is short.
+  const page = await probe.page(agent, "/endpoints?service=-");
+  const state = ENDPOINTS.safeParse(jsonIn(page?.body ?? "")).data?.controlPlane;
+  return state ? [{ agent, server: state.address, isConnected: state.isConnected }] : [];
+}

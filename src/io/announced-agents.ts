@@ -1,0 +1,41 @@
+import { randomBytes } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { createServer } from "node:net";
+import { joinHostPort, parseHostPort, splitHostPort } from "../core/model/host-port.ts";
+import { isLoopback } from "../core/model/loopback.ts";
+
+/**
+ * An agent announces its admin port in the name of an abstract Unix socket. Like the loopback interface, such names belong to
+ * a network namespace and are visible to all its users, and the kernel removes them with their process. Source: unix(7).
+ */
+const ANNOUNCEMENT = / @weir-agent\/(\S+)\/[0-9a-f]{8}@*$/gm;
+
+/** Commands contact all at once. */
+const MAX_AGENTS = 100;
+
+const LOOPBACK_OF_ALL: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
+
+/** Does nothing except on Linux. @param admin `host:port` as bound. @returns withdraws it */
+export function announceAgent(admin: string): () => void {
+  if (process.platform !== "linux") return () => undefined;
+  const { host, port } = splitHostPort(admin);
+  const address = joinHostPort(LOOPBACK_OF_ALL[host] ?? host, port);
+  // During a takeover, two agents have one port.
+  const path = `\0weir-agent/${address}/${randomBytes(4).toString("hex")}`;
+  const server = createServer((socket) => socket.destroy());
+  // In a sandbox without Unix sockets, the agent works all the same.
+  server.on("error", () => undefined);
+  server.listen({ path, exclusive: true }).unref();
+  return () => void server.close();
+}
+
+/** Any process can make such a name, so only addresses of this machine count. @param isOwn whether it has an IP address */
+export async function announcedAgents(isOwn: (ip: string) => boolean): Promise<string[]> {
+  const table = await readFile("/proc/net/unix", "latin1").catch(() => "");
+  const addresses = Array.from(table.matchAll(ANNOUNCEMENT), ([, address = ""]) => address);
+  const own = [...new Set(addresses)].filter((address) => {
+    const { host } = parseHostPort(address) ?? {};
+    return host !== undefined && (isLoopback(address) || isOwn(host));
+  });
+  return own.sort().slice(0, MAX_AGENTS);
+}

@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import { announceAgent, announcedAgents } from "../../../src/io/announced-agents.ts";
+import { anAgent } from "../../support/agent.ts";
+import { freePort } from "../../support/free-port.ts";
+import { aControlPlaneServer } from "../../support/mesh.ts";
+
+const found = (): Promise<string[]> => announcedAgents(() => false);
+
+test.skipIf(process.platform !== "linux")("an agent is found while it runs", async () => {
+  const agent = await anAgent((await aControlPlaneServer()).address);
+  expect(await found()).toContain(agent.adminAddress);
+  await agent.stop();
+  expect(await found()).not.toContain(agent.adminAddress);
+});
+
+test.skipIf(process.platform !== "linux")("only addresses of this machine are found", async () => {
+  const port = await freePort();
+  const hosts = ["0.0.0.0", "[::]", "192.0.2.1", "192.0.2.2", "elsewhere.invalid"];
+  const withdrawals = hosts.map((host) => announceAgent(`${host}:${port}`));
+  const all = await announcedAgents((ip) => ip === "192.0.2.1");
+  for (const withdraw of withdrawals) withdraw();
+  expect(all.filter((address) => address.endsWith(`:${port}`))).toEqual(
+    ["127.0.0.1", "192.0.2.1", "[::1]"].map((host) => `${host}:${port}`),
+  );
+});
