@@ -115,6 +115,7 @@ export function helloBytes(agentId: string): Buffer {
         metricsAddress: "",
         meshMetricsAddress: "",
         gatewayRoute: "",
+        servedServices: [],
       },
     },
   });

@@ -7,9 +7,11 @@ import * as registry from "../gen/weir/v1/registry.ts";
 import { ResourceServiceService } from "../gen/weir/v1/resource.ts";
 import { RightsServiceService } from "../gen/weir/v1/rights.ts";
 import { RolloutServiceService, RouteServiceService } from "../gen/weir/v1/route.ts";
+import { TapServiceService } from "../gen/weir/v1/tap.ts";
 import { WeightServiceService } from "../gen/weir/v1/weight.ts";
 import { durationToMs } from "../io/wire/duration.ts";
 import { endpointFromWire, endpointToWire } from "../io/wire/endpoint.ts";
+import { lookFromWire } from "../io/wire/tap.ts";
 import { AGENT } from "./agents.ts";
 import { ALARMS } from "./alarms.ts";
 import { SERVICE_CALLERS } from "./callers.ts";
@@ -102,5 +104,6 @@ export const SERVICES = {
   rights: { definition: RightsServiceService, methods: {} },
   rollouts: { definition: RolloutServiceService, methods: {} },
   routes: { definition: RouteServiceService, methods: {} },
+  taps: { definition: TapServiceService, methods: { tap: { read: lookFromWire } } },
   weights: { definition: WeightServiceService, methods: {} },
 };

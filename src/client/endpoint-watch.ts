@@ -10,6 +10,7 @@ import type { LimitDemand, LimitShares } from "../core/limits/limit-spec.ts";
 import type { Endpoint } from "../core/model/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
+import type { TapAnswer, TapQuestion } from "../core/tap/tap.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { Destination } from "../ports/destination.ts";
 import type {
@@ -78,6 +79,8 @@ export interface EndpointWatchOptions extends LoopDependencies {
   /** Positions of the replicas behind the endpoints that are known already. Default: none. */
   readonly seen?: VersionVector;
   readonly onLimits?: (limits: LimitShares) => void;
+  /** Must not reject. */
+  readonly onTap?: ((question: TapQuestion) => Promise<TapAnswer>) | undefined;
   /** Called after each successful connect and each failure. */
   readonly onConnection?: ((news: ConnectionNews) => void) | undefined;
 }
@@ -219,6 +222,8 @@ export class EndpointWatch {
         events.alive();
       },
       limits: (limits) => this.#options.onLimits?.(limits),
+      tap: (question) =>
+        void this.#options.onTap?.(question).then((one) => stream.answerTap?.(one)),
       refused: (services, reason) => {
         const names = services.map((name) => serviceKey(name.namespace, name.service));
         const fields = { services: names, reason };

@@ -62,6 +62,7 @@ const IS_REPEATABLE: {
   rights: { getCaller: true, getVerdict: true, listUnidentifiedCalls: true },
   rollouts: { changeRollout: false, getRollout: true, listRollouts: true, startRollout: false },
   routes: { explainRoute: true, reviewRoute: true },
+  taps: { tap: true },
   weights: { setWeight: true },
 };
 

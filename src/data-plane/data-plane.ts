@@ -13,6 +13,7 @@ import { type ServiceKey, serviceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
 import { type PathRoute, routeTable } from "../core/routing/match.ts";
 import type { NamedService, Upstream } from "../core/routing/upstream.ts";
+import type { TapAnswer, TapQuestion } from "../core/tap/tap.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { StreamDependencies } from "../ports/client-dependencies.ts";
 import type { LastKnownGood } from "../ports/last-known-good.ts";
@@ -88,6 +89,12 @@ export interface DataPlaneOptions {
   readonly tracing?: Tracing | undefined;
   /** What local instances served since the last call. Default: it is not known. */
   readonly takeServed?: () => readonly ServiceTraffic[];
+  /** Answers the control plane's taps. Default: this program cannot be tapped. */
+  readonly taps?: {
+    /** The services of its inbound listeners. */
+    readonly served: () => readonly string[];
+    readonly answer: (question: TapQuestion) => Promise<TapAnswer>;
+  };
   /** Called after every change of a local instance's registration. */
   readonly onRegistration?: (instance: RegistrationView) => void;
   /** Called when the Watch stream was opened or lost, or could not be opened. */
@@ -198,12 +205,19 @@ export class DataPlane {
   /** Connects to the control plane. Call it once the listeners accept requests. */
   start(): void {
     const { config, id, onConnection, onRegistration, metrics, gatewayRoute = "" } = this.#options;
+    const { taps } = this.#options;
     const { clock, newId } = this.#world;
     const about = { locality: config.locality, ...metrics?.(), gatewayRoute };
     const limits = new SharedLimits(this.table, clock);
     const hello = { agentId: id(), runId: newId(), isDataPlane: true, ...about };
+    const tappable = { ...hello, taps: taps && { served: taps.served() } };
     this.#watch = (this.#world.openUplink ?? directUplink)({ table: this.table, limits }, (parts) =>
-      this.#client.watch(hello, { ...parts, seen: this.#seen, onConnection }),
+      this.#client.watch(tappable, {
+        ...parts,
+        seen: this.#seen,
+        onConnection,
+        onTap: taps?.answer,
+      }),
     );
     this.#registrations = this.#client.registrations({
       clientId: id(),

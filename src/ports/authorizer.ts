@@ -23,6 +23,7 @@ export type Verb =
   | "policy"
   | "admin"
   | "inspect"
+  | "tap"
   | "identity";
 
 /** Decides what callers may do. `service` is `"*"` for a whole namespace, `namespace` is `"*"` for all. */

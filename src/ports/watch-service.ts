@@ -3,6 +3,7 @@ import type { LimitDemand, LimitShares } from "../core/limits/limit-spec.ts";
 import type { Locality } from "../core/model/instance.ts";
 import type { MeshError } from "../core/model/mesh-error.ts";
 import type { OriginPosition } from "../core/model/version-vector.ts";
+import type { TapAnswer, TapQuestion } from "../core/tap/tap.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { Principal } from "./authorizer.ts";
 import type { ReplicaAddress } from "./destination.ts";
@@ -15,6 +16,7 @@ export interface WatchSink {
   /** Asks the agent to go elsewhere. @param moveTo the id of the replica to try first; `""` for any */
   drain(retryAfterMs: number, reason: string, moveTo: string): void;
   limits?(limits: LimitShares): void;
+  tap?(question: TapQuestion): void;
   /** Tells the agent that it gets nothing about these services. */
   refuse?(requests: readonly SubscriptionRequest[], reason: string): void;
   /** Ends the stream; without an error with status OK. */
@@ -38,6 +40,8 @@ export interface WatchHello {
   readonly meshMetricsAddress?: string;
   /** For a gateway: its first Route, as `NAMESPACE/NAME`. */
   readonly gatewayRoute?: string;
+  /** The services whose requests it receives for local instances, as `NAMESPACE/SERVICE`. */
+  readonly served?: readonly string[];
   /** Its SPIFFE ID, as the guard knows it. */
   readonly identity?: string;
   /** `host:port` that it connects from. */
@@ -62,6 +66,7 @@ export interface WatchSession {
   reportInFlight(reports: readonly InFlightReport[]): void;
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
   reportDemand(demands: readonly LimitDemand[]): void;
+  answerTap(answer: TapAnswer): void;
   /** The stream takes messages again. */
   writable(): void;
   /** The stream is gone. `isGoodbye` when the agent ended it deliberately and sends no more requests. */

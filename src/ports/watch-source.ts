@@ -2,6 +2,7 @@ import type { InFlightReport, ResourceAck, ResumeToken, Update } from "../core/d
 import type { LimitDemand, LimitShares } from "../core/limits/limit-spec.ts";
 import type { Locality } from "../core/model/instance.ts";
 import type { OriginPosition } from "../core/model/version-vector.ts";
+import type { TapAnswer, TapQuestion } from "../core/tap/tap.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { Destination, ReplicaAddress } from "./destination.ts";
 import type { StreamEnd } from "./stream-end.ts";
@@ -22,6 +23,8 @@ export interface AgentHello {
   readonly meshMetricsAddress?: string;
   /** For a gateway: its first Route, as `NAMESPACE/NAME`. */
   readonly gatewayRoute?: string;
+  /** Present when it answers taps: the services whose requests it receives for local instances. */
+  readonly taps?: { readonly served: readonly string[] } | undefined;
   /** The newest positions that it received from any replica; absent when it received none. */
   readonly seen?: readonly OriginPosition[];
 }
@@ -50,6 +53,7 @@ export interface WatchListener {
   update(update: Update): void;
   heartbeat(): void;
   limits?(limits: LimitShares): void;
+  tap?(question: TapQuestion): void;
   /** The server did not take some subscriptions; the stream continues. */
   refused?(services: readonly ServiceName[], reason: string): void;
   /** The server will end the stream soon. @param moveTo the id of the replica to try first, if it names one */
@@ -73,6 +77,7 @@ export interface WatchStream {
   reportInFlight(reports: readonly InFlightReport[]): void;
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
   reportDemand?(demands: readonly LimitDemand[]): void;
+  answerTap?(answer: TapAnswer): void;
   heartbeat(sequence: number): void;
   /** Announces that this agent sends no more requests, so that drains stop waiting for it; `end` follows. */
   goodbye(): void;

@@ -40,6 +40,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ["explain orders --agent AGENT"],
   ["stat"],
   ["stat orders"],
+  ["top --once"],
   ["top --once --agent AGENT"],
   ["agents"],
   ["agents --all-replicas"],
@@ -74,7 +75,7 @@ const COMMANDS: readonly (readonly string[])[] = [
 ];
 
 /** Commands that print a document per line until they are stopped. */
-const STREAMS = ["watch orders", "tap orders --agent AGENT"];
+const STREAMS = ["watch orders", "tap orders", "tap orders --agent AGENT"];
 
 const CHANGES: readonly (readonly [string, object])[] = [
   ["/drain", { service: "orders", instance: "orders-2" }],

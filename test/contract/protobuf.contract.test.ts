@@ -13,6 +13,7 @@ import * as registry from "../../src/gen/weir/v1/registry.ts";
 import * as resource from "../../src/gen/weir/v1/resource.ts";
 import * as rights from "../../src/gen/weir/v1/rights.ts";
 import * as route from "../../src/gen/weir/v1/route.ts";
+import * as tap from "../../src/gen/weir/v1/tap.ts";
 import * as traffic from "../../src/gen/weir/v1/traffic.ts";
 import * as types from "../../src/gen/weir/v1/types.ts";
 import * as weight from "../../src/gen/weir/v1/weight.ts";
@@ -46,6 +47,7 @@ const OURS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     ...identity,
     ...rights,
     ...route,
+    ...tap,
     ...weight,
   },
   "weir.replication.v1": replication,
@@ -60,6 +62,7 @@ const THEIRS = loadSync(
     "weir/v1/identity.proto",
     "weir/v1/rights.proto",
     "weir/v1/route.proto",
+    "weir/v1/tap.proto",
     "weir/v1/weight.proto",
     "weir/replication/v1/replication.proto",
   ],

@@ -33,6 +33,10 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
     explainRoute: ({ path }) => Promise.resolve({ steps: [], path, redirect: "" }),
     reviewRoute: () => Promise.resolve({ warnings: [], otherReplicas: [] }),
   } satisfies ControlPlaneApi["routes"];
+  /** As a server of an earlier release, unless a test replaces it. */
+  taps: ControlPlaneApi["taps"] = {
+    tap: () => Promise.reject(new MeshError("UNIMPLEMENTED", "no such call")),
+  };
   readonly backups = {} as ControlPlaneApi["backups"];
   readonly registrations: Registration[] = [];
   /** Of every registration. */

@@ -175,6 +175,7 @@ async function assembled(config: AgentConfig, start: Start) {
     prober: proberByKind(PROBERS),
     lastKnownGood: lastKnownGoodIn(config.stateDir, "--state-dir", systemClock, log, member),
     openUplink: workers?.openUplink,
+    workers,
   });
   return { agent, pools, workers };
 }

@@ -5,7 +5,11 @@ import { withoutPort } from "../../core/model/host-port.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
-import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
+import {
+  DataPlane,
+  type DataPlaneOptions,
+  type DataPlaneWorld,
+} from "../../data-plane/data-plane.ts";
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
 import { edgeOf } from "../../data-plane/request/edge-path.ts";
 import { DEFAULT_MAX_IN_FLIGHT, type RequestPath } from "../../data-plane/request/request-path.ts";
@@ -22,6 +26,7 @@ import type { AgentConfig } from "./config.ts";
 import { agentMetrics, type ProcessFigures } from "./metrics.ts";
 import { whyNotServing } from "./readiness.ts";
 import { instanceChanges, planAgentReload } from "./reload.ts";
+import { TapAnswers, type TappedWorkers } from "./tap-answers.ts";
 import { perProcess } from "./workers/settings.ts";
 
 /** What an agent needs from outside. */
@@ -31,6 +36,8 @@ export interface AgentWorld extends DataPlaneWorld, DrainWorld {
   readonly spans: SpanWriter | undefined;
   /** Takes the place of the agent's own, in a worker. */
   readonly tap?: Tap;
+  /** In the primary of an agent with workers. */
+  readonly workers?: TappedWorkers | undefined;
 }
 
 /** `host:port` each. */
@@ -97,12 +104,13 @@ export function assembleAgent(
     tracing,
   };
   const takeServed = () => inbound.flatMap((ports) => ports.takeServed());
-  const plane = new DataPlane({ ...options, takeServed }, world);
+  const taps = tapsOf(tap, world, () => ({ plane, entrances }));
+  const plane: DataPlane = new DataPlane({ ...options, takeServed, taps }, world);
   const serving = { clock, accessLog, tracing, connectTimeoutMs: config.timeouts.connect };
   const inbound: InboundPorts[] = config.instances.map(
     (local) => new InboundPorts(local, { ...serving, limitsOf: plane.limitsOf }, plane.security),
   );
-  const entrances = inbound.flatMap((ports) => ports.entrances);
+  const entrances: InboundPorts["entrances"] = inbound.flatMap((ports) => ports.entrances);
   const pages = adminPages({
     ...figuresOf(plane, entrances, () => bound.certificates, world),
     whyNotReady: () => [
@@ -145,6 +153,20 @@ export function assembleAgent(
       await plane.deregister();
     },
     stop: () => Promise.all([plane.stop(), world.spans?.stop()]).then(() => undefined),
+  };
+}
+
+/** @param parts are made after the data plane's options */
+function tapsOf(
+  tap: RequestTap,
+  { clock, workers }: AgentWorld,
+  parts: () => { readonly plane: DataPlane; readonly entrances: readonly InboundEntrance[] },
+): NonNullable<DataPlaneOptions["taps"]> {
+  const services = () => parts().plane.table.entries();
+  const answers = new TapAnswers({ clock, tap, services, workers });
+  return {
+    served: () => [...new Set(parts().entrances.map(({ service }) => service))],
+    answer: (question) => answers.answer(question),
   };
 }
 

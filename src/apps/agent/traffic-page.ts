@@ -1,13 +1,13 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
-import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
-import type { AttemptStats } from "../../data-plane/telemetry/service-stats.ts";
-import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
-import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
 import type {
   AttemptCounters,
   EndpointCounters,
   TrafficCounters,
-} from "../../ports/traffic-counters.ts";
+} from "../../core/tap/traffic-counters.ts";
+import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
+import type { AttemptStats } from "../../data-plane/telemetry/service-stats.ts";
+import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
+import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";
 
 /** `/traffic`, or `/traffic?service=NAMESPACE/NAME`: what was sent to each endpoint, and how long it took. */
 export function trafficPage(services: readonly ServiceEntry[], nowMs: number): TrafficCounters {

@@ -94,13 +94,13 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     {
       name: "top",
       findsServer: true,
-      description: "show the requests to each endpoint as an agent sends them, every second",
+      description: "show the requests to each endpoint as the agents send them, every second",
       load: async () => (await import("./traffic/top.ts")).defineTop,
     },
     {
       name: "tap",
       findsServer: true,
-      description: "print the requests to a service as they pass an agent",
+      description: "print the requests to a service as they pass the agents",
       load: async () => (await import("./traffic/tap.ts")).defineTap,
     },
     {

@@ -10,6 +10,7 @@ import { rights } from "./rights/feature.ts";
 import { rollouts } from "./rollouts/feature.ts";
 import { routes } from "./routes/feature.ts";
 import { serviceAccess } from "./service-access/feature.ts";
+import { taps } from "./taps/feature.ts";
 import { weights } from "./weights/feature.ts";
 import { xds } from "./xds/feature.ts";
 
@@ -40,6 +41,7 @@ const FEATURES = {
   xds,
   backups,
   gateways,
+  taps,
 } satisfies Record<string, Feature>;
 
 export const RESOURCE_KINDS: readonly ResourceKind[] = Object.values<Feature>(FEATURES).flatMap(

@@ -12,6 +12,7 @@ export const REPLICA_FEATURES = {
   limits: "the limits of rate and concurrency",
   "route-backends": "a Route with `managedBy`, or with a backend's `port` or `status`",
   "counted-guards": "the protection of Access, BackendTls and Rights from clients of NATS",
+  tap: "tapping the agents of all replicas, and a grant of `tap`",
 } as const;
 
 export type ReplicaCapability = keyof typeof REPLICA_FEATURES;
@@ -24,6 +25,7 @@ export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly Re
  * `limits`: it applies the kind `Limits`.
  * `routes`: it applies the kinds `Route` and `Rollout`.
  * `route-backends`: it reads `managedBy` in a `Route`, and a backend's `port` and `status`.
+ * `tap`, which only `weir agent` and `weir gateway` add: it answers the questions of taps.
  */
 export const AGENT_CAPABILITIES: readonly string[] = [
   "format-guard",

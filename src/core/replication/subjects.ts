@@ -17,6 +17,7 @@ export const ONLY_SHARD = "0";
  * `delta`: batches of changes. `hb`: heartbeats. `pull`: requests for an origin's records. `ctl`: goodbyes.
  * `call`: requests that only the addressed replica can answer. `traffic`: what agents see of their requests.
  * `limits`: the demand for shared rates. `gateways`: the names of those that are connected.
+ * `tap`: looks at the agents of the addressed replica.
  * `consul`: TTL reports for the replica that runs the check.
  * `resources`: digests of the resources in force.
  * `alarms`: problems that only one replica sees, and what people were told. `weights`: the factors of `weights: auto`.
@@ -33,6 +34,7 @@ export type SubjectKind =
   | "consul"
   | "gateways"
   | "limits"
+  | "tap"
   | "weights";
 
 const SUBJECT = /^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$/;

@@ -1,8 +1,14 @@
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import { withoutQuery } from "../../core/routing/request-target.ts";
+import { TAP_ENDS_AFTER_MS } from "../../core/tap/tap.ts";
+import {
+  detailsOf,
+  type TappedDetails,
+  type TappedRequest,
+  type TappedRequests,
+} from "../../core/tap/tapped-requests.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { TappedRequest, TappedRequests } from "../../ports/tapped-requests.ts";
 import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
 
 /** Failed requests, and as many others, that are kept between two looks: more than a person reads in that time. */
@@ -10,9 +16,6 @@ const MAX_KEPT = 100;
 
 /** Longer paths are cut off, so that an answer stays below half a megabyte. */
 const MAX_PATH_LENGTH = 2_000;
-
-/** Programs look twice a second; one that was silent for this long has ended. */
-const FORGET_AFTER_MS = 5_000;
 
 /** Each costs a comparison a request. */
 const MAX_WATCHED = 20;
@@ -67,7 +70,7 @@ export class RequestTap {
   #forgetSilent(): void {
     const nowMs = this.#clock.nowMs();
     for (const [key, { lookedAtMs }] of this.#watched) {
-      if (nowMs - lookedAtMs > FORGET_AFTER_MS) this.#watched.delete(key);
+      if (nowMs - lookedAtMs > TAP_ENDS_AFTER_MS) this.#watched.delete(key);
     }
   }
 }
@@ -112,7 +115,11 @@ interface Numbered {
   readonly request: TappedRequest;
 }
 
-function tappedRequest(entry: AccessRecord, isFailed: boolean, atMs: number): TappedRequest {
+function tappedRequest(
+  entry: AccessRecord & TappedDetails,
+  isFailed: boolean,
+  atMs: number,
+): TappedRequest {
   const { isInbound, method, endpoint = "", status, durationMs, attempts } = entry;
   return {
     atMs,
@@ -125,5 +132,6 @@ function tappedRequest(entry: AccessRecord, isFailed: boolean, atMs: number): Ta
     attempts,
     flags: flagsOf(entry),
     isFailed,
+    ...detailsOf(entry),
   };
 }

@@ -67,6 +67,29 @@ test("metrics, traffic, tap and a reload cover both processes, which are one age
   expect(await agent.end()).toBe(0);
 }, 180_000);
 
+test("a tap through the control plane covers both processes", async () => {
+  const mesh = await aRoutedMesh();
+  await mesh.instance("v1");
+  const { metric, answers } = await twoWorkers(mesh.address);
+  await answers();
+  const wish = { tapId: "t", namespace: "", service: "orders", agentId: "", onlyFailed: false };
+  const look = () => mesh.api.taps.tap({ ...wish, counts: false });
+  await look();
+  // Its answer shows that the worker has heard of the tap.
+  await metric("weir_agent_workers");
+  const sent = answers();
+  let count = 0;
+  await waitUntil("all requests are tapped", PATIENCE_MS, async () => {
+    count += (await look()).requests.length;
+    return count === MANY;
+  });
+  await sent;
+  const { services } = await mesh.api.taps.tap({ ...wish, counts: true });
+  expect(services).toMatchObject([
+    { service: "default/orders", begun: 0, endpoints: [{ id: "v1" }] },
+  ]);
+}, 180_000);
+
 test("a drain is SAFE only when the worker has it too, and has completed its requests", async () => {
   const mesh = await aRoutedMesh();
   const held: ServerResponse[] = [];

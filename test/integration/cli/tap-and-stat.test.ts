@@ -1,7 +1,10 @@
+import { get } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { anAgent } from "../../support/agent.ts";
 import { ask } from "../../support/http-client.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh.ts";
+import { aRoutedMesh, askHttp1 } from "../../support/routed-mesh.ts";
+import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
 
 function weir(...args: string[]): WeirProcess {
@@ -47,4 +50,61 @@ test("tap prints requests on both sides of the mesh, and stat shows their figure
   });
   expect(seen.requestsPerSecond).toBeGreaterThan(0);
   expect(seen.successRate).toBeLessThan(1);
+});
+
+test("tap and top cover all agents through the control plane, from an agent's first request on", async () => {
+  const mesh = await aRoutedMesh();
+  await mesh.instance("o-1");
+  const web = await anAgent(mesh.address, "subscribe: [orders]", { id: "web" });
+  const batch = await anAgent(mesh.address, "", { id: "batch" });
+  await expect.poll(() => web.readiness().isReady && batch.isConnected()).toBe(true);
+
+  const tap = weir("tap", "orders", "--server", mesh.address);
+  await tap.line(/requests to default\/orders that pass the agent web:/);
+  await askHttp1(web.listenAddress, "/well?token=secret");
+  await tap.line(/^\S+ out GET \/well o-1 200 [\d.]+ms via web$/m);
+  mesh.statuses.push(500);
+  await askHttp1(batch.listenAddress, "/first");
+  await tap.line(/^\S+ out GET \/first o-1 500 [\d.]+ms via batch$/m);
+  expect(await tap.end("SIGINT")).toBe(130);
+
+  // Each agent holds one request.
+  mesh.statuses.push(0, 0);
+  const stopped = new AbortController();
+  onTestFinished(() => stopped.abort());
+  for (const { listenAddress } of [web, batch])
+    get(`http://${listenAddress}`, { headers: { host: "orders.weir" }, signal: stopped.signal }).on(
+      "error",
+      () => undefined,
+    );
+  await expect.poll(() => mesh.seen.length).toBe(4);
+  const top = async (...flags: string[]) => {
+    const running = weir("top", "--server", mesh.address, "-o", "json", ...flags);
+    expect(await running.exited, running.stderr).toBe(0);
+    return JSON.parse(running.stdout);
+  };
+  expect(await Promise.all([top(), top("orders", "--agent-id", "batch")])).toMatchObject([
+    { services: [{ inFlight: 2, endpoints: [{ id: "o-1", inFlight: 2 }] }], gaps: [] },
+    { services: [{ inFlight: 1 }], agentIds: ["batch"] },
+  ]);
+});
+
+test("a reader taps only the services of a grant", async () => {
+  const cluster = await secureCluster();
+  const { taps } = apiAt(cluster.address, { member: await cluster.member("reader", "ci") });
+  const wish = { tapId: "t", agentId: "", service: "", onlyFailed: false, counts: true };
+  const look = (namespace: string) =>
+    taps.tap({ ...wish, namespace }).then(
+      () => "allowed",
+      ({ code }) => code,
+    );
+  expect(await look("shop")).toBe("PERMISSION_DENIED");
+  const spec = JSON.stringify({ grants: [{ to: ["reader/ci"], verbs: ["tap"], on: ["shop/*"] }] });
+  const name = { kind: "Rights", namespace: "default", name: "taps" };
+  const resources = [{ name, spec, etag: "", revision: 0n, changedAt: undefined, changedBy: "" }];
+  await cluster
+    .api()
+    .resources.applyResources({ resources, validateOnly: false, requestId: "", sources: [] });
+  await expect.poll(() => look("shop")).toBe("allowed");
+  expect([await look("bank"), await look("")]).toEqual(Array(2).fill("PERMISSION_DENIED"));
 });

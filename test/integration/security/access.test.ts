@@ -74,6 +74,7 @@ function clientOf(path: string): { readonly client: Client; readonly method: str
     "resource",
     "backup",
     "route",
+    "tap",
     "weight",
   ].map((name) => `weir/v1/${name}.proto`);
   files.push("envoy/service/discovery/v3/ads.proto", "envoy/service/load_stats/v3/lrs.proto");

@@ -1,8 +1,7 @@
+import { TAP_ENDS_AFTER_MS } from "../../../core/tap/tap.ts";
 import type { AccessRecord } from "../../../data-plane/telemetry/access-record.ts";
 import type { Clock } from "../../../ports/clock.ts";
 
-/** `weir tap` looks twice a second. */
-const OPEN_MS = 5_000;
 const BATCH_MS = 100;
 
 /** Sends a worker's requests to the primary's tap, while a program looks at their service. */
@@ -25,7 +24,7 @@ export class ForwardedTap {
     this.#services.get(service)?.();
     this.#services.set(
       service,
-      this.#clock.after(OPEN_MS, () => this.#services.delete(service)),
+      this.#clock.after(TAP_ENDS_AFTER_MS, () => this.#services.delete(service)),
     );
   }
 

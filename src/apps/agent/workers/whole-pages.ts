@@ -1,11 +1,11 @@
 import { MetricsText } from "../../../core/model/metrics-text.ts";
+import { addedTo } from "../../../core/tap/counter-sums.ts";
+import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import type { AccessRecord } from "../../../data-plane/telemetry/access-record.ts";
 import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
 import type { AdminRoutes, PlainRoutes } from "../../../ports/admin-http.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import type { TrafficCounters } from "../../../ports/traffic-counters.ts";
 import { mergedMetrics } from "./core/merged-metrics.ts";
-import { mergedTraffic } from "./merged-traffic.ts";
 import type { ToPrimary, WorkerProcess } from "./ports/messages.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 
@@ -40,19 +40,27 @@ export class WholePages<Settings> {
         for (const [worker, text] of theirs) this.#lastMetrics.set(worker, text);
         return { ...answer, body };
       },
-      "/traffic": async (request) => {
-        const theirs = await this.#ask<TrafficCounters>(pool(), "/traffic");
-        return {
-          status: 200,
-          body: mergedTraffic(page(request).body as TrafficCounters, [...theirs.values()]),
-        };
-      },
+      "/traffic": async (request) => ({
+        status: 200,
+        body: await this.counters(pool(), () => page(request).body as TrafficCounters),
+      }),
       "/tap": (request) => {
         const answer = page(request);
         pool()?.broadcast({ type: "tap", service: request.query.get("service") ?? "" });
         return answer;
       },
     };
+  }
+
+  /** The primary knows every service and endpoint that a worker knows. */
+  async counters(
+    pool: WorkerPool<Settings> | undefined,
+    own: () => TrafficCounters,
+  ): Promise<TrafficCounters> {
+    const theirs = await this.#ask<TrafficCounters>(pool, "/traffic");
+    const primary = own();
+    const more = [...theirs.values()].flatMap(({ services }) => services);
+    return { ...primary, services: addedTo(primary.services, more) };
   }
 
   /** @param message `undefined` when the worker has ended */

@@ -1,3 +1,4 @@
+import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
 import type { OpenUplink } from "../../../data-plane/uplink.ts";
 import type { AdminRoutes, PlainRoutes } from "../../../ports/admin-http.ts";
@@ -5,6 +6,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { AgentConfig } from "../config.ts";
+import type { TappedWorkers } from "../tap-answers.ts";
 import type { Credentials, StartWorker } from "./ports/messages.ts";
 import type { WorkerSettings } from "./settings.ts";
 import { SharedWatch } from "./shared-watch.ts";
@@ -19,7 +21,7 @@ export interface WorkersOptions extends Omit<WorkerSettings, "config"> {
 }
 
 /** The primary's side of `--workers`. README.md has the design. */
-export class Workers {
+export class Workers implements TappedWorkers {
   readonly #options: WorkersOptions;
   readonly #watch = new SharedWatch();
   #pages: WholePages<WorkerSettings> | undefined;
@@ -37,6 +39,14 @@ export class Workers {
   pages(own: PlainRoutes, tap: RequestTap): AdminRoutes {
     this.#pages = new WholePages(tap);
     return this.#pages.routes(own, () => this.#pool);
+  }
+
+  openTap(service: string): void {
+    this.#pool?.broadcast({ type: "tap", service });
+  }
+
+  async counters(own: () => TrafficCounters): Promise<TrafficCounters> {
+    return (await this.#pages?.counters(this.#pool, own)) ?? own();
   }
 
   /** @param config gives the settings in force, with the ports as bound. @throws MeshError */

@@ -15,7 +15,7 @@ export function defineCan(command: Command, context: CliContext, verdict: Verdic
   withConnection(command)
     .argument(
       "<verb>",
-      "watch, list, inspect, register, deregister, drain, policy, admin or identity",
+      "watch, list, inspect, tap, register, deregister, drain, policy, admin or identity",
     )
     .argument("[target]", "a service, NAMESPACE/SERVICE or NAMESPACE/*; all when left out")
     .option("--as <identity>", "ask for another identity, such as service/shop/orders or reader/ci")

@@ -1,6 +1,10 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/fake-cli.ts";
-import type { TappedRequest, TappedRequests } from "../../../ports/tapped-requests.ts";
+import { FakeControlPlaneApi } from "../../../../test/support/fake-control-plane-api.ts";
+import { aTappedRequest } from "../../../../test/support/tapped.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { NOTHING_TAPPED, type TapLook } from "../../../core/tap/tap.ts";
+import type { TappedRequest, TappedRequests } from "../../../core/tap/tapped-requests.ts";
 
 let cli: FakeCli;
 
@@ -8,18 +12,7 @@ beforeEach(() => {
   cli = new FakeCli();
 });
 
-const WELL: TappedRequest = {
-  atMs: 1_700_000_000_123,
-  direction: "out",
-  method: "GET",
-  path: "/a",
-  endpoint: "o-1",
-  status: 200,
-  durationMs: 1.23,
-  attempts: 1,
-  flags: "",
-  isFailed: false,
-};
+const WELL = aTappedRequest();
 
 const FAILED: TappedRequest = {
   ...WELL,
@@ -49,7 +42,7 @@ const NOTHING: TappedRequests = { sequence: 7, leftOut: 0, requests: [] };
 test("prints each request as it passes, until Ctrl-C", async () => {
   const page = { sequence: 12, leftOut: 3, requests: [WELL, FAILED] };
   const asked = answer(NOTHING, page, { ...NOTHING, sequence: 12 });
-  expect(await cli.runToEnd("tap shop/orders")).toBe(130);
+  expect(await cli.runToEnd("tap shop/orders --agent 127.0.0.1:15000")).toBe(130);
   expect(asked).toEqual([
     "/tap?service=shop%2Forders",
     "/tap?service=shop%2Forders&after=7",
@@ -80,6 +73,102 @@ test("programs get an object a line, and may ask for failed requests only", asyn
 
 test("an agent that does not know the service ends it with 3", async () => {
   cli.agentAnswer = () => ({ status: 404, body: "this agent knows no service default/x" });
-  expect(await cli.runToEnd("tap x")).toBe(3);
+  expect(await cli.runToEnd("tap x --agent 127.0.0.1:15000")).toBe(3);
   expect(cli.said).toContain("knows no service");
+});
+
+/** The same for a control plane. */
+function answerLooks(
+  api: FakeControlPlaneApi,
+  ...looks: (Partial<TapLook> | MeshError)[]
+): object[] {
+  const asked: object[] = [];
+  api.taps = {
+    async tap(wish) {
+      const look = looks[asked.push(wish) - 1];
+      if (asked.length === looks.length) cli.press("SIGINT");
+      if (look instanceof MeshError) throw look;
+      return { ...NOTHING_TAPPED, agentIds: ["a"], gaps: [], ...look };
+    },
+  };
+  return asked;
+}
+
+const SEEN = { requests: [{ ...WELL, agent: "a" }] };
+const LINE = "2023-11-14T22:13:20.123Z out GET /a o-1 200 1.2ms via";
+
+test("through the control plane, each line names its agent, and each change is said once", async () => {
+  const gaps = [{ agentId: "b", replicaId: "r", message: "agent b\u001b[2J does not answer" }];
+  const all = { agentIds: ["b", "a"] };
+  const asked = answerLooks(cli.api, all, { ...SEEN, gaps }, { gaps }, all, {});
+  expect(await cli.runToEnd("tap orders --failed")).toBe(130);
+  const wish = { tapId: "process-1", namespace: "default", service: "orders", agentId: "" };
+  expect(asked).toEqual(Array(5).fill({ ...wish, onlyFailed: true, counts: false }));
+  expect(cli.out).toBe(`${LINE} a\n`);
+  expect(cli.said.trimEnd().split("\n")).toEqual([
+    "requests to default/orders that pass 2 agents (a, b):",
+    "agent b?[2J does not answer",
+    "now tapping the agent b",
+    "no longer tapping the agent b",
+  ]);
+});
+
+test("it outlasts a restart of the control plane, but not the loss of its right", async () => {
+  const away = new MeshError("UNREACHABLE", "it is away");
+  const denied = new MeshError("PERMISSION_DENIED", "you lack the right tap");
+  answerLooks(cli.api, {}, away, away, SEEN, denied, {});
+  expect(await cli.runToEnd("tap orders")).toBe(5);
+  expect(cli.out).toBe(`${LINE} a\n`);
+  expect(cli.said.match(/nothing can be seen, trying again: it is away/g)).toHaveLength(1);
+});
+
+test("a command that was suspended says that it missed requests", async () => {
+  answerLooks(cli.api, {}, {});
+  await cli.runToEnd("tap orders", () => cli.clock.advance(60_000));
+  expect(cli.said).toMatch(/requests of the last \S+.* may be missing/);
+});
+
+test("a replica of an earlier release is passed over", async () => {
+  const upgraded = new FakeControlPlaneApi();
+  cli.others.set("new:7400", upgraded);
+  answerLooks(upgraded, {}, SEEN);
+  expect(await cli.runToEnd("tap orders --server old:7400,new:7400")).toBe(130);
+  expect(cli.out).toBe(`${LINE} a\n`);
+});
+
+test("where the control plane cannot tap, the agents of this machine are asked, without the token", async () => {
+  cli.probe.agents = ["127.0.0.1:40000"];
+  cli.env["WEIR_TOKEN"] = "secret";
+  answer(NOTHING, { ...NOTHING, requests: [WELL] });
+  expect(await cli.runToEnd("tap orders")).toBe(130);
+  expect(cli.out).toBe(`${LINE} 127.0.0.1:40000\n`);
+  expect(cli.said).toContain(
+    "only the agents of this machine are shown: the control plane is of an",
+  );
+  expect(cli.access.token).toBeUndefined();
+});
+
+test.each([
+  ["tap orders", 1, "is of an earlier release, and cannot tap"],
+  ["tap shop/", 2, "name a service"],
+  ["tap orders --agent a:1 --agent-id a", 2, "cannot be used with"],
+])("`%s` ends with %i", async (line, exit, text) => {
+  expect(await cli.runToEnd(line)).toBe(exit);
+  expect(cli.said).toContain(text);
+});
+
+test("an id that no agent has ends it with 3", async () => {
+  answerLooks(cli.api, { agentIds: [] }, {});
+  expect(await cli.runToEnd("tap orders --agent-id x")).toBe(3);
+  expect(cli.said).toContain("no agent with the id x calls or serves default/orders");
+});
+
+test.each([
+  [{ outcome: "success" }, "1.2ms\n"],
+  [{ outcome: "server_error", grpcCode: "INTERNAL" }, "1.2ms (INTERNAL, server error)\n"],
+  [{ outcome: "refused", refusedBy: "limit:carts" }, "1.2ms (refused by limit:carts)\n"],
+])("a line shows %o", async (details, end) => {
+  answer(NOTHING, { ...NOTHING, requests: [{ ...WELL, ...details }] });
+  await cli.runToEnd("tap orders --agent 127.0.0.1:15000");
+  expect(cli.out.slice(-end.length)).toBe(end);
 });

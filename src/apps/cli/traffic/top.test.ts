@@ -1,6 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/fake-cli.ts";
-import type { TrafficCounters } from "../../../ports/traffic-counters.ts";
+import { aTappedService } from "../../../../test/support/tapped.ts";
+import { NOTHING_TAPPED } from "../../../core/tap/tap.ts";
+import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 
 let cli: FakeCli;
 
@@ -47,7 +49,7 @@ const TABLE = [
 
 test("without a terminal one table is printed, of the next second", async () => {
   const asked = answerEachSecond();
-  expect(await cli.runToEnd("top orders")).toBe(0);
+  expect(await cli.runToEnd("top orders --agent 127.0.0.1:15000")).toBe(0);
   expect(cli.out.trimEnd().split("\n")).toEqual(TABLE);
   expect(asked).toEqual(Array(2).fill("/traffic?service=default%2Forders"));
   expect(cli.connected).toEqual(["127.0.0.1:15000", "127.0.0.1:15000"]);
@@ -56,7 +58,7 @@ test("without a terminal one table is printed, of the next second", async () => 
 test.each(["top --once", "top -o json"])("`%s` ends in a terminal, too", async (line) => {
   cli.terminalSize = { rows: 24, columns: 80 };
   answerEachSecond();
-  expect(await cli.runToEnd(line)).toBe(0);
+  expect(await cli.runToEnd(`${line} --agent 127.0.0.1:15000`)).toBe(0);
   expect(cli.out).toContain("default/orders");
   expect(cli.out).not.toContain("\u001b");
 });
@@ -65,7 +67,7 @@ test("in a terminal the table is replaced each second, fits, and stays after Ctr
   cli.terminalSize = { rows: 4, columns: 40 };
   answerEachSecond();
   let seconds = 0;
-  const exit = await cli.runToEnd("top", () => {
+  const exit = await cli.runToEnd("top --agent 127.0.0.1:15000", () => {
     if (++seconds === 4) cli.press("SIGINT");
   });
   expect(exit).toBe(130);
@@ -81,11 +83,41 @@ test("an agent without services says so", async () => {
     atMs += 1_000;
     return { status: 200, body: JSON.stringify({ ...countersAt(0), atMs, services }) };
   };
-  expect(await cli.runToEnd("top")).toBe(0);
+  expect(await cli.runToEnd("top --agent 127.0.0.1:15000")).toBe(0);
   expect(cli.said).toContain("knows no service yet");
 });
 
 test("an agent that does not know the service ends it with 3", async () => {
   cli.agentAnswer = () => ({ status: 404, body: "this agent knows no service default/x" });
-  expect(await cli.run("top x")).toBe(3);
+  expect(await cli.run("top x --agent 127.0.0.1:15000")).toBe(3);
+});
+
+test("through the control plane it shows the sums, and what is missing from them", async () => {
+  const gaps = [{ agentId: "c", replicaId: "r", message: "agent c does not answer" }];
+  const services = [aTappedService({ "o-1": 10, "o-2": 5 })];
+  const asked: object[] = [];
+  cli.api.taps = {
+    async tap(wish) {
+      asked.push(wish);
+      return { ...NOTHING_TAPPED, services, agentIds: ["a", "b"], gaps };
+    },
+  };
+  expect(await cli.runToEnd("top -o json")).toBe(0);
+  expect(asked).toMatchObject([{ namespace: "", service: "", counts: true }]);
+  expect(JSON.parse(cli.out)).toMatchObject({
+    services: [
+      { requestsPerSecond: 15, successRate: 1, endpoints: [{ id: "o-1" }, { id: "o-2" }] },
+    ],
+    agentIds: ["a", "b"],
+    gaps,
+  });
+  expect(cli.said).toBe("agent c does not answer\n");
+});
+
+test("with a control plane of an earlier release, it shows the agent at the default port", async () => {
+  cli.probe.ports.set("127.0.0.1:15000", "http1");
+  answerEachSecond();
+  expect(await cli.runToEnd("top orders")).toBe(0);
+  expect(cli.out.trimEnd().split("\n")).toEqual(TABLE);
+  expect(cli.said).toContain("only the agents of this machine are shown");
 });

@@ -1,6 +1,11 @@
 import { expect, test } from "vitest";
-import type { EndpointCounters, TrafficCounters } from "../../../ports/traffic-counters.ts";
-import { trafficBetween } from "./traffic-rates.ts";
+import { countedBetween } from "../../../core/tap/counter-sums.ts";
+import type { EndpointCounters, TrafficCounters } from "../../../core/tap/traffic-counters.ts";
+import { type ServiceRates, trafficRates } from "./traffic-rates.ts";
+
+function trafficBetween(before: TrafficCounters, after: TrafficCounters): ServiceRates[] {
+  return trafficRates(countedBetween(before, after), after.latencyBoundsMs);
+}
 
 const IDLE = { inFlight: 0, begun: 0, succeeded: 0, failed: 0, latencyCounts: [] };
 

@@ -1,9 +1,5 @@
-import { quantileOf } from "../../../core/telemetry/latency-histogram.ts";
-import type {
-  AttemptCounters,
-  EndpointCounters,
-  TrafficCounters,
-} from "../../../ports/traffic-counters.ts";
+import type { AttemptCounters, ServiceCounters } from "../../../core/tap/traffic-counters.ts";
+import { LATENCY_BOUNDS_MS, quantileOf } from "../../../core/telemetry/latency-histogram.ts";
 
 /** How requests went during some seconds. Latencies are within 10 %. */
 export interface TrafficRates {
@@ -34,69 +30,46 @@ export interface ServiceRates extends TrafficRates {
   readonly endpoints: readonly EndpointRates[];
 }
 
-const NOTHING: AttemptCounters = {
-  inFlight: 0,
-  begun: 0,
-  succeeded: 0,
-  failed: 0,
-  latencyCounts: [],
-};
-
-/** Services and their endpoints, those with the most requests first. Both looks must be at one run of an agent. */
-export function trafficBetween(before: TrafficCounters, after: TrafficCounters): ServiceRates[] {
-  const seconds = (after.atMs - before.atMs) / 1_000;
-  const bounds = after.latencyBoundsMs;
-  const former = new Map(before.services.map((service) => [service.service, service]));
-  const services = after.services.map((service) => {
-    const then = former.get(service.service);
-    const processes = new Map(then?.endpoints.map((one) => [processOf(one), one]));
+/** Services and their endpoints, those with the most requests first. @param counted as `countedBetween` gives them */
+export function trafficRates(
+  counted: readonly ServiceCounters[],
+  bounds: readonly number[] = LATENCY_BOUNDS_MS,
+): ServiceRates[] {
+  const services = counted.map((service) => {
     const endpoints = service.endpoints.map((one) => ({
       id: one.id,
       weight: one.weight,
       ejected: one.ejected,
-      ...change(processes.get(processOf(one)), one, seconds, bounds),
+      ...ratesOf(one, bounds),
     }));
     return {
       service: service.service,
       ejections: service.ejections,
-      ...change(then, service, seconds, bounds),
+      ...ratesOf(service, bounds),
       endpoints: endpoints.sort(busiestFirst),
     };
   });
   return services.sort(busiestFirst);
 }
 
-function processOf({ id, registrationId }: EndpointCounters): string {
-  return `${id}/${registrationId}`;
-}
-
 export function busiestFirst(a: TrafficRates, b: TrafficRates): number {
   return b.requestsPerSecond - a.requestsPerSecond;
 }
 
-function change(
-  before: AttemptCounters = NOTHING,
-  after: AttemptCounters,
-  seconds: number,
-  bounds: readonly number[],
-): TrafficRates {
-  const succeeded = after.succeeded - before.succeeded;
-  const ended = succeeded + after.failed - before.failed;
-  const counts = after.latencyCounts.map((count, i) => count - (before.latencyCounts[i] ?? 0));
-  const lower = after.latencyLowerCounts?.map(
-    (count, i) => count - (before.latencyLowerCounts?.[i] ?? 0),
-  );
+function ratesOf(counted: AttemptCounters, bounds: readonly number[]): TrafficRates {
+  const { begun, inFlight, succeeded, latencyCounts: counts, latencyLowerCounts: lower } = counted;
+  const ended = succeeded + counted.failed;
   const latencyMs = (q: number): number | null => {
     const ms = quantileOf(counts, lower, q, bounds);
     // What is slower than the last bound is shown as that.
     return ms === undefined ? null : Math.min(ms, bounds.at(-1) ?? ms);
   };
   return {
-    requestsPerSecond: (after.begun - before.begun) / seconds,
+    requestsPerSecond: begun,
     successRate: ended === 0 ? null : succeeded / ended,
     p50Ms: latencyMs(0.5),
     p95Ms: latencyMs(0.95),
     p99Ms: latencyMs(0.99),
-    inFlight: after.inFlight,
+    inFlight,
   };
 }

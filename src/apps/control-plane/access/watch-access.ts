@@ -5,6 +5,7 @@ import { hash64 } from "../../../core/model/hash.ts";
 import { isInstanceId, type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { echo } from "../../../core/model/text.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
+import type { TapAnswer } from "../../../core/tap/tap.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
@@ -57,7 +58,9 @@ export class WatchAccess implements WatchService {
       runId: `${runId}@${hash64(profile.id).toString(36)}`,
       identity: profile.id,
     };
-    const open = () => this.#watches.open({ ...hello, ...bound, peer: caller.peer }, sink);
+    const mayServe = (key: string) => this.#guard.may(caller, "register", key as ServiceKey);
+    const served = hello.served?.filter(mayServe) ?? [];
+    const open = () => this.#watches.open({ ...hello, ...bound, served, peer: caller.peer }, sink);
     return new GuardedWatch(this.#guard, caller, sink, open);
   }
 }
@@ -135,6 +138,10 @@ class GuardedWatch implements WatchSession {
   /** Only the demand for services that it watches counts. */
   reportDemand(demands: readonly LimitDemand[]): void {
     this.#session.reportDemand(demands);
+  }
+
+  answerTap(answer: TapAnswer): void {
+    this.#session.answerTap(answer);
   }
 
   writable(): void {

@@ -80,6 +80,10 @@ export const RIGHTS: ResourceKind<RightsSpec> = {
   name: "Rights",
   description: "What identities may do on the control plane, beyond their roles.",
   schema,
+  capabilityOf(spec) {
+    const { grants = [] } = JSON.parse(spec) as RightsSpec;
+    return grants.some(({ verbs }) => verbs.includes("tap")) ? "tap" : undefined;
+  },
   isForAgents: false,
   scope: "mesh",
 };

@@ -2,6 +2,7 @@ import { MAX_SUBSCRIPTIONS } from "../../../core/discovery/subscription.ts";
 import type { InFlightReport, Nonce, ResourceAck } from "../../../core/discovery/update.ts";
 import type { LimitDemand, LimitShares } from "../../../core/limits/limit-spec.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
+import type { TapAnswer } from "../../../core/tap/tap.ts";
 import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -9,6 +10,7 @@ import type { FollowedServices } from "../../../ports/follower.ts";
 import type { SubscriptionRequest, WatchSession } from "../../../ports/watch-service.ts";
 import type { LimitDivider } from "../limits/limit-divider.ts";
 import type { AckTimes } from "./ack-times.ts";
+import type { AgentQuestions } from "./agent-questions.ts";
 import type { DeferredSubscriptions } from "./deferred-subscriptions.ts";
 import type { FanOut } from "./fan-out.ts";
 import type { Watcher } from "./watcher.ts";
@@ -19,6 +21,7 @@ export interface WatchContext {
   readonly discovery: FollowedServices;
   readonly fanOut: FanOut;
   readonly ackTimes: AckTimes;
+  readonly questions: AgentQuestions;
   /** Takes what agents see of their requests. Default: it is dropped. */
   readonly traffic?: ((traffic: ServiceTraffic) => void) | undefined;
   readonly limits?: LimitDivider | undefined;
@@ -108,6 +111,10 @@ export class OpenWatch implements WatchSession {
     const watched = demands.filter(({ service }) => this.#watcher.subscriptions.has(service));
     const shares = this.#context.limits?.divide(this.#watcher, watched) ?? [];
     this.#tell({ shares, toWatch: [] });
+  }
+
+  answerTap(answer: TapAnswer): void {
+    this.#context.questions.answered(this.#watcher, answer);
   }
 
   /** The next report gets another answer, so none is kept for a stream that does not read. */

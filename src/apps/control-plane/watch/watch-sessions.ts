@@ -14,6 +14,7 @@ import type { WatchHello, WatchSession, WatchSink } from "../../../ports/watch-s
 import type { LimitDivider } from "../limits/limit-divider.ts";
 import type { StreamTurnover } from "../stream-turnover.ts";
 import { AckTimes } from "./ack-times.ts";
+import { AgentQuestions } from "./agent-questions.ts";
 import { agentView, countStates, lostAgentView } from "./agent-views.ts";
 import {
   CATCH_UP_MS,
@@ -57,6 +58,7 @@ export class WatchSessions implements Follower {
   readonly epoch: number;
   readonly heartbeatIntervalMs = HEARTBEAT_INTERVAL_MS;
   readonly ackTimes = new AckTimes();
+  readonly questions: AgentQuestions;
   readonly peers: () => readonly ReplicaAddress[];
   readonly #options: WatchSessionsOptions;
   readonly #fanOut: FanOut;
@@ -77,11 +79,13 @@ export class WatchSessions implements Follower {
     this.peers = options.peers;
     this.#options = options;
     this.#fanOut = new FanOut(clock, discovery, encoder);
+    this.questions = new AgentQuestions(clock);
     this.#context = {
       clock,
       discovery,
       fanOut: this.#fanOut,
       ackTimes: this.ackTimes,
+      questions: this.questions,
       traffic: options.traffic,
       limits: options.limits,
       closed: (watcher, isGoodbye) => this.#closed(watcher, isGoodbye),
@@ -93,6 +97,11 @@ export class WatchSessions implements Follower {
   /** How many streams are open. */
   get size(): number {
     return this.#fanOut.watchers.size;
+  }
+
+  /** The open streams, the oldest first. */
+  get watchers(): ReadonlySet<Watcher> {
+    return this.#fanOut.watchers;
   }
 
   /** How many streams were ended because their agents acknowledged nothing. */
@@ -166,11 +175,11 @@ export class WatchSessions implements Follower {
   agentViews(): AgentView[] {
     const nowMs = this.#options.clock.nowMs();
     const live = Array.from(this.#fanOut.watchers, (watcher) => agentView(watcher, nowMs));
-    return [...live, ...this.#stillLost(nowMs).map((agent) => lostAgentView(agent, nowMs))];
+    return [...live, ...this.lostAgents().map((agent) => lostAgentView(agent, nowMs))];
   }
 
   agentStates(): ReadonlyMap<AgentState, number> {
-    const lostCount = this.#stillLost(this.#options.clock.nowMs()).length;
+    const lostCount = this.lostAgents().length;
     return countStates(this.#fanOut.watchers).set("disconnected", lostCount);
   }
 
@@ -206,7 +215,9 @@ export class WatchSessions implements Follower {
     this.#fanOut.caughtUp(watcher);
   }
 
-  #stillLost(nowMs: number): LostAgent[] {
+  /** Those that lost their stream a moment ago, and have not come back here. */
+  lostAgents(): LostAgent[] {
+    const nowMs = this.#options.clock.nowMs();
     const live = new Set(Array.from(this.#fanOut.watchers, ({ agentId }) => agentId));
     return [...this.#lost.list(nowMs)].filter(
       ({ hello }) => !live.has(agentRun(hello.agentId, hello.runId)),

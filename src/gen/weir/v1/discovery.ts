@@ -21,6 +21,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { Duration } from "../../google/protobuf/duration.ts";
+import { TapAnswer, TapQuestion } from "./tap.ts";
 import { TrafficReport } from "./traffic.ts";
 import { Endpoint, Locality, RemovalReason, ReplicaAddress, Service } from "./types.ts";
 
@@ -125,6 +126,9 @@ export interface WatchRequest {
     | //
     /** Asks for shares of the rates that agents share: once a second at most. */
     { $case: "demands"; value: LimitDemands }
+    | //
+    /** Answers the server's `tap`. */
+    { $case: "tap"; value: TapAnswer }
     | undefined;
 }
 
@@ -155,6 +159,8 @@ export interface WatchHello {
   runId: string;
   /** Where its metrics are, as HOST:PORT; a host like 0.0.0.0 stands for the address that it connects from. Empty when it has none. */
   metricsAddress: string;
+  /** The services whose requests it receives for local instances, each `NAMESPACE/SERVICE`; the first 100 count. Taps of them ask it. */
+  servedServices: string[];
   /** Where it serves them by mutual TLS, in the same form. Empty when it has not joined. */
   meshMetricsAddress: string;
   /** For a gateway: its first Route, as NAMESPACE/NAME. That is its name, unless it has an identity. */
@@ -306,6 +312,9 @@ export interface WatchResponse {
     | //
     /** Answers `demands`, or a report of served requests. */
     { $case: "limits"; value: LimitShares }
+    | //
+    /** Asks what passes the agent; only sent to one with the capability `tap`. */
+    { $case: "tap"; value: TapQuestion }
     | undefined;
 }
 
@@ -553,6 +562,9 @@ export const WatchRequest: MessageFns<WatchRequest> = {
       case "demands":
         LimitDemands.encode(message.message.value, writer.uint32(66).fork()).join();
         break;
+      case "tap":
+        TapAnswer.encode(message.message.value, writer.uint32(74).fork()).join();
+        break;
     }
     return writer;
   },
@@ -634,6 +646,14 @@ export const WatchRequest: MessageFns<WatchRequest> = {
             message.message = { $case: "demands", value: LimitDemands.decode(reader, reader.uint32()) };
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.message = { $case: "tap", value: TapAnswer.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -657,6 +677,7 @@ function createBaseWatchHello(): WatchHello {
     seen: [],
     runId: "",
     metricsAddress: "",
+    servedServices: [],
     meshMetricsAddress: "",
     gatewayRoute: "",
   };
@@ -687,6 +708,9 @@ export const WatchHello: MessageFns<WatchHello> = {
     }
     if (message.metricsAddress !== "") {
       writer.uint32(66).string(message.metricsAddress);
+    }
+    for (const v of message.servedServices) {
+      writer.uint32(74).string(v!);
     }
     if (message.meshMetricsAddress !== "") {
       writer.uint32(82).string(message.meshMetricsAddress);
@@ -772,6 +796,14 @@ export const WatchHello: MessageFns<WatchHello> = {
             }
 
             message.metricsAddress = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.servedServices.push(reader.string());
             continue;
           }
           case 10: {
@@ -1667,6 +1699,9 @@ export const WatchResponse: MessageFns<WatchResponse> = {
       case "limits":
         LimitShares.encode(message.message.value, writer.uint32(50).fork()).join();
         break;
+      case "tap":
+        TapQuestion.encode(message.message.value, writer.uint32(58).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1730,6 +1765,14 @@ export const WatchResponse: MessageFns<WatchResponse> = {
             }
 
             message.message = { $case: "limits", value: LimitShares.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.message = { $case: "tap", value: TapQuestion.decode(reader, reader.uint32()) };
             continue;
           }
         }

@@ -65,7 +65,7 @@ export interface HeldQuota {
 
 /** See RightsService.GetVerdict. */
 export interface GetVerdictRequest {
-  /** `watch`, `list`, `inspect`, `register`, `deregister`, `drain`, `policy`, `admin` or `identity`. */
+  /** `watch`, `list`, `inspect`, `tap`, `register`, `deregister`, `drain`, `policy`, `admin` or `identity`. */
   verb: string;
   /** `NAMESPACE/SERVICE`, a namespace followed by a slash and a star, or a star alone. */
   target: string;

@@ -18,6 +18,7 @@ import type {
 import { durationToMs } from "../../wire/duration.ts";
 import { localityToWire } from "../../wire/parts.ts";
 import { positionToWire } from "../../wire/positions.ts";
+import { answerToWire } from "../../wire/tap.ts";
 import { trafficToWire } from "../../wire/traffic.ts";
 import { ackToWire, inFlightToWire, resumeToWire, updateFromWire } from "../../wire/update.ts";
 import { type ChannelAccess, PLAIN_ACCESS } from "./channel-access.ts";
@@ -68,7 +69,7 @@ function openWatch(
 
 function helloToWire(hello: AgentHello) {
   const { agentId, runId = "", isDataPlane, locality, softwareVersion, seen = [] } = hello;
-  const { metricsAddress = "", meshMetricsAddress = "", gatewayRoute = "" } = hello;
+  const { metricsAddress = "", meshMetricsAddress = "", gatewayRoute = "", taps } = hello;
   const role = isDataPlane
     ? WatcherRole.WATCHER_ROLE_DATA_PLANE
     : WatcherRole.WATCHER_ROLE_OBSERVER;
@@ -77,12 +78,13 @@ function helloToWire(hello: AgentHello) {
     role,
     locality: localityToWire(locality),
     softwareVersion,
-    capabilities: [...AGENT_CAPABILITIES],
+    capabilities: [...AGENT_CAPABILITIES, ...(taps ? ["tap"] : [])],
     seen: seen.map(positionToWire),
     runId,
     metricsAddress,
     meshMetricsAddress,
     gatewayRoute,
+    servedServices: [...(taps?.served ?? [])],
   };
 }
 
@@ -109,6 +111,11 @@ function receive(
     case "limits":
       listener.limits?.(message.value as unknown as LimitShares);
       return;
+    case "tap": {
+      const { number, request: wish, limit } = message.value;
+      if (wish !== undefined) listener.tap?.({ number, wish, limit });
+      return;
+    }
     case "refused":
       listener.refused?.(message.value.subscriptions, message.value.reason);
       return;
@@ -170,6 +177,9 @@ function watchStream(stream: StreamClient<WatchRequest>): WatchStream {
     },
     reportDemand(demands) {
       stream.write({ message: { $case: "demands", value: { demands: [...demands] } } });
+    },
+    answerTap(answer) {
+      stream.write({ message: { $case: "tap", value: answerToWire(answer) } });
     },
     heartbeat(sequence) {
       stream.write({ message: { $case: "heartbeat", value: { sequence: BigInt(sequence) } } });

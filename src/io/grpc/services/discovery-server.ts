@@ -10,6 +10,7 @@ import { limitBatch } from "../../../core/model/batch-limit.ts";
 import { announced, REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { DEFAULT_NAMESPACE, serviceKey } from "../../../core/model/names.ts";
+import type { TapQuestion } from "../../../core/tap/tap.ts";
 import {
   type DiscoveryServiceServer,
   DiscoveryServiceService,
@@ -36,6 +37,7 @@ import { encodeEndpoint } from "../../wire/endpoint.ts";
 import { defaultsToWire } from "../../wire/instance.ts";
 import { localityFromWire } from "../../wire/parts.ts";
 import { positionsFromWire } from "../../wire/positions.ts";
+import { answerFromWire, questionToWire } from "../../wire/tap.ts";
 import { trafficFromWire } from "../../wire/traffic.ts";
 import { ackFromWire, asBuffer, inFlightFromWire, resumeFromWire } from "../../wire/update.ts";
 import { duplex, type OutgoingStream, type StreamListener, unary } from "../server/handler.ts";
@@ -106,6 +108,10 @@ export function discoveryHandlers(
   };
 }
 
+/** An agent chooses the list, and it is kept. */
+const MAX_SERVED = 100;
+const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/;
+
 const LIMIT_KEY = /^[0-9a-z]{0,16}$/;
 
 class WatchStream implements WatchSink, StreamListener<WatchRequest> {
@@ -166,6 +172,10 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
     this.#say({ $case: "limits", value: { shares: [...shares], toWatch: [...toWatch] } });
   }
 
+  tap(question: TapQuestion): void {
+    this.#say({ $case: "tap", value: questionToWire(question) });
+  }
+
   refuse(requests: readonly SubscriptionRequest[], reason: string): void {
     const subscriptions = requests.map((request) => ({ ...request, resume: undefined }));
     this.#say({ $case: "refused", value: { subscriptions, reason } });
@@ -193,6 +203,7 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
         metricsAddress: hello.metricsAddress.slice(0, 300),
         meshMetricsAddress: hello.meshMetricsAddress.slice(0, 300),
         gatewayRoute: hello.gatewayRoute.slice(0, 300),
+        served: hello.servedServices.slice(0, MAX_SERVED).filter((key) => SERVICE_KEY.test(key)),
       },
       this,
     );
@@ -223,7 +234,7 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
     } else if (message.$case === "demands") {
       const demands = message.value.demands.slice(0, MAX_DEMANDS) as LimitDemand[];
       session.reportDemand(demands.filter(({ key }) => LIMIT_KEY.test(key)));
-    }
+    } else if (message.$case === "tap") session.answerTap(answerFromWire(message.value));
   }
 
   #subscribe(session: WatchSession, { all, subscriptions }: Subscribe): void {

@@ -5,7 +5,7 @@ import { isNamedBy, type Subject } from "./subject.ts";
 export const GRANTED_VERBS = [
   ...["watch", "list", "inspect"],
   ...["register", "deregister", "drain"],
-  ...["policy", "admin"],
+  ...["policy", "admin", "tap"],
 ] as const;
 
 export const QUOTA_NAMES = ["instances", "streams", "requestsPerSecond"] as const;

@@ -1,0 +1,117 @@
+import { z } from "zod";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { serviceKey } from "../../../core/model/names.ts";
+import { countedBetween } from "../../../core/tap/counter-sums.ts";
+import { COUNT_MS, NOTHING_TAPPED, type TapLook, type TapWish } from "../../../core/tap/tap.ts";
+import { TAPPED_DETAILS, type TappedRequests } from "../../../core/tap/tapped-requests.ts";
+import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
+import { pause } from "../../../timing/pause.ts";
+import { askAgent } from "../ask-agent.ts";
+import type { ConnectionOptions } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+
+const REQUESTS: z.ZodType<TappedRequests> = z.object({
+  sequence: z.number(),
+  leftOut: z.number(),
+  requests: z.array(
+    z.object({
+      atMs: z.number(),
+      direction: z.enum(["in", "out"]),
+      method: z.string(),
+      path: z.string(),
+      endpoint: z.string(),
+      status: z.number(),
+      durationMs: z.number(),
+      attempts: z.number(),
+      flags: z.string(),
+      isFailed: z.boolean(),
+      ...Object.fromEntries(TAPPED_DETAILS.map((name) => [name, z.string().optional()])),
+    }),
+  ),
+});
+
+const ATTEMPTS = {
+  inFlight: z.number(),
+  begun: z.number(),
+  succeeded: z.number(),
+  failed: z.number(),
+  latencyCounts: z.array(z.number()),
+  latencyLowerCounts: z.array(z.number()).optional(),
+};
+
+const COUNTERS: z.ZodType<TrafficCounters> = z.object({
+  atMs: z.number(),
+  latencyBoundsMs: z.array(z.number()),
+  services: z.array(
+    z.object({
+      service: z.string(),
+      ejections: z.number(),
+      endpoints: z.array(
+        z.object({
+          id: z.string(),
+          registrationId: z.string(),
+          weight: z.number(),
+          ejected: z.string(),
+          ...ATTEMPTS,
+        }),
+      ),
+      ...ATTEMPTS,
+    }),
+  ),
+});
+
+/** A look, with the buckets of its latencies where an agent names them. */
+export interface Look extends TapLook {
+  readonly latencyBoundsMs?: readonly number[] | undefined;
+}
+
+/** Looks at one agent through its admin port, whose address stands for its id. */
+export class AgentLooks {
+  readonly address: string;
+  readonly #context: CliContext;
+  readonly #options: ConnectionOptions;
+  readonly #wish: TapWish;
+  #sequence: number | undefined;
+  #counters: TrafficCounters | undefined;
+
+  constructor(context: CliContext, options: ConnectionOptions, wish: TapWish, address: string) {
+    this.address = address;
+    this.#context = context;
+    this.#options = options;
+    this.#wish = wish;
+  }
+
+  /** @throws MeshError */
+  async next(): Promise<Look> {
+    const seen = this.#wish.counts ? await this.#count() : await this.#requests();
+    return { ...NOTHING_TAPPED, ...seen, agentIds: [this.address], gaps: [] };
+  }
+
+  async #requests(): Promise<Partial<Look>> {
+    const { sequence, ...seen } = await this.#ask("/tap", REQUESTS, {
+      ...(this.#wish.onlyFailed && { failed: "" }),
+      ...(this.#sequence !== undefined && { after: String(this.#sequence) }),
+    });
+    this.#sequence = sequence;
+    return seen;
+  }
+
+  async #count(mayRepeat = true): Promise<Partial<Look>> {
+    const before = this.#counters ?? (await this.#ask("/traffic", COUNTERS));
+    await pause(this.#context.clock, COUNT_MS);
+    const after = await this.#ask("/traffic", COUNTERS);
+    this.#counters = after;
+    if (after.atMs > before.atMs)
+      return { services: countedBetween(before, after), latencyBoundsMs: after.latencyBoundsMs };
+    // Another run of the agent counts from 0.
+    if (mayRepeat) return this.#count(false);
+    throw new MeshError("UNREACHABLE", "the agent was restarted just now: try again");
+  }
+
+  #ask<T>(path: string, schema: z.ZodType<T>, more: Record<string, string> = {}): Promise<T> {
+    const { namespace, service } = this.#wish;
+    const query = new URLSearchParams({ service: serviceKey(namespace, service), ...more });
+    const page = service === "" ? path : `${path}?${query}`;
+    return askAgent(this.#context, this.#options, this.address, page, schema);
+  }
+}

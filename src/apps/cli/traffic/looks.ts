@@ -1,0 +1,117 @@
+import { type Command, Option } from "commander";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { serviceKey } from "../../../core/model/names.ts";
+import { joinedLooks } from "../../../core/tap/joined-looks.ts";
+import { COUNT_MS, missing, type TapWish } from "../../../core/tap/tap.ts";
+import { pause } from "../../../timing/pause.ts";
+import { DEFAULT_AGENT, withAgent } from "../ask-agent.ts";
+import { type ConnectionOptions, withConnection } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+import { localAgents } from "../local-agents.ts";
+import { AgentLooks, type Look } from "./agent-looks.ts";
+import { PlaneLooks } from "./plane-looks.ts";
+
+/** The options of `weir tap` and `weir top`. */
+export interface LookOptions extends ConnectionOptions {
+  readonly agent?: string;
+  readonly agentId?: string;
+}
+
+/** Each call gives the next look. */
+export type NextLook = () => Promise<Look>;
+
+/** Adds the flags that choose the agents. */
+export function withAgentChoice(command: Command): Command {
+  const id = new Option("--agent-id <id>", "only this agent, as `weir agents` lists it");
+  return withAgent(
+    withConnection(command),
+    "ask this agent's admin port instead of the control plane",
+  ).addOption(id.conflicts("agent"));
+}
+
+/**
+ * Runs `use` with looks at the agents that the options choose. Where the control plane cannot show them, the agents of this
+ * machine are asked directly.
+ * @throws MeshError when nothing can be seen at the start
+ */
+export async function withLooks<T>(
+  context: CliContext,
+  options: LookOptions,
+  target: Omit<TapWish, "tapId" | "agentId">,
+  use: (next: NextLook) => Promise<T>,
+): Promise<T> {
+  const wish = { ...target, tapId: context.newId(), agentId: options.agentId ?? "" };
+  if (options.agent !== undefined) {
+    const agent = new AgentLooks(context, options, wish, options.agent);
+    return use(() => agent.next());
+  }
+  const plane = new PlaneLooks(context, options, wish);
+  try {
+    const next = await plane.next().then(
+      (first) => beginningWith(checked(first, wish), () => plane.next()),
+      (error: unknown) => localLooks(context, options, wish, error),
+    );
+    return await use(next);
+  } finally {
+    plane.close();
+  }
+}
+
+function beginningWith(first: Look, next: NextLook): NextLook {
+  const waiting = [first];
+  return async () => waiting.pop() ?? (await next());
+}
+
+function checked(look: Look, { agentId, namespace, service, counts }: TapWish): Look {
+  if (agentId === "" || look.agentIds.length + look.gaps.length > 0) return look;
+  const verb = counts ? "calls" : "calls or serves";
+  const what = service === "" ? "is connected" : `${verb} ${serviceKey(namespace, service)}`;
+  const message = `no agent with the id ${agentId} ${what}; \`weir agents --all-replicas\` lists the ids`;
+  throw new MeshError("INSTANCE_NOT_FOUND", message);
+}
+
+/** @throws `failure`, that of the control plane, when no agent of this machine answers */
+async function localLooks(
+  context: CliContext,
+  options: LookOptions,
+  wish: TapWish,
+  failure: unknown,
+): Promise<NextLook> {
+  const isOfPlane = failure instanceof MeshError && failure.code !== "INVALID_ARGUMENT";
+  if (!isOfPlane || wish.agentId !== "") throw failure;
+  const addresses = await localAgents(await context.checkProbe());
+  // Every user of this machine can announce a port, and must not get the token by that.
+  const { tokenFile: _, ...anonymous } = options;
+  const env = { ...context.env, WEIR_TOKEN: undefined, WEIR_TOKEN_FILE: undefined };
+  const agents = addresses.map((address) =>
+    address === DEFAULT_AGENT
+      ? new AgentLooks(context, options, wish, address)
+      : new AgentLooks({ ...context, env }, anonymous, wish, address),
+  );
+  const why = missing("", "", `only the agents of this machine are shown: ${failure.message}`);
+  const next = async (): Promise<Look> => {
+    const looks = await Promise.all(agents.map(lookOrGap));
+    const { latencyBoundsMs } = looks.find((look) => look.latencyBoundsMs) ?? {};
+    return { ...joinedLooks([why, ...looks]), latencyBoundsMs };
+  };
+  const first = await next();
+  if (first.agentIds.length === 0) throw failure;
+  return beginningWith(first, async () => {
+    const look = await next();
+    // Failures come at once, and the caller expects that counting takes its time.
+    if (wish.counts && look.agentIds.length === 0) await pause(context.clock, COUNT_MS);
+    return look;
+  });
+}
+
+async function lookOrGap(agent: AgentLooks): Promise<Look> {
+  try {
+    const look = await agent.next();
+    return { ...look, requests: look.requests.map((one) => ({ ...one, agent: agent.address })) };
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error;
+    const gap = missing("", agent.address, error.message);
+    // An agent that has never heard of the service has no requests to it.
+    return error.code === "SERVICE_NOT_FOUND" ? { ...gap, gaps: [] } : gap;
+  }
+}

@@ -1,0 +1,70 @@
+import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
+import { missing, type TapLook, type TapWish } from "../../../core/tap/tap.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import { pause } from "../../../timing/pause.ts";
+import { type ConnectionOptions, connectAny, serversOf } from "../connection.ts";
+import type { CliContext } from "../context.ts";
+
+const RETRY_MS = 1_000;
+
+/** Waiting does not help. */
+const FINAL: readonly MeshErrorCode[] = [
+  "PERMISSION_DENIED",
+  "UNAUTHENTICATED",
+  "INVALID_ARGUMENT",
+];
+
+/** Looks at agents through the control plane. After the first look, an outage is a gap and no error. */
+export class PlaneLooks {
+  readonly #context: CliContext;
+  readonly #options: ConnectionOptions;
+  readonly #wish: TapWish;
+  #servers: readonly string[];
+  #api: ControlPlaneApi | undefined;
+  #hasLooked = false;
+
+  constructor(context: CliContext, options: ConnectionOptions, wish: TapWish) {
+    this.#context = context;
+    this.#options = options;
+    this.#wish = wish;
+    this.#servers = serversOf(context, options);
+  }
+
+  /** @throws MeshError */
+  async next(): Promise<TapLook> {
+    try {
+      const look = await this.#look();
+      this.#hasLooked = true;
+      return look;
+    } catch (error) {
+      // A new channel connects at once, where the old one would back off for up to two minutes.
+      this.close();
+      if (!this.#hasLooked || !(error instanceof MeshError) || FINAL.includes(error.code))
+        throw error;
+      await pause(this.#context.clock, RETRY_MS);
+      return missing("", "", `nothing can be seen, trying again: ${error.message}`);
+    }
+  }
+
+  close(): void {
+    this.#api?.close();
+    this.#api = undefined;
+  }
+
+  /** During an upgrade, another replica may know the call. */
+  async #look(triesLeft = this.#servers.length): Promise<TapLook> {
+    this.#api ??= await connectAny(this.#context, { ...this.#options, server: this.#servers });
+    try {
+      return await this.#api.taps.tap(this.#wish);
+    } catch (error) {
+      if (!(error instanceof MeshError) || error.code !== "UNIMPLEMENTED") throw error;
+      if (triesLeft === 1) throw new MeshError("UNIMPLEMENTED", TOO_OLD, { cause: error });
+      this.close();
+      this.#servers = [...this.#servers.slice(1), ...this.#servers.slice(0, 1)];
+      return this.#look(triesLeft - 1);
+    }
+  }
+}
+
+const TOO_OLD =
+  "the control plane is of an earlier release, and cannot tap: upgrade it, or name an agent's admin port with --agent";

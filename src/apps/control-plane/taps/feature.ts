@@ -1,0 +1,34 @@
+import { joinedLooks } from "../../../core/tap/joined-looks.ts";
+import type { TapLook, TapWish } from "../../../core/tap/tap.ts";
+import type { AdminRequest } from "../../../ports/admin-http.ts";
+import type { AdminViews } from "../admin/admin-views.ts";
+import type { Contact } from "../contact.ts";
+import type { TopicPeers } from "../topic.ts";
+import { tapCodec as codec } from "./io/tap-codec.ts";
+import { tapService } from "./io/tap-server.ts";
+import { OtherReplicas } from "./other-replicas.ts";
+import { lookAtOwnAgents, type OwnAgentsOptions } from "./own-agents.ts";
+import { type TapAccessOptions, tapAccess } from "./tap-access.ts";
+import { tapPage } from "./tap-page.ts";
+
+export interface TapParts extends TapAccessOptions, OwnAgentsOptions {
+  readonly admin: AdminViews;
+  readonly contact: Contact;
+  readonly cluster: TopicPeers | undefined;
+}
+
+export const taps = {
+  open(parts: TapParts) {
+    const { cluster, admin } = parts;
+    const members = () => admin.cluster()?.members ?? [];
+    const others = cluster && new OtherReplicas({ ...parts, ...cluster, codec, members });
+    const lookHere = (wish: TapWish): Promise<TapLook> => lookAtOwnAgents(parts, wish);
+    const api = tapAccess(parts, async (wish) => {
+      const [own, theirs = []] = await Promise.all([lookHere(wish), others?.look(wish)]);
+      return joinedLooks([own, ...theirs]);
+    });
+    const stop = others?.serve(lookHere);
+    const pages = { "/tap": (request: AdminRequest) => tapPage(api, request) };
+    return { api, grpc: () => [tapService(api)], pages, stop: () => stop?.() };
+  },
+};

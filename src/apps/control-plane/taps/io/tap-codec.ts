@@ -1,0 +1,11 @@
+import { TapRequest, TapResponse } from "../../../../gen/weir/v1/tap.ts";
+import { lookFromWire, lookToWire } from "../../../../io/wire/tap.ts";
+import type { TapCodec } from "../ports/tap-service.ts";
+
+/** Replicas use the messages of the public call. */
+export const tapCodec: TapCodec = {
+  encodeWish: (wish) => TapRequest.encode(wish).finish(),
+  decodeWish: (bytes) => TapRequest.decode(bytes),
+  encodeLook: (look) => TapResponse.encode(lookToWire(look)).finish(),
+  decodeLook: (bytes) => lookFromWire(TapResponse.decode(bytes)),
+};

@@ -1,0 +1,56 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { TAP_ENDS_AFTER_MS } from "../../../core/tap/tap.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { pause } from "../../../timing/pause.ts";
+
+/** With 100 agents and two looks a second each, 8,000 messages a second. */
+const MAX_TAPS = 20;
+
+/** A look that comes sooner after the start of the last one waits. */
+const LOOK_EVERY_MS = 500;
+
+interface OpenTap {
+  /** Of the last look. */
+  readonly target: string;
+  readonly startedAtMs: number;
+  isLooking: boolean;
+}
+
+/** Bounds how many taps this replica's clients have, and how often each looks. */
+export class OpenTaps {
+  readonly #clock: Clock;
+  readonly #open = new Map<string, OpenTap>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /**
+   * Runs one look when it is due.
+   * @param look is told whether the tap is new, or looks at another target than before
+   * @throws MeshError LIMIT_REACHED
+   */
+  async paced<T>(tapId: string, target: string, look: (isNew: boolean) => Promise<T>): Promise<T> {
+    const nowMs = this.#clock.nowMs();
+    for (const [id, { startedAtMs, isLooking }] of this.#open)
+      if (!isLooking && nowMs - startedAtMs > TAP_ENDS_AFTER_MS) this.#open.delete(id);
+    const known = this.#open.get(tapId);
+    if (known?.isLooking) throw refusal("the last look of this tap has not ended: wait for it");
+    if (known === undefined && this.#open.size >= MAX_TAPS)
+      throw refusal(`this replica has ${MAX_TAPS} taps already: end one, and try again in 5 s`);
+    const waitMs = known === undefined ? 0 : Math.max(0, known.startedAtMs + LOOK_EVERY_MS - nowMs);
+    const tap = { target, startedAtMs: nowMs + waitMs, isLooking: true };
+    this.#open.set(tapId, tap);
+    try {
+      if (waitMs > 0) await pause(this.#clock, waitMs);
+      return await look(known?.target !== target);
+    } finally {
+      tap.isLooking = false;
+    }
+  }
+}
+
+function refusal(message: string): MeshError {
+  const quota = { subject: "taps", description: `${MAX_TAPS} taps a replica, one look each` };
+  return new MeshError("LIMIT_REACHED", message, { quota });
+}

@@ -1,0 +1,91 @@
+import type { ClusterMember } from "../../../api/cluster.ts";
+import { COUNT_MS, missing, type TapLook, type TapWish } from "../../../core/tap/tap.ts";
+import type { BusMessage } from "../../../ports/bus.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { Contact } from "../contact.ts";
+import type { TopicPeers } from "../topic.ts";
+import { ANSWER_MS } from "./own-agents.ts";
+import type { TapCodec } from "./ports/tap-service.ts";
+
+/** Added to the time that the other replica waits for its agents. */
+const BUS_MS = 1_000;
+
+/** The taps of five replicas. */
+const MAX_ANSWERING = 100;
+
+export interface OtherReplicasOptions extends TopicPeers {
+  readonly replicaId: string;
+  readonly codec: TapCodec;
+  readonly contact: Contact;
+  readonly log: Log;
+  readonly members: () => readonly ClusterMember[];
+}
+
+/** Takes a look to the agents of the other replicas, and theirs to the agents of this one. */
+export class OtherReplicas {
+  readonly #options: OtherReplicasOptions;
+  #answering = 0;
+
+  constructor(options: OtherReplicasOptions) {
+    this.#options = options;
+  }
+
+  /** Never rejects: what cannot be seen becomes a gap. */
+  async look(wish: TapWish): Promise<TapLook[]> {
+    const { replicaId, contact, members } = this.#options;
+    const others = members().filter(({ isSelf }) => !isSelf);
+    const live = others.filter(({ state }) => state === "alive" || state === "suspect");
+    const looks = await Promise.all(live.map((member) => this.#ask(member, wish)));
+    if (contact.isCutOff) return [...looks, unseen(replicaId, CUT_OFF)];
+    if (contact.hearsAll) return looks;
+    const silent = others.filter(({ state }) => state === "dead");
+    return [
+      ...looks,
+      ...silent.map(({ id }) => unseen(id, "is not heard, so its agents are missing")),
+    ];
+  }
+
+  /** Answers the other replicas, which have checked their callers' rights. @returns stops that */
+  serve(lookHere: (wish: TapWish) => Promise<TapLook>): () => void {
+    const { bus, subjects, replicaId, log } = this.#options;
+    const subscription = bus.subscribe(subjects.of("tap", replicaId), (message) => {
+      this.#answer(message, lookHere).catch((err: unknown) =>
+        log.warn({ err }, "the tap of another replica failed"),
+      );
+    });
+    return () => subscription.close();
+  }
+
+  async #ask({ id, capabilities }: ClusterMember, wish: TapWish): Promise<TapLook> {
+    if (!capabilities.includes("tap"))
+      return unseen(id, "is of an earlier release, so its agents cannot be tapped");
+    const { bus, subjects, codec } = this.#options;
+    const timeoutMs = ANSWER_MS + BUS_MS + (wish.counts ? COUNT_MS : 0);
+    try {
+      const reply = await bus.request(subjects.of("tap", id), codec.encodeWish(wish), timeoutMs);
+      return codec.decodeLook(reply);
+    } catch {
+      return unseen(id, "does not answer over NATS, so its agents are missing");
+    }
+  }
+
+  async #answer(message: BusMessage, lookHere: (wish: TapWish) => Promise<TapLook>): Promise<void> {
+    const { codec, replicaId } = this.#options;
+    const refuse = (why: string) => message.reply(codec.encodeLook(unseen(replicaId, why)));
+    if (this.#answering >= MAX_ANSWERING) {
+      refuse(`answers ${MAX_ANSWERING} taps already, so its agents are missing`);
+      return;
+    }
+    const wish = codec.decodeWish(message.payload);
+    this.#answering++;
+    const look = await lookHere(wish).finally(() => this.#answering--);
+    if (!message.reply(codec.encodeLook(look)))
+      refuse("cannot send what its agents saw: raise the max_payload of NATS");
+  }
+}
+
+const CUT_OFF = "is cut off, so the agents of other replicas are missing: ask another replica";
+
+function unseen(replicaId: string, why: string): TapLook {
+  return missing(replicaId, "", `replica ${replicaId} ${why}`);
+}

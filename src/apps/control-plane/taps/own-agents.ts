@@ -1,0 +1,132 @@
+import { counted } from "../../../core/model/counted.ts";
+import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
+import { joinedLooks, limited } from "../../../core/tap/joined-looks.ts";
+import {
+  COUNT_MS,
+  MAX_REQUESTS,
+  MAX_ROWS,
+  missing,
+  type TapLook,
+  type TapWish,
+} from "../../../core/tap/tap.ts";
+import type { Follower } from "../../../ports/follower.ts";
+import type { WatchHello } from "../../../ports/watch-service.ts";
+import type { WatchSessions } from "../watch/watch-sessions.ts";
+import type { Watcher } from "../watch/watcher.ts";
+
+/** Each costs two messages a look. */
+const MAX_ASKED = 100;
+
+/** Names enough of them to show the pattern. */
+const MAX_NAMED_GAPS = 10;
+
+/** Agents share a look's limit, but one busy agent among many idle ones gets this part of it. */
+const LEAST_SHARE = 1 / 20;
+
+/** With the way to another replica and the pause between looks, less than the time after which a tap ends. */
+export const ANSWER_MS = 1_500;
+
+export interface OwnAgentsOptions {
+  readonly replicaId: string;
+  readonly watches: WatchSessions;
+  readonly discovery: { readonly isSettled: boolean };
+  readonly xds: Pick<Follower, "agentsOf"> & { readonly size: number };
+}
+
+/** One look at the agents of this replica. It names those that it cannot see. */
+export async function lookAtOwnAgents(options: OwnAgentsOptions, wish: TapWish): Promise<TapLook> {
+  const { replicaId, watches, discovery } = options;
+  const chosen = [...watches.watchers].filter(({ hello }) => isChosen(wish, hello));
+  const concerned = chosen.filter(({ hello, subscriptions }) => uses(wish, hello, subscriptions));
+  const able = concerned.filter((watcher) => watcher.can("tap"));
+  const asked = able.slice(0, MAX_ASKED);
+  const share = Math.max(1 / Math.max(1, asked.length), LEAST_SHARE);
+  const limit = Math.ceil((wish.counts ? MAX_ROWS : MAX_REQUESTS) * share);
+  // An agent subscribes with its first request, which it only keeps if the tap is open already.
+  const bystanders = chosen
+    .filter((watcher) => watcher.can("tap") && !uses(wish, watcher.hello, watcher.subscriptions))
+    .slice(0, wish.counts ? 0 : MAX_ASKED - asked.length);
+  const looks = await Promise.all([
+    ...asked.map((watcher) => lookAt(options, watcher, wish, limit)),
+    ...bystanders.map(async (watcher) => {
+      const look = await lookAt(options, watcher, wish, limit);
+      return look.requests.length > 0 ? look : { ...look, agentIds: [], gaps: [] };
+    }),
+  ]);
+  const unable = concerned.filter((watcher) => !watcher.can("tap"));
+  const why =
+    "cannot be tapped: it is the library, another proxy, or of an earlier release (try --agent)";
+  const look = joinedLooks([
+    ...looks,
+    ...unable.map(({ hello: { agentId } }) =>
+      missing(replicaId, agentId, `agent ${agentId} ${why}`),
+    ),
+    ...lostAgents(options, wish),
+  ]);
+  const sums = [
+    [look.gaps.length - MAX_NAMED_GAPS, "more agent", "cannot be seen"],
+    [able.length - MAX_ASKED, "agent", `cannot be asked: a tap takes ${MAX_ASKED} of each replica`],
+    [xdsClientCount(options, wish), "xDS client", "cannot be tapped"],
+  ] as const;
+  const more = sums
+    .filter(([count]) => count > 0)
+    .map(([count, noun, text]) => `${counted(count, noun)} of replica ${replicaId} ${text}`)
+    .concat(discovery.isSettled ? [] : [`replica ${replicaId} ${UNSETTLED}`])
+    .map((message) => ({ agentId: "", replicaId, message }));
+  return { ...look, gaps: [...look.gaps.slice(0, MAX_NAMED_GAPS), ...more] };
+}
+
+const UNSETTLED = "has not settled since its start, so agents may still be connecting";
+
+function isChosen(wish: TapWish, { agentId, isDataPlane }: WatchHello): boolean {
+  return isDataPlane && (wish.agentId === "" || wish.agentId === agentId);
+}
+
+function uses(
+  { namespace, service, counts }: TapWish,
+  { served = [] }: WatchHello,
+  subscribed: { has(key: ServiceKey): boolean },
+): boolean {
+  const key = serviceKey(namespace, service);
+  // Counts are those of callers.
+  return service === "" || subscribed.has(key) || (!counts && served.includes(key));
+}
+
+async function lookAt(
+  { replicaId, watches }: OwnAgentsOptions,
+  watcher: Watcher,
+  wish: TapWish,
+  limit: number,
+): Promise<TapLook> {
+  const { agentId } = watcher.hello;
+  const timeoutMs = ANSWER_MS + (wish.counts ? COUNT_MS : 0);
+  const answer = await watches.questions.ask(watcher, { wish, limit }, timeoutMs);
+  if (answer === undefined) return missing(replicaId, agentId, `agent ${agentId} does not answer`);
+  if (answer.problem !== "")
+    return missing(replicaId, agentId, `agent ${agentId} refuses: ${answer.problem}`);
+  const tapped = limited(answer, limit);
+  const requests = tapped.requests.map((request) => ({ ...request, agent: agentId }));
+  return { ...tapped, requests, agentIds: [agentId], gaps: [] };
+}
+
+/** They go on sending requests without a control plane. */
+function lostAgents({ replicaId, watches }: OwnAgentsOptions, wish: TapWish): TapLook[] {
+  return watches
+    .lostAgents()
+    .filter(({ hello, services }) => isChosen(wish, hello) && uses(wish, hello, services))
+    .map(({ hello: { agentId } }) =>
+      missing(
+        replicaId,
+        agentId,
+        `agent ${agentId} has lost its connection to replica ${replicaId}`,
+      ),
+    );
+}
+
+function xdsClientCount(
+  { xds }: OwnAgentsOptions,
+  { namespace, service, agentId }: TapWish,
+): number {
+  if (agentId !== "") return 0;
+  return service === "" ? xds.size : [...xds.agentsOf(serviceKey(namespace, service))].length;
+}

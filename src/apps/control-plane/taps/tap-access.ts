@@ -1,0 +1,71 @@
+import { hash64 } from "../../../core/model/hash.ts";
+import { NO_METADATA } from "../../../core/model/instance.ts";
+import { DEFAULT_NAMESPACE, isInstanceId, isName, serviceKey } from "../../../core/model/names.ts";
+import { echo } from "../../../core/model/text.ts";
+import { invalidArgument } from "../../../core/model/violations.ts";
+import type { TapLook, TapWish } from "../../../core/tap/tap.ts";
+import type { Principal } from "../../../ports/authorizer.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { RegistryReplica } from "../registry-replica.ts";
+import type { Guard } from "../rights/guard.ts";
+import { OpenTaps } from "./open-taps.ts";
+import type { TapService } from "./ports/tap-service.ts";
+
+export interface TapAccessOptions {
+  readonly guard: Guard;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly replica: RegistryReplica;
+}
+
+/** Taps for callers with the right. Each look is judged, so a tap ends with its right. */
+export function tapAccess(
+  { guard, clock, log, replica }: TapAccessOptions,
+  lookEverywhere: (wish: TapWish) => Promise<TapLook>,
+): TapService {
+  const open = new OpenTaps(clock);
+  return {
+    async look(caller: Principal, given: TapWish): Promise<TapLook> {
+      const wish = checked(given);
+      const { namespace, service } = wish;
+      const key = serviceKey(namespace, service);
+      if (service === "") guard.allowAll(caller, "tap", namespace);
+      else guard.allow(caller, "tap", key);
+      // With the caller in it, no other identity can take the requests of this tap.
+      const tapId = hash64(`${caller.name} ${wish.tapId}`).toString(36);
+      const target = `${namespace || "*"}/${service || "*"}`;
+      const look = await open.paced(tapId, target, (isNew) => {
+        const { name: identity, holder, peer } = caller;
+        const entry = { audit: "allowed", identity, holder, peer, verb: "tap", target };
+        if (isNew) log.info(entry, "a tap was opened");
+        return lookEverywhere({ ...wish, tapId });
+      });
+      const isUsed = look.agentIds.length > 0 || look.gaps.some(({ agentId }) => agentId !== "");
+      // Throws for a service that does not exist.
+      if (service !== "" && !isUsed && !replica.mayLack)
+        replica.listInstances(key, NO_METADATA, { size: 1, token: "" });
+      return look;
+    },
+  };
+}
+
+function checked(wish: TapWish): TapWish {
+  const { tapId, service, agentId, counts } = wish;
+  const isAll = counts && service === "";
+  const namespace = wish.namespace || (isAll ? "" : DEFAULT_NAMESPACE);
+  const fields = [
+    ["tap_id", tapId, isInstanceId(tapId), ID],
+    ["namespace", namespace, namespace === "" || isName(namespace), NAME],
+    ["service", service, isAll || isName(service), NAME],
+    ["agent_id", agentId, agentId === "" || isInstanceId(agentId), ID],
+  ] as const;
+  const violations = fields
+    .filter(([, , isValid]) => !isValid)
+    .map(([field, value, , rule]) => ({ field, description: `${echo(value)} is not ${rule}` }));
+  if (violations.length > 0) throw invalidArgument(violations);
+  return { ...wish, namespace };
+}
+
+const ID = "an id: 1..128 of letters, digits and . _ : @ -";
+const NAME = "a name: 1..63 of a-z, 0-9 and -";

@@ -1,0 +1,22 @@
+import { splitServiceKey } from "../../../core/model/names.ts";
+import type { AdminRequest } from "../../../ports/admin-http.ts";
+import type { AdminPages } from "../../../ports/admin-pages.ts";
+import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import { serviceIn } from "../page.ts";
+import type { TapService } from "./ports/tap-service.ts";
+
+/** `/tap?service=NAME&id=TAP`, optionally with `&failed` and `&agent=ID`: the requests since the last look with this id. */
+export async function tapPage(
+  taps: TapService,
+  request: AdminRequest,
+): Promise<HttpAnswer<AdminPages["tap?"]>> {
+  const { caller, query } = request;
+  const { requests, leftOut, agentIds, gaps } = await taps.look(caller, {
+    ...splitServiceKey(serviceIn(request)),
+    tapId: query.get("id") ?? "",
+    agentId: query.get("agent") ?? "",
+    onlyFailed: query.has("failed"),
+    counts: false,
+  });
+  return { status: 200, body: { requests, leftOut, agentIds, gaps } };
+}

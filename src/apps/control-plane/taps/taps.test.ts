@@ -1,0 +1,178 @@
+import { beforeEach, expect, test } from "vitest";
+import { anInput } from "../../../../test/support/control-plane.ts";
+import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import { aTappedRequest, aTappedService } from "../../../../test/support/tapped.ts";
+import { NO_LOCALITY } from "../../../core/model/instance.ts";
+import type { MeshError } from "../../../core/model/mesh-error.ts";
+import {
+  NOTHING_TAPPED,
+  type TapAnswer,
+  type TapLook,
+  type TapQuestion,
+  type TapWish,
+} from "../../../core/tap/tap.ts";
+import type { WatchHello } from "../../../ports/watch-service.ts";
+import type { ControlPlane } from "../start.ts";
+
+let cluster: FakeCluster;
+let one: ControlPlane;
+let two: ControlPlane;
+
+beforeEach(async () => {
+  cluster = new FakeCluster();
+  one = cluster.replica("one");
+  two = cluster.replica("two");
+  await cluster.pass(5_000, 50);
+});
+
+/** An agent that calls `orders`, and has a request for every question. */
+function agentAt(plane: ControlPlane, agentId: string, hello: Partial<WatchHello> = {}) {
+  const about = { isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1", peer: "p" };
+  const nothing = (): void => undefined;
+  const session = plane.watches.open(
+    { ...about, agentId, capabilities: ["tap"], ...hello },
+    {
+      ...{ send: () => true, heartbeat: nothing, drain: nothing, end: nothing },
+      tap(question) {
+        agent.questions.push(question);
+        if (agent.answer === undefined) return;
+        session.answerTap({
+          ...NOTHING_TAPPED,
+          problem: "",
+          ...agent.answer,
+          number: question.number,
+        });
+      },
+    },
+  );
+  const agent = {
+    session,
+    questions: [] as TapQuestion[],
+    answer: { requests: [aTappedRequest()] } as Partial<TapAnswer> | undefined,
+    calling() {
+      session.subscribe([{ namespace: "default", service: "orders", resume: undefined }]);
+      return agent;
+    },
+  };
+  return agent;
+}
+
+function start(wish: Partial<TapWish> = {}): Promise<TapLook> {
+  const usual = { tapId: "t", namespace: "", service: "orders", agentId: "" };
+  return one.access.taps.look(
+    { name: "anonymous", peer: "p" },
+    { ...usual, onlyFailed: false, counts: false, ...wish },
+  );
+}
+
+async function ended<T>(running: Promise<T>): Promise<T> {
+  let isOver = false;
+  const end = (): void => {
+    isOver = true;
+  };
+  running.then(end, end);
+  while (!isOver) await cluster.pass(10);
+  return running;
+}
+
+const look = (wish: Partial<TapWish> = {}): Promise<TapLook> => ended(start(wish));
+const gaps = async (): Promise<string[]> => (await look()).gaps.map(({ message }) => message);
+
+test("a look has the callers and the servers of all replicas, or one of them", async () => {
+  agentAt(one, "a").calling();
+  const refused = aTappedRequest({ outcome: "refused", refusedBy: "access" });
+  agentAt(two, "b", { served: ["default/orders"] }).answer = { requests: [refused] };
+  const { requests, ...rest } = await look();
+  expect(requests).toEqual([aTappedRequest({ agent: "a" }), { ...refused, agent: "b" }]);
+  expect(rest).toEqual({ agentIds: ["a", "b"], gaps: [], leftOut: 0, services: [] });
+  expect((await look({ agentId: "b" })).agentIds).toEqual(["b"]);
+});
+
+test("counts are the sums of the callers of all replicas", async () => {
+  agentAt(one, "a").calling().answer = { services: [aTappedService({ "o-1": 10 })] };
+  agentAt(two, "b").calling().answer = { services: [aTappedService({ "o-1": 5, "o-2": 1 })] };
+  expect((await look({ service: "", counts: true })).services).toMatchObject([
+    { service: "default/orders", begun: 16, endpoints: [{ begun: 15 }, { begun: 1 }] },
+  ]);
+});
+
+test("an agent that does not call the service yet is asked, but neither listed nor missed", async () => {
+  agentAt(one, "a").calling();
+  const [idle, silent] = [agentAt(two, "idle"), agentAt(two, "silent")];
+  idle.answer = {};
+  silent.answer = undefined;
+  expect(await look()).toMatchObject({ agentIds: ["a"], gaps: [] });
+  expect(idle.questions).toMatchObject([{ wish: { namespace: "default", service: "orders" } }]);
+});
+
+test("agents that cannot be seen are named", async () => {
+  const old = agentAt(one, "old", { capabilities: [] }).calling();
+  agentAt(two, "silent").calling().answer = undefined;
+  agentAt(two, "full").calling().answer = { problem: "it has 20 taps already" };
+  agentAt(two, "lost").calling().session.closed(false);
+  expect(await gaps()).toEqual([
+    expect.stringMatching(/^agent old cannot be tapped/),
+    "agent silent does not answer",
+    "agent full refuses: it has 20 taps already",
+    "agent lost has lost its connection to replica two",
+  ]);
+  expect(old.questions).toEqual([]);
+});
+
+test("a partition is a gap for as long as it lasts", async () => {
+  agentAt(two, "b").calling();
+  cluster.network.partition(["one"], ["two"]);
+  one.replica.register(anInput());
+  expect(await gaps()).toEqual([expect.stringMatching(/^replica two does not answer/)]);
+  await cluster.pass(60_000, 100);
+  expect(await gaps()).toContainEqual(expect.stringMatching(/^replica one is cut off/));
+  cluster.network.calm();
+  await cluster.pass(15_000, 100);
+  agentAt(two, "c").calling();
+  expect((await look()).agentIds).toContain("c");
+  expect((await gaps()).join()).not.toContain("replica");
+});
+
+test("a replica that has just started says that its agents may be missing", async () => {
+  cluster.replica("new", "new", { settleAfterMs: 30_000 });
+  await cluster.pass(1_500);
+  agentAt(one, "a").calling();
+  expect(await gaps()).toEqual([expect.stringMatching(/^replica new has not settled/)]);
+});
+
+test("an agent cannot exceed its share of a look", async () => {
+  const requests = Array.from({ length: 1_000 }, () => aTappedRequest());
+  agentAt(one, "a").calling().answer = { requests };
+  agentAt(one, "b").calling();
+  const seen = await look();
+  expect([seen.requests.length, seen.leftOut]).toEqual([101, 900]);
+});
+
+test("a tap looks twice a second at most, and once at a time", async () => {
+  agentAt(one, "a").calling();
+  const startMs = cluster.clock.nowMs();
+  for (let i = 0; i < 4; i++) await look();
+  expect(cluster.clock.nowMs() - startMs).toBeGreaterThanOrEqual(1_500);
+  const running = start();
+  await expect(start()).rejects.toThrow("the last look of this tap has not ended");
+  await ended(running);
+});
+
+test("a replica has 20 taps, and those of clients that gave up end by themselves", async () => {
+  agentAt(one, "a").calling();
+  await ended(Promise.all(Array.from({ length: 20 }, (_, i) => start({ tapId: `t${i}` }))));
+  await expect(look()).rejects.toMatchObject({ code: "LIMIT_REACHED" });
+  await cluster.pass(5_100, 100);
+  expect((await look()).agentIds).toEqual(["a"]);
+});
+
+test.each([
+  [{ service: "nothing" }, "SERVICE_NOT_FOUND", "default/nothing"],
+  [{ service: "" }, "INVALID_ARGUMENT", "service"],
+  [{ service: "Or ders" }, "INVALID_ARGUMENT", "is not a name"],
+  [{ tapId: "" }, "INVALID_ARGUMENT", "tap_id"],
+  [{ agentId: "a b" }, "INVALID_ARGUMENT", "agent_id"],
+])("%o is refused with %s", async (wish, code, text) => {
+  const error = await look(wish).catch((refusal: MeshError) => refusal);
+  expect(error).toMatchObject({ code, message: expect.stringContaining(text) });
+});

@@ -1,0 +1,47 @@
+import type { TapAnswer, TapQuestion } from "../../../core/tap/tap.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Watcher } from "./watcher.ts";
+
+interface Asked {
+  readonly watcher: Watcher;
+  readonly end: (answer: TapAnswer | undefined) => void;
+}
+
+/** The questions of taps that wait for their agents' answers. */
+export class AgentQuestions {
+  readonly #clock: Clock;
+  readonly #asked = new Map<number, Asked>();
+  #lastNumber = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** @returns `undefined` when no answer comes in time */
+  ask(
+    watcher: Watcher,
+    question: Omit<TapQuestion, "number">,
+    timeoutMs: number,
+  ): Promise<TapAnswer | undefined> {
+    // Nothing is queued for a stream that does not read.
+    if (!watcher.isWritable) return Promise.resolve(undefined);
+    this.#lastNumber = (this.#lastNumber + 1) >>> 0;
+    const number = this.#lastNumber;
+    return new Promise((resolve) => {
+      const end = (answer: TapAnswer | undefined): void => {
+        cancel();
+        this.#asked.delete(number);
+        resolve(answer);
+      };
+      const cancel = this.#clock.after(timeoutMs, () => end(undefined));
+      this.#asked.set(number, { watcher, end });
+      watcher.sink.tap?.({ ...question, number });
+    });
+  }
+
+  /** Drops an answer that is late, or that this stream was not asked for. */
+  answered(watcher: Watcher, answer: TapAnswer): void {
+    const asked = this.#asked.get(answer.number);
+    if (asked?.watcher === watcher) asked.end(answer);
+  }
+}

@@ -1,0 +1,135 @@
+import type {
+  AttemptCounters,
+  EndpointCounters,
+  ServiceCounters,
+  TrafficCounters,
+} from "./traffic-counters.ts";
+
+/** What an agent counted between two looks at one of its runs. `begun` is per second, so that agents can be added up. */
+export function countedBetween(before: TrafficCounters, after: TrafficCounters): ServiceCounters[] {
+  const seconds = (after.atMs - before.atMs) / 1_000;
+  const former = new Map(before.services.map((service) => [service.service, service]));
+  return after.services.map((service) => {
+    const then = former.get(service.service);
+    const processes = new Map(then?.endpoints.map((one) => [processOf(one), one]));
+    const endpoints = service.endpoints.map((one) => ({
+      ...one,
+      ...change(processes.get(processOf(one)), one, seconds),
+    }));
+    return { ...service, ...change(then, service, seconds), endpoints };
+  });
+}
+
+/** Each service and process once. Of weights and reasons of ejection, the first counts. */
+export function summed(services: readonly ServiceCounters[]): ServiceCounters[] {
+  const byName = Map.groupBy(services, ({ service }) => service);
+  return Array.from(byName.values(), (parts) => {
+    const all = parts.flatMap(({ endpoints }) => endpoints);
+    const processes = Map.groupBy(all, processOf).values();
+    const endpoints = Array.from(processes, (same) => same.reduce(endpointSum));
+    return { ...parts.reduce(serviceSum), endpoints };
+  });
+}
+
+function serviceSum(a: ServiceCounters, b: ServiceCounters): ServiceCounters {
+  return { ...a, ...added(a, b), ejections: a.ejections + b.ejections };
+}
+
+function endpointSum(a: EndpointCounters, b: EndpointCounters): EndpointCounters {
+  return { ...a, ...added(a, b), ejected: a.ejected || b.ejected };
+}
+
+/** The services and processes of `base`, with what `others` counted for them. */
+export function addedTo(
+  base: readonly ServiceCounters[],
+  others: readonly ServiceCounters[],
+): ServiceCounters[] {
+  const known = new Map(base.map((one) => [one.service, new Set(one.endpoints.map(processOf))]));
+  const more = others.flatMap((one) => {
+    const processes = known.get(one.service);
+    if (processes === undefined) return [];
+    return [{ ...one, endpoints: one.endpoints.filter((to) => processes.has(processOf(to))) }];
+  });
+  return summed([...base, ...more]);
+}
+
+/** Several results of `countedBetween`, the newest last, as one: the mean rate, and the state at the end. */
+export function overSeconds(seconds: readonly (readonly ServiceCounters[])[]): ServiceCounters[] {
+  const earlier = seconds
+    .slice(0, -1)
+    .flat()
+    .map((service) => ({
+      ...{ ...service, inFlight: 0, ejections: 0 },
+      endpoints: service.endpoints.map((one) => ({ ...one, inFlight: 0, ejected: "" })),
+    }));
+  return addedTo(seconds.at(-1) ?? [], earlier).map((service) => ({
+    ...service,
+    begun: service.begun / seconds.length,
+    endpoints: service.endpoints.map((one) => ({ ...one, begun: one.begun / seconds.length })),
+  }));
+}
+
+/** At most `limit` services and endpoints together. */
+export function busiestRows(
+  services: readonly ServiceCounters[],
+  limit: number,
+): { readonly services: ServiceCounters[]; readonly busyLeftOut: number } {
+  // The sort is stable, so a service precedes an endpoint that has all its requests.
+  const rows = [...services, ...services.flatMap(({ endpoints }) => endpoints)].sort(
+    (a, b) => activityOf(b) - activityOf(a),
+  );
+  const kept = new Set(rows.slice(0, limit));
+  return {
+    services: services
+      .filter((service) => kept.has(service))
+      .map((service) => ({
+        ...service,
+        endpoints: service.endpoints.filter((to) => kept.has(to)),
+      })),
+    busyLeftOut: rows.slice(limit).filter((row) => activityOf(row) > 0).length,
+  };
+}
+
+function activityOf({ begun, inFlight, succeeded, failed }: AttemptCounters): number {
+  return begun + inFlight + succeeded + failed;
+}
+
+function processOf({ id, registrationId }: EndpointCounters): string {
+  return `${id}/${registrationId}`;
+}
+
+function change(
+  earlier: AttemptCounters | undefined,
+  after: AttemptCounters,
+  seconds: number,
+): AttemptCounters {
+  // A service that the agent forgot and learned again counts from 0.
+  const before = earlier !== undefined && earlier.begun <= after.begun ? earlier : undefined;
+  const since = (now: number, then = 0): number => Math.max(0, now - then);
+  return {
+    inFlight: after.inFlight,
+    begun: since(after.begun, before?.begun) / seconds,
+    succeeded: since(after.succeeded, before?.succeeded),
+    failed: since(after.failed, before?.failed),
+    latencyCounts: after.latencyCounts.map((count, i) => since(count, before?.latencyCounts[i])),
+    latencyLowerCounts: after.latencyLowerCounts?.map((count, i) =>
+      since(count, before?.latencyLowerCounts?.[i]),
+    ),
+  };
+}
+
+function added(a: AttemptCounters, b: AttemptCounters): AttemptCounters {
+  const each = (x: readonly number[], y: readonly number[]): number[] =>
+    Array.from({ length: Math.max(x.length, y.length) }, (_, i) => (x[i] ?? 0) + (y[i] ?? 0));
+  return {
+    inFlight: a.inFlight + b.inFlight,
+    begun: a.begun + b.begun,
+    succeeded: a.succeeded + b.succeeded,
+    failed: a.failed + b.failed,
+    latencyCounts: each(a.latencyCounts, b.latencyCounts),
+    latencyLowerCounts:
+      a.latencyLowerCounts &&
+      b.latencyLowerCounts &&
+      each(a.latencyLowerCounts, b.latencyLowerCounts),
+  };
+}

@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { aTappedRequest, aTappedService } from "../../../test/support/tapped.ts";
+import { overSeconds } from "./counter-sums.ts";
+import { joinedLooks, limited } from "./joined-looks.ts";
+import { missing, NOTHING_TAPPED, type TapLook } from "./tap.ts";
+
+function lookAt(agentId: string, seen: Partial<TapLook>): TapLook {
+  return { ...NOTHING_TAPPED, agentIds: [agentId], gaps: [], ...seen };
+}
+
+test("requests are ordered by time, and an agent that answered elsewhere is no gap", () => {
+  const look = joinedLooks([
+    lookAt("a", { requests: [aTappedRequest({ atMs: 1 }), aTappedRequest({ atMs: 3 })] }),
+    lookAt("b", { requests: [aTappedRequest({ atMs: 2 })], leftOut: 4 }),
+    missing("r1", "b", "b is lost"),
+    missing("r1", "c", "c is lost"),
+  ]);
+  expect(look.requests.map(({ atMs }) => atMs)).toEqual([1, 2, 3]);
+  expect(look).toMatchObject({ agentIds: ["a", "b"], leftOut: 4, gaps: [{ agentId: "c" }] });
+});
+
+test.each([
+  ["F.........", "F...", 6],
+  ["FFFFFFFFF.", "FFF.", 6],
+  ["FFFFF.....", "FF..", 6],
+  ["F.F", "F.F", 0],
+])("of the requests %s, four places keep %s", (all, kept, leftOut) => {
+  const requests = [...all].map((kind) => aTappedRequest({ isFailed: kind === "F" }));
+  const result = limited({ ...NOTHING_TAPPED, requests }, 4);
+  expect(result.requests.map(({ isFailed }) => (isFailed ? "F" : ".")).join("")).toBe(kept);
+  expect(result.leftOut).toBe(leftOut);
+});
+
+test("the counts of agents add up by service and process", () => {
+  const { services } = joinedLooks([
+    lookAt("a", { services: [aTappedService({ "o-1": 10, "o-2": 5 })] }),
+    lookAt("b", { services: [aTappedService({ "o-2": 2 })] }),
+  ]);
+  expect(services).toMatchObject([
+    { begun: 17, inFlight: 2, latencyCounts: [17], endpoints: [{ begun: 10 }, { begun: 7 }] },
+  ]);
+});
+
+test("the busiest rows are kept, and only busy ones count as left out", () => {
+  const services = [aTappedService({ idle: 0, slow: 1, busy: 9 })];
+  const result = limited({ ...NOTHING_TAPPED, services }, 2);
+  expect(result).toMatchObject({
+    services: [{ begun: 10, endpoints: [{ id: "busy" }] }],
+    leftOut: 1,
+  });
+});
+
+test("several seconds give the mean rate, and the endpoints and state of the last", () => {
+  const seconds = [[aTappedService({ gone: 2, "o-1": 10 })], [aTappedService({ "o-1": 20 })]];
+  expect(overSeconds(seconds)).toMatchObject([
+    { begun: 16, succeeded: 32, inFlight: 1, endpoints: [{ id: "o-1", begun: 15 }] },
+  ]);
+});

@@ -1,0 +1,41 @@
+import { busiestRows, summed } from "./counter-sums.ts";
+import { MAX_REQUESTS, MAX_ROWS, type TapLook, type Tapped } from "./tap.ts";
+import type { TappedRequest } from "./tapped-requests.ts";
+
+/** The looks at several agents or replicas as one, within the limits of a look. */
+export function joinedLooks(looks: readonly TapLook[]): TapLook {
+  const agentIds = looks.flatMap((look) => look.agentIds);
+  const answered = new Set(agentIds);
+  const all = {
+    requests: looks.flatMap((look) => look.requests).sort((a, b) => a.atMs - b.atMs),
+    services: summed(looks.flatMap((look) => look.services)),
+    leftOut: looks.reduce((sum, look) => sum + look.leftOut, 0),
+  };
+  // An agent that one replica has lost may have answered at another.
+  const gaps = looks.flatMap((look) => look.gaps).filter(({ agentId }) => !answered.has(agentId));
+  return { ...limited(all, MAX_REQUESTS, MAX_ROWS), agentIds, gaps };
+}
+
+/** Leaves out what is beyond the limits, and counts it. */
+export function limited(tapped: Tapped, maxRequests: number, maxRows = maxRequests): Tapped {
+  const requests = newest(tapped.requests, maxRequests);
+  const { services, busyLeftOut } = busiestRows(tapped.services, maxRows);
+  const leftOut = tapped.leftOut + tapped.requests.length - requests.length + busyLeftOut;
+  return { requests, services, leftOut };
+}
+
+/** Failed requests and the others each have half of the places, and get those that the other kind leaves. */
+function newest(requests: readonly TappedRequest[], limit: number): readonly TappedRequest[] {
+  if (requests.length <= limit) return requests;
+  const failed = requests.filter(({ isFailed }) => isFailed);
+  const others = requests.filter(({ isFailed }) => !isFailed);
+  const failedCount = Math.min(
+    failed.length,
+    Math.max(Math.ceil(limit / 2), limit - others.length),
+  );
+  const kept = new Set([
+    ...failed.slice(failed.length - failedCount),
+    ...others.slice(others.length - (limit - failedCount)),
+  ]);
+  return requests.filter((request) => kept.has(request));
+}
