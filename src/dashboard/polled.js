@@ -37,12 +37,13 @@ export function usePolled(page, everyMs, query = "") {
 }
 
 /**
+ * Tells every answer, until the signal.
  * @param {string} path
  * @param {number} everyMs
  * @param {AbortSignal} signal
  * @param {(answer: unknown, problem: Refusal | undefined) => void} tell
  */
-async function poll(path, everyMs, signal, tell) {
+export async function poll(path, everyMs, signal, tell) {
   while (!signal.aborted) {
     try {
       const answer = await read(path, signal);

@@ -12,6 +12,7 @@ import { Notices } from "./notices.js";
 import { Problem } from "./problem.js";
 import { ServiceView } from "./service-view.js";
 import { ServicesView } from "./services-view.js";
+import { TapView } from "./tap-view.js";
 import { TopologyView } from "./topology-view.js";
 
 /** Figures are means of the last ten seconds. */
@@ -66,7 +67,7 @@ function Page({ tokenGiven }) {
 /** @param {{ address: import("../model/address.js").Address, services: readonly import("../model/mesh.js").Service[], report: import("./alarms-view.js").Report | undefined, server: string }} props */
 function View({ address, services, report, server }) {
   const { path, query } = address;
-  const [view, namespace = "", name = ""] = path;
+  const [view, namespace = "", name = "", part] = path;
   if (view === "topology") {
     const { service: focus = "", namespace = "", group = "" } = query;
     return h(TopologyView, { services, focus, namespace, group });
@@ -76,6 +77,8 @@ function View({ address, services, report, server }) {
   if (view === "agents") return h(AgentsView, {});
   if (view === "events") return h(EventsView, { query });
   if (name === "") return h(ServicesView, { services, search: query["q"] ?? "" });
+  if (part === "requests")
+    return h(TapView, { key: `${namespace}/${name}`, namespace, name, query });
   const period = query["period"] === "hour" ? "hour" : "minutes";
   return h(ServiceView, { key: `${namespace}/${name}`, namespace, name, period, services, server });
 }

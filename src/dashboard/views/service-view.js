@@ -72,6 +72,7 @@ function KnownService({ service, period, services, server }) {
         name,
       ]),
       trouble.text !== "" && h("p", { class: "trouble" }, [h(Mark, trouble), trouble.text]),
+      h("a", { href: addressOf(["services", namespace, name, "requests"]) }, "Live requests"),
       h(Periods, { service, period }),
     ]),
     h(

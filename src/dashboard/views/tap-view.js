@@ -1,0 +1,169 @@
+import { h } from "preact";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { addressOf, serviceAddress } from "../model/address.js";
+import { counted, latency, NONE } from "../model/figures.js";
+import { shortName } from "../model/mesh.js";
+import { NO_REQUESTS, notesOf, withLook } from "../model/tapped.js";
+import { poll } from "../polled.js";
+import { Figure, Mark, replaceAddress, Table } from "./parts.js";
+
+/** @typedef {import("../model/tapped.js").Tapped} Tapped */
+
+const LOOK_MS = 500;
+
+const TITLES = /** @type {const} */ ([
+  ["Time"],
+  ["Status"],
+  ["Request"],
+  ["ms", true],
+  ["Instance"],
+  ["Agent"],
+  ["Notes"],
+]);
+
+/**
+ * The requests to one service as they pass the agents, newest first.
+ * @param {{ namespace: string, name: string, query: import("../model/address.js").Address["query"] }} props
+ */
+export function TapView({ namespace, name, query }) {
+  const { only = "", agent = "" } = query;
+  const [isPaused, setPaused] = useState(false);
+  const filter = new URLSearchParams({ namespace, service: name, agent });
+  if (only === "failed") filter.set("failed", "");
+  const { tapped, problem } = useTap(filter.toString(), isPaused);
+  /** @param {Record<string, string>} change */
+  const choose = (change) =>
+    replaceAddress(
+      addressOf(["services", namespace, name, "requests"], { only, agent, ...change }),
+    );
+  return [
+    h("div", { class: "bar" }, [
+      h("h1", {}, [
+        h(
+          "a",
+          { class: "parent", href: serviceAddress({ namespace, name }) },
+          shortName(`${namespace}/${name}`),
+        ),
+        h("span", { class: "parent", "aria-hidden": "true" }, " / "),
+        "Live requests",
+      ]),
+      h("div", { class: "filters" }, [
+        h("label", { class: "check" }, [
+          h("input", {
+            type: "checkbox",
+            checked: only === "failed",
+            onChange: () => choose({ only: only === "failed" ? "" : "failed" }),
+          }),
+          "Only failed",
+        ]),
+        h(AgentChoice, { agent, ids: tapped.agentIds, choose: (agent) => choose({ agent }) }),
+        h(
+          "button",
+          { type: "button", onClick: () => setPaused(!isPaused) },
+          isPaused ? "Resume" : "Pause",
+        ),
+      ]),
+    ]),
+    h(Coverage, { tapped, problem, isPaused }),
+    tapped.rows.length > 0 &&
+      h(
+        Table,
+        { label: "Live requests", titles: TITLES, kind: "requests" },
+        tapped.rows.map((row) => h(Row, { key: row.number, row })),
+      ),
+  ];
+}
+
+/** @param {string} filter another one starts an empty list @param {boolean} isPaused */
+function useTap(filter, isPaused) {
+  const empty = useMemo(
+    () => ({ filter, tapped: NO_REQUESTS, problem: /** @type {string | undefined} */ (undefined) }),
+    [filter],
+  );
+  const [state, setState] = useState(empty);
+  useEffect(() => {
+    if (isPaused) return;
+    const gone = new AbortController();
+    // `crypto.randomUUID` needs HTTPS.
+    const path = `tap?${filter}&id=page-${Math.random().toString(36).slice(2)}`;
+    void poll(path, LOOK_MS, gone.signal, (answer, refusal) => {
+      const look = /** @type {import("../model/tapped.js").Look | undefined} */ (answer);
+      // Each further look would be another refusal in the audit log.
+      if (refusal?.status === 403) gone.abort();
+      setState((former) => {
+        const { tapped } = former.filter === filter ? former : empty;
+        const problem = refusal?.message;
+        return { filter, tapped: look ? withLook(tapped, look, Date.now()) : tapped, problem };
+      });
+    });
+    return () => gone.abort();
+  }, [filter, isPaused]);
+  return state.filter === filter ? state : empty;
+}
+
+/** @param {{ agent: string, ids: readonly string[], choose: (agent: string) => void }} props */
+function AgentChoice({ agent, ids, choose }) {
+  const options = [...new Set(["", agent, ...ids])].sort();
+  return h(
+    "select",
+    {
+      "aria-label": "Agent",
+      value: agent,
+      onChange: (/** @type {Event} */ { currentTarget }) =>
+        choose(/** @type {HTMLSelectElement} */ (currentTarget).value),
+    },
+    options.map((id) => h("option", { key: id, value: id }, id || "All agents")),
+  );
+}
+
+/** Whose requests are shown, and whose are not. @param {{ tapped: Tapped, problem: string | undefined, isPaused: boolean }} props */
+function Coverage({ tapped, problem, isPaused }) {
+  const warnings = problem === undefined ? tapped.gaps : [`Nothing can be seen: ${problem}`];
+  return h("div", { class: "coverage" }, [
+    problem === undefined && h("p", { class: "quiet" }, summaryOf(tapped, isPaused)),
+    h(
+      "div",
+      { role: "status" },
+      warnings.map((text) => h("p", { key: text }, [h(Mark, { urgency: "warning" }), text])),
+    ),
+  ]);
+}
+
+/** @param {Tapped} tapped @param {boolean} isPaused */
+function summaryOf({ agentIds, rows, leftOut, atMs, missedUntilMs }, isPaused) {
+  if (isPaused) return "Paused: requests are not recorded.";
+  if (atMs === undefined) return "Asking the agents…";
+  return [
+    agentIds.length === 0
+      ? "No agent is seen to call or serve this service."
+      : `Tapping ${counted(agentIds.length, "agent")}.`,
+    rows.length === 0 && "No request yet.",
+    leftOut > 0 && `${counted(leftOut, "more request")} came too fast to be shown.`,
+    missedUntilMs !== undefined && `Requests before ${timeOf(missedUntilMs)} may be missing.`,
+  ]
+    .filter(Boolean)
+    .join(" ");
+}
+
+/** @param {{ row: Tapped["rows"][number] }} props */
+function Row({ row }) {
+  const { atMs, isFailed, status, method, path, durationMs, endpoint, agent, direction } = row;
+  return h("tr", {}, [
+    h("td", { class: "time" }, h("time", { dateTime: new Date(atMs).toISOString() }, timeOf(atMs))),
+    h("td", { class: "state" }, [
+      h(Mark, { urgency: isFailed ? "error" : "fine" }),
+      status || NONE,
+      isFailed && " failed",
+    ]),
+    h("td", { class: "request" }, h("code", {}, `${method} ${path}`)),
+    h(Figure, { label: "Duration", unit: " ms" }, latency(durationMs)),
+    h("td", {}, endpoint || NONE),
+    h("td", {}, `${agent} (${direction})`),
+    h("td", {}, notesOf(row)),
+  ]);
+}
+
+/** @param {number} atMs */
+function timeOf(atMs) {
+  return new Date(atMs).toLocaleTimeString("en-GB");
+}
