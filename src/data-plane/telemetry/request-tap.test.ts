@@ -103,3 +103,12 @@ test("too many services at once are refused", () => {
   clock.advance(5_001);
   look(20);
 });
+
+test("a refusal by another agent counts as failed and names its cause, unlike the service's own 403", () => {
+  const { sequence } = tap.look(FAILED, undefined);
+  passes(403, { outcome: "client_error" });
+  passes(403, { outcome: "refused", refusedBy: "access", grpcCode: "PERMISSION_DENIED" });
+  expect(tap.look(FAILED, sequence).requests).toMatchObject([
+    { isFailed: true, outcome: "refused", refusedBy: "access", grpcCode: "PERMISSION_DENIED" },
+  ]);
+});

@@ -4,10 +4,10 @@ import { withoutQuery } from "../../core/routing/request-target.ts";
 import { TAP_ENDS_AFTER_MS } from "../../core/tap/tap.ts";
 import {
   detailsOf,
-  type TappedDetails,
   type TappedRequest,
   type TappedRequests,
 } from "../../core/tap/tapped-requests.ts";
+import { isAnswered } from "../../core/telemetry/request-outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
 
@@ -43,7 +43,9 @@ export class RequestTap {
 
   record(entry: AccessRecord): void {
     this.#forgetSilent();
-    const isFailed = hasFailed(entry.status, entry.reason);
+    // Another agent's refusal comes as a plain 403 or 429.
+    const isFailed =
+      hasFailed(entry.status, entry.reason) || !isAnswered(entry.outcome ?? "success");
     for (const watched of this.#watched.values()) {
       if (watched.service !== entry.service || (watched.onlyFailed && !isFailed)) continue;
       watched.add(tappedRequest(entry, isFailed, this.#clock.wallMs()));
@@ -115,11 +117,7 @@ interface Numbered {
   readonly request: TappedRequest;
 }
 
-function tappedRequest(
-  entry: AccessRecord & TappedDetails,
-  isFailed: boolean,
-  atMs: number,
-): TappedRequest {
+function tappedRequest(entry: AccessRecord, isFailed: boolean, atMs: number): TappedRequest {
   const { isInbound, method, endpoint = "", status, durationMs, attempts } = entry;
   return {
     atMs,

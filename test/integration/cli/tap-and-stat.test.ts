@@ -30,7 +30,9 @@ test("tap prints requests on both sides of the mesh, and stat shows their figure
   const received = weir("tap", "orders", "--agent", beside.adminAddress, "--failed", "-o", "json");
   await Promise.all([sent, received].map((tap) => tap.line(/requests to default\/orders/)));
   for (const path of ["/well?token=secret", "/bad?token=secret"]) await ask(proxy, { path });
-  await sent.line(/^\S+ out GET \/well o-1 200 [\d.]+ms\n\S+ out GET \/bad o-1 500 [\d.]+ms$/m);
+  await sent.line(
+    /^\S+ out GET \/well o-1 200 [\d.]+ms\n\S+ out GET \/bad o-1 500 [\d.]+ms \(server error\)$/m,
+  );
   await received.line(/\}\n/);
   expect(JSON.parse(received.stdout)).toMatchObject({ direction: "in", path: "/bad", status: 500 });
   expect(await Promise.all([sent.end("SIGINT"), received.end("SIGINT")])).toEqual([130, 130]);
@@ -65,7 +67,7 @@ test("tap and top cover all agents through the control plane, from an agent's fi
   await tap.line(/^\S+ out GET \/well o-1 200 [\d.]+ms via web$/m);
   mesh.statuses.push(500);
   await askHttp1(batch.listenAddress, "/first");
-  await tap.line(/^\S+ out GET \/first o-1 500 [\d.]+ms via batch$/m);
+  await tap.line(/^\S+ out GET \/first o-1 500 [\d.]+ms \(server error\) via batch$/m);
   expect(await tap.end("SIGINT")).toBe(130);
 
   // Each agent holds one request.

@@ -22,7 +22,10 @@ interface TapOptions extends LookOptions {
 export function defineTap(command: Command, context: CliContext, verdict: Verdict): void {
   withAgentChoice(command)
     .argument("<service>", "its name, or NAMESPACE/NAME")
-    .option("--failed", "only requests that failed: a 5xx status, or no response")
+    .option(
+      "--failed",
+      "only requests that failed: a 5xx status, a refusal by the mesh, or no response",
+    )
     .action(async (text: string, options: TapOptions) => {
       const { namespace, service } = serviceOf(context, options, text);
       if (service === "") throw new UsageError("name a service: NAME, or NAMESPACE/NAME");
