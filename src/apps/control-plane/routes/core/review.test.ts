@@ -31,7 +31,9 @@ test("a port that no instance has is named", () => {
     ports: [{ name: "main", port: 80, protocol: "http1" }],
   } as unknown as Endpoint;
   const warnings = (port = "") =>
-    missingPorts(rulesOf("edge", { backends: [{ service: "web", port }] }), () => [endpoint]);
+    missingPorts(rulesOf("edge", { rules: [{ backends: [{ service: "web", port }] }] }), () => [
+      endpoint,
+    ]);
   expect(warnings("nope")).toEqual([expect.stringContaining("has the port nope")]);
   expect(warnings("main")).toEqual([]);
 });
