@@ -77,7 +77,7 @@ export const SERVICE = {
       "The slowest operations, by their successful requests.",
       "s",
       [
-        `topk(${LINES}, ${rateOf("weir_operation_success_seconds_total", OF_SERVICE, "operation")} / (${rateOf(OPERATIONS, `${OF_SERVICE}, outcome="success"`, "operation")} > 0))`,
+        `topk(${LINES}, ${rateOf("weir_operation_success_duration_seconds_sum", OF_SERVICE, "operation")} / (${rateOf(OPERATIONS, `${OF_SERVICE}, outcome="success"`, "operation")} > 0))`,
         "{{operation}}",
       ],
     ),

@@ -75,26 +75,17 @@ function requestsOf(
   random: Random,
 ) {
   const halves = NORMAL.map((z) => halfBucketOf(slowness * medianMs * Math.exp(sigma * z)));
-  const [latency, latencyLower] = [new Uint32Array(37), new Uint32Array(37)];
-  return (count: number) => {
+  const length = Math.max(...halves) + 1;
+  return (requests: number) => {
     let failed = 0;
-    latency.fill(0);
-    latencyLower.fill(0);
-    for (let i = 0; i < count; i++) {
-      if (random() < failedShare) failed += 1;
+    const latency: number[] = Array(length).fill(0);
+    for (let i = 0; i < requests; i++) {
+      const isFailed = random() < failedShare;
       const half = halves[Math.floor(random() * halves.length)] ?? 0;
-      const bucket = (half + 1) >> 1;
-      latency[bucket] = (latency[bucket] ?? 0) + 1;
-      latencyLower[bucket] = (latencyLower[bucket] ?? 0) + (half & 1);
+      if (isFailed) failed += 1;
+      else latency[half] = (latency[half] ?? 0) + 1;
     }
-    return {
-      succeeded: count - failed,
-      failed,
-      cancelled: 0,
-      latency,
-      latencyLower,
-      latencySumMs: 0,
-    };
+    return { requests, failed, latency };
   };
 }
 

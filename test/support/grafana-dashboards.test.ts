@@ -81,7 +81,7 @@ describe.each(dashboardsIn())("$title", ({ id, uid, editable, templating, panels
       );
       expect(metrics).not.toEqual([]);
       expect(filtered).toHaveLength(metrics.length);
-      const counters = metrics.filter((name) => /_(?:total|bucket)$/.test(name));
+      const counters = metrics.filter((name) => /_(?:total|bucket|sum)$/.test(name));
       const rates = expr.match(/rate\(\w+\{[^}]*\}\[\$__rate_interval\]\)/g) ?? [];
       expect(rates).toHaveLength(counters.length);
     },

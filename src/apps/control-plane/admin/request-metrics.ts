@@ -39,10 +39,15 @@ export function requestMetrics(text: MetricsText, book: RequestBook): void {
     "Requests by service, operation and outcome.",
     operations.flatMap(({ labels, own }) => byOutcome(labels, own.outcomes)),
   );
-  text.counter(
-    "weir_operation_success_seconds_total",
-    "The time that the successes of an operation took.",
-    operations.map(({ labels, own }) => ({ labels, value: own.successMs / 1_000 })),
+  text.histogram(
+    "weir_operation_success_duration_seconds",
+    "How long the successes of an operation took: only their sum and count, to keep series few.",
+    [],
+    operations.map(({ labels, own }) => ({
+      labels,
+      counts: [own.outcomes.success],
+      sum: own.successMs / 1_000,
+    })),
   );
 }
 

@@ -3,6 +3,7 @@ import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { hasLabels } from "../../../core/routing/label-subset.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { RolloutSpec } from "./core/rollout.ts";
+import { samplesOf } from "./core/samples.ts";
 import { StepTraffic } from "./core/step-traffic.ts";
 
 /** One rollout as a replica follows it. Every replica counts, so that a new leader goes on without a gap. */
@@ -45,11 +46,11 @@ export class FollowedRollout {
     return nowMs - (this.#healthyAtMs ?? nowMs);
   }
 
-  count({ endpoints, isServed }: ServiceTraffic, nowMs: number): void {
-    for (const endpoint of endpoints) {
-      const isNew = this.#isNew.get(endpoint.id);
-      if (isNew !== undefined)
-        this.traffic.add(isServed ? "served" : "callers", isNew, endpoint, nowMs);
+  count(traffic: ServiceTraffic, nowMs: number): void {
+    const side = traffic.isServed ? "served" : "callers";
+    for (const [id, sample] of samplesOf(traffic)) {
+      const isNew = this.#isNew.get(id);
+      if (isNew !== undefined) this.traffic.add(side, isNew, sample, nowMs);
     }
   }
 }

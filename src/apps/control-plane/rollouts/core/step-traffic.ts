@@ -1,5 +1,3 @@
-import { halfBucketsOf } from "../../../../core/telemetry/latency-histogram.ts";
-import type { TrafficCounts } from "../../../../core/telemetry/traffic-report.ts";
 import {
   judge,
   NO_SAMPLE,
@@ -53,17 +51,11 @@ export class StepTraffic {
     this.#windowAtMs = nowMs;
   }
 
-  add(side: Side, isNew: boolean, counts: TrafficCounts, nowMs: number): void {
+  add(side: Side, isNew: boolean, sample: Sample, nowMs: number): void {
     if (nowMs - this.#windowAtMs >= WINDOW_MS) {
       [this.#former, this.#present] = [this.#present, noCounts()];
       this.#windowAtMs = nowMs;
     }
-    const { succeeded, failed, latency, latencyLower } = counts;
-    const sample = {
-      requests: succeeded + failed,
-      failed,
-      latency: halfBucketsOf(latency, latencyLower),
-    };
     const version = isNew ? "fresh" : "old";
     for (const { [side]: versions } of [this.#all, this.#present])
       versions[version] = sumOf(versions[version], sample);

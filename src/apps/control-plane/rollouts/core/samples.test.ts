@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import { RequestCounter } from "../../../../core/telemetry/request-counter.ts";
+import { ABANDONED, resultOfStatus } from "../../../../core/telemetry/request-outcome.ts";
+import { judge, type Sample } from "./analysis.ts";
+import { DEFAULT_PLAN } from "./rollout.ts";
+import { samplesOf } from "./samples.ts";
+
+/** 300 requests that end so in turn; 0 for one that is abandoned. Only successes take time. */
+function version(statuses: readonly number[], retriedCount = 0): Sample {
+  const counter = new RequestCounter();
+  const attempts = { succeeded: 0, refused: 0, failed: retriedCount, cancelled: 0 };
+  for (let i = 0; i < 300; i++) {
+    const status = statuses[i % statuses.length] ?? 0;
+    counter.add("GET /", "a", status === 0 ? ABANDONED : resultOfStatus(status), 60);
+    if (status === 200) attempts.succeeded++;
+    if (status === 500) attempts.failed++;
+  }
+  const endpoints = [
+    { id: "a", ...attempts, latency: [], latencySumMs: 0, inFlight: 0, ejectedBy: 0 },
+  ];
+  const names = { namespace: "default", service: "orders", source: "", retries: 0, unavailable: 0 };
+  return samplesOf({ ...names, endpoints, requests: counter.take() })[0]?.[1] as Sample;
+}
+
+test.each([
+  ["is the same", version([200]), version([200]), "pass"],
+  ["hangs on a third", version([200, 200, 0]), version([200]), "fail"],
+  ["answers all with 404", version([404]), version([200]), "fail"],
+  ["fails first attempts", version([200], 60), version([200]), "fail"],
+  ["repairs quick failures", version([200]), version([200, 500, 500]), "pass"],
+  ["repairs one that fails everything", version([200]), version([500]), "pass"],
+  ["fails everything too", version([500]), version([500]), "undecided"],
+  ["has as many client errors", version([200, 200, 404]), version([200, 200, 404]), "pass"],
+  ["has only client errors too", version([404]), version([404]), "pass"],
+])("a version that %s", (_, fresh, old, kind) => {
+  expect(judge(fresh, old, DEFAULT_PLAN).kind).toBe(kind);
+});
