@@ -32,6 +32,19 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     ),
   },
   {
+    id: "service-route-fails",
+    severity: "error",
+    title: "A Route sends requests to a subset or a port that no healthy instance has",
+    why: "They fail with 503, although the service has healthy instances.",
+    alarm: { forMs: 30_000 },
+    find: (facts) =>
+      (facts.failingRoutes ?? []).map(({ name, problem }) => ({
+        subject: name,
+        what: `In its Route, ${problem}.`,
+        fix: `${weir(facts, `get route ${name}`)}    # correct it, or start such instances`,
+      })),
+  },
+  {
     id: "service-refused",
     severity: "error",
     title: "The mesh refuses too many requests to a service",

@@ -379,3 +379,9 @@ test("WEIR_SERVER replaces the default control plane, and nothing else", () => {
     "WEIR_SERVER: controlPlane",
   );
 });
+
+test("a port that is named twice is refused before the start", () => {
+  expect(problemsOf("tcp: [{ listen: 127.0.0.1:15001, service: db }]")).toContain(
+    "tcp[0].listen: 127.0.0.1:15001 is also the address of listen",
+  );
+});

@@ -67,6 +67,7 @@ export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
   const exposed = [
     ...securityViolations(settings, { listen, admin }),
     ...exposedTcpPorts(settings),
+    ...repeatedPorts(settings),
     ...exposedToken(settings),
   ];
   if (exposed.length > 0) throw settingsError(exposed, placeOf);
@@ -135,6 +136,23 @@ export function gatewayConfigFrom(input: AgentConfigInput): AgentConfig {
     isControlPlaneDefault: own.isControlPlaneDefault ?? false,
     sources,
   };
+}
+
+/** At the start, the second one would fail as if another process held the port. */
+function repeatedPorts({ listen, admin, tcp }: AgentSettings): SettingViolation[] {
+  const ports = [
+    { path: ["listen"], address: listen },
+    { path: ["admin"], address: admin },
+    ...tcp.map(({ listen: address }, i) => ({ path: ["tcp", i, "listen"], address })),
+  ];
+  return ports.flatMap(({ path, address }, i) => {
+    const first = ports.slice(0, i).find((other) => other.address === address);
+    if (first === undefined || address.endsWith(":0")) return [];
+    return {
+      path,
+      description: `${address} is also the address of ${first.path[0]}; choose another port`,
+    };
+  });
 }
 
 function calledServices({ tcp }: AgentSettings, upstreams: readonly Upstream[]): string[] {

@@ -26,7 +26,12 @@ export async function defineConfig() {
         if (configured === undefined) return;
         const { settings } = configured;
         if (output === "json") printJson(context, { settings });
-        else context.terminal.out(table(COLUMNS, settings, context.terminal.hasColours));
+        else {
+          context.terminal.out(table(COLUMNS, settings, context.terminal.hasColours));
+          context.terminal.say(
+            "ports, and files that these settings name, are checked only at the start",
+          );
+        }
       });
     }
   };

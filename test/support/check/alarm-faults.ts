@@ -35,6 +35,7 @@ export const ALARM_FAULTS: readonly Fault[] = [
     mends: /weir endpoints/,
   },
   ...[
+    "service-route-fails",
     "service-refused",
     "service-abandoned",
     "ca-expires-soon",

@@ -12,6 +12,12 @@ const REFUSED_SHARE = 0.1;
 
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
+function fixOfWaiting(whyNotReady: string): string {
+  return whyNotReady.includes("there is no Route")
+    ? "weir apply -f ROUTE_FILE    # or correct the gateway's --route"
+    : "weir register SERVICE HOST:PORT    # the services that it waits for; or remove them from subscribe: in its settings";
+}
+
 function ofAgent(
   find: (pages: AgentPages, agent: LocalAgentFacts) => readonly Found[],
 ): CheckRule["find"] {
@@ -63,7 +69,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
         subject: `agent ${id}`,
         what: `It is not ready: ${whyNotReady}.`,
         fix: controlPlane.isConnected
-          ? "weir register SERVICE HOST:PORT    # the services that it waits for; or remove them from subscribe: in its settings"
+          ? fixOfWaiting(whyNotReady)
           : `weir check --server ${controlPlane.address || "HOST:PORT"}`,
       })),
     ),

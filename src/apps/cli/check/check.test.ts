@@ -50,7 +50,10 @@ function setAgent(of: { isReady?: boolean; isConnected?: boolean } = {}): void {
     "/ready": { status: isReady ? 200 : 503, body: isReady ? "ready\n" : "one\ntwo\n" },
     "/endpoints": json({ controlPlane, services: [{ service: "default/orders", origin: "live" }] }),
     "/instances": json({ instances: [] }),
-    "/config": json([{ name: "listen", value: "127.0.0.1:15001", source: "default" }]),
+    "/config": json([
+      { name: "listen", value: "127.0.0.1:15001", source: "default" },
+      { name: "tokenFile", source: "default" },
+    ]),
     "/metrics": {
       status: 200,
       body: [

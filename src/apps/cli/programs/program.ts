@@ -120,5 +120,7 @@ function commanderExit({ terminal }: CliContext, error: CommanderError): number 
 function inWords(error: unknown): string {
   const text = errorMessage(error);
   const code = error instanceof MeshError ? ` (${error.code})` : "";
-  return `${printable(text)}${code}`;
+  // Each of its problems begins with two spaces.
+  const lines = text.startsWith("settings cannot be used:") ? text.split(/\n(?= {2})/) : [text];
+  return `${lines.map(printable).join("\n")}${code}`;
 }

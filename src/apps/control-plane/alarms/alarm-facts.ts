@@ -3,8 +3,10 @@ import type { RegisteredService } from "../../../core/registry/record.ts";
 import type { MeshFacts, RolloutFacts, ServiceMeasures } from "../../../diagnosis/facts.ts";
 import { nameOf } from "../../../diagnosis/service-rules.ts";
 import { type JudgedPlane, meshFacts } from "../admin/mesh-facts.ts";
+import { rulesOf } from "../discovery/view-rules.ts";
 import { statusOf } from "../rollouts/rollout-status.ts";
 import type { Rollouts } from "../rollouts/rollouts.ts";
+import { failingBackends } from "../routes/core/review.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { MissingAgent, SeenAgent } from "./core/missing-agents.ts";
 
@@ -40,12 +42,26 @@ export class AlarmCollector {
     return Object.assign(meshFacts(this.#plane, undefined, this.#measurer(scopes, nowMs)), {
       ca: admin.ca?.facts(),
       rollouts: this.#rollouts(),
+      failingRoutes: this.#failingRoutes(),
       routedOnly: traffic.routedOnly().map((key) => {
         const { namespace, service: name } = splitServiceKey(key);
         const refused = traffic.requests.badRequests(key, ["refused"], nowMs);
         return { name: nameOf({ namespace, name }), refused };
       }),
       lostAgents: missing.map(({ id, peer, sinceMs }) => ({ id, peer, lagMs: nowMs - sinceMs })),
+    });
+  }
+
+  #failingRoutes(): NonNullable<MeshFacts["failingRoutes"]> {
+    const { discovery } = this.#plane;
+    if (!discovery.isSettled) return [];
+    return discovery.views().flatMap((view) => {
+      const { rules } = rulesOf(view);
+      const [problem] = rules
+        ? failingBackends(rules, (key) => discovery.find(key)?.endpoints())
+        : [];
+      const { namespace, service: name } = splitServiceKey(view.key);
+      return problem === undefined ? [] : { name: nameOf({ namespace, name }), problem };
     });
   }
 

@@ -101,6 +101,11 @@ test.each<[string, Partial<MeshFacts>, string]>([
     withService({ usableCount: 0, failed: ofThousand(1_000) }),
     "30 +service-without-endpoints orders",
   ],
+  [
+    "a Route to no instance",
+    { failingRoutes: [{ name: "web", problem: "" }] },
+    "30 +service-route-fails web",
+  ],
   ["refusals", withService({ refused: ofThousand(101) }), "60 +service-refused orders"],
   [
     "refusals at a gateway",

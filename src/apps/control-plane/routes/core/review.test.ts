@@ -3,7 +3,7 @@ import { readRules } from "../../../../config/route-documents.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
-import { extendedTimeouts, missingPorts } from "./review.ts";
+import { extendedTimeouts, failingBackends, missingPorts } from "./review.ts";
 
 function rulesOf(service: string, spec: object): ServiceRules {
   const documents = [{ kind: "Route", spec: JSON.stringify(spec) }];
@@ -36,4 +36,15 @@ test("a port that no instance has is named", () => {
     ]);
   expect(warnings("nope")).toEqual([expect.stringContaining("has the port nope")]);
   expect(warnings("main")).toEqual([]);
+});
+
+test.each([
+  ["v3", "fail", 1],
+  ["v1", "fail", 0],
+  ["v3", undefined, 0],
+])("a backend of version %s with whenEmpty %s fails %i times", (version, whenEmpty, count) => {
+  const metadata = new Map([["version", "v1"]]);
+  const endpoint = { state: "healthy", weight: 100, metadata, ports: [] } as unknown as Endpoint;
+  const rules = rulesOf("web", { backends: [{ subset: { version } }], whenEmpty });
+  expect(failingBackends(rules, () => [endpoint])).toHaveLength(count);
 });

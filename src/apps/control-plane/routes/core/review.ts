@@ -99,14 +99,26 @@ export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): st
 /** Ports that backends name and that none of their instances has. */
 export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
   const lines = backendsIn(rules).flatMap(({ backend: { service, port, name } }) => {
+    if (port === undefined) return [];
     const ports = (endpointsOf(service) ?? []).flatMap((endpoint) => endpoint.ports);
-    const isMissing =
-      port !== undefined && ports.length > 0 && ports.every((one) => one.name !== port);
+    const isMissing = ports.length > 0 && ports.every((one) => one.name !== port);
     return isMissing
       ? `no instance of the backend ${name} has the port ${port}: its requests fail`
       : [];
   });
   return [...new Set(lines)];
+}
+
+/** Backends whose requests fail, although their service has healthy instances. */
+export function failingBackends(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
+  const lines = backendsIn(rules).flatMap(({ rule, backend }) => {
+    if (!rule.split.failsWhenEmpty || backend.status !== undefined) return [];
+    const endpoints = endpointsOf(backend.service) ?? [];
+    const isUp = endpoints.some((one) => endpointClass(one) === ORDINARY);
+    if (!isUp || healthyCount(backend, endpoints) > 0) return [];
+    return `no healthy instance is in the backend ${backend.name}: its requests fail`;
+  });
+  return [...new Set(lines), ...missingPorts(rules, endpointsOf)];
 }
 
 /** Timeouts that a backend's own rules replace with a longer one. */
