@@ -1,6 +1,7 @@
 /** One second of traffic, as an agent tells it. */
+
+import { SUCCESS } from "../../src/core/model/request-outcome.ts";
 import { halfBucketsOf, LatencyHistogram } from "../../src/core/telemetry/latency-histogram.ts";
-import { SUCCESS } from "../../src/core/telemetry/request-outcome.ts";
 import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
 
 const histogram = new LatencyHistogram();

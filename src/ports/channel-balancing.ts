@@ -3,9 +3,9 @@ import type { Address } from "../core/model/instance.ts";
 import type { EndpointTls } from "../core/model/mesh-tls.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 import type { Outcome } from "../core/model/outcome.ts";
+import type { RequestResult } from "../core/model/request-outcome.ts";
 import type { Decision } from "../core/routing/decide.ts";
 import type { RouteRequest } from "../core/routing/request-match.ts";
-import type { RequestResult } from "../core/telemetry/request-outcome.ts";
 
 /**
  * Balancing for clients that keep a connection to each endpoint: the mesh lists the endpoints and picks

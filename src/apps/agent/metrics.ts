@@ -1,8 +1,8 @@
 import type { ConnectionState } from "../../client/connection-loop.ts";
 import { MetricsText, type Sample } from "../../core/model/metrics-text.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
+import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../core/model/request-outcome.ts";
 import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
-import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../core/telemetry/request-outcome.ts";
 import { routeMetrics } from "../../core/telemetry/route-metrics.ts";
 import type { AttemptStats } from "../../data-plane/telemetry/service-stats.ts";
 import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";

@@ -1,7 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { formatAddress, type Metadata } from "../../core/model/instance.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
-import { RESULT_OF_ATTEMPT } from "../../core/telemetry/request-outcome.ts";
+import { RESULT_OF_ATTEMPT } from "../../core/model/request-outcome.ts";
 import type { RequestRouting } from "../../data-plane/request/request-routing.ts";
 import type { OwnRequest } from "../../data-plane/request/router.ts";
 import type { UpstreamService } from "../../data-plane/upstream/upstream-service.ts";

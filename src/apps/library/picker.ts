@@ -2,7 +2,7 @@ import { hash32 } from "../../core/model/hash.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
-import { NO_INSTANCE } from "../../core/telemetry/request-outcome.ts";
+import { NO_INSTANCE } from "../../core/model/request-outcome.ts";
 import { RequestRouting } from "../../data-plane/request/request-routing.ts";
 import { type OwnRequest, ownRouter, type Router } from "../../data-plane/request/router.ts";
 import { RoutedEntries } from "../../data-plane/upstream/routed-entries.ts";

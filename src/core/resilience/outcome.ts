@@ -1,5 +1,6 @@
 import type { Outcome } from "../model/outcome.ts";
-import { CLIENT_CLOSED_REQUEST, httpStatusOf } from "./grpc-status.ts";
+import { ABANDONED, type RequestResult, SUCCESS } from "../model/request-outcome.ts";
+import { CLIENT_CLOSED_REQUEST, grpcStatusName, httpStatusOf } from "./grpc-status.ts";
 
 /**
  * How an attempt ended:
@@ -40,6 +41,18 @@ export function outcomeOfStatus(status: number): Outcome {
 /** @param code the status of a gRPC call, set by its server or its client. */
 export function outcomeOfCall(code: number): Outcome {
   return outcomeOfStatus(httpStatusOf(code));
+}
+
+/** @param status 0 for a TCP connection */
+export function resultOfStatus(status: number): RequestResult {
+  if (status < 400) return SUCCESS;
+  if (status === CLIENT_CLOSED_REQUEST) return ABANDONED;
+  return { outcome: status < 500 ? "client_error" : "server_error", cause: String(status) };
+}
+
+export function resultOfCall(code: number): RequestResult {
+  const result = resultOfStatus(httpStatusOf(code));
+  return result.cause === "" ? result : { outcome: result.outcome, cause: grpcStatusName(code) };
 }
 
 /**

@@ -1,5 +1,5 @@
+import { isAnswered, noOutcomes, type RequestResult } from "../model/request-outcome.ts";
 import { bucketsOf, quantileOf } from "./latency-histogram.ts";
-import { isAnswered, noOutcomes, type RequestResult } from "./request-outcome.ts";
 import { addLatencies, type Latencies } from "./request-rows.ts";
 import type { RequestCount } from "./traffic-report.ts";
 

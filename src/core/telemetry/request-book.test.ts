@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { serviceKey } from "../model/names.ts";
+import { type RequestResult, SUCCESS } from "../model/request-outcome.ts";
+import { resultOfCall } from "../resilience/outcome.ts";
 import { RequestBook } from "./request-book.ts";
 import { RequestCounter } from "./request-counter.ts";
-import { type RequestResult, resultOfCall, SUCCESS } from "./request-outcome.ts";
 import { RequestRows } from "./request-rows.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
 import { TrafficTally } from "./traffic-tally.ts";

@@ -1,5 +1,12 @@
 import { type ServiceKey, serviceKey } from "../model/names.ts";
-import { OperationNames, OTHER } from "./operation.ts";
+import { OTHER } from "../model/operation.ts";
+import {
+  noOutcomes,
+  type OutcomeCounts,
+  type RequestOutcome,
+  type RequestResult,
+} from "../model/request-outcome.ts";
+import { OperationNames } from "./operation-names.ts";
 import {
   addResult,
   countOf,
@@ -8,12 +15,6 @@ import {
   type ResultCount,
   unansweredShare,
 } from "./recent-requests.ts";
-import {
-  noOutcomes,
-  type OutcomeCounts,
-  type RequestOutcome,
-  type RequestResult,
-} from "./request-outcome.ts";
 import { addLatencies, type Latencies, requestsOf } from "./request-rows.ts";
 import type { RequestCount, ServiceTraffic } from "./traffic-report.ts";
 

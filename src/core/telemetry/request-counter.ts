@@ -1,6 +1,6 @@
+import { noOutcomes, type RequestResult } from "../model/request-outcome.ts";
 import { halfBucketOf } from "./latency-histogram.ts";
-import { OperationNames } from "./operation.ts";
-import { noOutcomes, type RequestResult } from "./request-outcome.ts";
+import { OperationNames } from "./operation-names.ts";
 import { RequestRows } from "./request-rows.ts";
 import type { RequestCount } from "./traffic-report.ts";
 

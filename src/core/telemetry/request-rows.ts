@@ -1,11 +1,11 @@
-import { bucketsOf, halfBucketsOf } from "./latency-histogram.ts";
-import { OTHER } from "./operation.ts";
+import { OTHER } from "../model/operation.ts";
 import {
   isAnswered,
   NO_INSTANCE,
   RESULT_OF_ATTEMPT,
   type RequestResult,
-} from "./request-outcome.ts";
+} from "../model/request-outcome.ts";
+import { bucketsOf, halfBucketsOf } from "./latency-histogram.ts";
 import type { RequestCount, ServiceTraffic, TrafficCounts } from "./traffic-report.ts";
 
 /** Of one service in one report, so that it fits a message. Further requests lose their endpoint, and then all detail. */

@@ -1,5 +1,5 @@
 /** What agents tell of the requests that they sent; the sums of several agents have the same form. */
-import type { RequestResult } from "./request-outcome.ts";
+import type { RequestResult } from "../model/request-outcome.ts";
 
 /** Requests with the same result. Each counts once, whatever its attempts. */
 export interface RequestCount extends RequestResult {

@@ -1,5 +1,5 @@
+import { isAnswered } from "../model/request-outcome.ts";
 import { countOf } from "./recent-requests.ts";
-import { isAnswered } from "./request-outcome.ts";
 import { requestsOf, scaled } from "./request-rows.ts";
 import type { EndpointTraffic, RequestCount, ServiceTraffic } from "./traffic-report.ts";
 

@@ -33,7 +33,10 @@ export function asSeen(row) {
   if (row.requests === undefined) return row;
   const { perSecond, p50Ms, p95Ms, p99Ms, clientErrorShare, ...shares } = row.requests;
   const { serverErrorShare, refusedShare, abandonedShare, noResponseShare } = shares;
-  const failedShare = Math.min(1, serverErrorShare + refusedShare + abandonedShare + noResponseShare);
+  const failedShare = Math.min(
+    1,
+    serverErrorShare + refusedShare + abandonedShare + noResponseShare,
+  );
   return { ...row, perSecond, p50Ms, p95Ms, p99Ms, failedShare, refusedShare: clientErrorShare };
 }
 

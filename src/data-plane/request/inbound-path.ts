@@ -5,14 +5,14 @@ import type { ServedReport } from "../../core/balancing/load-report.ts";
 import { ServedLoad, type ServedRequest } from "../../core/balancing/served-load.ts";
 import { invariant } from "../../core/model/invariant.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
+import { REFUSED_BY, type RequestResult } from "../../core/model/request-outcome.ts";
 import {
   type AttemptEnd,
   outcomeOfAttempt,
   outcomeOfStatus,
 } from "../../core/resilience/outcome.ts";
+import { operationOf } from "../../core/routing/operation.ts";
 import { spokenOn, type Traffic } from "../../core/routing/port-choice.ts";
-import { operationOf } from "../../core/telemetry/operation.ts";
-import { REFUSED_BY, type RequestResult } from "../../core/telemetry/request-outcome.ts";
 import { ServedCounter } from "../../core/telemetry/served-counter.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type {

@@ -5,6 +5,7 @@ import { formatAddress } from "../../core/model/instance.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { Outcome } from "../../core/model/outcome.ts";
 import type { Random } from "../../core/model/random.ts";
+import { type RequestResult, refusalBy, SUCCESS } from "../../core/model/request-outcome.ts";
 import {
   type AttemptEnd,
   outcomeOfAttempt,
@@ -13,7 +14,6 @@ import {
 import { drawFault, type Fault, LATE } from "../../core/routing/fault.ts";
 import type { RouteMatch } from "../../core/routing/match.ts";
 import type { Handling } from "../../core/routing/service-rules.ts";
-import { type RequestResult, refusalBy, SUCCESS } from "../../core/telemetry/request-outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
 import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";

@@ -1,8 +1,8 @@
 import { serviceKey } from "../../core/model/names.ts";
+import type { RequestResult } from "../../core/model/request-outcome.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import type { RouteMatch } from "../../core/routing/match.ts";
-import { operationOf, operationOfRule } from "../../core/telemetry/operation.ts";
-import type { RequestResult } from "../../core/telemetry/request-outcome.ts";
+import { operationOf, operationOfRule } from "../../core/routing/operation.ts";
 import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import { recordedOf } from "../telemetry/access-record.ts";

@@ -1,7 +1,7 @@
 import type { ServiceKey } from "../../core/model/names.ts";
+import type { RequestOutcome, RequestResult } from "../../core/model/request-outcome.ts";
 import { grpcStatusName } from "../../core/resilience/grpc-status.ts";
 import { outcomeOfStatus } from "../../core/resilience/outcome.ts";
-import type { RequestOutcome, RequestResult } from "../../core/telemetry/request-outcome.ts";
 import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 
 /** How a request ended. */

@@ -1,5 +1,5 @@
+import type { RequestResult } from "../../core/model/request-outcome.ts";
 import type { Decision } from "../../core/routing/decide.ts";
-import type { RequestResult } from "../../core/telemetry/request-outcome.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
 export interface EndedRequest {

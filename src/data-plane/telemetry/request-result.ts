@@ -1,14 +1,12 @@
-import { CLIENT_CLOSED_REQUEST } from "../../core/resilience/grpc-status.ts";
-import { isDeadlineOver } from "../../core/resilience/outcome.ts";
 import {
   ABANDONED,
   NO_INSTANCE,
   type RequestResult,
-  resultOfCall,
-  resultOfStatus,
   SUCCESS,
   TIMED_OUT,
-} from "../../core/telemetry/request-outcome.ts";
+} from "../../core/model/request-outcome.ts";
+import { CLIENT_CLOSED_REQUEST } from "../../core/resilience/grpc-status.ts";
+import { isDeadlineOver, resultOfCall, resultOfStatus } from "../../core/resilience/outcome.ts";
 import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 
 const NO_RESPONSE: { readonly [Reason in ReasonFlag]?: string } = {

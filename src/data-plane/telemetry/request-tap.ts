@@ -1,5 +1,6 @@
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
+import { isAnswered } from "../../core/model/request-outcome.ts";
 import { withoutQuery } from "../../core/routing/request-target.ts";
 import { TAP_ENDS_AFTER_MS } from "../../core/tap/tap.ts";
 import {
@@ -7,7 +8,6 @@ import {
   type TappedRequest,
   type TappedRequests,
 } from "../../core/tap/tapped-requests.ts";
-import { isAnswered } from "../../core/telemetry/request-outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
 

@@ -1,9 +1,9 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
+import { operationOf, operationOfRule } from "../../core/routing/operation.ts";
 import type { RouteRequest } from "../../core/routing/request-match.ts";
 import { isSamePlace } from "../../core/routing/same-place.ts";
-import { operationOf, operationOfRule } from "../../core/telemetry/operation.ts";
 import type {
   CallRoute,
   ChannelEndpoint,

@@ -1,4 +1,4 @@
-import { REQUEST_OUTCOMES, type RequestOutcome } from "../../core/telemetry/request-outcome.ts";
+import { REQUEST_OUTCOMES, type RequestOutcome } from "../../core/model/request-outcome.ts";
 import type * as wire from "../../gen/weir/v1/traffic.ts";
 
 export function outcomeToWire(outcome: RequestOutcome): wire.RequestOutcome {

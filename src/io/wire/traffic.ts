@@ -1,5 +1,5 @@
+import { MAX_OPERATION_LENGTH, OTHER } from "../../core/model/operation.ts";
 import { LATENCY_BUCKETS } from "../../core/telemetry/latency-histogram.ts";
-import { MAX_OPERATION_LENGTH, OTHER } from "../../core/telemetry/operation.ts";
 import type { RequestCount, ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
 import {
   type RequestCount as RequestMessage,

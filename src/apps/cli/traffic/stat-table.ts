@@ -1,5 +1,5 @@
 import { counted } from "../../../core/model/counted.ts";
-import { resultText } from "../../../core/telemetry/request-outcome.ts";
+import { resultText } from "../../../core/model/request-outcome.ts";
 import { type Column, table } from "../table.ts";
 import {
   type Outcomes,

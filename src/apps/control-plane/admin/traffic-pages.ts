@@ -1,7 +1,7 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
+import { resultText } from "../../../core/model/request-outcome.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
 import type { RequestFigures } from "../../../core/telemetry/recent-requests.ts";
-import { resultText } from "../../../core/telemetry/request-outcome.ts";
 import type { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
 import type { TrafficPoint } from "../../../core/telemetry/traffic-series.ts";
 import type {

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import { ABANDONED } from "../../../../core/model/request-outcome.ts";
+import { resultOfStatus } from "../../../../core/resilience/outcome.ts";
 import { RequestCounter } from "../../../../core/telemetry/request-counter.ts";
-import { ABANDONED, resultOfStatus } from "../../../../core/telemetry/request-outcome.ts";
 import { judge, type Sample } from "./analysis.ts";
 import { DEFAULT_PLAN } from "./rollout.ts";
 import { samplesOf } from "./samples.ts";

@@ -1,5 +1,5 @@
+import { isAnswered } from "../../../../core/model/request-outcome.ts";
 import { countOf } from "../../../../core/telemetry/recent-requests.ts";
-import { isAnswered } from "../../../../core/telemetry/request-outcome.ts";
 import {
   addLatencies,
   type Latencies,

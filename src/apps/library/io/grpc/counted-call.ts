@@ -4,10 +4,10 @@ import {
   REFUSED_BY,
   type RequestResult,
   refusalBy,
-  resultOfCall,
   SUCCESS,
   TIMED_OUT,
-} from "../../../../core/telemetry/request-outcome.ts";
+} from "../../../../core/model/request-outcome.ts";
+import { resultOfCall } from "../../../../core/resilience/outcome.ts";
 import type { CallRoute, ChannelService } from "../../../../ports/channel-balancing.ts";
 
 /** Counts a call once, with the status that its program gets after gRPC's retries. */

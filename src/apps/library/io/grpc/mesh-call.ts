@@ -5,8 +5,8 @@ import {
   connectivityState as State,
 } from "@grpc/grpc-js";
 import type { Outcome } from "../../../../core/model/outcome.ts";
+import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
 import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
-import { REFUSED_BY } from "../../../../core/telemetry/request-outcome.ts";
 import { decodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
 import type {
   CallRoute,

@@ -1,9 +1,9 @@
 import { CallCredentials, status as Code, type experimental, Metadata } from "@grpc/grpc-js";
+import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
 import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
 import { outcomeOfStatus } from "../../../../core/resilience/outcome.ts";
 import { LATE } from "../../../../core/routing/fault.ts";
 import type { HeaderChanges } from "../../../../core/routing/message-changes.ts";
-import { REFUSED_BY } from "../../../../core/telemetry/request-outcome.ts";
 import type { CallRoute } from "../../../../ports/channel-balancing.ts";
 import type { CallListener } from "./mesh-answer.ts";
 

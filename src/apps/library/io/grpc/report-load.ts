@@ -1,13 +1,9 @@
 import { Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/grpc-js";
 import { ServedLoad } from "../../../../core/balancing/served-load.ts";
 import type { Outcome } from "../../../../core/model/outcome.ts";
-import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
-import { operationOf } from "../../../../core/telemetry/operation.ts";
-import {
-  ABANDONED,
-  type RequestResult,
-  resultOfCall,
-} from "../../../../core/telemetry/request-outcome.ts";
+import { ABANDONED, type RequestResult } from "../../../../core/model/request-outcome.ts";
+import { outcomeOfCall, resultOfCall } from "../../../../core/resilience/outcome.ts";
+import { operationOf } from "../../../../core/routing/operation.ts";
 import type { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
 import { encodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
 import type { Clock } from "../../../../ports/clock.ts";

@@ -7,9 +7,9 @@ import {
   REPORT_WISH,
   readOrcaReport,
 } from "../../../../core/balancing/orca-report.ts";
+import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
 import type { AttemptEnd } from "../../../../core/resilience/outcome.ts";
 import type { MessageChanges } from "../../../../core/routing/message-changes.ts";
-import { REFUSED_BY } from "../../../../core/telemetry/request-outcome.ts";
 import type {
   AddedHeader,
   AttemptLimits,

@@ -3,9 +3,9 @@ import onHeaders from "on-headers";
 import { orcaReport, REPORT_HEADER, REPORT_WISH } from "../../../../core/balancing/orca-report.ts";
 import { ServedLoad } from "../../../../core/balancing/served-load.ts";
 import type { Outcome } from "../../../../core/model/outcome.ts";
-import { outcomeOfStatus } from "../../../../core/resilience/outcome.ts";
-import { operationOf } from "../../../../core/telemetry/operation.ts";
-import { ABANDONED, resultOfStatus } from "../../../../core/telemetry/request-outcome.ts";
+import { ABANDONED } from "../../../../core/model/request-outcome.ts";
+import { outcomeOfStatus, resultOfStatus } from "../../../../core/resilience/outcome.ts";
+import { operationOf } from "../../../../core/routing/operation.ts";
 import type { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 

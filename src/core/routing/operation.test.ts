@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { MAX_OPERATIONS, OperationNames, OTHER, operationOf } from "./operation.ts";
-import { resultOfStatus, SUCCESS } from "./request-outcome.ts";
+import { OTHER } from "../model/operation.ts";
+import { operationOf } from "./operation.ts";
 
 test.each([
   ["/", "/"],
@@ -31,27 +31,4 @@ test("a call is its method, and what has no usable name is among the others", ()
     operationOf("http", "get1", "/"),
     operationOf("http", "GET", `/${"a".repeat(60)}`.repeat(3)),
   ]).toEqual(Array(4).fill(OTHER));
-});
-
-test.each([200, 404])(
-  "after a flood of paths with status %i, a real one gets its row",
-  (status) => {
-    const names = new OperationNames();
-    const flood = Array.from({ length: 5_000 }, (_, i) =>
-      names.admit(`p${i}`, resultOfStatus(status)),
-    );
-    expect(new Set(flood).size).toBeLessThanOrEqual(MAX_OPERATIONS / 2 + 1);
-    const seen = [1, 2, 3].map(() => names.admit("GET /cart", SUCCESS));
-    expect(seen.at(-1)).toBe("GET /cart");
-  },
-);
-
-test("idle names make room", () => {
-  const names = new OperationNames();
-  for (let i = 0; i < MAX_OPERATIONS; i++) names.admit(`p${i}`, SUCCESS, 2);
-  expect(names.admit("new", SUCCESS, 2)).toBe(OTHER);
-  names.forgetIdle();
-  names.admit("p7", SUCCESS);
-  expect(names.forgetIdle()).toHaveLength(MAX_OPERATIONS - 1);
-  expect(names.admit("new", SUCCESS)).toBe("new");
 });

@@ -1,5 +1,4 @@
-import type { Outcome } from "../model/outcome.ts";
-import { CLIENT_CLOSED_REQUEST, grpcStatusName, httpStatusOf } from "../resilience/grpc-status.ts";
+import type { Outcome } from "./outcome.ts";
 
 /** How a request ended for its caller, after all retries. The names are labels of metrics. */
 export const REQUEST_OUTCOMES = [
@@ -37,18 +36,6 @@ const REFUSAL_CAUSE = /^(?:access|overload|(?:limit|rule):[\w.()-]{1,70})$/;
 /** @param cause of a header, so it may be anything */
 export function refusalBy(cause: string): RequestResult | undefined {
   return REFUSAL_CAUSE.test(cause) ? { outcome: "refused", cause } : undefined;
-}
-
-/** @param status 0 for a TCP connection */
-export function resultOfStatus(status: number): RequestResult {
-  if (status < 400) return SUCCESS;
-  if (status === CLIENT_CLOSED_REQUEST) return ABANDONED;
-  return { outcome: status < 500 ? "client_error" : "server_error", cause: String(status) };
-}
-
-export function resultOfCall(code: number): RequestResult {
-  const result = resultOfStatus(httpStatusOf(code));
-  return result.cause === "" ? result : { outcome: result.outcome, cause: grpcStatusName(code) };
 }
 
 /** For a request of which only its last attempt is known. */
