@@ -9,6 +9,9 @@ import { CLIENT_CLOSED_REQUEST } from "../../core/resilience/grpc-status.ts";
 import { isDeadlineOver, resultOfCall, resultOfStatus } from "../../core/resilience/outcome.ts";
 import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 
+/** A client that closes its side because it has nothing more to send does so with its request. */
+const MAX_HALF_CLOSE_MS = 400;
+
 const NO_RESPONSE: { readonly [Reason in ReasonFlag]?: string } = {
   NR: "unknown service",
   UH: NO_INSTANCE.cause,
@@ -28,6 +31,8 @@ export function resultOf(
   reason: ReasonFlag | undefined,
   durationMs: number,
 ): RequestResult {
+  // Many servers go on with such a request, and its late response or timeout reaches no caller.
+  if (durationMs - (exchange.halfClosedForMs ?? durationMs) > MAX_HALF_CLOSE_MS) return ABANDONED;
   if (reason === undefined) {
     const code = exchange.traffic === "grpc" ? exchange.grpcStatus : undefined;
     return code === undefined ? resultOfStatus(status) : resultOfCall(code);

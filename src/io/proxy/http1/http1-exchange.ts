@@ -49,6 +49,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   #attempt: Attempt | undefined;
   #tunnel: Tunnel | undefined;
   #halfClose: NodeJS.Timeout | undefined;
+  #endedAtMs: number | undefined;
   #halfCloseGraceMs = HALF_CLOSE_GRACE_MS;
 
   constructor(
@@ -81,6 +82,10 @@ export class Http1Exchange implements Exchange, AttemptContext {
 
   get canReplay(): boolean {
     return this.upload.canReplay;
+  }
+
+  get halfClosedForMs(): number | undefined {
+    return this.#endedAtMs && performance.now() - this.#endedAtMs;
   }
 
   get bytesRelayed(): number {
@@ -217,6 +222,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     if (this.#tunnel !== undefined) this.#tunnel.clientEnded();
     else if (!this.upload.isComplete) this.client.cut();
     else {
+      if (this.#attempt?.response.isRelayed !== true) this.#endedAtMs = performance.now();
       this.#halfClose = setTimeout(() => {
         this.isHalfClosed = true;
         if (this.#tunnel === undefined) this.#attempt?.endRequest();
