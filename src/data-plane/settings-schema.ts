@@ -190,7 +190,7 @@ export const dataPlaneShape = {
         }),
       )
       .default([]),
-    "settings for single services",
+    "settings for single services; several entries for one add up",
     LIVE,
   ),
 };

@@ -17,12 +17,17 @@ export interface WatchPlan {
 export type DataPlaneConfig = Omit<DataPlaneSettings, "subscribe" | "services"> & WatchPlan;
 
 export function watchPlan({ namespace, subscribe, services }: DataPlaneSettings): WatchPlan {
+  const merged = new Map<ServiceKey, DataPlaneSettings["services"][number]>();
+  for (const entry of services) {
+    const key = keyOf(entry.name, namespace);
+    merged.set(key, { ...merged.get(key), ...entry });
+  }
   return {
     subscribe: subscribe
       .filter((text) => text !== "*")
       .map((text) => splitServiceName(text, namespace)),
     subscribeAll: subscribe.includes("*"),
-    services: new Map(services.map((override) => [keyOf(override.name, namespace), override])),
+    services: merged,
   };
 }
 

@@ -34,8 +34,8 @@ export const TRAFFIC_RULES: readonly Rule[] = [
   {
     id: "service-route-fails",
     severity: "error",
-    title: "A Route sends requests to a subset or a port that no healthy instance has",
-    why: "They fail with 503, although the service has healthy instances.",
+    title: "A Route sends requests to a service, a subset or a port that does not exist",
+    why: "They fail with 503, and no other instances take them.",
     alarm: { forMs: 30_000 },
     find: (facts) =>
       (facts.failingRoutes ?? []).map(({ name, problem }) => ({

@@ -385,3 +385,11 @@ test("a port that is named twice is refused before the start", () => {
     "tcp[0].listen: 127.0.0.1:15001 is also the address of listen",
   );
 });
+
+test("several entries for one service add up", () => {
+  const config = fromFile("services: [{ name: a, timeout: 1s }, { name: default/a, retries: 0 }]");
+  expect(settingsFor(config, serviceKey("default", "a"))).toMatchObject({
+    requestTimeoutMs: 1_000,
+    retryAttempts: 0,
+  });
+});

@@ -55,7 +55,9 @@ describe("programs", () => {
     const ended = Promise.resolve(3);
     const stop = async (): Promise<void> => undefined;
     cli.configured = { settings, start: async () => ({ lines: [], stop, ended }) };
-    expect(await cli.run("agent -- false")).toBe(3);
+    expect(await cli.run("agent --insecure false")).toBe(64);
+    expect(cli.said).toContain("--insecure takes no value");
+    expect(await cli.run("agent --insecure -- false")).toBe(3);
   });
 
   test("invalid settings end with 64, and each problem gets a line", async () => {

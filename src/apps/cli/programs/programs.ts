@@ -6,7 +6,7 @@ import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 import type { MigrationPlan } from "../../mirror/main.ts";
 import type { CliContext } from "../context.ts";
-import { EXIT } from "../exit-code.ts";
+import { EXIT, UsageError } from "../exit-code.ts";
 import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
 import { flagsOf, type ProgramName } from "./program-flags.ts";
@@ -72,9 +72,26 @@ export async function defineProgram(name: ProgramName) {
     if (name === "agent")
       command.argument("[command...]", "program to start once the agent is ready");
     withFlags(command).action(() =>
-      runProgram(context, verdict, () => programs[name](command.opts<Flags>(), command.args)),
+      runProgram(context, verdict, () => programs[name](command.opts<Flags>(), programOf(command))),
     );
   };
+}
+
+/** @throws UsageError for `--insecure false`, which would turn the switch on and run the program `false` */
+function programOf({ args, parent }: Command): string[] {
+  const [first = ""] = args;
+  const words = parent?.args ?? [];
+  const flag = words[words.lastIndexOf(first) - 1] ?? "";
+  if (
+    !/^(true|false|yes|no|on|off|0|1)$/i.test(first) ||
+    words.includes("--") ||
+    !flag.startsWith("--")
+  )
+    return args;
+  const variable = `WEIR_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`;
+  throw new UsageError(
+    `${flag} takes no value; to turn it off, leave it out or set ${variable}=false`,
+  );
 }
 
 /** `weir capture`, which takes the settings of an agent. */

@@ -6,7 +6,7 @@ import { type JudgedPlane, meshFacts } from "../admin/mesh-facts.ts";
 import { rulesOf } from "../discovery/view-rules.ts";
 import { statusOf } from "../rollouts/rollout-status.ts";
 import type { Rollouts } from "../rollouts/rollouts.ts";
-import { failingBackends } from "../routes/core/review.ts";
+import { failingBackends, unknownBackends } from "../routes/core/review.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { MissingAgent, SeenAgent } from "./core/missing-agents.ts";
 
@@ -57,9 +57,11 @@ export class AlarmCollector {
     if (!discovery.isSettled) return [];
     return discovery.views().flatMap((view) => {
       const { rules } = rulesOf(view);
-      const [problem] = rules
-        ? failingBackends(rules, (key) => discovery.find(key)?.endpoints())
-        : [];
+      if (rules === undefined) return [];
+      const [problem] = [
+        ...failingBackends(rules, (key) => discovery.find(key)?.endpoints()),
+        ...unknownBackends(rules, (key) => discovery.find(key)?.exists === true),
+      ];
       const { namespace, service: name } = splitServiceKey(view.key);
       return problem === undefined ? [] : { name: nameOf({ namespace, name }), problem };
     });

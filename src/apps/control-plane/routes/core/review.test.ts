@@ -3,7 +3,7 @@ import { readRules } from "../../../../config/route-documents.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
-import { extendedTimeouts, failingBackends, missingPorts } from "./review.ts";
+import { extendedTimeouts, failingBackends, missingPorts, unknownBackends } from "./review.ts";
 
 function rulesOf(service: string, spec: object): ServiceRules {
   const documents = [{ kind: "Route", spec: JSON.stringify(spec) }];
@@ -47,4 +47,12 @@ test.each([
   const endpoint = { state: "healthy", weight: 100, metadata, ports: [] } as unknown as Endpoint;
   const rules = rulesOf("web", { backends: [{ subset: { version } }], whenEmpty });
   expect(failingBackends(rules, () => [endpoint])).toHaveLength(count);
+});
+
+test("a rule whose only service does not exist is named", () => {
+  const rules = rulesOf("edge", { rules: [{ name: "shop", backends: [{ service: "ordrs" }] }] });
+  expect(unknownBackends(rules, () => true)).toEqual([]);
+  expect(unknownBackends(rules, () => false)).toEqual([
+    "rule shop sends its requests to default/ordrs, which does not exist",
+  ]);
 });

@@ -121,6 +121,18 @@ export function failingBackends(rules: ServiceRules, endpointsOf: EndpointsOf): 
   return [...new Set(lines), ...missingPorts(rules, endpointsOf)];
 }
 
+/** Rules that send all their requests to other services which do not exist, as after a typing error. */
+export function unknownBackends(
+  { fallback, rules, service: own }: ServiceRules,
+  exists: (service: ServiceKey) => boolean,
+): string[] {
+  return [fallback, ...rules].flatMap(({ name, split: { backends } }) => {
+    const isLost = backends.every(({ service }) => service !== own && !exists(service));
+    const services = namesOf(backends.map(({ service }) => service));
+    return isLost ? `rule ${name} sends its requests to ${services}, which does not exist` : [];
+  });
+}
+
 /** Timeouts that a backend's own rules replace with a longer one. */
 export function extendedTimeouts(
   rules: ServiceRules,
