@@ -1,6 +1,11 @@
 import type { Outcome } from "../model/outcome.ts";
-import { ABANDONED, type RequestResult, SUCCESS } from "../model/request-outcome.ts";
-import { CLIENT_CLOSED_REQUEST, grpcStatusName, httpStatusOf } from "./grpc-status.ts";
+import { ABANDONED, type RequestResult, SUCCESS, TIMED_OUT } from "../model/request-outcome.ts";
+import {
+  CLIENT_CLOSED_REQUEST,
+  GRPC_DEADLINE_EXCEEDED,
+  grpcStatusName,
+  httpStatusOf,
+} from "./grpc-status.ts";
 
 /**
  * How an attempt ended:
@@ -51,6 +56,8 @@ export function resultOfStatus(status: number): RequestResult {
 }
 
 export function resultOfCall(code: number): RequestResult {
+  // Caller, agents and server all watch the deadline, and any of them may be first.
+  if (code === GRPC_DEADLINE_EXCEEDED) return TIMED_OUT;
   const result = resultOfStatus(httpStatusOf(code));
   return result.cause === "" ? result : { outcome: result.outcome, cause: grpcStatusName(code) };
 }

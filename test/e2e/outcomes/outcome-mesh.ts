@@ -12,8 +12,8 @@ import type { Cell } from "./situations.ts";
 
 export const PATIENCE_MS = 120_000;
 
-/** Much shorter than the run, so that a service without instances would be forgotten. */
-const RETENTION = "10s";
+/** Shorter than the measurement, so that a service without instances would be forgotten. */
+const RETENTION = "20s";
 
 export interface OutcomeMesh {
   readonly entrances: Entrances;

@@ -5,7 +5,6 @@ import {
   type RequestResult,
   refusalBy,
   SUCCESS,
-  TIMED_OUT,
 } from "../../../../core/model/request-outcome.ts";
 import { resultOfCall } from "../../../../core/resilience/outcome.ts";
 import type { CallRoute, ChannelService } from "../../../../ports/channel-balancing.ts";
@@ -57,7 +56,6 @@ export class CountedCall extends experimental.BaseFilter {
     if (refusal !== undefined) return refusal;
     // A status that gRPC made up itself has no metadata.
     const isOwn = metadata.get("content-type").length === 0 && this.#respondedAtMs === undefined;
-    if (isOwn && code === Code.DEADLINE_EXCEEDED) return TIMED_OUT;
     if (!isOwn || code !== Code.UNAVAILABLE) return resultOfCall(code);
     return this.endpointId === "" ? NO_INSTANCE : { outcome: "no_response", cause: "reset" };
   }
