@@ -1,6 +1,5 @@
 import { isatty } from "node:tty";
-import { MeshError } from "../core/model/mesh-error.ts";
-import { echo } from "../core/model/text.ts";
+import { logLevelOf } from "../core/model/log-level.ts";
 import type { Log } from "../ports/log.ts";
 import { ecsLog } from "./ecs-log.ts";
 import { pinoLog } from "./pino-log.ts";
@@ -10,8 +9,6 @@ import { TerminalLines } from "./terminal-lines.ts";
 import { textLog } from "./text-log.ts";
 
 const STDERR = 2;
-
-const LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "silent"];
 
 export interface ProgramLogOptions {
   /** The environment, for WEIR_LOG_LEVEL. */
@@ -23,12 +20,7 @@ export interface ProgramLogOptions {
 
 /** A program's log on standard error: by default short lines at a terminal, otherwise JSON lines. */
 export function programLog({ env, name, format }: ProgramLogOptions): Log {
-  const level = (env["WEIR_LOG_LEVEL"] || "info").toLowerCase();
-  if (!LEVELS.includes(level))
-    throw new MeshError(
-      "INVALID_ARGUMENT",
-      `WEIR_LOG_LEVEL is ${echo(level)}; use one of ${LEVELS.join(", ")}`,
-    );
+  const level = logLevelOf(env);
   if (format === "ecs") return ecsLog(level, `weir-${name}`);
   const isTerminal = isatty(STDERR);
   if (format === "json" || (format === "auto" && !isTerminal))

@@ -86,20 +86,26 @@ export function devConfigFrom({ flags, env, file }: DevConfigInput): DevConfig {
     // Variables such as WEIR_LISTEN apply to the agent only: two programs cannot share a port.
     env: {},
   });
-  const agent = agentConfigFrom({
-    flags: {
-      ...flags,
-      stateDir: `${folder}/agent`,
-      controlPlane: server.settings.listen,
-      tokenFile: tokens,
-      // Both use the same file, so the agent's first token is valid for the control plane.
-      controlPlaneTokenFile: tokens,
-      insecure,
-    },
-    env,
-    fileText: file?.text,
-    filePath: file?.path,
-  });
+  const agentWith = (stateDir?: string): AgentConfig =>
+    agentConfigFrom({
+      flags: {
+        ...flags,
+        stateDir,
+        controlPlane: server.settings.listen,
+        tokenFile: tokens,
+        // Both use the same file, so the agent's first token is valid for the control plane.
+        controlPlaneTokenFile: tokens,
+        insecure,
+      },
+      env,
+      fileText: file?.text,
+      filePath: file?.path,
+    });
+  const own = agentWith();
+  const isInFile =
+    given("stateDir") === undefined &&
+    own.sources.some(({ name, source }) => name === "stateDir" && source !== "default");
+  const agent = isInFile ? own : agentWith(`${folder}/agent`);
   return {
     server: server.settings,
     agent,

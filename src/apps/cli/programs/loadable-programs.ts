@@ -1,5 +1,5 @@
-import type { SettingSource } from "../../../config/parse-settings.ts";
-import { misspeltVariables } from "../../../config/parse-settings.ts";
+import { misspeltVariables, type SettingSource } from "../../../config/parse-settings.ts";
+import { logLevelOf } from "../../../core/model/log-level.ts";
 import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import type { AgentConfig } from "../../agent/config.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
@@ -258,6 +258,8 @@ function configured(
   env: CliContext["env"],
   start: Configured["start"],
 ): Configured {
+  // Checked here, so that `weir config` refuses what the start would.
+  logLevelOf(env);
   const names = sources.map(({ name }) => name);
   const warnings = misspeltVariables(env, names);
   return { settings: [...sources.map(settingOf), ...tokenOf(env)], warnings, start };

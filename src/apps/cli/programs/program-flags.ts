@@ -34,11 +34,15 @@ export function withLogFlags(command: Command): Command {
 }
 
 function withFlags(command: Command, schema: z.ZodType): Command {
-  for (const { flag, value, help, default: shown, isRepeatable } of settingsOf(schema)) {
+  for (const { flag, value, help, default: shown, kind, isRepeatable } of settingsOf(schema)) {
     if (flag === "") continue;
     const text = shown === "" ? help : `${help} (default: ${shown})`;
     if (isRepeatable)
       command.option(`${flag} ${value}`, text, (one, former: string[] = []) => [...former, one]);
+    else if (kind === "list")
+      command.option(`${flag} ${value}`, text, (one, former?: string) =>
+        former ? `${former},${one}` : one,
+      );
     else command.option(`${flag} ${value}`.trim(), text);
     if (value === "" && shown !== "") command.option(`--no-${flag.slice(2)}`, "the opposite");
   }

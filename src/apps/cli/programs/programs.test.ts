@@ -51,6 +51,14 @@ describe("programs", () => {
     ]);
   });
 
+  test("a repeated list keeps all its values", async () => {
+    const ended = cli.run("agent --server a:1 --server b:1 --subscribe x,y --subscribe z");
+    await settled();
+    cli.press("SIGTERM");
+    await ended;
+    expect(cli.started[0]?.flags).toEqual({ controlPlane: "a:1,b:1", subscribe: "x,y,z" });
+  });
+
   test("a program that ends by itself passes its exit code on", async () => {
     const ended = Promise.resolve(3);
     const stop = async (): Promise<void> => undefined;

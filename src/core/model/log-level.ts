@@ -1,0 +1,14 @@
+import { MeshError } from "./mesh-error.ts";
+import { echo } from "./text.ts";
+
+const LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "silent"];
+
+/** @throws MeshError INVALID_ARGUMENT */
+export function logLevelOf(env: Readonly<Record<string, string | undefined>>): string {
+  const level = (env["WEIR_LOG_LEVEL"] || "info").toLowerCase();
+  if (LEVELS.includes(level)) return level;
+  throw new MeshError(
+    "INVALID_ARGUMENT",
+    `WEIR_LOG_LEVEL is ${echo(level)}; use one of ${LEVELS.join(", ")}`,
+  );
+}
