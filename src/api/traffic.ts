@@ -50,6 +50,7 @@ export const TRAFFIC_DETAIL = message<wire.GetTrafficResponse>()({
     message<wire.InstanceFigures>()({
       state: convert(endpointStateFromWire, endpointStateToWire),
       traffic,
+      requests,
     }),
   ),
   callers: list(message<wire.CallerFigures>()({ traffic, requests })),

@@ -33,7 +33,10 @@ export interface AdminPages {
     Record<string, readonly (readonly [perSecond: number, failedShare: number])[]>
   >;
   readonly "traffic?": {
-    readonly endpoints: readonly (Figures & { readonly id: string })[];
+    readonly endpoints: readonly (Figures & {
+      readonly id: string;
+      readonly requests?: RequestsRow | undefined;
+    })[];
     readonly callers: ServiceRow["callers"];
     /** Failing ones first. */
     readonly operations: readonly {

@@ -172,6 +172,8 @@ export interface Exchange {
   readonly bytesRelayed: number;
   /** As the client sent it, `""` if it sent none. Missing where a request cannot be part of a trace. */
   readonly traceparent?: string;
+  /** Whether the response declares its length, and so is no stream. Default: `false`. */
+  readonly hasLength?: boolean;
   /** Since a client of HTTP/1.1 closed its side before the response: it has left, or only has nothing more to send. */
   readonly halfClosedForMs?: number | undefined;
   /** The code that ended a gRPC call. */

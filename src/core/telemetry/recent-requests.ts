@@ -44,6 +44,12 @@ interface Slice extends Latencies {
 export class RecentRequests {
   heardAtMs = 0;
   #slices: Slice[] = [];
+  readonly #keptCount: number;
+
+  /** @param keepsMinutes `false` where only `figures` is read */
+  constructor(keepsMinutes = true) {
+    this.#keptCount = keepsMinutes ? SLICES_KEPT : SLICES_OF_FIGURES;
+  }
 
   add(row: RequestCount, nowMs: number): void {
     const slice = this.#present(nowMs);
@@ -94,7 +100,7 @@ export class RecentRequests {
     const last = this.#slices.at(-1);
     if (last?.number === number) return last;
     const slice = { number, results: [], latency: [], latencySumMs: 0 };
-    this.#slices = [...this.#last(SLICES_KEPT, nowMs), slice];
+    this.#slices = [...this.#last(this.#keptCount, nowMs), slice];
     for (const old of this.#slices)
       if (old.number < number - SLICES_OF_FIGURES) old.latency.length = 0;
     return slice;

@@ -57,6 +57,7 @@ interface Entry {
   readonly names: OperationNames;
   readonly operations: Map<string, RecentRequests>;
   readonly callers: Map<string, RecentRequests>;
+  readonly endpoints: Map<string, RecentRequests>;
   readonly totals: RequestTotals;
 }
 
@@ -74,8 +75,9 @@ export class RequestBook {
       const operation = entry.names.admit(row.operation, row, row.count);
       entry.recent.add(row, nowMs);
       entry.lastAtMs[row.outcome] = nowMs;
-      partOf(entry.callers, traffic.source).add(row, nowMs);
-      if (operation !== "") partOf(entry.operations, operation).add(row, nowMs);
+      partOf(entry.callers, traffic.source, false).add(row, nowMs);
+      if (row.endpoint !== "") partOf(entry.endpoints, row.endpoint, false).add(row, nowMs);
+      if (operation !== "") partOf(entry.operations, operation, true).add(row, nowMs);
       if (isOwn) addToTotals(entry.totals, operation, row);
     }
   }
@@ -96,6 +98,12 @@ export class RequestBook {
     const entry = this.#services.get(key);
     const recent = source === undefined ? entry?.recent : entry?.callers.get(source);
     return entry && recent?.figures(nowMs, entry.sinceMs);
+  }
+
+  /** Of the requests whose last attempt was at that instance. */
+  figuresAt(key: ServiceKey, endpoint: string, nowMs: number): RequestFigures | undefined {
+    const entry = this.#services.get(key);
+    return entry?.endpoints.get(endpoint)?.figures(nowMs, entry.sinceMs);
   }
 
   /** Those that are called now: failing ones first, then those with client errors, then the busiest. */
@@ -147,11 +155,11 @@ export class RequestBook {
     this.#freedAtMs ??= nowMs;
     const isDue = nowMs - this.#freedAtMs >= IDLE_MS;
     if (isDue) this.#freedAtMs = nowMs;
-    for (const [key, { recent, names, operations, callers, totals }] of this.#services) {
+    for (const [key, { recent, names, operations, callers, endpoints, totals }] of this.#services) {
       const isSilent = nowMs - recent.heardAtMs > Math.min(retentionMs, IDLE_MS);
       if (isSilent && !exists(key)) this.#services.delete(key);
-      for (const [source, { heardAtMs }] of callers)
-        if (nowMs - heardAtMs > SILENT_MS) callers.delete(source);
+      forgetSilentParts(callers, nowMs);
+      forgetSilentParts(endpoints, nowMs);
       for (const name of isDue ? names.forgetIdle() : []) {
         operations.delete(name);
         totals.operations.delete(name);
@@ -171,8 +179,16 @@ function addToTotals(totals: RequestTotals, operation: string, row: RequestCount
   own.successMs += row.latencySumMs;
 }
 
-function partOf(parts: Map<string, RecentRequests>, name: string): RecentRequests {
-  const part = parts.get(name) ?? new RecentRequests();
+function forgetSilentParts(parts: Map<string, RecentRequests>, nowMs: number): void {
+  for (const [name, { heardAtMs }] of parts) if (nowMs - heardAtMs > SILENT_MS) parts.delete(name);
+}
+
+function partOf(
+  parts: Map<string, RecentRequests>,
+  name: string,
+  keepsMinutes: boolean,
+): RecentRequests {
+  const part = parts.get(name) ?? new RecentRequests(keepsMinutes);
   parts.set(name, part);
   return part;
 }
@@ -186,6 +202,7 @@ function newEntry(sinceMs: number): Entry {
     names: new OperationNames(),
     operations: new Map(),
     callers: new Map(),
+    endpoints: new Map(),
     totals: { ...totals, latency: [], latencySumMs: 0 },
   };
 }

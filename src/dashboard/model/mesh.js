@@ -40,6 +40,15 @@ export function asSeen(row) {
   return { ...row, perSecond, p50Ms, p95Ms, p99Ms, failedShare, refusedShare: clientErrorShare };
 }
 
+/**
+ * Attempts show the failures that retries hid, and requests what callers gave up on.
+ * @param {ServiceTraffic["endpoints"][number]} attempts
+ */
+export function instanceAsSeen(attempts) {
+  const { failedShare, p99Ms } = asSeen(attempts);
+  return { ...attempts, p99Ms, failedShare: Math.max(failedShare, attempts.failedShare) };
+}
+
 /** @param {readonly Service[]} services @returns {Service[]} */
 export function allAsSeen(services) {
   return services.map((service) => ({ ...asSeen(service), callers: service.callers.map(asSeen) }));

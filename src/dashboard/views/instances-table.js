@@ -1,5 +1,6 @@
 import { h } from "preact";
 import { latency, NONE, rate, refused, seconds, success } from "../model/figures.js";
+import { instanceAsSeen } from "../model/mesh.js";
 import { successOf } from "../model/sorting.js";
 import { instanceState } from "../model/trouble.js";
 import { Figure, Mark } from "./parts.js";
@@ -43,7 +44,7 @@ export function InstancesTable({ instances, endpoints, isLoading, ask }) {
       "No instance is registered: requests fail with 503 until one is.",
     );
   }
-  const figures = new Map(endpoints.map((one) => [one.id, one]));
+  const figures = new Map(endpoints.map((one) => [one.id, instanceAsSeen(one)]));
   return sortableTable({
     ...{ label: "Instances", columns: COLUMNS, kind: "instances" },
     rows: instances.map((instance) => ({ instance, figures: figures.get(instance.id) ?? {} })),

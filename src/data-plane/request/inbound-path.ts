@@ -66,7 +66,7 @@ const SEEN_AS: { readonly [End in AttemptEnd]?: SeenFailure } = {
 interface InboundEnd extends Pick<OwnResponse, "status" | "by"> {
   readonly reason: ReasonFlag | undefined;
   readonly durationMs?: number;
-  /** Of a stream, until its first part. */
+  /** Until the response began. */
   readonly latencyMs?: number;
 }
 
@@ -272,7 +272,11 @@ class InboundRequest implements AttemptListener {
   reported(): void {}
 
   responseBegan(): void {
-    this.#respondedAtMs = this.#path.clock.nowMs();
+    this.headReceived();
+  }
+
+  headReceived(): void {
+    this.#respondedAtMs ??= this.#path.clock.nowMs();
   }
 
   attemptEnded(end: AttemptEnd, status: number, detail: string): void {

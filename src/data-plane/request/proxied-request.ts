@@ -393,7 +393,7 @@ export class ProxiedRequest implements AttemptListener {
       attempts: this.#attempts,
       isPublic: this.isPublic,
       durationMs: nowMs - this.#startedAtMs,
-      latencyMs: (this.#respondedAtMs ?? nowMs) - this.#startedAtMs,
+      latencyMs: (this.#firstByteAtMs ?? nowMs) - this.#startedAtMs,
     });
   }
 }

@@ -33,7 +33,7 @@ interface SentRequest {
   readonly attempts: number;
   readonly isPublic: boolean;
   readonly durationMs: number;
-  /** Of a stream, until its first part. */
+  /** Until the response began. */
   readonly latencyMs: number;
 }
 

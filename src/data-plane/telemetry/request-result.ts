@@ -6,11 +6,14 @@ import {
   TIMED_OUT,
 } from "../../core/model/request-outcome.ts";
 import { CLIENT_CLOSED_REQUEST } from "../../core/resilience/grpc-status.ts";
-import { isDeadlineOver, resultOfCall, resultOfStatus } from "../../core/resilience/outcome.ts";
+import { resultOfCall, resultOfStatus } from "../../core/resilience/outcome.ts";
 import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 
 /** A client that closes its side because it has nothing more to send does so with its request. */
 const MAX_HALF_CLOSE_MS = 400;
+
+/** A client's deadline runs while it connects, so it cancels well before the timeout that it sent has passed here. */
+const DEADLINE_SHARE = 0.8;
 
 const NO_RESPONSE: { readonly [Reason in ReasonFlag]?: string } = {
   NR: "unknown service",
@@ -44,10 +47,10 @@ export function resultOf(
 }
 
 function resultOfLeaving(exchange: Exchange, status: number, durationMs: number): RequestResult {
-  const { timeoutMs = Number.POSITIVE_INFINITY, bytesRelayed, traffic } = exchange;
+  const { timeoutMs = Number.POSITIVE_INFINITY, bytesRelayed, hasLength, traffic } = exchange;
   // gRPC clients cancel at their deadline.
-  if (isDeadlineOver(timeoutMs, durationMs)) return TIMED_OUT;
-  if (bytesRelayed === 0) return ABANDONED;
-  // That is how a caller ends a stream of events or a download.
+  if (durationMs >= DEADLINE_SHARE * timeoutMs) return TIMED_OUT;
+  if (bytesRelayed === 0 || hasLength === true) return ABANDONED;
+  // That is how a caller ends a stream of events.
   return traffic === "grpc" || status === CLIENT_CLOSED_REQUEST ? SUCCESS : resultOfStatus(status);
 }

@@ -45,7 +45,8 @@ export class RequestTap {
     this.#forgetSilent();
     // Another agent's refusal comes as a plain 403 or 429.
     const isFailed =
-      hasFailed(entry.status, entry.reason) || !isAnswered(entry.outcome ?? "success");
+      entry.outcome !== "success" &&
+      (hasFailed(entry.status, entry.reason) || !isAnswered(entry.outcome ?? "success"));
     for (const watched of this.#watched.values()) {
       if (watched.service !== entry.service || (watched.onlyFailed && !isFailed)) continue;
       watched.add(tappedRequest(entry, isFailed, this.#clock.wallMs()));

@@ -70,6 +70,26 @@ test("each request has one outcome, and its operation names the failing path", a
     ]);
 });
 
+test("a long stream is no slow request", async () => {
+  const { address, adminAddress } = await aControlPlaneServer();
+  const { port } = await aServer((_request, response) => {
+    response.write("first");
+    setTimeout(() => response.end(), 1_500);
+  });
+  await registered(address, "a", port);
+  const mesh = await aMesh(address, { subscribe: ["orders"] });
+  const startedAtMs = performance.now();
+  const response = await mesh.fetch("http://orders.weir/events");
+  const headMs = performance.now() - startedAtMs;
+  await response.text();
+  const seconds = async () => {
+    const text = await (await fetch(`http://${adminAddress}/metrics`)).text();
+    return Number(/^weir_request_success_duration_seconds_sum\S+ (\S+)/m.exec(text)?.[1]);
+  };
+  await expect.poll(seconds).toBeGreaterThan(0);
+  expect(await seconds()).toBeLessThanOrEqual(headMs / 1_000);
+});
+
 test("with `operations: false`, requests count and no path leaves the program", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   await registered(address, "a", (await aServer((_request, response) => response.end())).port);

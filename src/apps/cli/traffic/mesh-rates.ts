@@ -24,11 +24,12 @@ export function serviceMeshRates(measured: MeasuredService) {
 
 /** One service by instance and by caller, the busiest first. */
 export function serviceMeshDetail(detail: TrafficDetail) {
-  const instances = detail.instances.map(({ id, state, traffic }) => ({
+  const instances = detail.instances.map(({ id, state, traffic, requests }) => ({
     id,
     state,
     ejectedBy: traffic?.ejectedBy ?? 0,
     ...rates(traffic),
+    requests: outcomes(requests),
   }));
   const callers = detail.callers.map(({ source, traffic, requests }) => ({
     source,

@@ -77,7 +77,11 @@ export function servicesText(services: readonly ServiceMeshRates[], hasColours: 
 /** A service with its instances below it, then its operations and its callers. */
 export function detailText(detail: ServiceMeshDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
-    return { ...one, name: `  ${one.id}`, instances: one.state };
+    // Attempts show the failures that retries hid, and requests what callers gave up on.
+    const seen = seenRates(one);
+    const successRate = one.successRate && Math.min(one.successRate, seen.successRate ?? 1);
+    const { requestsPerSecond } = one;
+    return { ...seen, requestsPerSecond, successRate, name: `  ${one.id}`, instances: one.state };
   });
   const service = table(INSTANCES, [serviceRow(detail), ...instances], hasColours);
   const operations = detail.operations.map((one) => seenRates({ ...NO_RATES, ...one }));

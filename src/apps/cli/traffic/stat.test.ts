@@ -30,8 +30,8 @@ function service(name: string, servingCount: number, traffic: Figures): TrafficD
 const ORDERS: TrafficDetail = {
   ...service("orders", 1, figures(30, { failedShare: 0.1, retriesPerSecond: 2 })),
   instances: [
-    { id: "o-1", state: "unhealthy", traffic: figures(0, { ejectedBy: 2.1 }) },
-    { id: "o-2", state: "healthy", traffic: figures(30) },
+    { id: "o-1", state: "unhealthy", traffic: figures(0, { ejectedBy: 2.1 }), requests: undefined },
+    { id: "o-2", state: "healthy", traffic: figures(30), requests: undefined },
   ],
   callers: [
     { source: "", traffic: figures(10), requests: undefined },

@@ -53,7 +53,12 @@ export class TrafficAccess implements TrafficService {
     return {
       service: this.#measured(key, records.length, serving.length),
       instances: records.map(({ id, endpoint }) => {
-        return { id, state: endpoint.state, traffic: figures.get(id) };
+        return {
+          id,
+          state: endpoint.state,
+          traffic: figures.get(id),
+          requests: requests.figuresAt(key, id, nowMs),
+        };
       }),
       callers: book.callersOf(key, nowMs).map(({ source, ...traffic }) => ({
         source,

@@ -26,7 +26,7 @@ export function requestMetrics(text: MetricsText, book: RequestBook): void {
   );
   text.histogram(
     "weir_request_success_duration_seconds",
-    "How long the successes took, with their retries.",
+    "How long the successes took until their response began, with their retries.",
     LATENCY_BOUNDS_MS.map((ms) => ms / 1_000),
     services.map(([service, { latency, latencySumMs }]) => ({
       labels: { service },

@@ -695,7 +695,11 @@ export interface InstanceFigures {
   /** Whether it gets requests. */
   state: EndpointState;
   /** Absent when no agent has sent it a request within the last minute. */
-  traffic: TrafficFigures | undefined;
+  traffic:
+    | TrafficFigures
+    | undefined;
+  /** Of the requests whose last attempt was here. */
+  requests: RequestFigures | undefined;
 }
 
 /** What a service got from one caller. */
@@ -3718,7 +3722,7 @@ export const GetTrafficRequest: MessageFns<GetTrafficRequest> = {
 };
 
 function createBaseInstanceFigures(): InstanceFigures {
-  return { id: "", state: 0, traffic: undefined };
+  return { id: "", state: 0, traffic: undefined, requests: undefined };
 }
 
 export const InstanceFigures: MessageFns<InstanceFigures> = {
@@ -3731,6 +3735,9 @@ export const InstanceFigures: MessageFns<InstanceFigures> = {
     }
     if (message.traffic !== undefined) {
       TrafficFigures.encode(message.traffic, writer.uint32(26).fork()).join();
+    }
+    if (message.requests !== undefined) {
+      RequestFigures.encode(message.requests, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -3770,6 +3777,14 @@ export const InstanceFigures: MessageFns<InstanceFigures> = {
             }
 
             message.traffic = TrafficFigures.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.requests = RequestFigures.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -84,6 +84,10 @@ export class Http1Exchange implements Exchange, AttemptContext {
     return this.upload.canReplay;
   }
 
+  get hasLength(): boolean {
+    return this.#attempt?.response.hasLength === true;
+  }
+
   get halfClosedForMs(): number | undefined {
     return this.#endedAtMs && performance.now() - this.#endedAtMs;
   }

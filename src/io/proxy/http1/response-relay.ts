@@ -178,6 +178,10 @@ export class ResponseRelay {
     return this.#request.upgrade === "" ? SPEAKS_HTTP2 : NO_UPGRADES;
   }
 
+  get hasLength(): boolean {
+    return this.#body.kind === "length";
+  }
+
   #accepts({ fault, isNotSent, refusedBy, status }: ResponseHead): boolean {
     if (refusedBy !== "") this.listener?.refusedBy?.(refusedBy);
     if (fault !== "") this.#refuse(fault);

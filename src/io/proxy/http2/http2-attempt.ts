@@ -144,7 +144,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
       this.#end("refused", 0, "a rule retries its status");
       return;
     }
-    if (isHead) this.#begin(block.status, isEnd);
+    if (isHead) this.#begin(block, isEnd);
     this.#grpcStatus = block.grpcStatus ?? this.#grpcStatus;
     if (block.loadReport !== "" || block.grpcReport !== "") this.#readReport(block);
     let bytes = withReport(block, isEnd, this.#resultStatus, request, this.#listener);
@@ -276,7 +276,8 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     this.#breakOff(503, end, `nothing moved for ${this.#limits.idleTimeoutMs} ms`);
   }
 
-  #begin(status: number, isEnd: boolean): void {
+  #begin({ status, contentLength }: ResponseBlock, isEnd: boolean): void {
+    this.#exchange.hasLength = contentLength > 0 && Number.isFinite(contentLength);
     this.#phase = "relaying";
     this.#status = status;
     this.#exchange.forgetBody();

@@ -44,6 +44,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   readonly client: StreamClient;
   added: AddedHeader | undefined;
   grpcStatus: number | undefined;
+  hasLength = false;
   canReplay = true;
   bytesRelayed = 0;
   readonly stream: Http2Stream;

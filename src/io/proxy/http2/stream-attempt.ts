@@ -28,6 +28,7 @@ export interface StreamExchange {
   readonly added: AddedHeader | undefined;
   /** The code that ended a gRPC call. */
   grpcStatus: number | undefined;
+  hasLength: boolean;
   /** Time since a gRPC call with a deadline arrived; 0 for all other requests. */
   readonly elapsedMs: number;
   readonly pace: UploadPace;

@@ -66,6 +66,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   readonly path: string;
   readonly clientAddress: string;
   bytesRelayed = 0;
+  hasLength = false;
   aborted = false;
   reason: Error | null = null;
   readonly #context: DispatchContext;
@@ -279,6 +280,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       this.#status = status;
       this.#stopTimer();
       this.#listener.headReceived?.();
+      this.hasLength = headers["content-length"] !== undefined;
       this.#readReport(this.#listener, headers);
       changeParsed(headers, this.#changes?.response);
       addTo(headers, this.#added);

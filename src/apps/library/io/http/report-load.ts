@@ -23,6 +23,7 @@ export function reportLoadOf(
     counter?.begin();
     // Now, because routers rewrite the request's URL.
     const operation = counter ? operationOf("http", request.method ?? "", request.url ?? "") : "";
+    let respondedAtMs: number | undefined;
     response.once("close", () => {
       const { writableFinished, statusCode } = response;
       const outcome: Outcome = writableFinished ? outcomeOfStatus(statusCode) : "cancelled";
@@ -30,11 +31,12 @@ export function reportLoadOf(
       served.end(begun, outcome, nowMs);
       counter?.end(outcome, nowMs - begun.startedAtMs);
       const result = response.headersSent ? resultOfStatus(statusCode) : ABANDONED;
-      counter?.requests.add(operation, "", result, nowMs - begun.startedAtMs);
+      counter?.requests.add(operation, "", result, (respondedAtMs ?? nowMs) - begun.startedAtMs);
     });
-    if (request.headers[REPORT_WISH.name] === undefined) return;
     onHeaders(response, () => {
-      const report = served.report(clock.nowMs(), outcomeOfStatus(response.statusCode));
+      respondedAtMs = clock.nowMs();
+      if (request.headers[REPORT_WISH.name] === undefined) return;
+      const report = served.report(respondedAtMs, outcomeOfStatus(response.statusCode));
       response.setHeader(REPORT_HEADER, orcaReport(report));
     });
   });
