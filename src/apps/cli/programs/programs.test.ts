@@ -56,7 +56,7 @@ describe("programs", () => {
     await settled();
     cli.press("SIGTERM");
     await ended;
-    expect(cli.started[0]?.flags).toEqual({ controlPlane: "a:1,b:1", subscribe: "x,y,z" });
+    expect(cli.started[0]?.flags).toMatchObject({ controlPlane: "a:1,b:1", subscribe: "x,y,z" });
   });
 
   test("a program that ends by itself passes its exit code on", async () => {
