@@ -33,7 +33,14 @@ import { waitUntil } from "../../support/wait-until.ts";
 
 const OLD = "old-0123456789abcdef";
 const NEW = "new-0123456789abcdef";
-const HELLO = { agentId: "a", role: 2, softwareVersion: "1", capabilities: [], seen: [] };
+const HELLO = {
+  agentId: "a",
+  role: 2,
+  softwareVersion: "1",
+  capabilities: [],
+  seen: [],
+  servedServices: [],
+};
 const WRONG = "wrong-0123456789abcd";
 
 let tokenFile: string;

@@ -22,6 +22,8 @@ const NOT_REACHED =
  */
 const CUT_OFF = /ECONNRESET/;
 
+const CERTIFICATE_ALERT = /alert (?:certificate \w+|bad certificate|unknown ca)/;
+
 export interface FailedConnect {
   readonly address: string;
   /** grpc-js's message, which often says only that the connection was lost. */
@@ -46,7 +48,10 @@ export async function causeOfFailure(failed: FailedConnect): Promise<string | un
   if (NOT_REACHED.test(failed.grpcDetails)) return undefined;
   if (failed.certificates === undefined && CUT_OFF.test(failed.grpcDetails)) return undefined;
   try {
-    const result = await handshake(failed);
+    const own = await handshake(failed);
+    // A busy server's refusal may come too late for the diagnosis.
+    const alert = CERTIFICATE_ALERT.exec(failed.grpcDetails)?.[0] ?? "";
+    const result = { ...own, errorCode: own.errorCode || alert };
     return failed.certificates === undefined
       ? causeForPlaintext(failed, result)
       : causeForTls(failed, result, failed.certificates);
