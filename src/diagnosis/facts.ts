@@ -36,7 +36,10 @@ export interface MeshFacts {
   /** This and the following are only known to a replica's alarms. */
   readonly ca?: CaFacts | undefined;
   readonly rollouts?: readonly RolloutFacts[];
-  readonly failingRoutes?: readonly { readonly name: string; readonly problem: string }[];
+  readonly failingRoutes?: readonly {
+    readonly name: string;
+    readonly problems: readonly string[];
+  }[];
   /** Services that only a Route defines, by the names that commands take. */
   readonly routedOnly?: readonly (Pick<ServiceMeasures, "refused"> & { readonly name: string })[];
   /** Their streams broke, and no replica has heard of them since. */

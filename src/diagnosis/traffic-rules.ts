@@ -1,7 +1,7 @@
 import { resultText } from "../core/model/request-outcome.ts";
 import type { BadRequests } from "../core/telemetry/request-book.ts";
 import type { ServiceMeasures } from "./facts.ts";
-import { type Rule, weir } from "./rule.ts";
+import { type Rule, someOf, weir } from "./rule.ts";
 import { nameOf, ofServices } from "./service-rules.ts";
 
 /** Minimum failures for a meaningful rate. */
@@ -38,9 +38,9 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     why: "They fail with 503, and no other instances take them.",
     alarm: { forMs: 30_000 },
     find: (facts) =>
-      (facts.failingRoutes ?? []).map(({ name, problem }) => ({
+      (facts.failingRoutes ?? []).map(({ name, problems }) => ({
         subject: name,
-        what: `In its Route, ${problem}.`,
+        what: `In its Route, ${someOf(problems)}.`,
         fix: `${weir(facts, `get route ${name}`)}    # correct it, or start such instances`,
       })),
   },

@@ -1,4 +1,5 @@
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
+import type { Decision } from "../../core/routing/decide.ts";
 import type { ReasonFlag } from "../../ports/exchange.ts";
 
 /**
@@ -108,3 +109,12 @@ export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
   truncated: { status: 0, reason: "UR", what: "", advice: "" },
   "client-gone": { status: 0, reason: "DC", what: "", advice: "" },
 };
+
+/** A rule's timeout replaces that of the settings. */
+export function adviceFor(end: FailedEnd, decision: Decision | undefined): string {
+  if (end !== "timed-out" || decision === undefined) return FAILURES[end].advice;
+  const { name, handling } = decision.rule;
+  if ((handling.timeoutMs ?? handling.attemptTimeoutMs) === undefined)
+    return adviceFor(end, decision.earlier);
+  return `Look at the instance, or raise the timeout of the rule ${name} in the Route of ${decision.rules.service}.`;
+}

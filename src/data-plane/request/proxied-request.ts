@@ -23,6 +23,7 @@ import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { whyNoEndpoint } from "../upstream/why-empty.ts";
 import { affinityKey } from "./affinity-key.ts";
 import {
+  adviceFor,
   FAILURES,
   type FailedEnd,
   IDEMPOTENT,
@@ -367,7 +368,7 @@ export class ProxiedRequest implements AttemptListener {
     const isOutside = this.#route === undefined && end === "connect-failed";
     const advice = isOutside
       ? `The host is outside the mesh. ${upstreamAdvice(this.#exchange.host)}`
-      : failure.advice;
+      : adviceFor(end, this.#routing?.decision);
     const message = `${failure.status}: ${failure.what}${tried}: ${this.#history}. ${advice}`;
     this.fail(failure.status, failure.reason, message);
   }

@@ -58,12 +58,12 @@ export class AlarmCollector {
     return discovery.views().flatMap((view) => {
       const { rules } = rulesOf(view);
       if (rules === undefined) return [];
-      const [problem] = [
+      const problems = [
         ...failingBackends(rules, (key) => discovery.find(key)?.endpoints()),
         ...unknownBackends(rules, (key) => discovery.find(key)?.exists === true),
       ];
       const { namespace, service: name } = splitServiceKey(view.key);
-      return problem === undefined ? [] : { name: nameOf({ namespace, name }), problem };
+      return problems.length === 0 ? [] : { name: nameOf({ namespace, name }), problems };
     });
   }
 

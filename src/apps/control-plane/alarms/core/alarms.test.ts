@@ -103,7 +103,7 @@ test.each<[string, Partial<MeshFacts>, string]>([
   ],
   [
     "a Route to no instance",
-    { failingRoutes: [{ name: "web", problem: "" }] },
+    { failingRoutes: [{ name: "web", problems: [""] }] },
     "30 +service-route-fails web",
   ],
   ["refusals", withService({ refused: ofThousand(101) }), "60 +service-refused orders"],

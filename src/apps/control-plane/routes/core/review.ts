@@ -98,12 +98,12 @@ export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): st
 
 /** Ports that backends name and that none of their instances has. */
 export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
-  const lines = backendsIn(rules).flatMap(({ backend: { service, port, name } }) => {
+  const lines = backendsIn(rules).flatMap(({ rule, backend: { service, port } }) => {
     if (port === undefined) return [];
     const ports = (endpointsOf(service) ?? []).flatMap((endpoint) => endpoint.ports);
     const isMissing = ports.length > 0 && ports.every((one) => one.name !== port);
     return isMissing
-      ? `no instance of the backend ${name} has the port ${port}: its requests fail`
+      ? `no instance of ${service} has the port ${port}, so requests fail (in ${rule.name})`
       : [];
   });
   return [...new Set(lines)];
@@ -116,7 +116,7 @@ export function failingBackends(rules: ServiceRules, endpointsOf: EndpointsOf): 
     const endpoints = endpointsOf(backend.service) ?? [];
     const isUp = endpoints.some((one) => endpointClass(one) === ORDINARY);
     if (!isUp || healthyCount(backend, endpoints) > 0) return [];
-    return `no healthy instance is in the backend ${backend.name}: its requests fail`;
+    return `no healthy instance is in the backend ${backend.name}, so requests fail (in ${rule.name})`;
   });
   return [...new Set(lines), ...missingPorts(rules, endpointsOf)];
 }
