@@ -172,6 +172,8 @@ export interface Exchange {
   readonly bytesRelayed: number;
   /** As the client sent it, `""` if it sent none. Missing where a request cannot be part of a trace. */
   readonly traceparent?: string;
+  /** The header `grpc-status` of a response to a request that is no call, as gRPC-Web sends it with the status 200. */
+  readonly webStatus?: number | undefined;
   /** Whether the response declares its length, and so is no stream. Default: `false`. */
   readonly hasLength?: boolean;
   /** Since a client of HTTP/1.1 closed its side before the response: it has left, or only has nothing more to send. */
@@ -223,10 +225,18 @@ export interface Exchange {
   copy?(use: (copy: RequestCopy) => void): void;
 }
 
+/** A request that a listener refused before it knew its service. */
+export interface RejectedRequest extends Pick<Exchange, "clientAddress" | "caller"> {
+  readonly status: number;
+  readonly reason: ReasonFlag;
+}
+
 /** Handles the requests that a listener accepts. */
 export interface ExchangeHandler {
   /** @param via the host for which the request's connection was opened, if it is a tunnel or at the port of an upstream */
   handle(exchange: Exchange, via?: string): void;
+
+  rejected?(request: RejectedRequest): void;
 
   /**
    * The protocol of a service's instances, for a connection that has not sent any data yet. Waits for a

@@ -25,6 +25,7 @@ export interface MetricsInput {
   /** What each inbound port has counted. */
   readonly served?: Iterable<readonly [ServiceKey, OutcomeCounts]>;
   readonly inFlight: number;
+  readonly rejectedCount?: number;
   readonly process: ProcessFigures;
   /** The certificates in use: those of its identity, and those of its ports as `file:PATH`. */
   readonly svids?: readonly Pick<Svid, "id" | "expiresAtMs">[] | undefined;
@@ -55,6 +56,9 @@ export function agentMetrics(input: MetricsInput): string {
   counters(text, services);
   endpoints(text, services);
   limited(text, services);
+  const rejected =
+    "Requests that a port refused before it knew their service: invalid, too large, or without a token.";
+  text.counter("weir_agent_rejected_total", rejected, one(input.rejectedCount ?? 0));
   text.gauge("weir_agent_in_flight", "Requests in flight.", one(input.inFlight));
   text.gauge(
     "weir_agent_certificate_expiry_timestamp_seconds",
@@ -138,7 +142,7 @@ function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
   );
   text.histogram(
     "weir_agent_request_duration_seconds",
-    "Duration of each attempt, without cancelled ones.",
+    "Duration of each attempt, without cancelled ones; over HTTP/1.1 until the end of its body or WebSocket.",
     BOUNDS_SECONDS,
     services.map(({ key, upstream }) => {
       const { counts, sumMs } = upstream.stats.latency;

@@ -218,6 +218,7 @@ function figuresOf(
         services: plane.table.entries(),
         served: entrances.map(({ service, handler }) => [service, handler.counter.requests.totals]),
         inFlight: plane.path.inFlight,
+        rejectedCount: plane.path.accessLog.rejectedCount,
         process: processFigures(),
         svids: [
           ...(identity?.svids() ?? []),

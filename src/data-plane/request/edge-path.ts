@@ -17,6 +17,7 @@ export function edgeOf(path: RequestPath): Edge {
     trusts: (address) => address !== "" && path.trustedProxies.trusts(address),
     handler: (route, httpsPort) => ({
       handle: (exchange) => path.handleAtEdge(exchange, decideAtEdge(exchange, route, httpsPort)),
+      rejected: (request) => path.rejected(request),
       protocolOf: () => Promise.resolve(undefined),
     }),
   };

@@ -23,6 +23,7 @@ import type {
   ExchangeHandler,
   OwnResponse,
   ReasonFlag,
+  RejectedRequest,
   SeenFailure,
 } from "../../ports/exchange.ts";
 import { InboundLimiter } from "../limits/inbound-limiter.ts";
@@ -125,6 +126,10 @@ export class InboundPath implements ExchangeHandler {
     else if (gate === undefined) this.#limiter.admit(exchange, undefined);
     else if (gate.isReady) this.#admit(exchange, gate);
     else gate.whenReady(() => this.#admit(exchange, gate));
+  }
+
+  rejected(request: RejectedRequest): void {
+    this.accessLog.rejected(request, true);
   }
 
   #admit(exchange: Exchange, gate: AccessGate): void {

@@ -16,7 +16,12 @@ import {
 import { fieldOf } from "../../core/routing/request-match.ts";
 import type { NamedService } from "../../core/routing/upstream.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { Exchange, ExchangeHandler, OwnResponse } from "../../ports/exchange.ts";
+import type {
+  Exchange,
+  ExchangeHandler,
+  OwnResponse,
+  RejectedRequest,
+} from "../../ports/exchange.ts";
 import type { Origins } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import type { Tracing } from "../telemetry/request-trace.ts";
@@ -148,6 +153,10 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext {
       else void isService.then((isSo) => this.#leave(exchange, isSo));
     } else if (traffic === "tcp") this.#route(exchange, matchHost(routes, host));
     else this.#route(exchange, matchRoute(routes, host, path));
+  }
+
+  rejected(request: RejectedRequest): void {
+    this.accessLog.rejected(request, false);
   }
 
   #route(exchange: Exchange, route: RouteMatch | undefined, isAtLocalPort = false): void {

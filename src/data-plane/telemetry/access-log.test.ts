@@ -79,3 +79,12 @@ test.each([
     expect(logOf({ ...RECORD, traceparent })).toEqual([expect.objectContaining(ids)]);
   },
 );
+
+test("a request with an invalid head is logged and counted", () => {
+  const lines: object[] = [];
+  const keep = (fields: object) => void lines.push(fields);
+  const log = new AccessLog({ debug: keep, info: keep, warn: keep, error: keep }, "errors");
+  log.rejected({ status: 431, reason: "BR", clientAddress: "192.0.2.1" }, false);
+  expect(lines).toMatchObject([{ status: 431, flags: "BR", client: "192.0.2.1" }]);
+  expect(log.rejectedCount).toBe(1);
+});

@@ -1,6 +1,6 @@
 import { withoutQuery } from "../../core/routing/request-target.ts";
 import { readTraceparent } from "../../core/telemetry/traceparent.ts";
-import type { ReasonFlag } from "../../ports/exchange.ts";
+import type { ReasonFlag, RejectedRequest } from "../../ports/exchange.ts";
 import type { Log, RequestFields } from "../../ports/log.ts";
 import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
 import type { RequestTap } from "./request-tap.ts";
@@ -16,6 +16,7 @@ export type AccessLogMode = (typeof ACCESS_LOG_MODES)[number];
 export class AccessLog {
   readonly #log: Log;
   mode: AccessLogMode;
+  rejectedCount = 0;
   readonly #tap: Tap | undefined;
 
   /**
@@ -36,6 +37,26 @@ export class AccessLog {
   record(entry: AccessRecord): void {
     if (this.#tap?.isOpen === true) this.#tap.record(entry);
     if (this.#logs(entry.status, entry.reason)) this.#write(entry);
+  }
+
+  /** Its head is invalid or too large, so nothing of it is shown. */
+  rejected({ status, reason, clientAddress, caller }: RejectedRequest, isInbound: boolean): void {
+    this.rejectedCount += 1;
+    if (!this.#logs(status, reason)) return;
+    this.#write({
+      ...{
+        method: "",
+        host: "",
+        path: "",
+        traceparent: "",
+        service: undefined,
+        endpoint: undefined,
+      },
+      ...{ isInbound, status, reason, bytes: 0, durationMs: 0, attempts: 0 },
+      outcome: "client_error",
+      clientAddress: clientAddress || undefined,
+      caller: caller?.id || undefined,
+    });
   }
 
   #logs(status: number, reason: ReasonFlag | undefined): boolean {

@@ -8,6 +8,8 @@ test.each([
   [{}, 503, "UO", "refused overload"],
   [{}, 200, "UR", "no_response reset"],
   [{ traffic: "grpc", grpcStatus: 13 }, 500, undefined, "server_error INTERNAL"],
+  [{ webStatus: 13 }, 200, undefined, "server_error INTERNAL"],
+  [{ traffic: "grpc", grpcStatus: 1 }, 499, undefined, "client_error CANCELLED"],
   [{}, 0, "DC", "abandoned "],
   [{ bytesRelayed: 9 }, 200, "DC", "success "],
   [{ bytesRelayed: 9, hasLength: true }, 200, "DC", "abandoned "],

@@ -36,14 +36,20 @@ export function resultOf(
 ): RequestResult {
   // Many servers go on with such a request, and its late response or timeout reaches no caller.
   if (durationMs - (exchange.halfClosedForMs ?? durationMs) > MAX_HALF_CLOSE_MS) return ABANDONED;
-  if (reason === undefined) {
-    const code = exchange.traffic === "grpc" ? exchange.grpcStatus : undefined;
-    return code === undefined ? resultOfStatus(status) : resultOfCall(code);
-  }
+  if (reason === undefined) return resultOfResponse(exchange, status);
   if (reason === "DC") return resultOfLeaving(exchange, status, durationMs);
   if (reason === "UO") return { outcome: "refused", cause: "overload" };
   if (status >= 400 && status < 500) return resultOfStatus(status);
   return { outcome: "no_response", cause: NO_RESPONSE[reason] ?? "" };
+}
+
+function resultOfResponse(exchange: Exchange, status: number): RequestResult {
+  const ofWeb = status === 200 ? exchange.webStatus : undefined;
+  const code = exchange.traffic === "grpc" ? exchange.grpcStatus : ofWeb;
+  const result = code === undefined ? resultOfStatus(status) : resultOfCall(code);
+  if (result !== ABANDONED) return result;
+  // The service said so, and its caller was there to read it.
+  return { outcome: "client_error", cause: code === undefined ? String(status) : "CANCELLED" };
 }
 
 function resultOfLeaving(exchange: Exchange, status: number, durationMs: number): RequestResult {

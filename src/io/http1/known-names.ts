@@ -5,6 +5,7 @@ const NAMES = [
   "endpoint-load-metrics",
   "endpoint-load-metrics-format",
   "expect",
+  "grpc-status",
   "host",
   "http2-settings",
   "keep-alive",

@@ -162,6 +162,7 @@ export class ProxyListener {
       tokens: undefined,
       handler: {
         handle: (exchange) => handler.handle(exchange, host),
+        rejected: (request) => handler.rejected?.(request),
         protocolOf: (other, fallback) => handler.protocolOf(other, fallback),
       },
       speakHttp2: (socket, bytes) => {

@@ -24,7 +24,7 @@ export function defineTap(command: Command, context: CliContext, verdict: Verdic
     .argument("<service>", "its name, or NAMESPACE/NAME")
     .option(
       "--failed",
-      "only requests that failed: a 5xx status, a refusal by the mesh, or no response",
+      "only requests that failed: a 5xx status, a refusal by the mesh, no response, or abandoned",
     )
     .action(async (text: string, options: TapOptions) => {
       const { namespace, service } = serviceOf(context, options, text);

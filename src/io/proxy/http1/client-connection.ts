@@ -315,6 +315,11 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
 
   /** Refuses invalid requests and unknown clients, and ignores everything that follows. */
   #refuseConnection(refusal: Refusal): void {
+    this.#context.handler.rejected?.({
+      ...refusal,
+      clientAddress: this.address,
+      caller: this.caller,
+    });
     this.refuse(refusal, true, false);
     this.close();
   }

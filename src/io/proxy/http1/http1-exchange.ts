@@ -84,6 +84,10 @@ export class Http1Exchange implements Exchange, AttemptContext {
     return this.upload.canReplay;
   }
 
+  get webStatus(): number | undefined {
+    return this.#attempt?.response.grpcStatus;
+  }
+
   get hasLength(): boolean {
     return this.#attempt?.response.hasLength === true;
   }

@@ -40,6 +40,7 @@ export class ResponseHead {
   loadReport = "";
   /** It comes from an agent beside the endpoint, which could not connect to it. */
   isNotSent = false;
+  grpcStatus: number | undefined;
   /** Why that agent refused the request; `""` when it did not. */
   refusedBy = "";
   /** Why the response cannot be forwarded; `""` if it can. */
@@ -127,6 +128,9 @@ export class ResponseHead {
       case "endpoint-load-metrics":
         this.loadReport = reader.value;
         return this.#request.asksForReport;
+      case "grpc-status":
+        this.grpcStatus = Number(reader.value);
+        return true;
       case "x-weir-refused-by":
         this.refusedBy = reader.value;
         return false;

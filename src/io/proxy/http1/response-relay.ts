@@ -79,6 +79,7 @@ export class ResponseRelay {
   fault = "";
   /** What the endpoint reports about its load; `""` until the head has arrived, and without a report. */
   loadReport = "";
+  grpcStatus: number | undefined;
   /** Whether the endpoint has sent anything. */
   isHeard = false;
   /** Whether the endpoint accepts another request on the connection, and how long it keeps it open. */
@@ -200,6 +201,7 @@ export class ResponseRelay {
   #begin(head: ResponseHead, input: Buffer, at: number): void {
     this.status = head.status;
     this.loadReport = head.loadReport;
+    this.grpcStatus = head.grpcStatus;
     this.#body = head.newBody();
     this.keepsConnection = head.keepsConnection;
     this.keepAliveSeconds = head.keepAliveSeconds;

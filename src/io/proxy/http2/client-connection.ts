@@ -166,6 +166,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     const target = fault === undefined ? admit(request, tokens, this.#socket) : badRequest(fault);
     if ("reason" in target) {
       stream.isMalformed = fault?.status === 400;
+      handler.rejected?.({ ...target, clientAddress: this.address, caller: this.caller });
       refuseStream(stream, request, target);
       return;
     }

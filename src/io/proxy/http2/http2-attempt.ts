@@ -303,6 +303,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
 
   #finish(): void {
     this.#exchange.grpcStatus = this.#grpcCode;
+    this.#exchange.webStatus = this.#grpcStatus;
     this.#end("responded", this.#resultStatus, "");
   }
 

@@ -45,6 +45,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   added: AddedHeader | undefined;
   grpcStatus: number | undefined;
   hasLength = false;
+  webStatus: number | undefined;
   canReplay = true;
   bytesRelayed = 0;
   readonly stream: Http2Stream;

@@ -29,6 +29,7 @@ export interface StreamExchange {
   /** The code that ended a gRPC call. */
   grpcStatus: number | undefined;
   hasLength: boolean;
+  webStatus: number | undefined;
   /** Time since a gRPC call with a deadline arrived; 0 for all other requests. */
   readonly elapsedMs: number;
   readonly pace: UploadPace;

@@ -95,6 +95,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
         // A running timer would keep the request in memory.
         this.timer.end();
         this.#backlog.clear();
+        exchange.webStatus = this.#inner?.webStatus;
         exchange.hasLength = this.#inner?.hasLength === true;
         this.#inner = undefined;
         listener.attemptEnded(end, status, detail);
