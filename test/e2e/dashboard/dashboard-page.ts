@@ -15,7 +15,7 @@ interface Traffic {
     readonly name: string;
     readonly instances: number;
     readonly healthy: number;
-    readonly perSecond?: number;
+    readonly requests?: { readonly perSecond: number };
   }[];
 }
 
@@ -83,7 +83,8 @@ export class ShownDashboard {
       const { services } = this.#traffic;
       const rows = await this.#page.locator("tbody tr").allInnerTexts();
       const shown = rows.map((row) => row.split(/\s*[\t\n]\s*/)).sort();
-      found = services.flatMap(({ name, instances, healthy, perSecond }) => {
+      found = services.flatMap(({ name, instances, healthy, requests }) => {
+        const { perSecond } = requests ?? {};
         const row = shown.find(([first]) => first === name) ?? [];
         const isSame = row.includes(`${healthy} of ${instances}`) && isShown(row, perSecond);
         return isSame ? [] : [`${name} is shown as ${row.join(" ")}, and has ${perSecond}/s`];
