@@ -5,9 +5,10 @@ import { withoutQuery } from "./request-target.ts";
 
 const MAX_SEGMENTS = 8;
 
+const [SLASH, ZERO, NINE, LOWER_A, LOWER_Z] = [0x2f, 0x30, 0x39, 0x61, 0x7a];
+
 const METHOD = /^[A-Z-]{1,16}$/;
 const GRPC_PATH = /^\/[\w.]+\/\w+$/;
-const PLAIN_PATH = /^(?:\/[a-z_.-]{0,64}){1,8}$/;
 const WORD = /^(?:[A-Za-z_.$~-][\w.:$~-]{0,63})?$/;
 
 /** Three digits, a long run with a digit, or the many capitals of a random token. */
@@ -31,16 +32,34 @@ function callName(path: string): string {
   return GRPC_PATH.test(path) ? path.slice(1) : OTHER;
 }
 
+/** One pass without a split, because every request takes this way. */
 function requestName(method: string, path: string): string {
-  if (!METHOD.test(method)) return OTHER;
-  if (PLAIN_PATH.test(path)) return `${method} ${path}`;
-  if (!path.startsWith("/")) return OTHER;
-  const segments = path.split("/", MAX_SEGMENTS + 2);
+  if (path.charCodeAt(0) !== SLASH || (method !== "GET" && !METHOD.test(method))) return OTHER;
   let name = `${method} `;
-  for (let i = 1; i < segments.length; i++) {
-    const segment = segments[i] ?? "";
-    if (i > MAX_SEGMENTS) name += "/*";
-    else name += WORD.test(segment) && !LOOKS_LIKE_ID.test(segment) ? `/${segment}` : "/:id";
+  let copiedTo = 0;
+  for (let start = 1, count = 1; start <= path.length; count++) {
+    if (count > MAX_SEGMENTS) return `${name}${path.slice(copiedTo, start)}*`;
+    const next = path.indexOf("/", start);
+    const end = next === -1 ? path.length : next;
+    if (isId(path, start, end)) {
+      name += `${path.slice(copiedTo, start)}:id`;
+      copiedTo = end;
+    }
+    start = end + 1;
   }
-  return name;
+  return name + path.slice(copiedTo);
+}
+
+/** Decides numbers and short words in lower case without an expression. */
+function isId(path: string, start: number, end: number): boolean {
+  let digitCount = 0;
+  let isPlain = end - start < 16;
+  for (let at = start; at < end && isPlain; at++) {
+    const code = path.charCodeAt(at);
+    if (code < ZERO || code > NINE) isPlain = code >= LOWER_A && code <= LOWER_Z;
+    else if (at === start || ++digitCount === 3) return true;
+  }
+  if (isPlain) return false;
+  const segment = path.slice(start, end);
+  return !WORD.test(segment) || LOOKS_LIKE_ID.test(segment);
 }
