@@ -57,13 +57,11 @@ export function serviceTrafficPage(
   return {
     status: 200,
     body: {
-      endpoints: book
-        .endpointsOf(key, nowMs)
-        .map(({ id, ...of }) => ({
-          id,
-          ...asJson(of),
-          requests: requestsAsJson(requests.figuresAt(key, id, nowMs)),
-        })),
+      endpoints: book.endpointsOf(key, nowMs).map(({ id, ...of }) => ({
+        id,
+        ...asJson(of),
+        requests: requestsAsJson(requests.figuresAt(key, id, nowMs)),
+      })),
       callers: callersAsJson(traffic, key, nowMs),
       operations: requests
         .operationsOf(key, nowMs)
