@@ -3,8 +3,8 @@ import { findChromium } from "../../support/chromium.ts";
 import { type Mesh, PATIENCE_MS } from "./mesh.ts";
 
 /**
- * Follows the dashboard from its first page to the first operation of the first service, as an operator would who knows
- * nothing of the fault. @returns the text of that row, and the clicks that it took
+ * Follows the dashboard from its first page to the first operation of the first service, with no knowledge
+ * of the fault. @returns the text of that row, and the clicks that it took
  */
 export async function findFailingMethod(mesh: Mesh): Promise<{ row: string; clicks: number }> {
   const executablePath = findChromium();

@@ -30,7 +30,7 @@ export interface Entrances {
   /** `HOST:PORT`. */
   readonly agent: string;
   readonly gateway: string;
-  readonly library: Dispatcher;
+  readonly dispatcher: Dispatcher;
 }
 
 let lastId = 0;
@@ -58,7 +58,7 @@ export class CountingClient {
     }
     const pool = way === "library" ? undefined : new Pool(`http://${entrances[way]}`);
     const origin = way === "library" ? host : entrances[way];
-    const options = { dispatcher: pool ?? entrances.library, headers: { host } };
+    const options = { dispatcher: pool ?? entrances.dispatcher, headers: { host } };
     this.#send = (behaviour, id) =>
       get(`http://${origin}/${behaviour}/${id}`, options, patienceFor(behaviour));
     this.close = () => void pool?.destroy();

@@ -82,7 +82,7 @@ export async function startMesh(stage: Stage, cells: readonly Cell[]): Promise<O
   });
   stage.onClose(() => library.close());
   return {
-    entrances: { agent: new URL(agent.origin).host, gateway: edge, library: library.dispatcher },
+    entrances: { agent: new URL(agent.origin).host, gateway: edge, dispatcher: library.dispatcher },
     token: await weir("token", "create", "--role", "reader", "--name", "monitor", "--bearer"),
     leaving: providers.get("leaving") as Agent,
     ...{ admin, weir },
