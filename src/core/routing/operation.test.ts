@@ -9,6 +9,7 @@ test.each([
   ["/users/123e4567-e89b-12d3-a456-426614174000/cart", "/users/:id/cart"],
   ["/blobs/deadbeefcafebabe0deadbeef", "/blobs/:id"],
   ["/orders/ORD-2026", "/orders/:id"],
+  ["/orders/ab123", "/orders/:id"],
   ["/users/ann@example.com", "/users/:id"],
   ["/reset/qXwErTyUiOpAsDfGhJkL", "/reset/:id"],
   ["/search/caf%C3%A9", "/search/:id"],
