@@ -1,4 +1,5 @@
-import type { IncomingMessage } from "node:http";
+import type { Agent, IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { KubernetesKind } from "../../core/kubernetes/object.ts";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
@@ -7,6 +8,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { ObjectFilter } from "../../ports/kubernetes-api.ts";
 import { errorText } from "../error-text.ts";
 import type { ClusterAccess, Credential } from "./credentials.ts";
+import { tunnel } from "./proxy-tunnel.ts";
 
 /** Half of the API server's own limit; a page takes well under a second. */
 const SILENCE_MS = 30_000;
@@ -97,6 +99,7 @@ export class ApiConnection {
       ? process.getBuiltinModule("node:http")
       : process.getBuiltinModule("node:https");
     this.#agent = new this.#http.Agent({ keepAlive: true });
+    if (access.proxy !== undefined) throughProxy(this.#agent, access.proxy);
   }
 
   /** @throws MeshError */
@@ -200,6 +203,20 @@ export class ApiConnection {
     wait(progress());
     return () => cancel();
   }
+}
+
+function throughProxy(agent: Agent, proxy: URL): void {
+  const secure = agent.createConnection.bind(agent);
+  agent.createConnection = (options, done) => {
+    const isTls = (agent as Agent & { readonly protocol: string }).protocol === "https:";
+    tunnel(proxy, { host: options.host ?? "", port: Number(options.port) })
+      .then((socket) => (isTls ? secure({ ...options, socket } as typeof options) : socket))
+      .then(
+        (socket) => done?.(null, socket as Duplex),
+        (error: Error) => done?.(error, undefined as never),
+      );
+    return undefined;
+  };
 }
 
 function messageIn(body: string): string {

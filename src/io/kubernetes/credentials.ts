@@ -1,11 +1,19 @@
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import { isatty } from "node:tty";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { errorText } from "../error-text.ts";
 import { readTextFile } from "../text-file.ts";
 
-/** Leaves time for a plugin that opens a browser. */
-const PLUGIN_TIMEOUT_MS = 120_000;
+/** A code to sign in with lasts up to this long. */
+const PLUGIN_TIMEOUT_MS = 900_000;
+
+/** Without a terminal nobody may be there to sign in, and all requests wait for the plugin. */
+const UNATTENDED_TIMEOUT_MS = 120_000;
+
+/** Of a plugin's last words, which say why it failed. */
+const MAX_SAID_CHARACTERS = 1_000;
 
 /** What a client shows to the API server. */
 export interface Credential {
@@ -25,6 +33,7 @@ export interface ClusterAccess {
   readonly ca?: string | undefined;
   readonly serverName?: string | undefined;
   readonly isUnverified?: boolean | undefined;
+  readonly proxy?: URL | undefined;
   readonly credential: CredentialSource;
 }
 
@@ -32,6 +41,7 @@ export interface ClusterAccess {
 export interface CredentialPlugin {
   readonly apiVersion: string;
   readonly command: string;
+  readonly interactiveMode?: string | undefined;
   readonly args?: readonly string[] | null | undefined;
   readonly env?: readonly { readonly name: string; readonly value: string }[] | null | undefined;
 }
@@ -61,20 +71,44 @@ export function pluginCredentials(plugin: CredentialPlugin, env: Environment): C
 }
 
 async function runPlugin({ apiVersion, command, ...plugin }: CredentialPlugin, env: Environment) {
-  const info = { apiVersion, kind: "ExecCredential", spec: { interactive: false } };
+  const interactive = plugin.interactiveMode !== "Never" && isatty(0);
+  const info = { apiVersion, kind: "ExecCredential", spec: { interactive } };
   const own = Object.fromEntries((plugin.env ?? []).map(({ name, value }) => [name, value]));
   const fail = (why: string): never => {
     throw new MeshError("UNAUTHENTICATED", `the credential plugin ${command} ${why}`);
   };
-  const { stdout } = await promisify(execFile)(command, plugin.args ?? [], {
-    env: { ...env, ...own, KUBERNETES_EXEC_INFO: JSON.stringify(info) },
-    timeout: PLUGIN_TIMEOUT_MS,
-  }).catch((error: unknown) => fail(`failed: ${errorText(error)}`));
+  if (plugin.interactiveMode === "Always" && !interactive) fail("needs a terminal");
+  const variables = { ...env, ...own, KUBERNETES_EXEC_INFO: JSON.stringify(info) };
+  const stdout = await outputOf(command, plugin.args ?? [], variables, interactive).catch(
+    (error: unknown) => fail(`failed: ${errorText(error)}`),
+  );
   const status = statusIn(stdout);
   const { token, clientCertificateData: cert, clientKeyData: key, expirationTimestamp } = status;
   if (token === undefined && cert === undefined) fail("printed no ExecCredential with a status");
   const expiresAtMs = Date.parse(expirationTimestamp ?? "") || Number.POSITIVE_INFINITY;
   return { token, cert, key, expiresAtMs };
+}
+
+/** Its standard error is shown as it comes, since it may ask the user to sign in. */
+async function outputOf(
+  command: string,
+  args: readonly string[],
+  env: Environment,
+  isInteractive: boolean,
+): Promise<string> {
+  const child = spawn(command, args, {
+    env,
+    stdio: [isInteractive ? "inherit" : "ignore", "pipe", "pipe"],
+    signal: AbortSignal.timeout(isatty(2) ? PLUGIN_TIMEOUT_MS : UNATTENDED_TIMEOUT_MS),
+  });
+  let said = "";
+  child.stderr.setEncoding("utf8").on("data", (part: string) => {
+    process.stderr.write(part);
+    said = (said + part).slice(-MAX_SAID_CHARACTERS);
+  });
+  const [stdout, [code, signal]] = await Promise.all([text(child.stdout), once(child, "close")]);
+  if (code !== 0) throw new Error(said.trim() || `it ended with ${code ?? signal}`);
+  return stdout;
 }
 
 /** The parser's error is dropped, because it would quote the secret. */

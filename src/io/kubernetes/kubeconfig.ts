@@ -12,33 +12,41 @@ import {
   type Environment,
   pluginCredentials,
 } from "./credentials.ts";
+import { PROXY_PORTS, proxyFromEnvironment } from "./proxy-tunnel.ts";
 
 const ACCOUNT_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/** Without these, requests would take another way or have another sender than the file says. */
-const UNSUPPORTED = ["proxy-url", "auth-provider", "username", "as", "as-groups"];
+/** Without these, requests would have another sender than the file says. */
+const UNSUPPORTED = ["auth-provider", "username", "as", "as-groups"];
 
 const text = z.string().optional();
 
-const entries = <Shape extends z.ZodRawShape>(shape: Shape) =>
-  z.array(z.object({ name: z.string() }).extend(shape)).nullish();
+/** As for kubectl, only those of the chosen context must be usable. */
+const entries = z.array(z.looseObject({ name: z.string().catch("") })).nullish();
 
 const plugin = z.object({
   apiVersion: z.string(),
   command: z.string(),
+  interactiveMode: text,
   args: z.array(z.string()).nullish(),
   env: z.array(z.object({ name: z.string(), value: z.string() })).nullish(),
 });
 
-const user = z.looseObject({ token: text, tokenFile: text, exec: plugin.optional() });
+const user = z.looseObject({ token: text, tokenFile: text, exec: plugin.nullish() });
+
+const context = z.object({ cluster: z.string(), user: text });
+
+const cluster = z.looseObject({
+  server: z.url({ protocol: /^https?$/ }),
+  "tls-server-name": text,
+  "proxy-url": text,
+});
 
 const kubeconfigSchema = z.object({
   "current-context": text,
-  contexts: entries({ context: z.object({ cluster: z.string(), user: text }) }),
-  clusters: entries({
-    cluster: z.looseObject({ server: z.url({ protocol: /^https?$/ }), "tls-server-name": text }),
-  }),
-  users: entries({ user: user.nullish() }),
+  contexts: entries,
+  clusters: entries,
+  users: entries,
 });
 
 /** Which cluster to use. */
@@ -51,10 +59,10 @@ export interface ClusterChoice {
 }
 
 /** @throws MeshError INVALID_ARGUMENT that names the file and the problem. */
-export function clusterAccess({ kubeconfig, context, env }: ClusterChoice): ClusterAccess {
-  if (kubeconfig !== undefined) return fromFiles([kubeconfig], context, env);
+export function clusterAccess({ kubeconfig, context: wanted, env }: ClusterChoice): ClusterAccess {
+  if (kubeconfig !== undefined) return fromFiles([kubeconfig], wanted, env);
   const { KUBECONFIG: list = "", KUBERNETES_SERVICE_HOST: host = "" } = env;
-  if (list === "" && context === undefined && host !== "") {
+  if (list === "" && wanted === undefined && host !== "") {
     return {
       server: `https://${joinHostPort(host, Number(env["KUBERNETES_SERVICE_PORT"] ?? 443))}`,
       ca: credentialFile(join(ACCOUNT_FOLDER, "ca.crt")),
@@ -65,43 +73,61 @@ export function clusterAccess({ kubeconfig, context, env }: ClusterChoice): Clus
   const paths =
     list === "" ? [join(env["HOME"] ?? homedir(), ".kube", "config")] : list.split(delimiter);
   const present = paths.filter((path) => existsSync(path));
-  if (present.length > 0) return fromFiles(present, context, env);
+  if (present.length > 0) return fromFiles(present, wanted, env);
   throw invalid(`this is no pod, and ${paths.join(" or ")} does not exist; add --kubeconfig FILE`);
 }
 
 /** As for kubectl, the first file that has a name decides, and its paths are relative to it. */
-function fromFiles(paths: readonly string[], wanted: string | undefined, env: Environment) {
-  const files = paths.map((path) => ({ folder: dirname(path), ...readKubeconfig(path) }));
-  const named = <Entry extends { readonly name: string }>(
-    what: string,
+function fromFiles(
+  paths: readonly string[],
+  wanted: string | undefined,
+  env: Environment,
+): ClusterAccess {
+  const files = paths.map((path) => ({ path, ...readKubeconfig(path) }));
+  const named = <T>(
+    what: "context" | "cluster" | "user",
     name: string | undefined,
-    of: (file: (typeof files)[number]) => readonly Entry[] | null | undefined,
-  ): Entry & { readonly folder: string } => {
+    schema: z.ZodType<T>,
+  ): { readonly value: T; readonly folder: string } => {
     const all = files.flatMap((file) =>
-      (of(file) ?? []).map((one) => ({ ...one, folder: file.folder })),
+      (file[`${what}s`] ?? []).map((entry) => ({ entry, path: file.path })),
     );
-    const found = all.find((one) => one.name === name);
-    if (found !== undefined) return found;
-    const known = all.map((one) => one.name).join(", ") || "none";
-    const missing = name === undefined ? "current-context" : `${what} ${name}`;
-    throw invalid(`${paths.join(", ")} has no ${missing}; its ${what}s: ${known}`);
+    const found = all.find(({ entry }) => entry.name === name);
+    if (found === undefined) {
+      const known = all.map(({ entry }) => entry.name).join(", ") || "none";
+      const missing = name === undefined ? "current-context" : `${what} ${name}`;
+      throw invalid(`${paths.join(", ")} has no ${missing}; its ${what}s: ${known}`);
+    }
+    const problem = `${found.path}: the ${what} ${name} cannot be used`;
+    return {
+      value: checked(schema, found.entry[what] ?? {}, problem),
+      folder: dirname(found.path),
+    };
   };
   const current = files.map((file) => file["current-context"]).find(Boolean);
-  const { context } = named("context", wanted ?? current, (file) => file.contexts);
-  const { cluster, folder } = named("cluster", context.cluster, (file) => file.clusters);
-  const account = context.user ? named("user", context.user, (file) => file.users) : undefined;
-  const unsupported = UNSUPPORTED.find((key) => cluster[key] ?? account?.user?.[key]);
+  const chosen = named("context", wanted ?? current, context).value;
+  const { value: place, folder } = named("cluster", chosen.cluster, cluster);
+  const account = chosen.user ? named("user", chosen.user, user) : { value: {}, folder };
+  const unsupported = UNSUPPORTED.find((key) => Reflect.get(account.value, key));
   if (unsupported !== undefined)
     throw invalid(
       `${paths.join(", ")}: ${unsupported} is not supported; use \`kubectl proxy\`, or a token`,
     );
   return {
-    server: cluster.server,
-    ca: pemOf(cluster, "certificate-authority", folder),
-    serverName: cluster["tls-server-name"],
-    isUnverified: cluster["insecure-skip-tls-verify"] === true,
-    credential: credentialsOf(account?.user ?? {}, account?.folder ?? folder, env),
+    server: place.server,
+    ca: pemOf(place, "certificate-authority", folder),
+    serverName: place["tls-server-name"],
+    isUnverified: place["insecure-skip-tls-verify"] === true,
+    proxy: proxyOf(place["proxy-url"] || proxyFromEnvironment(place.server, env)),
+    credential: credentialsOf(account.value, account.folder, env),
   };
+}
+
+function proxyOf(given: string | undefined): URL | undefined {
+  if (given === undefined) return undefined;
+  const url = URL.parse(given);
+  if (url !== null && url.protocol in PROXY_PORTS) return url;
+  throw invalid("the proxy of proxy-url or HTTPS_PROXY must be a URL with http, https or socks5");
 }
 
 function readKubeconfig(path: string): z.infer<typeof kubeconfigSchema> {
@@ -113,12 +139,14 @@ function readKubeconfig(path: string): z.infer<typeof kubeconfigSchema> {
     // The rest of the message quotes the file.
     throw invalid(`${path} is not YAML: ${String(error).split(/:?\n/)[0]}`);
   }
-  const { data, error } = kubeconfigSchema.safeParse(document ?? {});
-  if (data !== undefined) return data;
-  const [issue] = error.issues;
-  throw invalid(
-    `${path} is not a kubeconfig: ${[issue?.path.join("."), issue?.message].filter(Boolean).join(": ")}`,
-  );
+  return checked(kubeconfigSchema, document ?? {}, `${path} is not a kubeconfig`);
+}
+
+function checked<T>(schema: z.ZodType<T>, value: unknown, problem: string): T {
+  const result = schema.safeParse(value);
+  if (result.success) return result.data;
+  const [issue] = result.error.issues;
+  throw invalid([problem, issue?.path.join("."), issue?.message].filter(Boolean).join(": "));
 }
 
 function credentialsOf(
@@ -127,7 +155,7 @@ function credentialsOf(
   env: Environment,
 ): CredentialSource {
   const { exec, token, tokenFile } = of;
-  if (exec !== undefined) {
+  if (exec) {
     const command = exec.command.includes("/") ? resolve(folder, exec.command) : exec.command;
     return pluginCredentials({ ...exec, command }, env);
   }

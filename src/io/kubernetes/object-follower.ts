@@ -12,6 +12,7 @@ import type { Log } from "../../ports/log.ts";
 import {
   type ApiConnection,
   hasStatus,
+  type Page,
   queryOf,
   type Status,
   statusError,
@@ -34,7 +35,10 @@ type WatchEvent<T> =
   | { readonly type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; readonly object: T }
   | { readonly type: "ERROR"; readonly object: Status };
 
-/** Lists once, then watches from the last version that it saw, and lists again only when the server has forgotten that version. */
+/**
+ * Lists, then watches from the last version that it saw, and lists again after each failure: a server whose etcd was restored
+ * accepts any version, and sends only what comes after it.
+ */
 export class ObjectFollower<Given extends KubernetesObject, Kept> implements FollowedObjects<Kept> {
   readonly objects = new Map<string, Kept>();
   isListed = false;
@@ -77,6 +81,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
         await this.#watch();
         isUseful = this.#version !== version || clock.nowMs() - startMs >= SHORT_WATCH_MS;
         if (isUseful) this.#backoff.reset();
+        if (this.#version === version && (await this.#isBehind())) this.#version = undefined;
       }
     } catch (error) {
       if (!this.#stopped.signal.aborted) this.#failed(error);
@@ -131,13 +136,20 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     }
   }
 
+  /** Whether the server's versions went back, as after a restore that broke no connection. */
+  async #isBehind(): Promise<boolean> {
+    const path = queryOf(this.#kind, { namespace: this.#options.namespace }, { limit: "1" });
+    const request = { path, signal: this.#stopped.signal, as: "PartialObjectMetadataList" };
+    const { metadata } = await this.#world.connection.call<Page<unknown>>(request);
+    return Number(metadata.resourceVersion) < Number(this.#version);
+  }
+
   #failed(error: unknown): void {
     const { connection, log } = this.#world;
     const { message } = connection.failure(error);
-    // A server whose data was restored has not reached our version, and reports that as 504.
-    const isForgotten = hasStatus(error, 410) || hasStatus(error, 504);
     this.isUnknownKind = hasStatus(error, 404);
-    if (isForgotten || this.isUnknownKind) this.#version = undefined;
+    // A list would add to the load that a 429 complains of.
+    if (!hasStatus(error, 429)) this.#version = undefined;
     this.problem = message;
     if (hasStatus(error, 410) || this.isUnknownKind || this.#reported === message) return;
     this.#reported = message;

@@ -1,12 +1,15 @@
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { createServer as createPlainServer } from "node:http";
 import { createServer } from "node:https";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { KubernetesObject } from "../../../src/core/kubernetes/object.ts";
 import { openKubernetes } from "../../../src/io/kubernetes/kubernetes-api.ts";
+import { proxyFromEnvironment } from "../../../src/io/kubernetes/proxy-tunnel.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { TestCa } from "../../support/certificates.ts";
 import { quietLog } from "../../support/control-plane.ts";
@@ -99,13 +102,37 @@ describe("a followed kind", () => {
     expect(followed.problem).toBeDefined();
   });
 
-  test("replaces a silent watch, without another list", async () => {
+  test("replaces a silent watch", async () => {
     const { server, followed, until } = await following(["a"]);
     await until(() => server.watchCount === 1, 0);
     server.silenceWatches();
     server.put(PODS, pod("b"));
     await until(() => followed.objects.has("shop/b"), 5_000);
-    expect(server.requests.filter(({ query }) => !query.has("watch"))).toHaveLength(1);
+    expect([...followed.objects.keys()]).toEqual(["shop/a", "shop/b"]);
+  });
+
+  test("is not listed again after a quiet watch, unless the server's versions went back", async () => {
+    const { server, followed, until } = await following(["a", "b", "c"]);
+    await until(() => server.watchCount === 1, 0);
+    server.endWatches();
+    await until(() => server.watchCount === 1);
+    expect(server.requests.filter(({ query }) => query.get("limit") === "100")).toHaveLength(1);
+    server.restoreEmpty();
+    server.put(PODS, pod("new"));
+    await until(() => !followed.objects.has("shop/a"));
+    expect([...followed.objects.keys()]).toEqual(["shop/new"]);
+  });
+
+  test("follows a restore whose versions have overtaken its own", async () => {
+    const { server, followed, until } = await following(["a"]);
+    await until(() => server.watchCount === 1, 0);
+    server.stop();
+    await until(() => followed.problem !== undefined, 0);
+    server.restoreEmpty();
+    for (const name of ["b", "c"]) server.put(PODS, pod(name));
+    await server.start();
+    await until(() => !followed.objects.has("shop/a"));
+    expect([...followed.objects.keys()]).toEqual(["shop/b", "shop/c"]);
   });
 
   test("is found when it is installed later", async () => {
@@ -156,8 +183,15 @@ describe("a call", () => {
 
 describe("a kubeconfig", () => {
   function opened(folder: string, cluster: object, user: object, context?: string) {
-    const [clusters, users] = [[{ name: "c", cluster }], [{ name: "u", user }]];
-    const contexts = [{ name: "x", context: { cluster: "c", user: "u" } }];
+    const clusters = [
+      { name: "c", cluster },
+      { name: "unused", cluster: { server: "" } },
+    ];
+    const users = [
+      { name: "u", user },
+      { name: "unused", user: { exec: {} } },
+    ];
+    const contexts = [{ name: "x", context: { cluster: "c", user: "u" } }, { name: "unused" }];
     const paths = ["first", "missing", "second"].map((name) => join(folder, name));
     writeFileSync(join(folder, "first"), JSON.stringify({ "current-context": "x", users }));
     writeFileSync(join(folder, "second"), JSON.stringify({ contexts, clusters }));
@@ -194,7 +228,31 @@ describe("a kubeconfig", () => {
     expect(server.requests.map(({ token }) => token)).toEqual(["t1", "t1", "t1", "t2"]);
   });
 
-  test("gives a client certificate, and the CA that the server must have", async () => {
+  test("has its plugin's prompt shown while that waits", async () => {
+    const [server, folder] = [await aFakeApiServer(), scratchFolder()];
+    const signedIn = join(folder, "signed-in");
+    const shown = vi.spyOn(process.stderr, "write").mockImplementation((text) => {
+      if (String(text).includes("WXYZ")) writeFileSync(signedIn, "");
+      return true;
+    });
+    onTestFinished(() => shown.mockRestore());
+    const script = `echo WXYZ >&2; until [ -e ${signedIn} ]; do /bin/sleep 0.05; done; echo '{"status": {"token": "t"}}'`;
+    const exec = { apiVersion: "v1", command: "/bin/sh", args: ["-c", script] };
+    await opened(folder, { server: server.url }, { exec }).list(PODS);
+    expect(server.requests[0]?.token).toBe("t");
+  });
+
+  test.each([
+    ["https://api.example.com", "", "http://proxy:3128"],
+    ["https://api.example.com", "a,.example.com", undefined],
+    ["https://10.1.2.3:6443", "10.0.0.0/8", undefined],
+    ["https://10.1.2.3:6443", "10.2.0.0/16", "http://proxy:3128"],
+    ["https://127.0.0.1:6443", "", undefined],
+  ])("for %s with NO_PROXY=%s has the proxy %s", (server, NO_PROXY, proxy) => {
+    expect(proxyFromEnvironment(server, { HTTPS_PROXY: "proxy:3128", NO_PROXY })).toBe(proxy);
+  });
+
+  test("gives a client certificate, the CA that the server must have, and a proxy", async () => {
     const folder = scratchFolder();
     const ca = new TestCa(folder);
     const [own, client] = [ca.issue(), ca.issue({ commonName: "operator" })];
@@ -216,15 +274,31 @@ describe("a kubeconfig", () => {
     };
     const api = opened(folder, { server: url, "certificate-authority": ca.path }, user);
     expect(await api.get(PODS, { name: "a" })).toEqual({ CN: "operator" });
+    const proxy = createPlainServer().listen(0, "127.0.0.1");
+    proxy.on("connect", ({ url: target = "", headers }, socket) => {
+      if (headers["proxy-authorization"] !== `Basic ${btoa("me:p@ss")}`)
+        return void socket.end("HTTP/1.1 407 Who\r\n\r\n");
+      socket.write("HTTP/1.1 200 OK\r\n\r\n");
+      pipeline(socket, connect(Number(target.split(":")[1]), "127.0.0.1"), socket, () => undefined);
+    });
+    onTestFinished(() => void proxy.close());
+    await once(proxy, "listening");
+    const through = (login: string) => {
+      const at = `http://${login}127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+      const cluster = { server: url, "certificate-authority": ca.path, "proxy-url": at };
+      return opened(folder, cluster, user).get(PODS, { name: "a" });
+    };
+    expect(await through("me:p%40ss@")).toEqual({ CN: "operator" });
+    await expect(through("")).rejects.toThrow(/the proxy .* 407/);
     await expect(opened(folder, { server: url }, user).get(PODS, { name: "a" })).rejects.toThrow(
       /certificate/,
     );
   });
 
   test.each([
-    [{ server: "https://a" }, {}, "y", "has no context y; its contexts: x"],
-    [{ server: "a" }, {}, "x", "is not a kubeconfig: clusters.0.cluster.server"],
-    [{ server: "https://a", "proxy-url": "http://b" }, {}, "x", "proxy-url is not supported"],
+    [{ server: "https://a" }, {}, "y", "has no context y; its contexts: x, unused"],
+    [{ server: "a" }, {}, "x", "the cluster c cannot be used: server"],
+    [{ server: "https://a", "proxy-url": "ftp://b" }, {}, "x", "http, https or socks5"],
     [{ server: "https://a" }, { tokenFile: "none" }, "x", "cannot read"],
   ])("is refused with its cause: %j %j %s", (cluster, user, context, message) => {
     expect(() => opened(scratchFolder(), cluster, user, context)).toThrow(message);

@@ -91,6 +91,20 @@ export class FakeApiServer {
     this.#pages.clear();
   }
 
+  /** As a restore of etcd to an empty cluster: versions go back, and watches end without an error. */
+  restoreEmpty(): void {
+    this.#kinds.clear();
+    this.#changes = [];
+    this.#version = 1;
+    this.endWatches();
+  }
+
+  /** As their timeout does. */
+  endWatches(): void {
+    for (const response of this.#watches.keys()) response.end();
+    this.#watches.clear();
+  }
+
   /** Open watches stay connected, and get nothing more. */
   silenceWatches(): void {
     this.#watches.clear();
