@@ -14,7 +14,7 @@ let removed: string[];
 let sessions: RecordLeases[];
 
 /** `count` sessions with one instance each, in services of `perService`. */
-function fleet(count: number, perService = count): void {
+function fleet(count: number, perService = count, importedCount = 0): void {
   removed = [];
   guard = new SelfPreservation();
   registry = aRegistry({ removed: ({ instance }) => removed.push(instance.id) });
@@ -26,6 +26,7 @@ function fleet(count: number, perService = count): void {
       registrationId: `r${i}` as RegistrationId,
       service: `svc-${Math.floor(i / perService)}`,
       address: { kind: "ip", value: `10.0.0.${i}` },
+      metadata: new Map(i < importedCount ? [["kubernetes.cluster", "east"]] : []),
     });
     const time = { nowMs: 0, wallMs: 1_700_000_000_000 };
     registry.register({ instance, defaults: undefined }, () => group, time);
@@ -49,6 +50,24 @@ const stateOf = (i: number, service = "default/svc-0") =>
   })?.endpoint.state;
 
 beforeEach(() => fleet(100));
+
+describe("imported pods whose controller is away", () => {
+  test.each([2, 60])("stay as suspects, %i of 100, and hold back no other expiry", (count) => {
+    fleet(100, 100, count);
+    run(1_000, 900_000, count + 1);
+    expect([removed, stateOf(0), guard.frozenScopes()]).toEqual([[`i${count}`], "suspect", []]);
+  });
+
+  test("end when their port is closed, or after a day", () => {
+    fleet(100, 100, 2);
+    run(1_000, 20_000, 2);
+    registry.unowned.refused(registry.silent().find(({ id }) => id === "i1") as InstanceRecord);
+    run(21_000, 21_000, 2);
+    expect(removed).toEqual(["i1"]);
+    run(86_420_000, 86_422_000, 2);
+    expect(removed).toEqual(["i1", "i0"]);
+  });
+});
 
 describe("while a replica is unreachable, silence ends no registration", () => {
   const round = (nowMs: number, isAttached: boolean) => {

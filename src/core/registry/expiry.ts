@@ -1,3 +1,4 @@
+import { CLUSTER_KEY } from "../model/kubernetes-metadata.ts";
 import type { ServiceKey } from "../model/names.ts";
 import { believedRefusals, replacedAtAddress } from "./death-evidence.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
@@ -9,6 +10,9 @@ export const EXPIRY_INTERVAL_MS = 1_000;
 
 /** After a longer gap between two rounds, this process was paused, and its clients are not to blame. */
 const MAX_GAP_MS = 3 * EXPIRY_INTERVAL_MS;
+
+/** Long enough to repair a controller; after it, pods' addresses have too often gone to other pods. */
+const IMPORTED_KEPT_MS = 86_400_000;
 
 /** Suspends expiry by silence while a replica is unreachable: a silent client may be connected there. */
 export interface ExpiryHold {
@@ -78,11 +82,15 @@ export function expireDue(
   expired.refused += believed.length;
   const others = condemned.filter(({ isGone }) => !isGone);
   expired.refused += others.filter((one) => expireOne(registry, guard, one, time)).length;
-  expired.silent += unreachable.filter((one) => expireOne(registry, guard, one, time)).length;
+  const expireSilent = (one: InstanceRecord): boolean => {
+    if (!outlivesController(one, time.nowMs)) return expireOne(registry, guard, one, time);
+    registry.suspect(one, time.nowMs);
+    return false;
+  };
+  expired.silent += unreachable.filter(expireSilent).length;
   for (const group of due) {
     const members = group.members();
-    if (hold === undefined)
-      expired.silent += members.filter((one) => expireOne(registry, guard, one, time)).length;
+    if (hold === undefined) expired.silent += members.filter(expireSilent).length;
     else for (const record of members) suspend(registry, record, hold, time.nowMs);
     // Kept members are checked again in the next round; a renewal makes them healthy at once.
     if (group.size > 0) registry.leases.add(group);
@@ -106,6 +114,12 @@ function suspend(
     registry.regroup(record, registry.unowned.group);
   }
   registry.suspect(record, nowMs);
+}
+
+/** The lease of an imported pod is renewed by the controller, so its silence says nothing about the pod. */
+function outlivesController(record: InstanceRecord, nowMs: number): boolean {
+  if (!record.instance.metadata.has(CLUSTER_KEY)) return false;
+  return !record.isSuspect || nowMs - record.suspectSinceMs < IMPORTED_KEPT_MS;
 }
 
 function expireOne(
@@ -152,12 +166,13 @@ function review(
     if (scope === undefined) services.set(service.key, { total: service.records.size, overdue: 1 });
     else scope.overdue++;
   };
+  const mayBeGone = (record: InstanceRecord): boolean => !outlivesController(record, nowMs);
   const count = (group: RecordLeases): void => {
     total += group.size;
-    if (group.isOverdue(nowMs)) group.members().forEach(isSilent);
+    if (group.isOverdue(nowMs)) group.members().filter(mayBeGone).forEach(isSilent);
   };
   registry.unowned.condemned().forEach(isSilent);
-  registry.unowned.unreachable().forEach(isSilent);
+  registry.unowned.unreachable().filter(mayBeGone).forEach(isSilent);
   for (const group of due) count(group);
   for (const group of registry.leases.groups()) count(group);
   const fleet: ScopeCount = { total, overdue };

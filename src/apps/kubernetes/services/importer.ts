@@ -4,11 +4,12 @@ import { OneWayCopy } from "../../../client/one-way-copy.ts";
 import { OneWayMirror } from "../../../core/mirroring/one-way.ts";
 import { changedPart } from "../../../core/model/changed-part.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
+import { CLUSTER_KEY } from "../../../core/model/kubernetes-metadata.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
 import { entryName, ImportPlan } from "./core/import-plan.ts";
 import { contentOf, isTerminating } from "./core/imported-instance.ts";
-import { CLUSTER_KEY, type KnownPod, type KnownSlice } from "./core/objects.ts";
+import type { KnownPod, KnownSlice } from "./core/objects.ts";
 import { FRESH_MS, type Sides } from "./sides.ts";
 
 /** Registers the endpoints of selected Services in Weir, and removes what controllers of this cluster registered for no reason. */

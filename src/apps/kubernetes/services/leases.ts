@@ -1,10 +1,10 @@
 import { leaseOf, renewCopies } from "../../../client/copied-instances.ts";
+import { CLUSTER_KEY } from "../../../core/model/kubernetes-metadata.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
 import type { Log } from "../../../ports/log.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import type { ControllerWorld } from "../controller-part.ts";
-import { CLUSTER_KEY } from "./core/objects.ts";
 import type { MeshSide } from "./sides.ts";
 
 /** A fifth of the lease. */

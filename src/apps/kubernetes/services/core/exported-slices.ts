@@ -2,14 +2,13 @@ import { serving } from "../../../../core/mirroring/serving.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { hash32, hash64 } from "../../../../core/model/hash.ts";
 import type { Port } from "../../../../core/model/instance.ts";
+import { CLUSTER_KEY, POD_KEY } from "../../../../core/model/kubernetes-metadata.ts";
 import { type ServiceKey, splitServiceKey } from "../../../../core/model/names.ts";
 import {
-  CLUSTER_KEY,
   isTcp,
   type KnownService,
   type KubernetesPort,
   MANAGED_BY,
-  POD_KEY,
   SERVICE_NAME_LABEL,
   type SliceEndpoint,
   type SliceObject,

@@ -125,6 +125,17 @@ test("a change concerns only its endpoint, and a pod that moves to another slice
   expect([cluster.plan.serviceCount, cluster.plan.instanceCount]).toEqual([1, 1]);
 });
 
+test("a terminating pod is an instance only while it serves", () => {
+  const endpoints = [true, false].map((serving, i) => ({
+    addresses: [`192.0.2.${i + 1}`],
+    conditions: { ready: false, serving, terminating: true },
+    targetRef: { kind: "Pod", name: `p${i + 1}` },
+  }));
+  const cluster = new Cluster().slice(aSlice("shop-a", "p1 p2"));
+  cluster.slice({ ...aSlice("shop-a", ""), endpoints });
+  expect(cluster.list).toEqual(["p1@east 192.0.2.1:8080 terminating"]);
+});
+
 test("a pod with two addresses is one instance, at the address of the Service's first family", () => {
   const endpoints = [{ addresses: ["2001:db8::1"], targetRef: { kind: "Pod", name: "p1" } }];
   const cluster = new Cluster()

@@ -7,6 +7,7 @@ import {
   type Port,
   type Protocol,
 } from "../../../../core/model/instance.ts";
+import { CLUSTER_KEY, POD_KEY } from "../../../../core/model/kubernetes-metadata.ts";
 import {
   type InstanceId,
   isInstanceId,
@@ -16,13 +17,11 @@ import {
 } from "../../../../core/model/names.ts";
 import { MAX_LEASE_MS, MAX_PORTS } from "../../../../core/model/validate-instance.ts";
 import {
-  CLUSTER_KEY,
   CONDITION_KEY,
   isTcp,
   type KnownEndpoint,
   type KnownPod,
   type KubernetesPort,
-  POD_KEY,
 } from "./objects.ts";
 
 const PROTOCOLS = new Map<string, Protocol>([

@@ -24,13 +24,7 @@ export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 /** On the slices that the controller writes. Kubernetes leaves those alone. */
 export const MANAGED_BY = { key: "endpointslice.kubernetes.io/managed-by", value: "weir.mesh" };
 
-/** Metadata of an instance: the name of its pod, whether the controller or the pod's agent registered it. */
-export const POD_KEY = "kubernetes.pod";
-
-/** Metadata of an instance that a controller registered: the name of its cluster. */
-export const CLUSTER_KEY = "kubernetes.cluster";
-
-/** Metadata of such an instance: its `Condition`. Unlike its state, an operator's drain does not hide it. */
+/** Metadata of an instance that a controller registered: its `Condition`. Unlike its state, an operator's drain does not hide it. */
 export const CONDITION_KEY = "kubernetes.condition";
 
 /** A port of a Service or of a slice. */
@@ -136,6 +130,8 @@ export function knownPod({ metadata }: KubernetesObject): KnownPod {
 export function knownSlice({ metadata, addressType, ports, endpoints }: SliceObject): KnownSlice {
   const known = new Map<string, KnownEndpoint>();
   for (const { addresses, conditions = {}, zone = "", targetRef } of endpoints ?? []) {
+    // A draining instance is still the last resort, which kube-proxy allows only for a pod that serves.
+    if (conditions.terminating === true && conditions.serving === false) continue;
     const [address = ""] = addresses;
     const pod = targetRef?.kind === "Pod" ? targetRef.name : undefined;
     const readiness = conditions.ready === false ? "not-ready" : "ready";
