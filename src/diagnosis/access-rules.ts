@@ -1,4 +1,5 @@
 import { counted } from "../core/model/counted.ts";
+import { openPortsByKind } from "./pods.ts";
 import { onlyIf, type Rule, someOf } from "./rule.ts";
 
 export const ACCESS_RULES: readonly Rule[] = [
@@ -7,14 +8,21 @@ export const ACCESS_RULES: readonly Rule[] = [
     severity: "warning",
     title: "A program's own port is reachable around its agent",
     why: "Callers that connect to it pass neither mutual TLS nor access rules, and can claim any identity.",
-    find: ({ callers }) =>
-      callers?.flatMap(({ namespace, service, openPorts }) =>
-        onlyIf(openPorts.length > 0, () => ({
+    find: ({ callers, services }) =>
+      callers?.flatMap(({ namespace, service, openPorts, hasRules }) => {
+        const listed = services?.find((one) => one.namespace === namespace && one.name === service);
+        const { ofPods, ofMachines } = openPortsByKind(openPorts, listed?.instances);
+        // Every pod listens on its address, for the kubelet. That matters once rules are to keep somebody out.
+        const open = [...ofMachines, ...(hasRules ? ofPods : [])];
+        return onlyIf(open.length > 0, () => ({
           subject: `${namespace}/${service}`,
-          what: `Other machines can connect to ${someOf(openPorts)}, unless a firewall stops them.`,
-          fix: "weir agent --capture ...    # in a pod, the annotation weir.mesh/capture; or let the program listen on 127.0.0.1 only",
-        })),
-      ),
+          what: `Other machines can connect to ${someOf(open)}, unless a firewall stops them.`,
+          fix:
+            ofMachines.length > 0
+              ? "weir agent --capture ...    # or let the program listen on 127.0.0.1 only"
+              : 'weir.mesh/capture: "true"    # an annotation of the pods; or a NetworkPolicy that admits only the ports 32768 to 60999',
+        }));
+      }),
   },
   {
     id: "access-not-enforced",

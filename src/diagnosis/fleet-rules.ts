@@ -1,5 +1,6 @@
 import { formatDuration } from "../core/model/duration-text.ts";
 import type { AgentFacts, MeshFacts } from "./facts.ts";
+import { instanceOfAgent, kubectlFor } from "./pods.ts";
 import { type Found, isWithoutNats, onlyIf, type Rule, someOf, weir } from "./rule.ts";
 
 /** An ACK comes within 100 ms; only an agent that hangs, or a bad network, takes longer than this. */
@@ -49,7 +50,7 @@ export const FLEET_RULES: readonly Rule[] = [
     why: "It may send requests to instances that have left, and drains wait for it.",
     // An agent that is lost here may be at another replica, which cannot be asked without NATS.
     alarm: { forMs: 60_000, isOwn: true, isPaused: isWithoutNats },
-    find: ofAgents((agents, { lostAgents = [] }) =>
+    find: ofAgents((agents, facts) =>
       agents
         .filter(
           // People watch with `weir watch` and may read slowly: no request and no drain depends on them.
@@ -59,9 +60,11 @@ export const FLEET_RULES: readonly Rule[] = [
         .map((agent) => ({
           subject: nameOf(agent),
           what: `It is ${formatDuration(agent.lagMs)} behind; after 30 s the control plane closes its stream.`,
-          fix: `top -H    # on ${agent.peer}; if the agent hangs, restart it: systemctl restart weir-agent`,
+          fix:
+            kubectlFor(instanceOfAgent(facts, agent.id), "logs -c weir-agent") ??
+            `top -H    # on ${agent.peer}; if the agent hangs, restart it: systemctl restart weir-agent`,
         }))
-        .concat(lostAgents.map(lost)),
+        .concat(facts.lostAgents?.map(lost) ?? []),
     ),
   },
   {

@@ -3,8 +3,10 @@ import { isBalancing, policyOf } from "../core/balancing/balancing.ts";
 import { POLICY_NAMES } from "../core/balancing/policy.ts";
 import { counted } from "../core/model/counted.ts";
 import type { ServiceDefaults } from "../core/model/instance.ts";
+import { POD_KEY } from "../core/model/kubernetes-metadata.ts";
 import { DEFAULT_NAMESPACE } from "../core/model/names.ts";
 import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
+import { kubectlFor } from "./pods.ts";
 import { type Found, type Rule, someOf, weir } from "./rule.ts";
 
 /** As commands take it. */
@@ -68,7 +70,7 @@ export const SERVICE_RULES: readonly Rule[] = [
       return [
         {
           what,
-          fix: `${list}    # then check the probed path or port: curl -v http://${addressOf(instances[0])}/`,
+          fix: probeAdvice(list, instances[0]),
         },
       ];
     }),
@@ -83,7 +85,7 @@ export const SERVICE_RULES: readonly Rule[] = [
       const sick = instances.filter((instance) => !isUsable(instance));
       return when(sick.length > 0 && sick.length < instances.length, () => ({
         what: `${sick.length} of ${instances.length} unhealthy: ${someOf(idsOf(sick))}.`,
-        fix: `${weir(facts, `endpoints ${nameOf(service)}`)}    # then check the probed path or port: curl -v http://${addressOf(sick[0])}/`,
+        fix: probeAdvice(weir(facts, `endpoints ${nameOf(service)}`), sick[0]),
       }));
     }),
   },
@@ -172,7 +174,9 @@ export const SERVICE_RULES: readonly Rule[] = [
     find: ofServices((service, facts) =>
       when(service.instanceCount === 1, () => ({
         what: "It has only one instance.",
-        fix: weir(facts, `register ${nameOf(service)} HOST:PORT`),
+        fix: service.instances?.[0]?.instance.metadata.has(POD_KEY)
+          ? `kubectl -n ${service.namespace} scale deployment/NAME --replicas=2`
+          : weir(facts, `register ${nameOf(service)} HOST:PORT`),
       })),
     ),
   },
@@ -244,6 +248,12 @@ function inWords({
   policy: string;
 }): string {
   return `${protocol}/${policy || "the agent's policy"}`;
+}
+
+function probeAdvice(list: string, sick: InstanceFacts | undefined): string {
+  const describe = kubectlFor(sick, "describe pod");
+  if (describe !== undefined) return `${describe}    # its events have the result of the probe`;
+  return `${list}    # then check the probed path or port: curl -v http://${addressOf(sick)}/`;
 }
 
 function addressOf(listing: InstanceFacts | undefined): string {

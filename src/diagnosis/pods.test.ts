@@ -1,0 +1,29 @@
+import { expect, it } from "vitest";
+import { anInstance } from "../../test/support/builders.ts";
+import { ACCESS_RULES } from "./access-rules.ts";
+import type { MeshFacts } from "./facts.ts";
+import { SERVICE_RULES } from "./service-rules.ts";
+
+function fixes(id: string, hasRules = false): string[] | undefined {
+  const instance = anInstance({ id: "p1", metadata: new Map([["kubernetes.pod", "p1"]]) });
+  const instances = [{ instance, state: "unhealthy" }];
+  const openPorts = ["p1 at 0.0.0.0:80", "deleted at 0.0.0.0:80"];
+  const facts = {
+    target: { flags: "" },
+    services: [{ namespace: "default", name: "orders", instances }],
+    callers: [{ namespace: "default", service: "orders", openPorts, hasRules }],
+  } as unknown as MeshFacts;
+  const rule = [...ACCESS_RULES, ...SERVICE_RULES].find((one) => one.id === id);
+  return rule?.find(facts, 0)?.map(({ what, fix }) => `${what} ${fix}`);
+}
+
+it("warns of a pod's open port only beside access rules, and not of a deleted pod's", () => {
+  expect(fixes("program-port-open")).toEqual([]);
+  expect(fixes("program-port-open", true)).toEqual([
+    expect.stringMatching(/to p1 at 0.0.0.0:80, unless .* weir.mesh.capture/),
+  ]);
+});
+
+it("sends the operator to the events of an unhealthy pod", () => {
+  expect(fixes("service-without-endpoints")?.[0]).toContain("kubectl -n default describe pod p1");
+});
