@@ -23,6 +23,7 @@ const IS_REPEATABLE: {
     createToken: false,
     deleteToken: false,
     getAuthority: true,
+    getPodReadiness: true,
     getRoots: true,
     getTrust: true,
     join: false,

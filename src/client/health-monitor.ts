@@ -118,7 +118,8 @@ export class HealthMonitor {
     const { clock, onChange } = this.#options;
     const { plan, addedAtMs, hasReported } = watched;
     const isYoung = clock.nowMs() - addedAtMs < STARTING_MS;
-    if (result.isRefused && !hasReported && !watched.state.isProven && isYoung) {
+    const isExpected = result.isRefused ?? result.isStarting;
+    if (isExpected && !hasReported && !watched.state.isProven && isYoung) {
       const intervalMs = Math.min(plan.intervalMs, STARTING_INTERVAL_MS);
       this.#probeAgain(instanceKey, watched, startedAtMs, intervalMs);
       this.#options.onResult?.(result);

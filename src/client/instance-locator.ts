@@ -89,18 +89,22 @@ export class InstanceLocator {
     }
     let isMoved = false;
     let isReported = false;
-    const prober = searchingProber(this.#options.prober, (found): ProbeResult => {
-      const moved = this.#moved(local, found);
-      if (moved !== undefined && !search.signal.aborted) {
-        isMoved = true;
-        this.#options.log.info({ instance: local.key, address: found }, "found the program");
-        search.located(moved);
-      }
-      const detail = whyUnreachable(found, host);
-      if (!isMoved && !isReported) this.#options.log.warn({ instance: local.key }, detail);
-      isReported = true;
-      return { ok: false, detail };
-    });
+    const prober = searchingProber(
+      this.#options.prober,
+      local.otherProgramHost,
+      (found): ProbeResult => {
+        const moved = this.#moved(local, found);
+        if (moved !== undefined && !search.signal.aborted) {
+          isMoved = true;
+          this.#options.log.info({ instance: local.key, address: found }, "found the program");
+          search.located(moved);
+        }
+        const detail = whyUnreachable(found, host);
+        if (!isMoved && !isReported) this.#options.log.warn({ instance: local.key }, detail);
+        isReported = true;
+        return { ok: false, detail };
+      },
+    );
     if (probe !== undefined) {
       search.located({ ...local, probe: { ...probe, prober } });
       return;

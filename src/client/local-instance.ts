@@ -17,6 +17,8 @@ export interface LocalInstance {
   readonly machine?: string;
   /** Where the program listens, when its address is that of its agent. */
   readonly programHost?: string;
+  /** Where the program is also looked for, besides loopback. */
+  readonly otherProgramHost?: string;
   /** Without a probe: whether one connection checks where the program listens. */
   readonly isLookedFor?: boolean;
 }

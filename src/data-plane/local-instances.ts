@@ -3,7 +3,7 @@ import type { ProbePlan } from "../client/health-monitor.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO, LOOPBACK } from "../client/own-address.ts";
 import type { SettingViolation } from "../config/parse-settings.ts";
-import { withoutBrackets } from "../core/model/host-port.ts";
+import { withoutBrackets, withoutPort } from "../core/model/host-port.ts";
 import type { Address, Locality, Port, ServiceDefaults } from "../core/model/instance.ts";
 import { NO_METADATA } from "../core/model/instance.ts";
 import type { InstanceId, RegistrationId } from "../core/model/names.ts";
@@ -11,6 +11,8 @@ import { instanceViolations } from "../core/model/validate-instance.ts";
 import { MESH_DOMAIN } from "../core/routing/match.ts";
 import type { ProbeTarget } from "../ports/prober.ts";
 import type { InstanceSettings } from "./settings-schema.ts";
+
+type ProbeSettings = NonNullable<InstanceSettings["probe"]>;
 
 /** An instance that needs more than 1 s for a probe counts as failing. */
 const DEFAULT_PROBE = { interval: 2_000, timeout: 1_000, rise: 2, fall: 3 } as const;
@@ -99,15 +101,24 @@ function probeOf(
   meshHost: string,
 ): ProbePlan | undefined {
   if (probe?.none === true || address.kind === "unix") return undefined;
-  const { interval, timeout, rise, fall } = probe ?? DEFAULT_PROBE;
-  const at = { host: address.value, port: probe?.port ?? port };
   // Many frameworks reject unknown hosts, so a probe names the service and not the address.
-  const authority = probe?.host ?? meshHost;
+  return probePlan({ host: meshHost, ...(probe ?? DEFAULT_PROBE) }, address.value, port);
+}
+
+/** @param port unless the settings name another */
+export function probePlan(probe: ProbeSettings, host: string, port: number): ProbePlan {
+  const { interval, timeout, rise, fall, http, grpc, headers = {} } = probe;
+  const at = { host, port: probe.port ?? port };
+  const named = { ...at, ...(probe.host !== undefined && { authority: probe.host }) };
+  const lists = Object.entries(headers).map(([name, value]) => [name.toLowerCase(), [value]]);
   let target: ProbeTarget = { kind: "tcp", ...at };
-  if (probe?.http !== undefined) target = { kind: "http", ...at, path: probe.http, authority };
-  else if (probe?.grpc !== undefined) {
-    target = { kind: "grpc", ...at, service: probe.grpc, authority };
-  }
+  if (http !== undefined)
+    target = {
+      ...{ kind: "http", ...named, path: http },
+      ...(lists.length > 0 && { headers: Object.fromEntries(lists) }),
+      ...(probe.tls && { tls: { serverName: withoutPort(probe.host ?? host), isTrusted: true } }),
+    };
+  else if (grpc !== undefined) target = { kind: "grpc", ...named, service: grpc };
   return { target, intervalMs: interval, timeoutMs: timeout, thresholds: { rise, fall } };
 }
 
@@ -131,6 +142,9 @@ function violationsOf(
   const kinds = [probe?.http, probe?.grpc, probe?.tcp || undefined, probe?.none || undefined];
   if (kinds.filter((kind) => kind !== undefined).length > 1) {
     found.push({ path: [...path, "probe"], description: "set one of http, tcp, grpc and none" });
+  }
+  if (probe?.http === undefined && (probe?.tls ?? probe?.headers) !== undefined) {
+    found.push({ path: [...path, "probe"], description: "tls and headers need http" });
   }
   if (instance.address.kind === "unix" && probe !== undefined && probe.none !== true) {
     const description = "unix sockets cannot be probed yet; set { none: true }";

@@ -32,7 +32,7 @@ const socketPath = z.string().regex(/^\//, {
 });
 
 /** The defaults notice a dead process within 7 s, at the cost of a probe every 2 s. */
-const probe = z.strictObject({
+export const probeSchema = z.strictObject({
   http: z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
   tcp: z.boolean().optional(),
   grpc: z.string().optional(),
@@ -41,6 +41,14 @@ const probe = z.strictObject({
   host: z
     .string()
     .regex(/^[A-Za-z0-9.:[\]_-]+$/, { error: "must be a host name, like shop.example.com" })
+    .optional(),
+  // For `http`. With `tls`, the certificate is not verified.
+  tls: z.boolean().optional(),
+  headers: z
+    .record(
+      z.string().regex(/^[\w!#$%&'*+.^`|~-]+$/, { error: "must be the name of a header" }),
+      z.string().regex(/^[\t\x20-\x7e]*$/, { error: "must be one line of ASCII" }),
+    )
     .optional(),
   // Default: the instance's first port.
   port: wholeNumber(1, 65_535).optional(),
@@ -73,7 +81,7 @@ export const instanceSchema = z.strictObject({
   defaults: z
     .strictObject({ protocol: oneOf(PROTOCOLS).default("http1"), policy: policy.optional() })
     .optional(),
-  probe: probe.optional(),
+  probe: probeSchema.optional(),
 });
 
 /** The same with its defaults filled in. */

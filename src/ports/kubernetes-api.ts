@@ -26,6 +26,8 @@ export interface FollowedObjects<Kept> {
   readonly isListed: boolean;
   /** The API server does not know the kind, such as one whose CRD is not installed. It is asked again. */
   readonly isUnknownKind: boolean;
+  /** The API server refuses this client the right to list or watch it. It is asked again. */
+  readonly isForbidden: boolean;
   /** Why the copy may be out of date; `undefined` while it is watched. */
   readonly problem: string | undefined;
   stop(): void;

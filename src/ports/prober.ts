@@ -29,6 +29,8 @@ export interface TcpProbeTarget {
   readonly kind: "tcp";
   readonly host: string;
   readonly port: number;
+  /** The readiness of the agent's pod decides, once the port has accepted a connection. */
+  readonly followsPod?: true;
 }
 
 /** `grpc.health.v1.Health/Check`; SERVING is healthy. */
@@ -53,6 +55,8 @@ export interface ProbeResult {
   readonly location?: string | undefined;
   /** The connection was refused: unlike a timeout, this proves that no process listens there. */
   readonly isRefused?: true;
+  /** It failed as a process that is still starting does. */
+  readonly isStarting?: true;
 }
 
 /**

@@ -37,6 +37,17 @@ controller:
 # Adds the agent to new pods with the label weir.mesh/agent: "true". Without it, use `weir inject`.
 webhook:
   enabled: false
+  # A Secret with tls.crt, tls.key and ca.crt for NAME-webhook.NAMESPACE.svc. Empty: a Job makes one.
+  existingSecret: ""
+  # Of the MutatingWebhookConfiguration, such as cert-manager.io/inject-ca-from.
+  annotations: {}
+
+# The agents that the webhook adds.
+agent:
+  # Empty: by those of the pod.
+  resources: {}
+  # `none` adds no emptyDir, for which `kubectl drain` needs a flag; a restarted agent then needs the control plane.
+  volume: disk
 
 # Serves the Gateway API. The controller may then read every Secret, and make Deployments in every namespace.
 gatewayApi:
@@ -53,7 +64,8 @@ nats:
   # For your own: a Secret, and the flags of `weir server` that get its keys as files, such as `nats-creds: user.creds`.
   secret: ""
   files: {}
-  # For the chart's own.
+  # For the chart's own: a Secret with password, tls.crt, tls.key and ca.crt for *.NAME-nats.NAMESPACE.svc. Empty: a Job makes one.
+  existingSecret: ""
   image: nats:2.10-alpine
   # Confirmed resources are on disk; by default, NATS flushes only every two minutes. Empty for a NATS before 2.10.
   syncInterval: always

@@ -10,7 +10,7 @@ import { hostPartOfId } from "../../core/model/names.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../core/model/signals.ts";
 import { inboundField, inboundInstanceSchema } from "../../data-plane/inbound-settings.ts";
 import { isNetwork } from "../../data-plane/request/client-address.ts";
-import { dataPlaneShape } from "../../data-plane/settings-schema.ts";
+import { dataPlaneShape, probeSchema } from "../../data-plane/settings-schema.ts";
 import { ACCESS_LOG_MODES } from "../../data-plane/telemetry/access-log.ts";
 import { tracesShape } from "./config-traces.ts";
 
@@ -24,6 +24,14 @@ const networks = words.pipe(
     }),
   ),
 );
+
+/** One without a container is not the pod's own, and only checks the service's port. */
+const podProbe = probeSchema.omit({ none: true }).extend({
+  port: wholeNumber(1, 65_535),
+  container: z.string().optional(),
+  delay: duration({ minMs: 0, maxMs: 86_400_000 }).default(0),
+  isStartup: z.boolean().default(false),
+});
 
 /** The same after a restart, and unique among the instances of all hosts. */
 export function defaultId(port: number): string {
@@ -137,6 +145,11 @@ export const agentSchema = z.strictObject({
       host: setting(z.string().min(1), "<host> set by `weir inject`: the pod's address"),
       port: setting(wholeNumber(1, 65_535), "<n> the port for the kubelet's probes and hooks"),
       leaveFile: setting(filePath, "<file> its creation starts the drain"),
+      probes: setting(
+        z.array(podProbe).optional(),
+        "those of the pod, which decide while the kubelet's verdict is not known",
+      ),
+      needsKubelet: setting(flag.optional(), "the pod has a probe or a gate that those lack"),
     })
     .optional(),
   routes: setting(

@@ -17,6 +17,7 @@ import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { ServerCertificates } from "../../ports/certificates.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
+import type { Prober } from "../../ports/prober.ts";
 import type { AgentConfig } from "./config.ts";
 import { withInboundAddresses } from "./inbound-auto.ts";
 import { startAdminPorts } from "./io/admin-ports.ts";
@@ -83,6 +84,7 @@ export async function runAgent(
   let joined: JoinedIdentity | undefined;
   let stopWorkloads: (() => void) | undefined;
   let upstreams: OpenUpstreams | undefined;
+  let pod: Awaited<ReturnType<typeof podOf>>;
   try {
     if (startedFor.hasCommand)
       for (const warning of await takenPorts(config, systemNetwork)) log.warn({}, warning);
@@ -96,8 +98,9 @@ export async function runAgent(
     const isJoined = identity !== undefined;
     const resolved = await withInboundAddresses(located(config), systemNetwork, isJoined);
     const own = { softwareVersion, log, security, identity, member: joined?.identity, upstreams };
-    const agent = await startAgent(resolved, { ...startedFor, ...own });
-    const closeSidecar = await sidecarOf(config, agent);
+    pod = await podOf(resolved, joined, log);
+    const agent = await startAgent(resolved, { ...startedFor, ...own, prober: pod?.health });
+    const closeSidecar = await sidecarOf(config, agent, () => pod?.health.isHeldBack === true);
     return {
       ...agent,
       upstreams,
@@ -106,12 +109,14 @@ export async function runAgent(
         agent
           .stop()
           .finally(closeSidecar)
+          .finally(pod?.stop)
           .finally(upstreams?.stop)
           .finally(stopWorkloads)
           .finally(joined?.stop),
     };
   } catch (error) {
     security.stop();
+    pod?.stop();
     upstreams?.stop();
     stopWorkloads?.();
     await joined?.stop();
@@ -131,12 +136,21 @@ export async function runCapture(config: AgentConfig): Promise<void> {
   await (await import("./upstreams/main.ts")).captureFor(config);
 }
 
-/** Loaded only by agents in pods. @returns closes it */
-async function sidecarOf({ sidecar }: AgentConfig, agent: RunningAgent) {
+/** Loaded only by agents in pods. */
+async function podOf(config: AgentConfig, joined: JoinedIdentity | undefined, log: Log) {
+  const { sidecar } = config;
+  if (sidecar === undefined) return undefined;
+  const { openPodHealth } = await import("./sidecar/main.ts");
+  return openPodHealth({ ...config, sidecar }, joined?.identity, proberByKind(PROBERS), log);
+}
+
+/** @returns closes it */
+async function sidecarOf({ sidecar }: AgentConfig, agent: RunningAgent, isHeldBack: () => boolean) {
   if (sidecar === undefined) return undefined;
   const { openSidecar } = await import("./sidecar/main.ts");
   const isReady = () => agent.readiness().isReady;
-  return openSidecar(sidecar, { ...agent, isReady }).catch(async (error: unknown) => {
+  const isServing = (): boolean => agent.isServing() || (isHeldBack() && agent.isConnected());
+  return openSidecar(sidecar, { ...agent, isReady, isServing }).catch(async (error: unknown) => {
     await agent.stop();
     throw error;
   });
@@ -162,6 +176,7 @@ interface Start extends StartedFor {
   /** The identity that it joined for, which it also shows to the control plane. */
   readonly member: MeshIdentity | undefined;
   readonly upstreams: OpenUpstreams | undefined;
+  readonly prober: Prober | undefined;
 }
 
 /** The agent with all that it needs, but no ports. */
@@ -172,7 +187,7 @@ async function assembled(config: AgentConfig, start: Start) {
   const agent = assembleAgent(config, hasCommand, {
     ...clientDependencies(accessOf(config, member), softwareVersion, log),
     ...sending,
-    prober: proberByKind(PROBERS),
+    prober: start.prober ?? proberByKind(PROBERS),
     lastKnownGood: lastKnownGoodIn(config.stateDir, "--state-dir", systemClock, log, member),
     openUplink: workers?.openUplink,
     workers,

@@ -270,6 +270,11 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
       description: "add the agent to the pods of Kubernetes manifests",
       load: async () => (await import("./inject/inject.ts")).defineInject,
     },
+    {
+      name: "kubernetes-secret",
+      description: "make a Secret of the Helm chart, unless it exists",
+      load: async () => (await import("./inject/secrets.ts")).defineSecret,
+    },
   ],
   Operate: [
     {

@@ -78,6 +78,8 @@ export interface ControlPlaneOptions {
   readonly whenCaughtUp?: WhenCaughtUp;
   /** Gives `undefined` in a cluster that was never initialised, where callers may do everything. */
   readonly trust?: () => Trust | undefined;
+  /** The names of the readers that have the role `controller`. */
+  readonly controllers?: readonly string[];
   /** May refuse what the rights allow. */
   readonly authorizer?: Authorizer;
   /** Called when a newer process has this replica's id: clients were sent away, and the program should end. */

@@ -37,6 +37,7 @@ import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
 import { openDoors } from "./compat/main.ts";
 import { type ServerConfig, schema } from "./config.ts";
 import { authorityStore, lackingIn } from "./identity/authority-store.ts";
+import { controllerNames } from "./identity/core/accounts.ts";
 import type { ClusterCa } from "./identity/io/cluster-ca.ts";
 import { type IdentityServerOptions, identityService } from "./identity/io/identity-server.ts";
 import { authenticated, openClusterCa } from "./identity/main.ts";
@@ -175,6 +176,7 @@ function startPlane(
     retentionMs: config.retention,
     ...{ fenced, authorizer: ca?.doubts ?? (unjoined as Unjoined) },
     trust: () => ca?.members.trust,
+    controllers: controllerNames(config.kubernetesRoles ?? []),
     peers: () => (address === "" ? [] : [{ replicaId, address }]),
     ...(cluster && {
       cluster: {

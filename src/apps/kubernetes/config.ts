@@ -16,7 +16,7 @@ import {
 import { filePath, securityShape, securityViolations } from "../../config/security-fields.ts";
 import { setting } from "../../config/setting.ts";
 import { gatewayApiShape, gatewayApiViolations } from "./gateways/settings.ts";
-import { injectionShape, injectionViolations } from "./injection/settings.ts";
+import { agentShape, injectionShape, injectionViolations } from "./injection/settings.ts";
 import { servicesShape } from "./services/settings.ts";
 
 export const controllerSchema = z.strictObject({
@@ -43,6 +43,9 @@ export const controllerSchema = z.strictObject({
   ...identityShape,
   ...controlPlaneAccessShape,
 });
+
+/** The flags that `weir inject` shares with it. */
+export const agentFlagsSchema = z.object(agentShape);
 
 /** The configuration of `weir kubernetes`. */
 export interface ControllerConfig extends z.infer<typeof controllerSchema>, ControlPlaneOrigin {

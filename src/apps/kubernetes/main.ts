@@ -7,6 +7,7 @@ import { programLog } from "../../io/program-log.ts";
 import { systemClock as clock } from "../../io/system-clock.ts";
 import type { ControllerConfig } from "./config.ts";
 import { certificateCheck } from "./gateways/main.ts";
+import type { Injection } from "./injection/core/inject.ts";
 import { openWebhook } from "./injection/main.ts";
 import { startController } from "./start.ts";
 
@@ -20,10 +21,15 @@ export interface RunningController {
   stop(): Promise<void>;
 }
 
-/** Starts `weir kubernetes`. @throws MeshError when files cannot be used, a port is taken, or the join fails */
+/**
+ * Starts `weir kubernetes`.
+ * @param whyUnusable judges the settings of the agents that it adds
+ * @throws MeshError when files cannot be used, a port is taken, or the join fails
+ */
 export async function runController(
   config: ControllerConfig,
   softwareVersion: string,
+  whyUnusable: Injection["whyUnusable"],
 ): Promise<RunningController> {
   const { env } = process;
   const log = programLog({ env, name: "kubernetes", format: config.logFormat });
@@ -50,7 +56,7 @@ export async function runController(
       controlPlane: config.podControlPlane ?? controlPlane,
       pin: joined?.identity.trust().pin,
     });
-    stops.push(await openWebhook(config, ofPods, log));
+    stops.push(await openWebhook(config, { ofPods, whyUnusable, kubernetes, log }));
     const checkCertificate = certificateCheck(clock);
     const controller = startController(
       { ...config, controlPlane },

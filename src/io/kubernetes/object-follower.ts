@@ -43,6 +43,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   readonly objects = new Map<string, Kept>();
   isListed = false;
   isUnknownKind = false;
+  isForbidden = false;
   problem: string | undefined = "not listed yet";
   readonly #kind: KubernetesKind;
   readonly #options: FollowOptions<Given, Kept>;
@@ -125,6 +126,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     if (this.#reported !== undefined)
       log.info({ kind: this.#kind.plural }, "watching Kubernetes again");
     this.problem = undefined;
+    this.isForbidden = false;
     this.#reported = undefined;
     for await (const line of linesOf(response)) {
       signal.throwIfAborted();
@@ -148,6 +150,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     const { connection, log } = this.#world;
     const { message } = connection.failure(error);
     this.isUnknownKind = hasStatus(error, 404);
+    this.isForbidden = hasStatus(error, 403);
     // A list would add to the load that a 429 complains of.
     if (!hasStatus(error, 429)) this.#version = undefined;
     this.problem = message;

@@ -1,13 +1,17 @@
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { followPod } from "../../../src/apps/agent/sidecar/io/follow-pod.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { identityIn } from "../../../src/io/identity/peer-identity.ts";
 import type { KeptIdentity } from "../../../src/io/member/kept-identity.ts";
 import { loadIdentity } from "../../../src/io/member/open-identity.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
 import { anInstance } from "../../support/builders.ts";
+import { failure } from "../../support/kubernetes/fake-api-server.ts";
 import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
-import { secureCluster } from "../../support/secure-cluster.ts";
+import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
+import { waitUntil } from "../../support/wait-until.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
 
 async function aMesh(flags: Record<string, unknown> = {}) {
@@ -39,6 +43,59 @@ describe("a pod", () => {
       ["spiffe://weir/operator/weir.controller"],
       ["spiffe://weir/ns/shop/svc/controller"],
     ]);
+  });
+
+  it("on a shared account calls as that, serves as its service, and hears the kubelet's verdict", async () => {
+    const { pod, joinAs, cluster, server } = await aMesh();
+    const [stock, other] = [pod("shop/default", "stock-1"), pod("shop/default", "cart-1")];
+    stock.put("stock");
+    other.put("cart", true);
+    const identity = await joinAs(stock);
+    expect(identity.svids().map(({ id }) => id.split("/").at(-1))).toEqual(["default", "stock"]);
+    let heard = "";
+    onTestFinished(
+      followPod(identity, [cluster.address], systemClock, ({ state, current }) => {
+        heard = `${state} ${current}`;
+      }),
+    );
+    const until = (state: string) => waitUntil(state, 30_000, () => heard === state);
+    await until("not-ready true");
+    stock.put("stock", true);
+    await until("ready true");
+    server.stop();
+    await until("ready false");
+    server.intercept = () => failure(403, "forbidden");
+    await server.start();
+    await until("unavailable false");
+  });
+
+  it("with the role controller may copy instances and write Routes, and nothing else", async () => {
+    const { pod, joinAs, cluster } = await aMesh({ kubernetesRoles: "weir/controller=controller" });
+    const instance = anInstance({ address: { kind: "ip", value: "192.0.2.1" } });
+    const registration = { instance, defaults: undefined, leaseToken: new Uint8Array() };
+    const former = apiAt(cluster.address, {
+      member: await cluster.member("operator", "weir.controller"),
+    });
+    await former.registry.register(registration);
+    const api = apiAt(cluster.address, { member: await joinAs(pod("weir/controller")) });
+    await api.registry.register(registration);
+    const apply = (kind: string, spec: object) => {
+      const name = { kind, namespace: "default", name: "orders" };
+      const unset = { etag: "", revision: 0n, changedBy: "", changedAt: undefined };
+      const resources = [{ name, spec: JSON.stringify(spec), ...unset }];
+      return api.resources.applyResources({
+        resources,
+        validateOnly: true,
+        requestId: "",
+        sources: [],
+      });
+    };
+    await apply("Route", { rules: [{ backends: [{ service: "orders" }] }] });
+    await expect(apply("Access", { mode: "permissive" })).rejects.toThrow(
+      "the role controller allows",
+    );
+    await expect(api.identity.setMode({ mode: "permissive" })).rejects.toThrow("may not change");
+    await expect(api.identity.getAuthority({})).rejects.toThrow("lacks the right inspect");
   });
 
   it("with the role of an operator gets that identity from weir join", async () => {

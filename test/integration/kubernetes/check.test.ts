@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { POD } from "../../../src/apps/kubernetes/services/core/objects.ts";
+import { POD } from "../../../src/core/kubernetes/pod-readiness.ts";
 import { FakeCli } from "../../support/fake-cli.ts";
 import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod } from "../../support/kubernetes/service-objects.ts";
@@ -31,7 +31,7 @@ test("weir check --kubernetes names missing rights, and the pods that lack the a
   const { server, findings } = await aCluster();
   expect([await findings(""), server.requests]).toEqual([[], []]);
   expect(await findings("--kubernetes")).toEqual([
-    "weir server needs create on tokenreviews.authentication.k8s.io.",
+    "weir server needs create on tokenreviews.authentication.k8s.io; get, list, watch on pods.",
     "It has 1 pod with the label weir.mesh/agent and no agent: missed.",
     "It has 1 pod with the annotation weir.mesh/service and no agent: unlabelled.",
   ]);

@@ -1,19 +1,30 @@
 import { Agent, request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
+import { whyUnusable } from "../../../src/apps/cli/inject/agent-settings.ts";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
 import { openWebhook } from "../../../src/apps/kubernetes/injection/main.ts";
 import { TestCa } from "../../support/certificates.ts";
 import { quietLog } from "../../support/control-plane.ts";
 import { freePort } from "../../support/free-port.ts";
+import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
+import { waitUntil } from "../../support/wait-until.ts";
 
-test("the webhook patches a pod that has no name yet, and refuses what is no review", async () => {
+test("the webhook patches a pod that comes before its Service, and refuses what cannot work", async () => {
   const ca = new TestCa(scratchFolder());
   const { cert: webhookCert, key: webhookKey } = ca.issue();
   const webhook = `127.0.0.1:${await freePort()}`;
-  const flags = { webhook, webhookCert, webhookKey, image: "weir:1" };
+  const flags = {
+    webhook,
+    webhookCert,
+    webhookKey,
+    image: "weir:1",
+    agentResources: "limits: { cpu: 1 }",
+  };
   const ofPods = () => ({ controlPlane: ["cp:7400"], pin: "PIN" });
-  onTestFinished(await openWebhook(controllerConfigFrom({ flags, env: {} }), ofPods, quietLog));
+  const server = await aFakeApiServer();
+  const world = { ofPods, whyUnusable, kubernetes: server.client(), log: quietLog };
+  onTestFinished(await openWebhook(controllerConfigFrom({ flags, env: {} }), world));
   const dispatcher = new Agent({ connect: { ca: ca.pem } });
   onTestFinished(() => dispatcher.destroy());
   const post = async (body: string) => {
@@ -21,24 +32,41 @@ test("the webhook patches a pod that has no name yet, and refuses what is no rev
     return { status: response.statusCode, text: await response.body.text() };
   };
 
-  const metadata = { generateName: "web-", labels: { "weir.mesh/agent": "true" } };
+  const metadata = { generateName: "web-", labels: { app: "web", "weir.mesh/agent": "true" } };
   const object = { metadata, spec: { containers: [{ name: "app" }] } };
-  const { response } = JSON.parse(
-    (await post(JSON.stringify({ request: { uid: "1", object } }))).text,
-  );
+  const review = async (pod: object) => {
+    const body = JSON.stringify({ request: { uid: "1", namespace: "shop", object: pod } });
+    return JSON.parse((await post(body)).text).response;
+  };
+  const reviewed = review(object);
+  await waitUntil("the first list of Services", 20_000, () => server.requests.length > 0);
+  const spec = { selector: { app: "web" }, ports: [{ name: "http", port: 80 }] };
+  server.put({ plural: "services" }, { metadata: { namespace: "shop", name: "web" }, spec });
+  const response = await reviewed;
   expect(response).toMatchObject({ uid: "1", allowed: true, patchType: "JSONPatch" });
   expect(JSON.parse(atob(response.patch))).toContainEqual(
     expect.objectContaining({
       path: "/spec/initContainers",
-      value: [expect.objectContaining({ image: "weir:1" })],
+      value: [expect.objectContaining({ image: "weir:1", resources: { limits: { cpu: "1" } } })],
     }),
   );
+  expect(atob(response.patch)).toContain('"weir.mesh/service":"web"');
+  const annotations = { "weir.mesh/settings": "{ subscribes: [orders] }" };
+  expect(await review({ ...object, metadata: { ...metadata, annotations } })).toMatchObject({
+    allowed: false,
+    status: { message: expect.stringContaining("subscribes") },
+  });
+  server.stop();
+  expect(await review(object)).toMatchObject({ allowed: false, status: { code: 503 } });
   expect((await post("{")).status).toBe(400);
   expect((await post(" ".repeat(4 * 2 ** 20))).status).toBe(413);
 });
 
 test.each([
   [{ webhook: "127.0.0.1:9443" }, "--webhook needs --image"],
+  [{ agentResources: "{ limits: { cpu: many } }" }, "must be a quantity"],
+  [{ agentResources: "{ limits: [" }, "agent-resources"],
+  [{ agentVolume: "none" }, "has no effect without --webhook"],
   [{ webhookKey: "key.pem" }, "has no effect without --webhook"],
 ])("the controller refuses the settings %j", (flags, message) => {
   expect(() => controllerConfigFrom({ flags, env: {} })).toThrow(message);

@@ -77,6 +77,7 @@ export const IDENTITY_CALLS: Record<string, Need> = {
   "weir.v1.IdentityService/Join": "open",
   "weir.v1.IdentityService/RenewCertificates": "open",
   "weir.v1.IdentityService/GetTrust": "member",
+  "weir.v1.IdentityService/GetPodReadiness": "member",
   "weir.v1.IdentityService/GetAuthority": "inspect",
   "weir.v1.IdentityService/ListHolders": "inspect",
   "weir.v1.IdentityService/CreateToken": "identity",

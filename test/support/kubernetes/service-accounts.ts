@@ -20,11 +20,12 @@ export async function aClusterWithAccounts() {
   const pod = (account: string, name = "pod-1", audience = "weir") => {
     const folder = scratchFolder();
     const tokenFile = join(folder, "token");
+    const uid = randomUUID();
     const user = {
       username: `system:serviceaccount:${account.replace("/", ":")}`,
       extra: {
         "authentication.kubernetes.io/pod-name": [name],
-        "authentication.kubernetes.io/pod-uid": [randomUUID()],
+        "authentication.kubernetes.io/pod-uid": [uid],
       },
     };
     let token = "";
@@ -36,7 +37,22 @@ export async function aClusterWithAccounts() {
       writeFileSync(tokenFile, `${token}\n`);
     };
     replaceToken();
-    return { folder, tokenFile, replaceToken, remove: () => void users.delete(token) };
+    const [namespace, serviceAccountName] = account.split("/");
+    /** Makes it known to the API server, with an agent and one program. */
+    const put = (service: string, ready = false): void => {
+      const marks = {
+        labels: { "weir.mesh/agent": "true" },
+        annotations: { "weir.mesh/service": service },
+      };
+      const initContainers = [{ name: "weir-agent", restartPolicy: "Always" }];
+      const spec = { serviceAccountName, initContainers, containers: [{ name: "app" }] };
+      const status = { containerStatuses: [{ name: "app", ready }] };
+      server.put(
+        { plural: "pods" },
+        { metadata: { namespace, name, uid, ...marks }, spec, status },
+      );
+    };
+    return { folder, tokenFile, put, replaceToken, remove: () => void users.delete(token) };
   };
   const flags = { kubernetesAccounts: true, kubeconfig: server.kubeconfig };
   return { server, pod, flags };

@@ -106,17 +106,19 @@ spec:
 {{ join "," $all }}
 {{- end -}}
 
-{{/* The data of a Secret with a certificate for ten years, from a CA whose key is discarded. An upgrade keeps it. Takes context, component and DNS name. */}}
-{{- define "weir.certificate" -}}
-{{- $name := printf "%s-%s" (include "weir.name" (first .)) (index . 1) -}}
-{{- $former := lookup "v1" "Secret" (first .).Release.Namespace $name -}}
-{{- if $former -}}
-{{ toYaml $former.data }}
-{{- else -}}
-{{- $ca := genCA (printf "%s CA" $name) 3650 -}}
-{{- $leaf := genSignedCert $name nil (list (last .)) 3650 $ca -}}
-ca.crt: {{ b64enc $ca.Cert }}
-tls.crt: {{ b64enc $leaf.Cert }}
-tls.key: {{ b64enc $leaf.Key }}
+{{/* The name of the Secret of `nats` or `webhook`. Takes context and component. */}}
+{{- define "weir.secretName" -}}
+{{ (index (first .).Values (last .)).existingSecret | default (printf "%s-%s" (include "weir.name" (first .)) (last .)) }}
 {{- end -}}
+
+{{/* Earlier charts held that Secret themselves. An upgrade that left it out would delete it. */}}
+{{- define "weir.formerSecret" -}}
+{{- $former := lookup "v1" "Secret" (first .).Release.Namespace (printf "%s-%s" (include "weir.name" (first .)) (last .)) -}}
+{{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $former) (first .).Release.Name }}
+apiVersion: v1
+kind: Secret
+metadata: {{- include "weir.metadata" . | nindent 2 }}
+type: {{ $former.type }}
+data: {{- toYaml $former.data | nindent 2 }}
+{{- end }}
 {{- end -}}

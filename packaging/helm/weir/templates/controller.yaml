@@ -1,5 +1,8 @@
 {{- $name := include "weir.name" . }}
 {{- $controller := list . "controller" }}
+{{- if and (not .Values.webhook.enabled) (or (.Values.agent).resources (eq ((.Values.agent).volume | default "") "none") .Values.webhook.existingSecret) }}
+{{- fail "agent.* and webhook.existingSecret have no effect without webhook.enabled; `weir inject` has --agent-resources and --agent-volume" }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata: {{- include "weir.metadata" $controller | nindent 2 }}
@@ -10,6 +13,7 @@ spec:
   template:
     metadata:
       labels: {{- include "weir.selector" $controller | nindent 8 }}
+      annotations: { cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: state }
     spec:
       serviceAccountName: {{ $name }}-controller
       {{- include "weir.podSettings" $controller | nindent 6 }}
@@ -33,6 +37,10 @@ spec:
             - --webhook={{ include "weir.anyHost" . }}:9443
             - --webhook-cert=/var/run/secrets/webhook/tls.crt
             - --webhook-key=/var/run/secrets/webhook/tls.key
+            {{- with (.Values.agent).resources }}
+            - {{ printf "--agent-resources=%s" (toJson .) | quote }}
+            {{- end }}
+            - --agent-volume={{ (.Values.agent).volume | default "disk" }}
             {{- end }}
             {{- if .Values.gatewayApi.enabled }}
             - --gateway-api
@@ -76,5 +84,5 @@ spec:
         - { name: state, emptyDir: {} }
         - {{- include "weir.tokenVolume" . | nindent 10 }}
         {{- if .Values.webhook.enabled }}
-        - { name: webhook, secret: { secretName: {{ $name }}-webhook, defaultMode: 288 } }
+        - { name: webhook, secret: { secretName: {{ include "weir.secretName" (list . "webhook") }}, defaultMode: 288 } }
         {{- end }}

@@ -1,14 +1,9 @@
 {{- if not .Values.nats.urls }}
 {{- $name := printf "%s-nats" (include "weir.name" .) }}
 {{- $nats := list . "nats" }}
-{{- $data := include "weir.certificate" (list . "nats" (printf "*.%s.%s.svc" $name .Release.Namespace)) | fromYaml }}
-{{- /* It begins with a letter, or NATS might read it as a number. */}}
-{{- $data = merge $data (dict "password" (printf "w%s" (randAlphaNum 40) | b64enc)) }}
+{{- $secret := include "weir.secretName" $nats }}
 {{- $config := include "weir.natsConfig" . }}
-apiVersion: v1
-kind: Secret
-metadata: {{- include "weir.metadata" $nats | nindent 2 }}
-data: {{- toYaml $data | nindent 2 }}
+{{ include "weir.formerSecret" $nats }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -66,7 +61,7 @@ spec:
           args: [--config, /etc/nats/nats.conf, --name, $(POD_NAME)]
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            - { name: PASSWORD, valueFrom: { secretKeyRef: { name: {{ $name }}, key: password } } }
+            - { name: PASSWORD, valueFrom: { secretKeyRef: { name: {{ $secret }}, key: password } } }
           ports:
             - { name: client, containerPort: 4222 }
             - { name: cluster, containerPort: 6222 }
@@ -93,7 +88,7 @@ spec:
             - { name: secret, mountPath: /var/run/secrets/nats, readOnly: true }
       volumes:
         - { name: config, configMap: { name: {{ $name }} } }
-        - { name: secret, secret: { secretName: {{ $name }}, defaultMode: 288 } }
+        - { name: secret, secret: { secretName: {{ $secret }}, defaultMode: 288 } }
   volumeClaimTemplates:
     - {{- include "weir.claim" .Values.nats.storage | nindent 6 }}
 {{- end }}

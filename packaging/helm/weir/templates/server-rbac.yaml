@@ -10,6 +10,8 @@ metadata:
   name: {{ include "weir.globalName" . }}-server
 rules:
   - { apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create] }
+  # For the service that a pod names, and what the kubelet finds of it.
+  - { apiGroups: [""], resources: [pods], verbs: [get, list, watch] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -8,7 +8,10 @@
 {{- if and $nats.secret (not $nats.urls) }}
 {{- fail "nats.secret is for your own NATS; set nats.urls too" }}
 {{- end }}
-{{- $roles := list (printf "%s/%s-server=replica" $namespace $name) (printf "%s/%s-controller=operator" $namespace $name) }}
+{{- if and $nats.existingSecret $nats.urls }}
+{{- fail "nats.existingSecret is for the chart's NATS; for your own, use nats.secret" }}
+{{- end }}
+{{- $roles := list (printf "%s/%s-server=replica" $namespace $name) (printf "%s/%s-controller=controller" $namespace $name) }}
 {{- range $account, $role := .Values.server.roles }}
 {{- $roles = append $roles (printf "%s=%s" $account $role) }}
 {{- end }}
@@ -130,7 +133,7 @@ spec:
         {{- else if not $nats.urls }}
         - name: nats
           secret:
-            secretName: {{ $name }}-nats
+            secretName: {{ include "weir.secretName" (list . "nats") }}
             defaultMode: 288
             items: [{ key: ca.crt, path: ca.crt }, { key: password, path: password }]
         {{- end }}

@@ -1,11 +1,7 @@
 {{- if .Values.webhook.enabled }}
 {{- $name := printf "%s-webhook" (include "weir.name" .) }}
-{{- $data := include "weir.certificate" (list . "webhook" (printf "%s.%s.svc" $name .Release.Namespace)) | fromYaml }}
-apiVersion: v1
-kind: Secret
-metadata: {{- include "weir.metadata" (list . "webhook") | nindent 2 }}
-type: kubernetes.io/tls
-data: {{- toYaml $data | nindent 2 }}
+{{- $secret := lookup "v1" "Secret" .Release.Namespace (include "weir.secretName" (list . "webhook")) }}
+{{ include "weir.formerSecret" (list . "webhook") }}
 ---
 apiVersion: v1
 kind: Service
@@ -19,6 +15,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
   name: {{ include "weir.globalName" . }}
+  annotations: {{ toJson (.Values.webhook.annotations | default dict) }}
 webhooks:
   - name: agent.weir.mesh
     admissionReviewVersions: [v1]
@@ -34,5 +31,8 @@ webhooks:
       - { apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE] }
     clientConfig:
       service: { name: {{ $name }}, namespace: {{ .Release.Namespace }} }
-      caBundle: {{ index $data "ca.crt" }}
+      {{- /* The Job sets it; an upgrade must not take it away meanwhile. */}}
+      {{- with dig "data" "ca.crt" "" $secret }}
+      caBundle: {{ . }}
+      {{- end }}
 {{- end }}

@@ -1,9 +1,8 @@
 import { type KubernetesObject, objectKey } from "../../../core/kubernetes/object.ts";
+import { AGENT_CONTAINER, AGENT_LABEL, POD } from "../../../core/kubernetes/pod-readiness.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { KubernetesApi } from "../../../ports/kubernetes-api.ts";
 import { type KubernetesRight, neededRights } from "../../kubernetes/core/needed-rights.ts";
-import { AGENT_CONTAINER, AGENT_LABEL } from "../../kubernetes/injection/core/pod.ts";
-import { POD } from "../../kubernetes/services/core/objects.ts";
 import type { KubernetesAccountFacts, KubernetesFacts } from "./facts.ts";
 
 const REVIEW = {

@@ -1,10 +1,12 @@
 import type { Command } from "commander";
 import { pinField } from "../../../config/identity-fields.ts";
+import { parseSettings } from "../../../config/parse-settings.ts";
+import { agentFlagsSchema } from "../../kubernetes/config.ts";
 import { parseServers } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printable } from "../table.ts";
-import { injectManifests } from "./manifests.ts";
+import { injectManifests, servicesIn } from "./manifests.ts";
 
 const MAX_MANIFEST_MIB = 16;
 
@@ -16,6 +18,8 @@ interface InjectOptions {
   readonly image: string;
   readonly pin: string;
   readonly controlPlane?: readonly string[];
+  readonly agentResources?: string;
+  readonly agentVolume?: string;
 }
 
 /** `weir inject`. It needs neither Kubernetes nor a control plane. */
@@ -33,16 +37,28 @@ export function defineInject(command: Command, context: CliContext): void {
       `as pods reach it (default ${CONTROL_PLANE})`,
       parseServers,
     )
-    .action(async ({ file = ["-"], image, pin, controlPlane = [CONTROL_PLANE] }: InjectOptions) => {
+    .option(
+      "--agent-resources <yaml>",
+      "requests and limits of the agents (default: by those of the pod)",
+    )
+    .option(
+      "--agent-volume <disk|none>",
+      "keep their state in an emptyDir, or in the container (default disk)",
+    )
+    .action(async (options: InjectOptions) => {
+      const { file = ["-"], image, pin, controlPlane = [CONTROL_PLANE], ...flags } = options;
       if (pin !== "none" && !pinField.safeParse(pin).success)
         throw new UsageError(
           "--pin must be the 43 characters in the chart's ConfigMap weir-ca, or none",
         );
       if (!/^\S+$/.test(image)) throw new UsageError("--image must name an image");
-      const target = { image, controlPlane, pin: pin === "none" ? undefined : pin };
+      const { settings } = parseSettings(agentFlagsSchema, { flags, env: {} });
       const read = await Promise.all(
         file.map((one) => context.readDocuments(one, MAX_MANIFEST_MIB)),
       );
+      const services = read.flat().flatMap(({ text }) => servicesIn(text));
+      const access = { controlPlane, pin: pin === "none" ? undefined : pin };
+      const target = { ...settings, ...access, image, services };
       const results = read.flat().map((source) => injectManifests(source, target));
       const notes = results.flatMap((one) => one.notes);
       for (const note of notes.length > 0 ? notes : ["these manifests hold no pod"])

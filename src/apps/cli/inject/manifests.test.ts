@@ -50,8 +50,9 @@ it("writes settings that the agent takes", () => {
   const fileText = args[2].replaceAll("$(POD_IP)", "10.0.0.7").replaceAll(/\$\(\w+\)/g, "a");
   expect(agentConfigFrom({ flags: {}, env: {}, fileText })).toMatchObject({
     subscribe: [{ service: "stock" }],
+    sidecar: { probes: [{ port: 8081, http: "/ready" }] },
     instances: [
-      { inbound: "auto", probe: { target: { host: "127.0.0.1", port: 8081, path: "/ready" } } },
+      { inbound: "auto", otherProgramHost: "10.0.0.7", probe: { target: { followsPod: true } } },
     ],
   });
 });
@@ -82,7 +83,10 @@ it("skips a pod that says so", () => {
 
 it.each([
   ["a: [", "app.yaml: Flow sequence"],
-  [DEPLOYMENT.replace("Name: orders", "Name: web"), "app.yaml: Deployment orders: its identity is"],
+  [
+    DEPLOYMENT.replace("Name: orders", "Name: a.b"),
+    "app.yaml: Deployment orders: its identity has",
+  ],
   [DEPLOYMENT.replace("subscribe:", "subscribes:"), "did you mean subscribe?"],
   ["{ kind: Pod, spec: { containers: [null] } }", "spec.containers.0: Invalid input"],
 ])("names the file and the cause of a refusal", (text, message) => {

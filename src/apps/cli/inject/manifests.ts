@@ -1,21 +1,19 @@
 import { type Document, isCollection, isSeq, parse, parseAllDocuments } from "yaml";
 import { z } from "zod";
+import { AGENT_LABEL } from "../../../core/kubernetes/pod-readiness.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { agentConfigFrom } from "../../agent/config.ts";
+import { lacksAgent } from "../../kubernetes/injection/core/admission.ts";
 import { type Injection, inject } from "../../kubernetes/injection/core/inject.ts";
-import {
-  AGENT_LABEL,
-  annotationOf,
-  type Edit,
-  type Pod,
-} from "../../kubernetes/injection/core/pod.ts";
+import type { Edit, Pod } from "../../kubernetes/injection/core/pod.ts";
+import type { ServiceObject } from "../../kubernetes/services/core/objects.ts";
+import { whyUnusable } from "./agent-settings.ts";
 
 type Path = Edit["path"];
-type Target = Omit<Injection, "readYaml">;
+type Target = Omit<Injection, "readYaml" | "whyUnusable">;
 
 interface Manifest {
   readonly kind?: string;
-  readonly metadata?: Pod["metadata"] & { readonly name?: string; readonly generateName?: string };
+  readonly metadata?: Pod["metadata"];
   readonly items?: unknown;
 }
 
@@ -24,6 +22,13 @@ const ports = z.array(z.object({ containerPort: z.number() })).nullish();
 const containers = z.array(z.object({ name: z.string(), env: named, ports })).nullish();
 const podSchema = z.object({
   spec: z.object({ containers, initContainers: containers, volumes: named }),
+});
+
+const serviceSchema = z.object({
+  apiVersion: z.literal("v1"),
+  kind: z.literal("Service"),
+  metadata: z.object({ name: z.string() }),
+  spec: z.object({ ports: z.array(z.object({ name: z.string().optional() })).optional() }),
 });
 
 /** Where a workload has its pod. The shape decides, so that custom kinds such as Argo's Rollout count too. */
@@ -75,14 +80,16 @@ function injectObject(
     return [`${name}: no agent, as its label ${AGENT_LABEL} says`];
   try {
     checkShape(pod);
-    const { edits, warnings, settings } = inject(pod, {
+    // Only a pod that asks for an agent as it would of the webhook is treated as that does.
+    const services = lacksAgent(pod) ? target.services : [];
+    const { edits, warnings, service } = inject(pod, {
       ...target,
+      services: (services ?? []).filter((one) => one.metadata.namespace === metadata?.namespace),
+      whyUnusable,
       namespace: metadata?.namespace,
       readYaml: (yaml) => parse(yaml),
     });
-    checkSettings(settings);
     for (const edit of edits) apply(document, { ...edit, path: [...at, ...path, ...edit.path] });
-    const service = annotationOf(pod, "service");
     const role = service
       ? `registers ${service}`
       : "only calls others, since the pod has no annotation weir.mesh/service";
@@ -98,18 +105,15 @@ function checkShape(pod: unknown): void {
   if (issue !== undefined) throw new Error(`${issue.path.join(".")}: ${issue.message}`);
 }
 
-/** Finds now what would keep the agent from starting. */
-function checkSettings(settings: string): void {
-  const fileText = settings
-    .replaceAll(/\$\((POD|HOST)_IP\)/g, "192.0.2.1")
-    .replaceAll(/\$\(\w+\)/g, "pod");
-  try {
-    agentConfigFrom({ flags: {}, env: {}, fileText });
-  } catch (error) {
-    const problems = (error as MeshError).detail.violations ?? [];
-    const why = problems.map(({ field, description }) => `${field}: ${description}`).join("; ");
-    throw new Error(`its agent's settings cannot be used: ${why || (error as Error).message}`);
-  }
+/** The Services among manifests. What is no YAML is left for `injectManifests` to report. */
+export function servicesIn(text: string): ServiceObject[] {
+  const within = (object: Manifest | null): unknown[] => {
+    if (Array.isArray(object?.items)) return object.items.flatMap(within);
+    return serviceSchema.safeParse(object).success ? [object] : [];
+  };
+  const documents = parseAllDocuments(text, { version: "1.1" });
+  const sound = documents.filter(({ errors }) => errors.length === 0);
+  return sound.flatMap((document) => within(document.toJS())) as ServiceObject[];
 }
 
 function valueAt(root: unknown, path: Path): unknown {

@@ -179,7 +179,8 @@ async function loadableController(input: Input, context: CliContext): Promise<Co
   const config = controllerConfigFrom(input);
   return configured(config.sources, context.env, async () => {
     const { runController } = await import("../../kubernetes/main.ts");
-    const controller = await runController(config, context.version);
+    const { whyUnusable } = await import("../inject/agent-settings.ts");
+    const controller = await runController(config, context.version, whyUnusable);
     return { lines: controllerLines(controller), stop: () => controller.stop() };
   });
 }

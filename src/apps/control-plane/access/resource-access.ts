@@ -30,7 +30,7 @@ export function resourceAccess(
     const action = `${change} ${known?.name ?? "an unknown kind"} ${name.namespace}/${name.name}`;
     if (known === RIGHTS) guard.allowAll(caller, change ? "identity" : "inspect", "", action);
     else if (known?.scope === "mesh") guard.allowAll(caller, verb, "", action);
-    else guard.allow(caller, verb, serviceKey(name.namespace, name.name), action);
+    else guard.allow(caller, verb, serviceKey(name.namespace, name.name), action, known?.name);
   };
   /** @param change for the audit log; left out for a read */
   const allowed = (caller: Principal, name: ResourceName, change = ""): ResourceKey => {

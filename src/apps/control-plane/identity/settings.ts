@@ -7,7 +7,8 @@ import { idField } from "../../../config/word-fields.ts";
 import { ROLE_RULE } from "./core/accounts.ts";
 
 const roleRule = z.string().regex(ROLE_RULE, {
-  error: ({ input }) => `${input} is not NAMESPACE/ACCOUNT=ROLE, with operator, reader or replica`,
+  error: ({ input }) =>
+    `${input} is not NAMESPACE/ACCOUNT=ROLE, with operator, reader, replica or controller`,
 });
 
 /** How a replica uses the service accounts of a Kubernetes cluster. */

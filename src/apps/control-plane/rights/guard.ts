@@ -6,6 +6,7 @@ import type { RegisterInput } from "../../../core/registry/admission.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { LeaseKey, Registry } from "../../../core/registry/registry.ts";
 import type { Authorizer, Principal, Verb } from "../../../ports/authorizer.ts";
+import type { Wish } from "./core/rulebook.ts";
 import type { JudgedStream, Rights } from "./rights.ts";
 
 export interface GuardOptions {
@@ -43,7 +44,7 @@ export class Guard {
       const input = read();
       const { namespace, service } = input.instance;
       if (!isRepeated) this.checkSure(caller);
-      this.#check(caller, "register", namespace, service);
+      this.#check(caller, { verb: "register", namespace, service });
       return register(this.rights.rules ? this.#owned(caller, input, isRepeated) : input);
     } catch (error) {
       if (error instanceof MeshError) this.#options.refusals.add(error.code);
@@ -52,16 +53,15 @@ export class Guard {
   }
 
   /** @param action what the audit log says of a change, without any of its content */
-  allow(caller: Principal, verb: Verb, key: ServiceKey, action?: string): void {
-    const { namespace, service } = splitServiceKey(key);
+  allow(caller: Principal, verb: Verb, key: ServiceKey, action?: string, kind?: string): void {
     this.checkSure(caller);
-    this.#check(caller, verb, namespace, service, action);
+    this.#check(caller, { verb, ...splitServiceKey(key), ...(kind && { kind }) }, action);
   }
 
   /** For all services of one namespace, or of all namespaces with `""`. */
   allowAll(caller: Principal, verb: Verb, namespace = "", action?: string): void {
     this.checkSure(caller);
-    this.#check(caller, verb, namespace || "*", "*", action);
+    this.#check(caller, { verb, namespace: namespace || "*", service: "*" }, action);
   }
 
   /** For one instance, which may belong to another identity. */
@@ -136,13 +136,14 @@ export class Guard {
     return registeredBy ? { ...input, instance: { ...instance, registeredBy } } : input;
   }
 
-  #check(caller: Principal, verb: Verb, namespace: string, service: string, action?: string): void {
+  #check(caller: Principal, wish: Wish & { readonly verb: Verb }, action?: string): void {
+    const { verb, namespace, service } = wish;
     const refusal = this.#options.authorizer?.refusal(caller, verb, namespace, service);
     if (refusal !== undefined) {
       throw new MeshError("PERMISSION_DENIED", refusal, {
         info: { verb, namespace, service, principal: caller.name },
       });
     }
-    this.rights.check(caller, { verb, namespace, service }, action);
+    this.rights.check(caller, wish, action);
   }
 }

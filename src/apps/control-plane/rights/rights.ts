@@ -32,6 +32,8 @@ export interface RightsOptions {
   readonly log: Log;
   /** Gives `undefined` in a cluster that was never initialised: there, only `identity` is refused. */
   readonly trust?: () => Trust | undefined;
+  /** The names of the readers that have the role `controller`. */
+  readonly controllers?: readonly string[];
 }
 
 /** An open stream, which outlives the decisions that were made for it. */
@@ -66,7 +68,7 @@ export class Rights {
     const trust = this.#options.trust?.();
     if (trust === undefined) return undefined;
     if (this.#rules?.mode !== trust.mode || this.#rules.trustDomain !== trust.trustDomain)
-      this.#rules = new RulesInForce(trust, this.#specs);
+      this.#rules = new RulesInForce(trust, this.#specs, this.#options.controllers);
     return this.#rules;
   }
 
@@ -139,6 +141,8 @@ export class Rights {
     if (rules === undefined || owner === undefined) return;
     const profile = rules.profileOf(caller);
     if (owner === profile.id || owner === this.#ownerName(rules, profile, service.key)) return;
+    // The controller of an earlier chart was an operator of the same name.
+    if (profile.isController && owner === profile.id.replace("/reader/", "/operator/")) return;
     const wish = { verb, ...splitServiceKey(service.key) };
     if (rules.book.ruleFor(profile, { ...wish, verb: "admin" }) !== undefined) return;
     if (verb === "drain" && rules.book.grantFor(profile, wish) !== undefined) return;

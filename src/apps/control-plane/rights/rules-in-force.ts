@@ -20,8 +20,14 @@ export class RulesInForce {
   readonly mode: SecurityMode;
   readonly trustDomain: string;
   readonly #profiles = new Map<string, Profile>();
+  readonly #controllers: readonly string[];
 
-  constructor({ mode, trustDomain }: Trust, specs: ReadonlyMap<string, RightsSpec>) {
+  constructor(
+    { mode, trustDomain }: Trust,
+    specs: ReadonlyMap<string, RightsSpec>,
+    controllers: readonly string[] = [],
+  ) {
+    this.#controllers = controllers;
     this.book = new Rulebook(specs);
     this.mode = mode;
     this.trustDomain = trustDomain;
@@ -34,7 +40,10 @@ export class RulesInForce {
     if (known !== undefined) return known;
     const own = subjectOf(this.trustDomain, name, isPlain ? [] : services);
     const actsAs = own.role === undefined && port ? this.book.nameOfPort(port) : undefined;
-    const subject = actsAs ? subjectOf(this.trustDomain, idOf(this.trustDomain, actsAs)) : own;
+    const named = actsAs ? subjectOf(this.trustDomain, idOf(this.trustDomain, actsAs)) : own;
+    const subject = this.#controllers.includes(own.names[0])
+      ? { ...own, isController: true }
+      : named;
     const patterns = this.book.addressesOf(subject);
     const addresses = patterns && { patterns, allows: hostTestOf(patterns) };
     const profile = { ...subject, quotas: this.book.quotasOf(subject), addresses };

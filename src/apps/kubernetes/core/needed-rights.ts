@@ -56,6 +56,10 @@ const NEEDS: readonly Need[] = [
     ...{ command: "server", flag: "kubernetes-accounts" },
     ...{ group: "authentication.k8s.io", resources: ["tokenreviews"], verbs: ["create"] },
   },
+  {
+    ...{ command: "server", flag: "kubernetes-accounts" },
+    ...{ group: "", resources: ["pods"], verbs: ["get", ...READ] },
+  },
 ];
 
 /** The rights that `weir ARGS` needs, each once. Settings from a file or the environment are not seen. */

@@ -1,7 +1,10 @@
 import { parse } from "yaml";
 import { systemClock } from "../../../io/system-clock.ts";
 import { CertificateFiles } from "../../../io/tls/server-certificates.ts";
-import type { Log } from "../../../ports/log.ts";
+import { type AdmissionWorld, admitPod } from "./admit-pod.ts";
+import type { Admission } from "./core/admission.ts";
+import type { Injection } from "./core/inject.ts";
+import type { Pod } from "./core/pod.ts";
 import type { ControlPlaneOfPods } from "./core/pod-access.ts";
 import { startWebhook } from "./io/webhook.ts";
 import type { InjectionSettings } from "./settings.ts";
@@ -9,16 +12,22 @@ import type { InjectionSettings } from "./settings.ts";
 /** For the reviews in flight; each takes a millisecond. */
 const STOP_GRACE_MS = 200;
 
+interface WebhookWorld extends Omit<AdmissionWorld, "clock">, Pick<Injection, "whyUnusable"> {
+  readonly ofPods: () => ControlPlaneOfPods;
+}
+
 /** Opens the webhook, if the settings ask for it. @returns closes it. @throws MeshError */
 export async function openWebhook(
-  { webhook, webhookCert: cert = "", webhookKey: key = "", image = "" }: InjectionSettings,
-  ofPods: () => ControlPlaneOfPods,
-  log: Log,
+  settings: InjectionSettings,
+  { ofPods, whyUnusable, ...world }: WebhookWorld,
 ): Promise<() => Promise<void>> {
+  const { webhook, webhookCert: cert = "", webhookKey: key = "", image = "" } = settings;
   if (webhook === undefined) return async () => undefined;
-  const certificates = new CertificateFiles({ cert, key }, systemClock, log);
-  const injection = () => ({ ...ofPods(), image, readYaml: (text: string) => parse(text) });
-  const listener = await startWebhook(webhook, certificates, injection).catch((error: unknown) => {
+  const certificates = new CertificateFiles({ cert, key }, systemClock, world.log);
+  const injection = { ...settings, image, whyUnusable, readYaml: (text: string) => parse(text) };
+  const admit = (pod: Pod, namespace: string): Promise<Admission> =>
+    admitPod(pod, { ...injection, ...ofPods(), namespace }, { ...world, clock: systemClock });
+  const listener = await startWebhook(webhook, certificates, admit).catch((error: unknown) => {
     certificates.stop();
     throw error;
   });

@@ -1,8 +1,40 @@
+import { parseDocument } from "yaml";
 import { z } from "zod";
 import { address, addresses } from "../../../config/fields.ts";
 import type { SettingViolation } from "../../../config/parse-settings.ts";
 import { filePath } from "../../../config/security-fields.ts";
 import { setting } from "../../../config/setting.ts";
+import { oneOf } from "../../../config/word-fields.ts";
+
+const QUANTITY = /^\d+(\.\d+)?([mkMGT]|[KMGT]i|e\d+)?$/;
+
+const quantities = z.record(
+  z.string(),
+  z.coerce.string().regex(QUANTITY, { error: "must be a quantity, like 100m or 128Mi" }),
+);
+
+/** A text that holds a map. */
+const resources = z
+  .string()
+  .transform((text): unknown => {
+    const document = parseDocument(text);
+    return document.errors.length === 0 ? document.toJS() : text;
+  })
+  .pipe(z.strictObject({ requests: quantities.optional(), limits: quantities.optional() }));
+
+/** What the webhook and `weir inject` are told about the agents that they add. */
+export const agentShape = {
+  agentResources: setting(
+    resources.optional(),
+    "<yaml> requests and limits of the agents that are added",
+    { default: "by those of the pod" },
+  ),
+  agentVolume: setting(
+    oneOf(["disk", "none"] as const).optional(),
+    "<disk|none> keep their state in an emptyDir, or in the container, which `kubectl drain` does not mind",
+    { default: "disk" },
+  ),
+};
 
 /** The controller's settings for the pods that run Weir's image. */
 export const injectionShape = {
@@ -23,6 +55,7 @@ export const injectionShape = {
     "<file> its certificate (PEM), for the DNS name of its Service",
   ),
   webhookKey: setting(filePath.optional(), "<file> private key of that certificate"),
+  ...agentShape,
 };
 
 const schema = z.object(injectionShape);
@@ -32,7 +65,7 @@ export type InjectionSettings = z.infer<typeof schema>;
 export function injectionViolations(settings: InjectionSettings): SettingViolation[] {
   const files = ["webhookCert", "webhookKey"] as const;
   if (settings.webhook === undefined)
-    return files
+    return [...files, "agentResources" as const, "agentVolume" as const]
       .filter((name) => settings[name] !== undefined)
       .map((name) => ({ path: [name], description: "has no effect without --webhook" }));
   const description = "is missing; --webhook needs --image, --webhook-cert and --webhook-key";

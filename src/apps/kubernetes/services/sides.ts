@@ -2,6 +2,7 @@ import { ControlPlaneClient } from "../../../client/control-plane-client.ts";
 import { type CachedService, EndpointCache } from "../../../client/endpoint-cache.ts";
 import type { EndpointWatch } from "../../../client/endpoint-watch.ts";
 import { WatchedReplica } from "../../../client/watched-replica.ts";
+import { POD } from "../../../core/kubernetes/pod-readiness.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
@@ -16,7 +17,6 @@ import {
   knownService,
   knownSlice,
   MANAGED_BY,
-  POD,
   SERVICE,
   SERVICE_NAME_LABEL,
   SLICE,

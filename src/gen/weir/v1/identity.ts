@@ -321,6 +321,28 @@ export interface GetAuthorityResponse {
   sharedHolders: string[];
 }
 
+/** What the kubelet finds of a pod, apart from its agent, whose own readiness depends on this. */
+export interface PodReadiness {
+  /** `ready`, `not-ready`, `gated` (only a readiness gate is not met), `unknown`, or `unavailable` (this replica may not watch pods). */
+  state: string;
+  /** For people: what is not ready, or why nothing is known. */
+  detail: string;
+  /** False while the replica does not hear the API server; `state` is then the last one that it heard. */
+  current: boolean;
+}
+
+/** See IdentityService.GetPodReadiness. */
+export interface GetPodReadinessRequest {
+  /** The last response; without it, the call does not wait. */
+  known: PodReadiness | undefined;
+}
+
+/** See IdentityService.GetPodReadiness. */
+export interface GetPodReadinessResponse {
+  /** Of the pod whose service account the caller joined by. */
+  readiness: PodReadiness | undefined;
+}
+
 function createBaseRootLink(): RootLink {
   return { cert: "", anchor: "", succession: "" };
 }
@@ -2251,6 +2273,166 @@ export const GetAuthorityResponse: MessageFns<GetAuthorityResponse> = {
   },
 };
 
+function createBasePodReadiness(): PodReadiness {
+  return { state: "", detail: "", current: false };
+}
+
+export const PodReadiness: MessageFns<PodReadiness> = {
+  encode(message: PodReadiness, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.state !== "") {
+      writer.uint32(10).string(message.state);
+    }
+    if (message.detail !== "") {
+      writer.uint32(18).string(message.detail);
+    }
+    if (message.current !== false) {
+      writer.uint32(24).bool(message.current);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PodReadiness {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePodReadiness();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.state = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.detail = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.current = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGetPodReadinessRequest(): GetPodReadinessRequest {
+  return { known: undefined };
+}
+
+export const GetPodReadinessRequest: MessageFns<GetPodReadinessRequest> = {
+  encode(message: GetPodReadinessRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.known !== undefined) {
+      PodReadiness.encode(message.known, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetPodReadinessRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetPodReadinessRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.known = PodReadiness.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGetPodReadinessResponse(): GetPodReadinessResponse {
+  return { readiness: undefined };
+}
+
+export const GetPodReadinessResponse: MessageFns<GetPodReadinessResponse> = {
+  encode(message: GetPodReadinessResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.readiness !== undefined) {
+      PodReadiness.encode(message.readiness, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetPodReadinessResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetPodReadinessResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.readiness = PodReadiness.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /**
  * The certificate authority of an initialised cluster. Any replica answers; one that was never initialised refuses with INVALID_ARGUMENT.
  * Public keys are base64 of SPKI with P-256, certificates are PEM. Changes need a quorum, as those of resources do.
@@ -2304,6 +2486,18 @@ export const IdentityServiceService = {
     requestDeserialize: (value: Buffer): GetTrustRequest => GetTrustRequest.decode(value),
     responseSerialize: (value: GetTrustResponse): Buffer => Buffer.from(GetTrustResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetTrustResponse => GetTrustResponse.decode(value),
+  },
+  /** Returns what the kubelet finds of the caller's pod once that differs from `known`, or after 25 s. For every member. */
+  getPodReadiness: {
+    path: "/weir.v1.IdentityService/GetPodReadiness" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: GetPodReadinessRequest): Buffer =>
+      Buffer.from(GetPodReadinessRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): GetPodReadinessRequest => GetPodReadinessRequest.decode(value),
+    responseSerialize: (value: GetPodReadinessResponse): Buffer =>
+      Buffer.from(GetPodReadinessResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): GetPodReadinessResponse => GetPodReadinessResponse.decode(value),
   },
   /** Makes a token. Its secret is returned once, and stored only as a hash. This and the following are for operators. */
   createToken: {
@@ -2393,6 +2587,8 @@ export interface IdentityServiceServer extends UntypedServiceImplementation {
   renewCertificates: handleUnaryCall<RenewCertificatesRequest, RenewCertificatesResponse>;
   /** Returns the trust once it is newer than `known_version`, or after 25 s. For every member. */
   getTrust: handleUnaryCall<GetTrustRequest, GetTrustResponse>;
+  /** Returns what the kubelet finds of the caller's pod once that differs from `known`, or after 25 s. For every member. */
+  getPodReadiness: handleUnaryCall<GetPodReadinessRequest, GetPodReadinessResponse>;
   /** Makes a token. Its secret is returned once, and stored only as a hash. This and the following are for operators. */
   createToken: handleUnaryCall<CreateTokenRequest, CreateTokenResponse>;
   /** Ends a token. Those that joined with it stay. */
@@ -2476,6 +2672,22 @@ export interface IdentityServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetTrustResponse) => void,
+  ): ClientUnaryCall;
+  /** Returns what the kubelet finds of the caller's pod once that differs from `known`, or after 25 s. For every member. */
+  getPodReadiness(
+    request: GetPodReadinessRequest,
+    callback: (error: ServiceError | null, response: GetPodReadinessResponse) => void,
+  ): ClientUnaryCall;
+  getPodReadiness(
+    request: GetPodReadinessRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: GetPodReadinessResponse) => void,
+  ): ClientUnaryCall;
+  getPodReadiness(
+    request: GetPodReadinessRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: GetPodReadinessResponse) => void,
   ): ClientUnaryCall;
   /** Makes a token. Its secret is returned once, and stored only as a hash. This and the following are for operators. */
   createToken(

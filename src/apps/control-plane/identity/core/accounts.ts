@@ -24,7 +24,7 @@ export interface ReviewStatus {
 }
 
 /** `NAMESPACE/ACCOUNT=ROLE` */
-export const ROLE_RULE = /^[a-z0-9-]+\/[a-z0-9.-]+=(operator|reader|replica)$/;
+export const ROLE_RULE = /^[a-z0-9-]+\/[a-z0-9.-]+=(operator|reader|replica|controller)$/;
 
 /** @throws MeshError UNAUTHENTICATED */
 export function accountOf(status: ReviewStatus, audience: string): Account {
@@ -41,6 +41,14 @@ export function accountOf(status: ReviewStatus, audience: string): Account {
   return { namespace, name, pod: pod && uid ? { name: pod, uid } : undefined };
 }
 
+/** What rules call the accounts with the role `controller`: readers, whose rights the rulebook replaces. */
+export function controllerNames(rules: readonly string[]): string[] {
+  return rules.flatMap((rule) => {
+    const [account = "", role] = rule.split("=");
+    return role === "controller" ? `reader/${account.replace("/", ".")}` : [];
+  });
+}
+
 /**
  * An account is the service of its name, unless a rule gives it another role.
  * @param replicaId `""` unless a replica joins
@@ -53,7 +61,7 @@ export function grantOf(
 ): Pick<Token, "role" | "names"> {
   const key = `${namespace}/${name}`;
   const rule = rules.find((one) => one.startsWith(`${key}=`));
-  const role = (rule?.slice(key.length + 1) ?? "service") as Role;
+  const role = (rule?.slice(key.length + 1).replace("controller", "reader") ?? "service") as Role;
   if (role === "replica") {
     if (replicaId === pod?.name) return { role, names: [] };
     throw refused(

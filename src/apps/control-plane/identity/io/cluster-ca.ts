@@ -64,6 +64,7 @@ export class ClusterCa {
   readonly administration: Administration;
   readonly callers: MeshCallers;
   readonly trustWaits: TrustWaits;
+  readonly accounts: Accounts | undefined;
   readonly doubts: Doubts;
   readonly valueSigner = valueSigner(
     () => this.shared.current,
@@ -92,6 +93,7 @@ export class ClusterCa {
     const members = new Members(() => shared.current.authority, clock);
     const issuer = new Issuer(sign);
     this.#options = options;
+    this.accounts = accounts;
     this.#clock = clock;
     this.#log = options.log;
     this.#certificate = new ReplicaCertificate(options, new Issuer(sign), clock);

@@ -1,6 +1,5 @@
 import { parseSpiffeId } from "../../../../core/identity/spiffe-id.ts";
 import {
-  ACCOUNT_HOLDER,
   forAnotherIdentity,
   isAccountHolder,
   readJoinToken,
@@ -20,7 +19,7 @@ import { idsOf, type Shown, validToken, withTokenUsed } from "../core/tokens.ts"
 import type { Accounts } from "../ports/accounts.ts";
 import type { Issuer } from "./issuer.ts";
 import type { Issued, Members } from "./members.ts";
-import { hexDigestOf, holderOf } from "./names.ts";
+import { holderOf, holderOfPod } from "./names.ts";
 import { isPublicKey, type OpenAuthority, seal } from "./sealed-secrets.ts";
 import type { SharedAuthority } from "./shared-authority.ts";
 
@@ -135,8 +134,7 @@ export class Enrolment {
     checkKey(publicKey);
     const account = await accounts.review(token);
     const grant = grantOf(account, accounts.roles, replicaId);
-    const id = ACCOUNT_HOLDER + hexDigestOf(`${account.namespace}/${account.name}`, 5);
-    const holder = holderOf(id, account.pod?.uid ?? "");
+    const holder = holderOfPod(`${account.namespace}/${account.name}`, account.pod?.uid ?? "");
     if (isRevoked(members.trust, holder))
       throw new MeshError("UNAUTHENTICATED", `holder ${holder} was revoked`);
     this.#count(holder);
@@ -150,7 +148,10 @@ export class Enrolment {
         return { authority: withReplica({ ...authority, replicas }, replica), secrets };
       });
     }
-    return certify(issuer, shared.current, { ...grant, holder, publicKey }, clock.wallMs());
+    // Whoever may make a pod may also give it the account of that name.
+    const own = grant.role === "service" ? await accounts.serviceOf(account) : undefined;
+    const names = [...new Set([...grant.names, ...(own ? [`${account.namespace}/${own}`] : [])])];
+    return certify(issuer, shared.current, { ...grant, names, holder, publicKey }, clock.wallMs());
   }
 
   /** @param signature of `publicKey`, by the key of `chain`. @throws MeshError */

@@ -34,7 +34,7 @@ export function identityService(options: IdentityServerOptions): GrpcService {
   return { definition: IdentityServiceService, handlers: handlers satisfies IdentityServiceServer };
 }
 
-type MemberMethod = "getRoots" | "join" | "renewCertificates" | "getTrust";
+type MemberMethod = "getRoots" | "join" | "renewCertificates" | "getTrust" | "getPodReadiness";
 type OperatorMethod =
   | "createToken"
   | "deleteToken"
@@ -54,6 +54,7 @@ function memberHandlers(
     join: unary((request, { principal }) => calls().join(request, principal.peer)),
     renewCertificates: unary((request) => calls().renewCertificates(request)),
     getTrust: unary((request, context) => calls().getTrust(request, context)),
+    getPodReadiness: unary((request, context) => calls().getPodReadiness(request, context)),
   };
 }
 

@@ -1,6 +1,9 @@
+import { isAccountHolder } from "../../../../core/identity/token-text.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { shortened } from "../../../../core/model/text.ts";
 import type {
+  GetPodReadinessRequest,
+  GetPodReadinessResponse,
   GetRootsResponse,
   GetTrustRequest,
   GetTrustResponse,
@@ -78,6 +81,20 @@ export class MemberCalls {
     const isNews = Number(knownVersion) < members.trust.version;
     const trust = trustToWire(members.trust, isNews ? shared.receipt : "");
     return { trust, replicas: [...ca.addresses] };
+  }
+
+  async getPodReadiness(
+    { known }: GetPodReadinessRequest,
+    { principal, signal }: { readonly principal: Principal; readonly signal: AbortSignal },
+  ): Promise<GetPodReadinessResponse> {
+    const { holder } = principal;
+    if (holder === undefined)
+      throw new MeshError("PERMISSION_DENIED", "only a member can ask about its pod");
+    const { accounts } = this.#ca;
+    if (accounts !== undefined && isAccountHolder(holder))
+      return { readiness: await accounts.readinessOf(holder, known, signal) };
+    const detail = "the caller is no pod of this replica's cluster";
+    return { readiness: { state: "unavailable", detail, current: false } };
   }
 
   #checkCurrent(): void {

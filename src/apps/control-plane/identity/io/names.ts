@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { ACCOUNT_HOLDER } from "../../../../core/identity/token-text.ts";
 import { digestOf } from "../../../../io/identity/keys.ts";
 
 /** The holder that a key gets when it joins with a token. */
@@ -12,4 +13,9 @@ export function hexDigestOf(text: string, bytes: number): string {
 
 export function newTokenId(): string {
   return randomBytes(5).toString("hex");
+}
+
+/** @param account `NAMESPACE/NAME` @param podUid `""` for a token that is bound to no pod */
+export function holderOfPod(account: string, podUid: string): string {
+  return holderOf(ACCOUNT_HOLDER + hexDigestOf(account, 5), podUid);
 }

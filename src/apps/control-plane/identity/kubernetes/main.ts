@@ -7,6 +7,7 @@ import { pause } from "../../../../timing/pause.ts";
 import type { Authority } from "../core/authority.ts";
 import { clusterAccounts } from "../io/cluster-accounts.ts";
 import { PinMap } from "../io/pin-map.ts";
+import { PodStates } from "../io/pod-states.ts";
 import type { Accounts } from "../ports/accounts.ts";
 import type { KubernetesSettings } from "../settings.ts";
 
@@ -32,9 +33,10 @@ export function openReplicaKubernetes(
   const { kubeconfig, kubernetesRoles = [], kubernetesPinMap } = settings;
   const api = openKubernetes({ kubeconfig, env }, { clock, log, random: Math.random });
   const map = kubernetesPinMap === undefined ? undefined : new PinMap(api, kubernetesPinMap);
+  const pods = new PodStates(api, clock);
   let stopPublishing: (() => void) | undefined;
   return {
-    accounts: clusterAccounts(api, kubernetesRoles),
+    accounts: clusterAccounts(api, kubernetesRoles, pods),
     async awaitPin(isFounder) {
       const untilMs = clock.nowMs() + PIN_PATIENCE_MS;
       let said = "";
@@ -53,6 +55,7 @@ export function openReplicaKubernetes(
     },
     stop() {
       stopPublishing?.();
+      pods.stop();
       api.close();
     },
   };

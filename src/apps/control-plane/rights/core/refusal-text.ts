@@ -1,4 +1,4 @@
-import type { Rulebook, Wish } from "./rulebook.ts";
+import { type Rulebook, roleOf, type Wish } from "./rulebook.ts";
 import type { Subject } from "./subject.ts";
 
 /** As a grant writes it. */
@@ -18,7 +18,7 @@ export function refusalText(book: Rulebook, subject: Subject, wish: Wish, port?:
   const grant = `add {to: [${subject.names[0]}], verbs: [${wish.verb}], on: ["${targetOf(wish)}"]} to the grants of a Rights resource`;
   if (subject.role !== undefined) {
     const role = book.describeRole(subject).join(" and ");
-    return `${what}: the role ${subject.role} allows ${role}, and no grant gives more; ${grant}`;
+    return `${what}: ${roleOf(subject)} allows ${role}, and no grant gives more; ${grant}`;
   }
   // A grant to anonymous callers is one to all that reach the port.
   const mayGrant = port === undefined && subject.names[0] !== "caller/anonymous";

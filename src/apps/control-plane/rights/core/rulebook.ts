@@ -1,4 +1,5 @@
 import type { Role } from "../../../../core/identity/spiffe-id.ts";
+import { ROUTE_KIND } from "../../../../core/routing/route-spec.ts";
 import { isNamedBy, type Subject } from "./subject.ts";
 
 /** The verbs that a grant can give. `identity` is the operators' alone. */
@@ -30,6 +31,8 @@ export interface Wish {
   readonly verb: string;
   readonly namespace: string;
   readonly service: string;
+  /** Of the resource, if it concerns one. */
+  readonly kind?: string;
 }
 
 const READING = ["watch", "list", "inspect"];
@@ -44,6 +47,9 @@ const EVERYWHERE: Readonly<Record<Role, readonly string[]>> = {
 
 const OWN_VERBS = ["register", "deregister", "drain"];
 
+/** Besides these, it may change resources of the kind Route. */
+const CONTROLLER_VERBS = ["watch", "list", ...OWN_VERBS];
+
 /** The largest service still fits, and one identity takes at most half of a replica's streams. */
 export const DEFAULT_QUOTAS: Quotas = {
   instances: 20_000,
@@ -56,6 +62,11 @@ const UNLIMITED: Quotas = {
   streams: Number.POSITIVE_INFINITY,
   requestsPerSecond: Number.POSITIVE_INFINITY,
 };
+
+/** As refusals and the audit log name it. */
+export function roleOf({ role, isController }: Subject): string {
+  return `the role ${isController ? "controller" : role}`;
+}
 
 /** The roles, and all `Rights` resources together. */
 export class Rulebook {
@@ -75,9 +86,7 @@ export class Rulebook {
 
   /** The rule that allows it; `undefined` when none does. */
   ruleFor(subject: Subject, wish: Wish): string | undefined {
-    return this.#isInRole(subject, wish)
-      ? `the role ${subject.role}`
-      : this.grantFor(subject, wish);
+    return this.#isInRole(subject, wish) ? roleOf(subject) : this.grantFor(subject, wish);
   }
 
   grantFor(subject: Subject, { verb, namespace, service }: Wish): string | undefined {
@@ -98,12 +107,13 @@ export class Rulebook {
     const granted = this.#grants
       .filter(({ to }) => isNamedBy(to, subject))
       .map(({ verbs, on, rule }) => ({ right: `${verbs.join(", ")} on ${on.join(", ")}`, rule }));
-    const rule = `the role ${subject.role}`;
+    const rule = roleOf(subject);
     return [...this.describeRole(subject).map((right) => ({ right, rule })), ...granted];
   }
 
-  describeRole({ role, services }: Subject): string[] {
+  describeRole({ role, services, isController }: Subject): string[] {
     if (role === undefined) return [];
+    if (isController) return [`${CONTROLLER_VERBS.join(", ")} on *`, "policy on Routes"];
     if (role !== "service") return [`${EVERYWHERE[role].join(", ")} on *`];
     const namespaces = [...new Set(services.map((key) => `${key.split("/")[0]}/*`))].join(", ");
     return [
@@ -126,7 +136,8 @@ export class Rulebook {
     const rules = this.#specs
       .flatMap(({ quotas = [] }) => quotas)
       .filter((rule) => isNamedBy(rule.for, subject));
-    const isLimited = subject.role === "service" || subject.role === "reader";
+    const { role, isController } = subject;
+    const isLimited = role === "service" || (role === "reader" && !isController);
     const quotas = { ...(isLimited ? DEFAULT_QUOTAS : UNLIMITED) };
     for (const name of QUOTA_NAMES) {
       const values = rules.flatMap((rule) => rule[name] ?? []);
@@ -140,8 +151,11 @@ export class Rulebook {
     return this.#specs.find(({ ports }) => ports?.[port] !== undefined)?.ports?.[port];
   }
 
-  #isInRole({ role, services }: Subject, { verb, namespace, service }: Wish): boolean {
+  #isInRole({ role, services, isController }: Subject, wish: Wish): boolean {
+    const { verb, namespace, service, kind } = wish;
     if (role === undefined) return false;
+    if (isController)
+      return CONTROLLER_VERBS.includes(verb) || (verb === "policy" && kind === ROUTE_KIND);
     if (role !== "service") return EVERYWHERE[role].includes(verb);
     if (verb === "watch" && !this.#isDiscoveryNarrow) return true;
     if (verb === "watch" || verb === "list")

@@ -11,6 +11,8 @@ export interface Subject {
   readonly names: readonly [string, ...string[]];
   /** Its own services. */
   readonly services: readonly ServiceKey[];
+  /** The controller of Kubernetes: a reader by its ID, with rights of its own. */
+  readonly isController?: boolean;
 }
 
 /** @param joinedFor the services that its certificate names besides its ID */

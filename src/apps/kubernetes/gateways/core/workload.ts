@@ -1,6 +1,12 @@
 import type { KubernetesObject, ObjectMeta } from "../../../../core/kubernetes/object.ts";
 import { hash32 } from "../../../../core/model/hash.ts";
-import { type ControlPlaneOfPods, podAccess, RESTRICTED } from "../../injection/core/pod-access.ts";
+import {
+  type ControlPlaneOfPods,
+  EVICTABLE,
+  podAccess,
+  RESTRICTED,
+  STATE_VOLUME,
+} from "../../injection/core/pod-access.ts";
 import type { GatewayPlan } from "./attachment.ts";
 import { KINDS } from "./kinds.ts";
 import { PROBE_PORT, SERVICE_TYPE } from "./listeners.ts";
@@ -64,7 +70,7 @@ export function workloadOf(
       spec: {
         selector: { matchLabels: selector },
         strategy: { type: "RollingUpdate", rollingUpdate: { maxUnavailable: 0, maxSurge: "25%" } },
-        template: { metadata: marksOf(gateway), spec: podOf(plan, settings, files.length > 0) },
+        template: { metadata: podMarksOf(gateway), spec: podOf(plan, settings, files.length > 0) },
       },
     }),
   };
@@ -82,6 +88,11 @@ function marksOf(gateway: Gateway) {
     [`${GROUP}/gateway-name`]: name.length > 63 ? labelFor(name, 63) : name,
   };
   return { labels: { ...labels, ...own }, annotations };
+}
+
+function podMarksOf(gateway: Gateway): object {
+  const { labels, annotations } = marksOf(gateway);
+  return { labels, annotations: { [EVICTABLE]: STATE_VOLUME, ...annotations } };
 }
 
 function owned(gateway: Gateway, controllerName: string, fields: object): WorkloadObject {

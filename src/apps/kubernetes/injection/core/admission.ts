@@ -1,6 +1,7 @@
+import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../core/kubernetes/pod-readiness.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { type Injection, inject } from "./inject.ts";
-import { AGENT_CONTAINER, AGENT_LABEL, type Pod } from "./pod.ts";
+import type { Pod } from "./pod.ts";
 
 /** The `response` of an AdmissionReview, with its patch not yet encoded. */
 export interface Admission {
@@ -10,10 +11,14 @@ export interface Admission {
   readonly status?: { readonly code: number; readonly message: string };
 }
 
+export function lacksAgent(pod: Pod): boolean {
+  const hasAgent = pod.spec.initContainers?.some(({ name }) => name === AGENT_CONTAINER);
+  return !hasAgent && pod.metadata?.labels?.[AGENT_LABEL] === "true";
+}
+
 /** Gives an agent to a pod that asks for one and has none. It needs no name of the pod, which may not have one yet. */
 export function admit(pod: Pod, injection: Injection): Admission {
-  const hasAgent = pod.spec.initContainers?.some(({ name }) => name === AGENT_CONTAINER);
-  if (hasAgent || pod.metadata?.labels?.[AGENT_LABEL] !== "true") return { allowed: true };
+  if (!lacksAgent(pod)) return { allowed: true };
   try {
     const { edits, warnings } = inject(pod, injection);
     const patch = edits.map((edit) => ({ ...edit, path: edit.path.map(pointerStep).join("") }));

@@ -2,8 +2,15 @@ import { describe, expect, it } from "vitest";
 import { admit } from "./admission.ts";
 import { inject } from "./inject.ts";
 import type { Container, Pod } from "./pod.ts";
+import { EVICTABLE } from "./pod-access.ts";
 
-const TARGET = { image: "weir:1", controlPlane: ["cp:7400"], pin: "PIN", readYaml: JSON.parse };
+const TARGET = {
+  image: "weir:1",
+  controlPlane: ["cp:7400"],
+  pin: "PIN",
+  readYaml: JSON.parse,
+  whyUnusable: () => undefined,
+};
 
 type Given = { annotations?: Record<string, string>; app?: Partial<Container>; spec?: object };
 
@@ -83,7 +90,7 @@ describe("an injected pod", () => {
     ]);
   });
 
-  it("needs neither a token nor a matching account in a mesh without identities", () => {
+  it("needs no token in a mesh without identities", () => {
     const { pod } = injected(aPod({ annotations: { service: "cart" } }), {
       ...TARGET,
       pin: undefined,
@@ -133,21 +140,110 @@ describe("an injected pod", () => {
     expect(agent.resources).toEqual({});
   });
 
+  it("does not keep the autoscaler from its node, and can do without a volume", () => {
+    const given = aPod();
+    const annotations = { ...given.metadata?.annotations, [EVICTABLE]: "cache" };
+    const { pod } = injected({ ...given, metadata: { annotations } });
+    expect(pod.metadata.annotations[EVICTABLE]).toBe("cache,weir-state");
+    const bare = injected(pod, { ...TARGET, agentVolume: "none" });
+    expect(bare.pod.spec.volumes.map(({ name }: Container) => name)).toEqual(["weir-token"]);
+    expect(bare.agent.securityContext.readOnlyRootFilesystem).toBe(false);
+  });
+
+  it("has its version among its metadata, however many labels come before", () => {
+    const many = Array.from({ length: 30 }, (_, i) => [`a${i}`, "x"]);
+    const labels = { ...Object.fromEntries(many), version: "v2" };
+    const { settings } = injected({ ...aPod(), metadata: { ...aPod().metadata, labels } });
+    expect(settings.instances[0].metadata.version).toBe("v2");
+  });
+
+  const usual = { cpu: "50m", memory: "96Mi" };
+  const same = { cpu: "250m", memory: "256Mi" };
   it.each([
-    [{ httpGet: { path: "ready", port: "web" } }, { http: "/ready", port: 8080 }, 0],
+    [{}, { requests: usual, limits: { memory: "512Mi" } }],
     [
-      { httpGet: { port: 81, httpHeaders: [{ name: "Host", value: "a" }] } },
-      { http: "/", port: 81, host: "a" },
-      0,
+      { requests: { cpu: "10m" }, limits: { cpu: 0.2 } },
+      { requests: usual, limits: { cpu: "200m", memory: "512Mi" } },
     ],
-    [{ grpc: { port: 82 } }, { grpc: "", port: 82 }, 0],
-    [{ tcpSocket: { port: 83 } }, { port: 83 }, 0],
-    [{ httpGet: { port: 443, scheme: "HTTPS" } }, {}, 1],
-    [{}, {}, 1],
-  ])("repeats the readiness probe %j, or warns", (readinessProbe, probe, warningCount) => {
+    [{ limits: { cpu: "2", memory: "1Gi" } }, { requests: same, limits: same }],
+  ])("with the resources %j keeps its quota and its class", (resources, expected) => {
+    const pod = aPod({ app: { resources } });
+    expect(injected(pod).agent.resources).toEqual(expected);
+    expect(injected(pod, { ...TARGET, agentResources: {} }).agent.resources).toEqual({});
+  });
+
+  const timing = { container: "app", interval: "10s", timeout: "1s", rise: 1, fall: 3 };
+  const headers = { "user-agent": "kube-probe/1.30", accept: "*/*" };
+  const httpHeaders = [
+    { name: "Host", value: "a" },
+    { name: "X-Key", value: "b" },
+  ];
+  it.each([
+    [{ httpGet: { path: "ready", port: "web" } }, { http: "/ready", port: 8080, headers }],
+    [
+      { httpGet: { port: 81, scheme: "HTTPS", httpHeaders } },
+      { http: "/", port: 81, tls: true, host: "a", headers: { ...headers, "x-key": "b" } },
+    ],
+    [
+      { grpc: { port: 82 }, timeoutSeconds: 5, periodSeconds: 2, initialDelaySeconds: 7 },
+      { grpc: "", port: 82, timeout: "5s", interval: "2s", delay: "7s" },
+    ],
+    [
+      { tcpSocket: { port: 83 }, successThreshold: 2, failureThreshold: 6 },
+      { port: 83, rise: 2, fall: 6 },
+    ],
+  ])("repeats the readiness probe %j", (readinessProbe, probe) => {
     const { settings, warnings } = injected(aPod({ app: { readinessProbe } }));
-    expect(settings.instances[0].probe).toEqual({ ...probe, interval: "1s", rise: 1 });
-    expect(warnings).toHaveLength(warningCount);
+    expect([settings.sidecar.probes, warnings]).toEqual([[{ ...timing, ...probe }], []]);
+  });
+
+  it.each([{ app: { readinessProbe: {} } }, { spec: { readinessGates: [{}] } }])(
+    "with %j needs the kubelet's verdict, and warns where there is none",
+    (given) => {
+      const { settings, warnings } = injected(aPod(given));
+      expect([settings.sidecar.needsKubelet, warnings]).toEqual([true, []]);
+      expect(injected(aPod(given), { ...TARGET, pin: undefined }).warnings).toHaveLength(1);
+    },
+  );
+});
+
+describe("a pod with nothing but the label", () => {
+  const aService = (name: string, ports: object[], more = {}) => ({
+    metadata: { name },
+    spec: { selector: { app: "stock" }, ports, ...more },
+  });
+  const outcome = (services: ReturnType<typeof aService>[], app = {}, annotations = {}) => {
+    const ports = [{ name: "api", containerPort: 9000 }];
+    const spec = { containers: [{ name: "app", ports, ...app }] };
+    const metadata = { labels: { app: "stock" }, annotations };
+    const { pod, settings, warnings } = injected({ metadata, spec }, { ...TARGET, services });
+    const [{ service = undefined, ports: [port] = [] } = {}] = settings.instances;
+    expect(pod.metadata.annotations["weir.mesh/service"] || undefined).toBe(service);
+    return service ? `${service} ${port.port} ${port.protocol}` : warnings.join();
+  };
+  const grpc = { name: "grpc", port: 80, targetPort: "api" };
+
+  it("registers as the Service that selects it", () => {
+    const others = [
+      aService("headless", [grpc], { clusterIP: "None" }),
+      aService("cart", [grpc], { selector: { app: "cart" } }),
+      aService("manual", [grpc], { selector: null }),
+    ];
+    const own = aService("stock", [grpc, { name: "metrics", port: 9090 }]);
+    expect(outcome([...others, own])).toBe("stock 9000 grpc");
+    const unnamed = [aService("stock", [{ port: 9000 }])];
+    expect(outcome(unnamed, { readinessProbe: { httpGet: { port: "api" } } })).toBe(
+      "stock 9000 http1",
+    );
+    expect(outcome([own], {}, { "weir.mesh/service": "" })).toBe("");
+  });
+
+  it.each([
+    [[aService("a", [grpc]), aService("b", [grpc])], "the Services a, b select it"],
+    [[aService("a", [grpc, { name: "http", port: 81 }])], "exactly one of its TCP ports"],
+    [[aService("a", [{ port: 5432 }])], "nothing says what its port 5432 speaks"],
+  ])("guesses nothing from %j", (services, why) => {
+    expect(outcome(services)).toContain(why);
   });
 });
 
@@ -155,8 +251,9 @@ it.each<[Given, string]>([
   [{ spec: { hostNetwork: true } }, "with hostNetwork"],
   [{ app: { ports: [{ containerPort: 15_001 }] } }, "the agent needs the port 15001"],
   [{ app: { ports: null } }, "declare 0 TCP ports"],
-  [{ annotations: { service: "cart" } }, "set serviceAccountName: cart"],
-  [{ annotations: { service: "a.b" }, spec: { serviceAccountName: "a.b" } }, "is no name"],
+  [{ spec: { serviceAccountName: "a.b" } }, "service account, and a.b is none"],
+  [{ spec: { os: { name: "windows" } } }, "only on Linux"],
+  [{ annotations: { service: "a.b" } }, "is no name"],
   [{ annotations: { prot: "80" } }, "weir.mesh/prot is no annotation of pods"],
   [{ annotations: { port: "70000" } }, "neither a number nor a container's port"],
   [{ annotations: { protocol: "udp" } }, "is none of http1"],

@@ -1,32 +1,53 @@
+import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../core/kubernetes/pod-readiness.ts";
+import { isName } from "../../../../core/model/names.ts";
 import { CAPTURE_PORT } from "../../../../core/routing/upstream-places.ts";
+import type { ServiceObject } from "../../services/core/objects.ts";
 import {
-  AGENT_CONTAINER,
-  AGENT_LABEL,
   annotationOf,
   CAPTURE_CONTAINER,
   type Container,
   type Edit,
   type Pod,
+  type Resources,
+  serviceOf,
 } from "./pod.ts";
-import { type ControlPlaneOfPods, podAccess, RESTRICTED } from "./pod-access.ts";
+import {
+  type ControlPlaneOfPods,
+  EVICTABLE,
+  podAccess,
+  RESTRICTED,
+  STATE_VOLUME,
+} from "./pod-access.ts";
+import { metadataEdits, namedEdits } from "./pod-edits.ts";
 import { podInstance, refusal } from "./pod-instance.ts";
+import { podProbes } from "./pod-probes.ts";
+import { agentResources } from "./pod-resources.ts";
 import { podUpstreams } from "./pod-upstreams.ts";
 import { podVariables } from "./pod-variables.ts";
+import { annotationsFromService } from "./selecting-service.ts";
 
 export interface Injection extends ControlPlaneOfPods {
   readonly image: string;
   /** Of the workload, for a pod that does not name its own. */
   readonly namespace?: string | undefined;
+  /** Those of the pod's namespace. Without the annotation `weir.mesh/service`, it registers as the one that selects it. */
+  readonly services?: readonly ServiceObject[];
+  /** Of agents whose pods name none. */
+  readonly agentResources?: Resources | undefined;
+  /** `none` adds no local volume, for which `kubectl drain` needs a flag. */
+  readonly agentVolume?: "disk" | "none" | undefined;
   /** @throws Error for a text that is no YAML */
   readonly readYaml: (text: string) => unknown;
+  /** @param settings of an agent, as JSON @returns what would keep it from starting */
+  readonly whyUnusable: (settings: string) => string | undefined;
 }
 
 export interface Injected {
   /** To be applied in this order. */
   readonly edits: readonly Edit[];
   readonly warnings: readonly string[];
-  /** Of the agent, as JSON. */
-  readonly settings: string;
+  /** That the agent registers. */
+  readonly service: string | undefined;
 }
 
 const PROBE_PORT = 15_003;
@@ -53,8 +74,8 @@ const FIELDS = {
   WEIR_LOCALITY_ZONE: "metadata.labels['topology.kubernetes.io/zone']",
 };
 
-/** No limit of CPU, because throttling a proxy delays every request. */
-const RESOURCES = { requests: { cpu: "50m", memory: "96Mi" }, limits: { memory: "512Mi" } };
+const ONLY_PORT =
+  "the agent cannot repeat a probe or a readiness gate of this pod, and without identities cannot learn the kubelet's verdict, so it only checks that the port is open; set `probe` in the annotation weir.mesh/instance";
 
 /**
  * Adds the agent to a pod as a native sidecar, or brings the one that it has up to date.
@@ -63,11 +84,15 @@ const RESOURCES = { requests: { cpu: "50m", memory: "96Mi" }, limits: { memory: 
  * each program's hook holds back its SIGTERM until the drain is over.
  * @throws MeshError INVALID_ARGUMENT
  */
-export function inject(pod: Pod, injection: Injection): Injected {
-  check(pod, injection);
+export function inject(given: Pod, injection: Injection): Injected {
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
-  const { volumes, ...access } = podAccess(injection);
+  const derived = annotationsFromService(given, injection.services ?? [], warn);
+  const annotations = { ...given.metadata?.annotations, ...derived };
+  const pod = { ...given, metadata: { ...given.metadata, annotations } };
+  check(pod, injection);
+  const { volumes, ...access } = podAccess(injection, injection.agentVolume !== "none");
+  const stored = volumeEdits(pod, volumes);
   const upstreams = podUpstreams(pod, pod.metadata?.namespace ?? injection.namespace, portsOf(pod));
   const agent = agentContainer(pod, injection, { ...access, upstream: upstreams.texts }, warn);
   for (const one of upstreams.proxyOnly)
@@ -82,13 +107,14 @@ export function inject(pod: Pod, injection: Injection): Injected {
         ? []
         : namedEdits(["spec", list, i, "env"], one.env, podVariables(one, proxy, upstreams)),
     );
-  const serves = annotationOf(pod, "service") !== undefined;
+  const service = serviceOf(pod);
+  const labels = { [AGENT_LABEL]: "true" };
   const edits = [
-    labelEdit(pod),
+    ...metadataEdits(given, { labels, annotations: { ...derived, ...stored.annotations } }),
     ...upstreams.edits,
     ...forPrograms("containers"),
     ...forPrograms("initContainers"),
-    ...(serves ? containers.flatMap((one, i) => hookEdits(one, i, warn)) : []),
+    ...(service ? containers.flatMap((one, i) => hookEdits(one, i, warn)) : []),
     // First, so that other init containers can call services too.
     ...namedEdits(
       ["spec", "initContainers"],
@@ -96,9 +122,11 @@ export function inject(pod: Pod, injection: Injection): Injected {
       [agent, ...(isCaptured(pod) ? [captureContainer(agent)] : [])],
       true,
     ),
-    ...namedEdits(["spec", "volumes"], pod.spec.volumes, volumes),
+    ...stored.edits,
   ];
-  return { edits, warnings, settings: agent.args.at(-1) ?? "" };
+  const problem = injection.whyUnusable(agent.args.at(-1) ?? "");
+  if (problem !== undefined) throw refusal(`its agent's settings cannot be used: ${problem}`);
+  return { edits, warnings, service };
 }
 
 function isCaptured(pod: Pod): boolean {
@@ -113,7 +141,7 @@ function portsOf(pod: Pod): number[] {
 }
 
 /** It ends before the agent starts, which needs no privileges then. */
-function captureContainer({ image, args, env }: ReturnType<typeof agentContainer>) {
+function captureContainer({ image, args, env, resources }: ReturnType<typeof agentContainer>) {
   const capabilities = { drop: ["ALL"], add: ["NET_ADMIN"] };
   const securityContext = { ...RESTRICTED, capabilities, runAsNonRoot: false, runAsUser: 0 };
   return {
@@ -121,7 +149,7 @@ function captureContainer({ image, args, env }: ReturnType<typeof agentContainer
     image,
     args: ["capture", ...args.slice(1)],
     env,
-    resources: RESOURCES,
+    resources,
     securityContext,
   };
 }
@@ -130,6 +158,7 @@ function check(pod: Pod, { pin }: Injection): void {
   const { hostNetwork, serviceAccountName: account = "default" } = pod.spec;
   if (hostNetwork === true)
     throw refusal("with hostNetwork, every program on the node could call through its agent");
+  if (pod.spec.os?.name === "windows") throw refusal("the agent's image runs only on Linux");
   const taken = portsOf(pod).find(
     (port) => AGENT_PORTS.includes(port) || (port === CAPTURE_PORT && isCaptured(pod)),
   );
@@ -142,13 +171,13 @@ function check(pod: Pod, { pin }: Injection): void {
   for (const name of ["proxy", "capture"])
     if (!["true", "false"].includes(annotationOf(pod, name) ?? "true"))
       throw refusal(`weir.mesh/${name} must be "true" or "false"`);
-  const service = annotationOf(pod, "service");
+  const service = serviceOf(pod);
   const idle = FOR_A_SERVICE.find((name) => annotationOf(pod, name) !== undefined);
   if (service === undefined && idle !== undefined)
     throw refusal(`weir.mesh/${idle} has no effect without the annotation weir.mesh/service`);
-  if (pin !== undefined && service !== undefined && service !== account)
+  if (pin !== undefined && !isName(account))
     throw refusal(
-      `its identity is that of the service account ${account}, which may not register ${service}; set serviceAccountName: ${service}`,
+      `its identity has the name of its service account, and ${account} is none: use at most 63 of a-z, 0-9 and -`,
     );
 }
 
@@ -163,9 +192,12 @@ function agentContainer(
   warn: (text: string) => void,
 ) {
   const mapOf = (name: string) => annotatedMap(pod, name, injection);
-  const service = annotationOf(pod, "service");
+  const service = serviceOf(pod);
   const instances =
     service === undefined ? [] : [{ ...podInstance(pod, service, warn), ...mapOf("instance") }];
+  const [followed] = instances.filter((one) => !("probe" in one));
+  const probes = followed && podProbes(pod, followed.ports[0]?.port ?? 0);
+  if (probes?.needsKubelet && injection.pin === undefined) warn(ONLY_PORT);
   const graceSeconds = pod.spec.terminationGracePeriodSeconds ?? 30;
   const settings = {
     id: "$(POD_NAME).$(WEIR_NAMESPACE)",
@@ -174,16 +206,9 @@ function agentContainer(
     ...(isCaptured(pod) && { capture: true, captureAllow: ["$(HOST_IP)"] }),
     ...mapOf("settings"),
     ...(upstream.length > 0 && { upstream }),
-    sidecar: { host: "$(POD_IP)", port: PROBE_PORT, leaveFile: LEAVE_FILE },
+    sidecar: { host: "$(POD_IP)", port: PROBE_PORT, leaveFile: LEAVE_FILE, ...probes },
     instances,
   };
-  const fields = Object.entries({
-    ...FIELDS,
-    ...(isCaptured(pod) && { HOST_IP: "status.hostIP" }),
-  }).map(([name, fieldPath]) => ({
-    name,
-    valueFrom: { fieldRef: { fieldPath } },
-  }));
   const probe = (path: string) => ({ httpGet: { path, port: PROBE_PORT }, timeoutSeconds: 3 });
   const leave = ["node", "-e", "fs.writeFileSync(process.argv[1], '')", LEAVE_FILE];
   return {
@@ -191,16 +216,24 @@ function agentContainer(
     image: injection.image,
     restartPolicy: "Always",
     args: ["agent", "--config-text", JSON.stringify(settings)],
-    env: [...fields, ...env],
+    env: [...fieldsOf(pod), ...env],
     startupProbe: { ...probe("/started"), periodSeconds: 1, failureThreshold: 300 },
     ...(service !== undefined && {
       readinessProbe: { ...probe("/serving"), periodSeconds: 2, failureThreshold: 5 },
       lifecycle: { preStop: { exec: { command: leave } } },
     }),
-    resources: mapOf("resources") ?? RESOURCES,
-    securityContext: RESTRICTED,
+    resources: mapOf("resources") ?? injection.agentResources ?? agentResources(pod),
+    securityContext: { ...RESTRICTED, readOnlyRootFilesystem: injection.agentVolume !== "none" },
     volumeMounts,
   };
+}
+
+function fieldsOf(pod: Pod): object[] {
+  const fields = { ...FIELDS, ...(isCaptured(pod) && { HOST_IP: "status.hostIP" }) };
+  return Object.entries(fields).map(([name, fieldPath]) => ({
+    name,
+    valueFrom: { fieldRef: { fieldPath } },
+  }));
 }
 
 function annotatedMap(pod: Pod, name: string, { readYaml }: Injection): object | undefined {
@@ -231,11 +264,19 @@ function annotatedMap(pod: Pod, name: string, { readYaml }: Injection): object |
   return value;
 }
 
-function labelEdit({ metadata }: Pod): Edit {
-  const labels = { [AGENT_LABEL]: "true" };
-  if (!metadata) return { op: "add", path: ["metadata"], value: { labels } };
-  if (!metadata.labels) return { op: "add", path: ["metadata", "labels"], value: labels };
-  return { op: "add", path: ["metadata", "labels", AGENT_LABEL], value: "true" };
+/** With a volume, the agent must not keep the autoscaler from removing the node. Without, that of an earlier injection goes. */
+function volumeEdits(pod: Pod, volumes: readonly { readonly name: string }[]) {
+  const path = ["spec", "volumes"];
+  const isState = ({ name }: { readonly name: string }): boolean => name === STATE_VOLUME;
+  const present = pod.spec.volumes;
+  if (volumes.some(isState)) {
+    const given = pod.metadata?.annotations?.[EVICTABLE]?.split(",") ?? [];
+    const annotations = { [EVICTABLE]: [...new Set([...given, STATE_VOLUME])].join() };
+    return { annotations, edits: namedEdits(path, present, volumes) };
+  }
+  const value = present?.filter((one) => !isState(one));
+  const removal: Edit[] = present?.some(isState) ? [{ op: "add", path, value }] : [];
+  return { annotations: {}, edits: [...removal, ...namedEdits(path, value, volumes)] };
 }
 
 function hookEdits(
@@ -252,20 +293,4 @@ function hookEdits(
       `${name} keeps its own preStop hook, so its SIGTERM does not wait for the drain; let the hook get http://POD_IP:${PROBE_PORT}/drained, or sleep`,
     );
   return [];
-}
-
-/** Replaces the entries of the same name in a list, and adds the others. @param isFirst each goes before all; default: after all */
-function namedEdits(
-  path: Edit["path"],
-  list: readonly { readonly name: string }[] | null | undefined,
-  entries: readonly { readonly name: string }[],
-  isFirst = false,
-): Edit[] {
-  if (!list) return [{ op: "add", path, value: isFirst ? entries.toReversed() : entries }];
-  let end = list.length;
-  return entries.map((value) => {
-    const i = list.findIndex(({ name }) => name === value.name);
-    if (i >= 0) return { op: "replace", path: [...path, i], value };
-    return { op: "add", path: [...path, isFirst ? 0 : end++], value };
-  });
 }

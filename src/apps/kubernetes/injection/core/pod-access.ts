@@ -23,14 +23,22 @@ const TOKEN = { name: "weir-token", mountPath: "/var/run/secrets/weir", readOnly
 /** The kubelet replaces a token after 80 % of this. */
 const TOKEN_SECONDS = 3_600;
 
-/** What a container of Weir's image needs to join by its pod's service account. None of it is a secret. */
-export function podAccess({ controlPlane, pin }: ControlPlaneOfPods) {
+/** Names the local volumes of a pod that do not keep the cluster autoscaler from removing its node. */
+export const EVICTABLE = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
+
+export const STATE_VOLUME = STATE.name;
+
+/**
+ * What a container of Weir's image needs to join by its pod's service account. None of it is a secret.
+ * @param hasVolume without one, its state is in the container's own file system
+ */
+export function podAccess({ controlPlane, pin }: ControlPlaneOfPods, hasVolume = true) {
   const env = [
     { name: "WEIR_CONTROL_PLANE", value: controlPlane.join(",") },
     { name: "WEIR_STATE_DIR", value: STATE.mountPath },
   ];
-  const state = { name: STATE.name, emptyDir: {} };
-  if (pin === undefined) return { env, volumeMounts: [STATE], volumes: [state] };
+  const [mounts, state] = hasVolume ? [[STATE], [{ name: STATE.name, emptyDir: {} }]] : [[], []];
+  if (pin === undefined) return { env, volumeMounts: mounts, volumes: state };
   const token = { audience: ACCOUNT_AUDIENCE, expirationSeconds: TOKEN_SECONDS, path: "token" };
   return {
     env: [
@@ -38,9 +46,9 @@ export function podAccess({ controlPlane, pin }: ControlPlaneOfPods) {
       { name: "WEIR_JOIN_TOKEN_FILE", value: `${TOKEN.mountPath}/${token.path}` },
       { name: "WEIR_JOIN_PIN", value: pin },
     ],
-    volumeMounts: [STATE, TOKEN],
+    volumeMounts: [...mounts, TOKEN],
     volumes: [
-      state,
+      ...state,
       { name: TOKEN.name, projected: { sources: [{ serviceAccountToken: token }] } },
     ],
   };

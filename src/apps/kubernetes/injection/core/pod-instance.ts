@@ -1,14 +1,15 @@
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { isName } from "../../../../core/model/names.ts";
 import { echo } from "../../../../core/model/text.ts";
-import { annotationOf, type Container, type ContainerPort, type Pod } from "./pod.ts";
+import { annotationOf, type ContainerPort, type Pod } from "./pod.ts";
 
 const PROTOCOLS = ["http1", "http2", "grpc", "tcp"];
 
 /** Leaves room within an instance's limits for the pod's name, and for what Weir and the team add. */
 const MAX_LABELS = 24;
 
-type Declared = ContainerPort & { readonly of: Container | undefined };
+/** Rollouts go by these, so they are never among those that do not fit. */
+const VERSION_LABEL = /(^|\/)(version|pod-template-hash|controller-revision-hash)$/;
 
 /**
  * The entry of the agent's `instances` for a pod that names a service. The kubelet fills in the variables.
@@ -20,11 +21,9 @@ export function podInstance(pod: Pod, service: string, warn: (text: string) => v
     throw refusal(
       `weir.mesh/service: ${echo(service)} is no name; use at most 63 of a-z, 0-9 and -`,
     );
-  const declared = pod.spec.containers.flatMap((of) =>
-    (of.ports ?? [])
-      .filter(({ protocol = "TCP" }) => protocol === "TCP")
-      .map((port) => ({ ...port, of })),
-  );
+  const declared = pod.spec.containers
+    .flatMap(({ ports }) => ports ?? [])
+    .filter(({ protocol = "TCP" }) => protocol === "TCP");
   const chosen = chosenPorts(annotationOf(pod, "port"), declared);
   const ports = chosen.map(({ name, containerPort: port }, i) => ({
     name: name ?? (i === 0 ? "http" : `port-${port}`),
@@ -34,17 +33,19 @@ export function podInstance(pod: Pod, service: string, warn: (text: string) => v
   const labels = Object.entries(pod.metadata?.labels ?? {}).filter(
     ([key]) => key.length <= 63 && !/^weir[.-]/.test(key),
   );
-  if (labels.length > MAX_LABELS) warn(`only its first ${MAX_LABELS} labels become metadata`);
+  if (labels.length > MAX_LABELS) warn(`only ${MAX_LABELS} of its labels become metadata`);
+  labels.sort(([a], [b]) => Number(VERSION_LABEL.test(b)) - Number(VERSION_LABEL.test(a)));
   const copied = Object.fromEntries(labels.slice(0, MAX_LABELS));
-  const probe = probeOf(chosen[0]?.of ?? pod.spec.containers[0], warn);
   return {
     ...{ service, id: "$(POD_NAME)", address: "$(POD_IP)", inbound: "auto", ports },
     metadata: { ...copied, "kubernetes.pod": "$(POD_NAME)" },
-    probe: { ...probe, interval: "1s", rise: 1 },
   };
 }
 
-function chosenPorts(wanted: string | undefined, declared: readonly Declared[]): Declared[] {
+function chosenPorts(
+  wanted: string | undefined,
+  declared: readonly ContainerPort[],
+): ContainerPort[] {
   if (wanted === undefined) {
     if (declared.length === 1) return [...declared];
     throw refusal(
@@ -55,8 +56,7 @@ function chosenPorts(wanted: string | undefined, declared: readonly Declared[]):
     const text = part.trim();
     const found = declared.find((one) => one.name === text || `${one.containerPort}` === text);
     if (found !== undefined) return found;
-    if (/^[1-9]\d*$/.test(text) && Number(text) <= 65_535)
-      return { containerPort: Number(text), of: undefined };
+    if (/^[1-9]\d*$/.test(text) && Number(text) <= 65_535) return { containerPort: Number(text) };
     throw refusal(`weir.mesh/port: ${echo(text)} is neither a number nor a container's port`);
   });
 }
@@ -67,29 +67,6 @@ function protocolOf(given: string | undefined, portName = ""): string {
   if (given === undefined) return PROTOCOLS.includes(named) ? named : "http1";
   if (PROTOCOLS.includes(given)) return given;
   throw refusal(`weir.mesh/protocol: ${echo(given)} is none of ${PROTOCOLS.join(", ")}`);
-}
-
-/** The container's readiness probe, so that the mesh and Kubernetes agree on whether it serves. */
-function probeOf(container: Container | undefined, warn: (text: string) => void): object {
-  if (!container?.readinessProbe) return {};
-  const { httpGet, grpc, tcpSocket } = container.readinessProbe;
-  const at = (port: number | string) => ({
-    port: container.ports?.find(({ name }) => name === port)?.containerPort ?? Number(port),
-  });
-  if (grpc !== undefined) return { grpc: grpc.service ?? "", ...at(grpc.port) };
-  if (tcpSocket !== undefined) return at(tcpSocket.port);
-  const { path = "/", scheme = "HTTP", httpHeaders = [] } = httpGet ?? {};
-  const host = httpHeaders.find(({ name }) => name.toLowerCase() === "host");
-  if (httpGet !== undefined && scheme === "HTTP" && httpHeaders.every((one) => one === host))
-    return {
-      http: path.replace(/^\/?/, "/"),
-      ...at(httpGet.port),
-      ...(host && { host: host.value }),
-    };
-  warn(
-    `the agent cannot repeat the readiness probe of ${container.name}, and only checks that the port is open; set \`probe\` in the annotation weir.mesh/instance`,
-  );
-  return {};
 }
 
 /** Why a pod cannot get an agent. */

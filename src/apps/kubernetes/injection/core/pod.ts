@@ -1,6 +1,10 @@
+import { AGENT_CONTAINER } from "../../../../core/kubernetes/pod-readiness.ts";
+
 /** The parts of a pod, or of a pod's template, that injection reads. */
 export interface Pod {
   readonly metadata?: {
+    readonly name?: string;
+    readonly generateName?: string;
     readonly namespace?: string;
     readonly labels?: Readonly<Record<string, string>> | null;
     readonly annotations?: Readonly<Record<string, string>> | null;
@@ -8,6 +12,10 @@ export interface Pod {
   readonly spec: {
     readonly serviceAccountName?: string;
     readonly hostNetwork?: boolean;
+    readonly os?: { readonly name?: string } | null;
+    readonly restartPolicy?: string;
+    readonly resources?: Resources | null;
+    readonly readinessGates?: readonly unknown[] | null;
     readonly hostAliases?:
       | readonly { readonly ip: string; readonly hostnames?: readonly string[] }[]
       | null;
@@ -31,16 +39,34 @@ export interface Container {
   readonly lifecycle?: {
     readonly preStop?: { readonly httpGet?: { readonly port?: unknown } } | null;
   } | null;
-  readonly readinessProbe?: {
-    readonly httpGet?: {
-      readonly path?: string;
-      readonly port: number | string;
-      readonly scheme?: string;
-      readonly httpHeaders?: readonly { readonly name: string; readonly value: string }[];
-    };
-    readonly grpc?: { readonly port: number; readonly service?: string };
-    readonly tcpSocket?: { readonly port: number | string };
-  } | null;
+  readonly readinessProbe?: Probe | null;
+  readonly startupProbe?: Probe | null;
+  readonly restartPolicy?: string;
+  readonly resources?: Resources | null;
+}
+
+export interface Probe {
+  readonly httpGet?: {
+    readonly path?: string;
+    readonly host?: string;
+    readonly port: number | string;
+    readonly scheme?: string;
+    readonly httpHeaders?: readonly { readonly name: string; readonly value: string }[] | null;
+  };
+  readonly grpc?: { readonly port: number; readonly service?: string | null };
+  readonly tcpSocket?: { readonly port: number | string; readonly host?: string };
+  readonly initialDelaySeconds?: number;
+  readonly periodSeconds?: number;
+  readonly timeoutSeconds?: number;
+  readonly successThreshold?: number;
+  readonly failureThreshold?: number;
+}
+
+type Quantities = Readonly<Record<string, string | number>>;
+
+export interface Resources {
+  readonly requests?: Quantities | null | undefined;
+  readonly limits?: Quantities | null | undefined;
 }
 
 export interface ContainerPort {
@@ -56,15 +82,28 @@ export interface Edit {
   readonly value: unknown;
 }
 
-/** On a pod: `"true"` asks for an agent, or says that it has one; `"false"` keeps `weir inject` away. */
-export const AGENT_LABEL = "weir.mesh/agent";
-
-export const AGENT_CONTAINER = "weir-agent";
-
 export const CAPTURE_CONTAINER = "weir-capture";
 
 /** The value of an annotation `weir.mesh/NAME`. */
 export function annotationOf({ metadata }: Pod, name: string): string | undefined {
   const value = metadata?.annotations?.[`weir.mesh/${name}`];
   return value === undefined ? undefined : String(value);
+}
+
+/** The service that its agent registers. An empty annotation says that there is none. */
+export function serviceOf(pod: Pod): string | undefined {
+  return annotationOf(pod, "service") || undefined;
+}
+
+/** The containers that run as long as the pod, apart from the agent. */
+export function programsOf({ spec }: Pod): Container[] {
+  const sidecars = (spec.initContainers ?? []).filter(
+    ({ name, restartPolicy }) => restartPolicy === "Always" && name !== AGENT_CONTAINER,
+  );
+  return [...sidecars, ...spec.containers];
+}
+
+/** @returns `undefined` for a name that the container does not declare */
+export function portNumber({ ports }: Container, port: number | string): number | undefined {
+  return ports?.find(({ name }) => name === port)?.containerPort ?? (Number(port) || undefined);
 }

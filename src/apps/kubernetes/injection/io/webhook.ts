@@ -4,8 +4,7 @@ import { adminServer } from "../../../../io/http/admin-server.ts";
 import { type Listener, listen } from "../../../../io/listener/listen.ts";
 import type { ServerCertificates } from "../../../../ports/certificates.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
-import { admit } from "../core/admission.ts";
-import type { Injection } from "../core/inject.ts";
+import type { Admission } from "../core/admission.ts";
 import type { Pod } from "../core/pod.ts";
 
 /** The API server's own limit for a request. */
@@ -22,9 +21,12 @@ const PORT = {
 const reviewSchema = z.object({
   request: z.object({
     uid: z.string(),
+    namespace: z.string().default("default"),
     object: z.looseObject({ spec: z.looseObject({ containers: z.array(z.looseObject({})) }) }),
   }),
 });
+
+type Admit = (pod: Pod, namespace: string) => Promise<Admission>;
 
 /**
  * Serves the mutating webhook for pods. It needs no credentials of its callers, since its responses hold no secret.
@@ -33,9 +35,9 @@ const reviewSchema = z.object({
 export async function startWebhook(
   address: string,
   certificates: ServerCertificates,
-  injection: () => Injection,
+  admit: Admit,
 ): Promise<Listener> {
-  const server = adminServer((request) => respond(request, injection));
+  const server = adminServer((request) => respond(request, admit));
   const listener = await listen(address, { ...PORT, certificates }, server.accept).catch(
     (error: unknown) => {
       server.close();
@@ -45,7 +47,7 @@ export async function startWebhook(
   return { ...listener, stop: (graceMs) => listener.stop(graceMs).then(server.close) };
 }
 
-async function respond(request: IncomingMessage, injection: () => Injection): Promise<HttpAnswer> {
+async function respond(request: IncomingMessage, admit: Admit): Promise<HttpAnswer> {
   const parts: Buffer[] = [];
   let bytes = 0;
   for await (const part of request as AsyncIterable<Buffer>) {
@@ -55,8 +57,8 @@ async function respond(request: IncomingMessage, injection: () => Injection): Pr
   if (bytes > MAX_REVIEW_BYTES) return { status: 413, body: "the review is larger than 3 MiB\n" };
   const review = reviewSchema.safeParse(jsonOf(Buffer.concat(parts)));
   if (!review.success) return { status: 400, body: "send an AdmissionReview of a pod\n" };
-  const { uid, object } = review.data.request;
-  const { patch, ...verdict } = admit(object as unknown as Pod, injection());
+  const { uid, namespace, object } = review.data.request;
+  const { patch, ...verdict } = await admit(object as unknown as Pod, namespace);
   const encoded = patch && {
     patchType: "JSONPatch",
     patch: Buffer.from(JSON.stringify(patch)).toString("base64"),

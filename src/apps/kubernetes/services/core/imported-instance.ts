@@ -58,7 +58,7 @@ export function importedPorts(
   for (const { name = "", appProtocol } of [...ofService, ...ofSlices]) {
     const found = ofSlices.find((one) => isTcp(one) && (one.name ?? "") === name);
     if (found?.port === undefined || ports.has(name)) continue;
-    const protocol = protocolOf(appProtocol ?? found.appProtocol, name);
+    const protocol = declaredProtocol(appProtocol ?? found.appProtocol, name) ?? "http1";
     ports.set(name, { name: name || protocol.replace(/\d$/, ""), port: found.port, protocol });
   }
   return [...ports.values()].slice(0, MAX_PORTS);
@@ -111,7 +111,7 @@ export function contentOf(one: Instance | Endpoint): string {
 }
 
 /** What an unknown `appProtocol` speaks is passed on as bytes. Without one, a name such as `grpc` or `tcp-db` tells. */
-function protocolOf(appProtocol: string | undefined, name: string): Protocol {
+export function declaredProtocol(appProtocol: string | undefined, name = ""): Protocol | undefined {
   if (appProtocol !== undefined) return PROTOCOLS.get(appProtocol.toLowerCase()) ?? "tcp";
-  return PROTOCOLS.get(name.split("-")[0] ?? "") ?? "http1";
+  return PROTOCOLS.get(name.split("-")[0] ?? "");
 }

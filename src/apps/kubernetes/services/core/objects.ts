@@ -1,8 +1,8 @@
 import type { KubernetesKind, KubernetesObject } from "../../../../core/kubernetes/object.ts";
+import { AGENT_LABEL, SERVICE_ANNOTATION } from "../../../../core/kubernetes/pod-readiness.ts";
 
 /** The kinds that services are copied from and to. */
 export const SERVICE: KubernetesKind = { apiVersion: "v1", kind: "Service", plural: "services" };
-export const POD: KubernetesKind = { apiVersion: "v1", kind: "Pod", plural: "pods" };
 export const SLICE: KubernetesKind = {
   apiVersion: "discovery.k8s.io/v1",
   kind: "EndpointSlice",
@@ -31,6 +31,7 @@ export const CONDITION_KEY = "kubernetes.condition";
 export interface KubernetesPort {
   readonly name?: string;
   readonly port?: number;
+  readonly targetPort?: number | string;
   readonly protocol?: string;
   readonly appProtocol?: string;
 }
@@ -39,6 +40,8 @@ export interface ServiceObject extends KubernetesObject {
   readonly spec?: { readonly type?: string; readonly ports?: readonly KubernetesPort[] } & {
     readonly ipFamilies?: readonly string[];
     readonly ipFamilyPolicy?: string;
+    readonly clusterIP?: string;
+    readonly selector?: Readonly<Record<string, string>> | null;
   };
 }
 
@@ -119,10 +122,10 @@ export function knownService({ metadata, spec = {} }: ServiceObject): KnownServi
 /** Reduces a pod to what is needed. */
 export function knownPod({ metadata }: KubernetesObject): KnownPod {
   const { labels = {}, annotations = {} } = metadata;
-  const hasAgent = labels["weir.mesh/agent"] === "true";
+  const hasAgent = labels[AGENT_LABEL] === "true";
   return {
     labels: JSON.stringify(labels),
-    agentService: hasAgent ? annotations["weir.mesh/service"] : undefined,
+    agentService: (hasAgent && annotations[SERVICE_ANNOTATION]) || undefined,
   };
 }
 

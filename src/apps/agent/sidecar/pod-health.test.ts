@@ -1,0 +1,119 @@
+import { setImmediate as settled } from "node:timers/promises";
+import { expect, it } from "vitest";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { FakeLog } from "../../../../test/support/fake-streams.ts";
+import type { ProbeResult, ProbeTarget } from "../../../ports/prober.ts";
+import { agentSchema } from "../config-schema.ts";
+import { PodHealth } from "./pod-health.ts";
+import type { SidecarSettings } from "./pod-probes.ts";
+
+const READY = { container: "app", port: 80, http: "/ready", interval: "10s", rise: 1, fall: 3 };
+const PORT = { port: 80, interval: "1s", rise: 1 };
+const FOLLOWED = { kind: "tcp", host: "127.0.0.1", port: 80, followsPod: true } as const;
+
+function aPod(probes: object[], needsKubelet = false) {
+  const clock = new FakeClock();
+  const given = { host: "10.0.0.2", port: 15_003, leaveFile: "/leave", probes, needsKubelet };
+  const settings = agentSchema.parse({ sidecar: given }).sidecar as SidecarSettings;
+  const program = { isOpen: true, pages: { "/ready": 200 } as Record<string, number | string> };
+  const asked: string[] = [];
+  const probe = async (target: ProbeTarget): Promise<ProbeResult> => {
+    if (!program.isOpen) return { ok: false, detail: "refused", isRefused: true };
+    if (target.kind !== "http") return { ok: true, detail: "" };
+    asked.push(`${target.host}${target.path}`);
+    const page = program.pages[target.path] ?? 404;
+    if (typeof page === "string") return { ok: true, detail: "", status: 302, location: page };
+    return { ok: page < 400, detail: String(page), status: page };
+  };
+  const world = { clock, random: () => 0.5, prober: { probe }, log: new FakeLog() };
+  const health = new PodHealth(settings, world);
+  const hear = (state: string, current = true) => health.hear({ state, detail: state, current });
+  const isHealthyAfter = async (seconds: number): Promise<boolean> => {
+    for (let i = 0; i <= seconds; i++) {
+      await settled();
+      if (i < seconds) clock.advance(1_000);
+    }
+    return (await health.probe(FOLLOWED, 1_000, new AbortController().signal)).ok;
+  };
+  return { health, program, asked, hear, isHealthyAfter };
+}
+
+it("follows the kubelet's verdict, and does not probe beside it", async () => {
+  const { hear, asked, isHealthyAfter } = aPod([READY]);
+  const seen = [await isHealthyAfter(30)];
+  for (const state of ["ready", "not-ready", "ready"]) {
+    hear(state);
+    seen.push(await isHealthyAfter(0));
+  }
+  expect([seen, asked]).toEqual([[false, true, false, true], []]);
+});
+
+it("goes on from the last verdict with the pod's period and threshold, at the pod's address", async () => {
+  const { hear, asked, program, isHealthyAfter } = aPod([READY]);
+  hear("ready");
+  program.pages["/ready"] = 500;
+  hear("ready", false);
+  expect([await isHealthyAfter(19), await isHealthyAfter(1)]).toEqual([true, false]);
+  expect(asked).toEqual(Array(3).fill("10.0.0.2/ready"));
+});
+
+it.each([
+  [["unknown"], false],
+  [["not-ready"], false],
+  [["ready", "unknown"], true],
+  [["unavailable"], true],
+])(
+  "with a command as its probe, and no present verdict after %j, is healthy: %s",
+  async (states, is) => {
+    const { hear, isHealthyAfter } = aPod([PORT], true);
+    for (const state of states) hear(state, false);
+    expect(await isHealthyAfter(5)).toBe(is);
+  },
+);
+
+it("waits for a startup probe once, for a delay, and for as many successes as the kubelet", async () => {
+  const startup = { ...READY, http: "/up", isStartup: true, interval: "1s" };
+  const { hear, program, isHealthyAfter } = aPod([startup, { ...READY, delay: "40s", rise: 2 }]);
+  hear("unavailable", false);
+  expect(await isHealthyAfter(5)).toBe(false);
+  program.pages["/up"] = 200;
+  expect(await isHealthyAfter(5)).toBe(false);
+  program.pages["/up"] = 500;
+  expect([await isHealthyAfter(39), await isHealthyAfter(11)]).toEqual([false, true]);
+});
+
+it.each([
+  ["/broken", false],
+  ["/ready", false],
+  ["https://login.example.com/", true],
+])("with a redirect to %s is healthy: %s", async (location, is) => {
+  const { hear, program, isHealthyAfter } = aPod([READY]);
+  program.pages["/ready"] = location;
+  hear("unavailable", false);
+  expect(await isHealthyAfter(1)).toBe(is);
+});
+
+it("needs an open port after each restart of a program without a probe", async () => {
+  const { hear, health, program, isHealthyAfter } = aPod([PORT]);
+  hear("ready");
+  expect(await isHealthyAfter(0)).toBe(true);
+  hear("not-ready");
+  await isHealthyAfter(0);
+  program.isOpen = false;
+  hear("ready");
+  expect([await isHealthyAfter(0), await isHealthyAfter(20), health.isHeldBack]).toEqual([
+    false,
+    false,
+    false,
+  ]);
+});
+
+it("lets a pod become ready that waits for a gate, or passes its probe with a closed port", async () => {
+  const { hear, health, program, isHealthyAfter } = aPod([READY]);
+  hear("gated");
+  expect([await isHealthyAfter(0), health.isHeldBack]).toEqual([false, true]);
+  program.isOpen = false;
+  hear("ready");
+  expect([await isHealthyAfter(0), health.isHeldBack]).toEqual([false, false]);
+  expect([await isHealthyAfter(10), health.isHeldBack]).toEqual([false, true]);
+});

@@ -1,0 +1,90 @@
+import { LOOPBACK } from "../../../client/own-address.ts";
+import type { PodReadiness } from "../../../core/kubernetes/pod-readiness.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { ProbeResult, Prober, ProbeTarget } from "../../../ports/prober.ts";
+import { PodProbes, type ProbeWorld, type SidecarSettings } from "./pod-probes.ts";
+
+/** Longer than the search for a program that listens on another address. */
+const CLOSED_MS = 10_000;
+
+const ONLY_PORT =
+  "the pod's readiness depends on a command or a gate, and the kubelet's verdict cannot be had, so an open port counts as ready";
+
+/**
+ * Makes a pod's instance as healthy as the kubelet finds the pod. A replica tells that verdict; without one, the agent's
+ * copies of the probes go on from the last. It passes all other probes on.
+ */
+export class PodHealth implements Prober {
+  readonly #settings: SidecarSettings;
+  readonly #world: ProbeWorld & { readonly log: Log };
+  #heard: PodReadiness | undefined;
+  #wasReady: boolean | undefined;
+  #own: PodProbes | undefined;
+  /** Where the port has accepted a connection since the pod last became ready. */
+  #openAt: string | undefined;
+  #programHost: string = LOOPBACK;
+  #isFound = false;
+  #closedSinceMs: number | undefined;
+
+  constructor(settings: SidecarSettings, world: ProbeWorld & { readonly log: Log }) {
+    this.#settings = settings;
+    this.#world = world;
+  }
+
+  /** Whether the pod must become ready although its instance is not healthy: a gate may wait for that, and its own probe may need no open port. */
+  get isHeldBack(): boolean {
+    if (this.#heard?.current && this.#heard.state === "gated") return true;
+    const { probes = [], needsKubelet = false } = this.#settings;
+    const hasProbe = needsKubelet || probes.some(({ container }) => container !== undefined);
+    const nowMs = this.#world.clock.nowMs();
+    return hasProbe && nowMs - (this.#closedSinceMs ?? nowMs) >= CLOSED_MS;
+  }
+
+  hear(readiness: PodReadiness): void {
+    const { state, current, detail } = readiness;
+    if (state === "unavailable" && this.#heard?.state !== state && this.#settings.needsKubelet)
+      this.#world.log.warn({ problem: detail }, ONLY_PORT);
+    this.#heard = readiness;
+    const isVerdict = state !== "unknown" && state !== "unavailable";
+    if (current || (isVerdict && this.#wasReady === undefined)) this.#wasReady = state === "ready";
+    if (current) {
+      this.stop();
+      return;
+    }
+    const wasReady = this.#wasReady === true;
+    this.#own ??= new PodProbes(this.#settings, () => this.#programHost, wasReady, this.#world);
+  }
+
+  async probe(target: ProbeTarget, timeoutMs: number, signal: AbortSignal): Promise<ProbeResult> {
+    const { prober, clock } = this.#world;
+    if (target.kind !== "tcp" || !target.followsPod) return prober.probe(target, timeoutMs, signal);
+    const problem = this.#problem;
+    this.#programHost = target.host;
+    if (problem !== undefined) {
+      [this.#openAt, this.#closedSinceMs] = [undefined, undefined];
+      // A refusal starts the search for the program's address.
+      const opened = this.#isFound ? undefined : await prober.probe(target, timeoutMs, signal);
+      this.#isFound ||= opened?.ok === true;
+      return opened?.isRefused ? opened : { ok: false, detail: problem, isStarting: true };
+    }
+    if (this.#openAt === target.host) return { ok: true, detail: "the pod is ready" };
+    const opened = await prober.probe(target, timeoutMs, signal);
+    this.#isFound ||= opened.ok;
+    if (opened.ok) [this.#openAt, this.#closedSinceMs] = [target.host, undefined];
+    else this.#closedSinceMs ??= clock.nowMs();
+    return opened;
+  }
+
+  stop(): void {
+    this.#own?.stop();
+    this.#own = undefined;
+  }
+
+  get #problem(): string | undefined {
+    if (this.#heard === undefined) return "the kubelet's verdict is not known yet";
+    const { state, detail, current } = this.#heard;
+    if (current) return state === "ready" ? undefined : detail;
+    const mayProbe = !this.#settings.needsKubelet || this.#wasReady || state === "unavailable";
+    return mayProbe ? this.#own?.problem : `the kubelet's verdict is not known: ${detail}`;
+  }
+}

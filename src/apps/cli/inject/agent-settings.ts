@@ -1,0 +1,17 @@
+import type { MeshError } from "../../../core/model/mesh-error.ts";
+import { agentConfigFrom } from "../../agent/config.ts";
+
+/** What would keep an agent from starting. @param settings as JSON, with the variables that the kubelet fills in */
+export function whyUnusable(settings: string): string | undefined {
+  const fileText = settings
+    .replaceAll(/\$\((POD|HOST)_IP\)/g, "192.0.2.1")
+    .replaceAll(/\$\(\w+\)/g, "pod");
+  try {
+    agentConfigFrom({ flags: {}, env: {}, fileText });
+    return undefined;
+  } catch (error) {
+    const problems = (error as MeshError).detail.violations ?? [];
+    const why = problems.map(({ field, description }) => `${field}: ${description}`).join("; ");
+    return why || (error as Error).message;
+  }
+}

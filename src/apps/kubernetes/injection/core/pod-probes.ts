@@ -1,0 +1,56 @@
+import { type Container, type Pod, type Probe, portNumber, programsOf } from "./pod.ts";
+
+/** Programs exempt these from authentication and logs. */
+const KUBELET_HEADERS = { "user-agent": "kube-probe/1.30", accept: "*/*" };
+
+/** The limit of the agent's `rise` and `fall`. */
+const MAX_THRESHOLD = 100;
+
+export interface PodProbes {
+  readonly probes: readonly object[];
+  readonly needsKubelet?: true;
+}
+
+/** The agent's copies of all that decides whether the pod is ready, as its settings `sidecar` have them. */
+export function podProbes(pod: Pod, servicePort: number): PodProbes {
+  const copies = programsOf(pod).flatMap((container) => [
+    ...(container.startupProbe ? [copyOf(container, container.startupProbe, true)] : []),
+    ...(container.readinessProbe ? [copyOf(container, container.readinessProbe, false)] : []),
+  ]);
+  const probes = copies.filter((one) => one !== undefined);
+  const isPartial = probes.length < copies.length || (pod.spec.readinessGates?.length ?? 0) > 0;
+  const needsPort = isPartial || probes.every(({ isStartup }) => isStartup);
+  return {
+    probes: [...probes, ...(needsPort ? [{ port: servicePort, interval: "1s", rise: 1 }] : [])],
+    ...(isPartial && { needsKubelet: true }),
+  };
+}
+
+/** @returns `undefined` for a command, and for a probe of another host. Defaults are those of Kubernetes. */
+function copyOf(container: Container, probe: Probe, isStartup: boolean) {
+  const { httpGet, grpc, tcpSocket } = probe;
+  const port = portNumber(container, (httpGet ?? grpc ?? tcpSocket)?.port ?? 0);
+  if (port === undefined || (httpGet ?? tcpSocket)?.host) return undefined;
+  return {
+    ...{ container: container.name, port, ...(isStartup && { isStartup }) },
+    ...(httpGet && requestOf(httpGet)),
+    ...(grpc && { grpc: grpc.service ?? "" }),
+    ...(probe.initialDelaySeconds && { delay: `${probe.initialDelaySeconds}s` }),
+    interval: `${probe.periodSeconds || 10}s`,
+    timeout: `${probe.timeoutSeconds || 1}s`,
+    rise: Math.min(probe.successThreshold || 1, MAX_THRESHOLD),
+    fall: Math.min(probe.failureThreshold || 3, MAX_THRESHOLD),
+  };
+}
+
+function requestOf({ path = "/", scheme, httpHeaders }: NonNullable<Probe["httpGet"]>): object {
+  const given = new Map<string, string>();
+  for (const { name, value } of httpHeaders ?? []) {
+    const key = name.toLowerCase();
+    given.set(key, given.has(key) ? `${given.get(key)}, ${value}` : value);
+  }
+  const { host, ...others } = Object.fromEntries(given);
+  const headers = { ...KUBELET_HEADERS, ...others };
+  const http = path.replace(/^\/?/, "/").replaceAll(/[^\x21-\x7e]+/g, encodeURI);
+  return { http, ...(host && { host }), ...(scheme === "HTTPS" && { tls: true }), headers };
+}

@@ -1,0 +1,58 @@
+import type { KubernetesKind, KubernetesObject } from "./object.ts";
+
+export const POD: KubernetesKind = { apiVersion: "v1", kind: "Pod", plural: "pods" };
+
+/** On a pod: `"true"` asks for an agent, or says that it has one; `"false"` keeps `weir inject` away. */
+export const AGENT_LABEL = "weir.mesh/agent";
+
+/** On a pod: the service that its agent registers; empty for none. */
+export const SERVICE_ANNOTATION = "weir.mesh/service";
+
+export const AGENT_CONTAINER = "weir-agent";
+
+/** What the kubelet finds of a pod; the message `PodReadiness` describes the fields. */
+export interface PodReadiness {
+  readonly state: string;
+  readonly detail: string;
+  readonly current: boolean;
+}
+
+interface ContainerStatus {
+  readonly name: string;
+  readonly ready?: boolean;
+}
+
+/** The parts of a pod that its readiness depends on. */
+export interface RunningPod extends KubernetesObject {
+  readonly spec: {
+    readonly serviceAccountName?: string;
+    readonly containers: readonly { readonly name: string }[];
+    readonly initContainers?: readonly { readonly name: string; readonly restartPolicy?: string }[];
+    readonly readinessGates?: readonly { readonly conditionType: string }[];
+  };
+  readonly status?: {
+    readonly containerStatuses?: readonly ContainerStatus[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
+    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
+  };
+}
+
+/** The kubelet's rule for the condition `Ready`, without the agent's container. */
+export function readinessOfPod({ spec, status = {} }: RunningPod): Omit<PodReadiness, "current"> {
+  const statuses = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
+  const sidecars = (spec.initContainers ?? []).filter(
+    ({ name, restartPolicy }) => restartPolicy === "Always" && name !== AGENT_CONTAINER,
+  );
+  const unready = [...sidecars, ...spec.containers].find(
+    ({ name }) => !statuses.some((one) => one.name === name && one.ready === true),
+  );
+  if (unready !== undefined)
+    return { state: "not-ready", detail: `the kubelet finds ${unready.name} not ready` };
+  const gate = spec.readinessGates?.find(
+    ({ conditionType }) =>
+      !status.conditions?.some((one) => one.type === conditionType && one.status === "True"),
+  );
+  if (gate !== undefined)
+    return { state: "gated", detail: `the readiness gate ${gate.conditionType} is not met` };
+  return { state: "ready", detail: "the kubelet finds the pod ready" };
+}
