@@ -10,6 +10,7 @@ import { Api, type ApiAccess } from "./api.ts";
 import { builtInImages, type Image } from "./images.ts";
 import { containerFiles, type KubeletSettings, type Running } from "./kubelet/files.ts";
 import { API_SERVICE_IP, isInside, NODE_IP, SERVICE_RANGE } from "./network.ts";
+import { RealNode } from "./node/real-node.ts";
 import { kubernetesPrograms } from "./programs.ts";
 
 const KUBELET = fileURLToPath(new URL("kubelet/main.ts", import.meta.url));
@@ -25,6 +26,8 @@ export interface ClusterOptions {
   readonly images?: Readonly<Record<string, Image>>;
   /** Only etcd and the API server: the scenario writes pods' status and EndpointSlices itself. */
   readonly isBare?: boolean;
+  /** In place of the stand-in. It has the images of `node/images.sh`. */
+  readonly hasRealNode?: boolean;
 }
 
 /** Names a container. */
@@ -34,7 +37,7 @@ export interface ContainerName {
   readonly container: string;
 }
 
-/** A real Kubernetes control plane with a stand-in for its nodes. It ends with the stage. */
+/** A real Kubernetes control plane with a real node, or a stand-in for two. It ends with the stage. */
 export class Cluster {
   readonly api: Api;
   readonly access: ApiAccess;
@@ -48,6 +51,7 @@ export class Cluster {
   readonly #ca: TestCa;
   readonly #apiFlags: readonly string[];
   #apiServer: Program | undefined;
+  #node: RealNode | undefined;
 
   private constructor(stage: Stage, programs: string) {
     this.#stage = stage;
@@ -70,6 +74,7 @@ export class Cluster {
       "authorization-mode": "RBAC",
       "bind-address": NODE_IP,
       "etcd-servers": ETCD_URL,
+      "kubelet-preferred-address-types": "InternalIP",
       "secure-port": API_PORT,
       "service-account-issuer": "https://kubernetes.default.svc.cluster.local",
       "service-account-key-file": signer,
@@ -88,7 +93,13 @@ export class Cluster {
     const data = join(cluster.#folder, "etcd");
     cluster.#launch("etcd", flags({ "data-dir": data, "unsafe-no-fsync": true }));
     await cluster.startApiServer();
-    if (options.isBare !== true) await cluster.#startNodes(options.images ?? {});
+    if (options.isBare !== true) {
+      cluster.#startControllers(options.hasRealNode === true);
+      await (options.hasRealNode
+        ? cluster.#startNode()
+        : cluster.#startStandIn(options.images ?? {}));
+      await cluster.#until("/api/v1/namespaces/default/serviceaccounts/default");
+    }
     stage.note("Kubernetes is up");
     return cluster;
   }
@@ -138,7 +149,9 @@ export class Cluster {
 
   /** As `kubectl exec`. @returns stdout. */
   exec(name: ContainerName, command: readonly string[]): Promise<string> {
-    return this.#run([...this.#running(name).within, ...command]);
+    const { namespace, pod, container } = name;
+    if (this.#node === undefined) return this.#run([...this.#running(name).within, ...command]);
+    return this.kubectl(["exec", "-n", namespace, pod, "-c", container, "--", ...command]);
   }
 
   /** As `kubectl logs`, of all runs of that container. */
@@ -148,7 +161,22 @@ export class Cluster {
 
   /** Of the container's first process, to signal or measure it. */
   pid(name: ContainerName): number {
-    return this.#running(name).pid;
+    return this.#node?.pid(name.pod) ?? this.#running(name).pid;
+  }
+
+  /** The real node and the API server end at once, and start again with their disks. */
+  async cutPower(): Promise<void> {
+    await Promise.all([this.#node?.cutPower(), this.stopApiServer()]);
+    await this.startApiServer();
+    this.#node?.boot();
+  }
+
+  async #startNode(): Promise<void> {
+    this.#node = new RealNode(this.#stage, this.#programs, this.kubeconfig);
+    await this.#node.packImages();
+    this.#node.boot();
+    await this.apply(this.#node.volumes());
+    await this.#until("/api/v1/nodes/node");
   }
 
   #running(name: ContainerName): Running {
@@ -156,12 +184,12 @@ export class Cluster {
     return JSON.parse(readFileSync(running, "utf8")) as Running;
   }
 
-  async #startNodes(images: Readonly<Record<string, Image>>): Promise<void> {
+  #startControllers(hasRealNode: boolean): void {
     this.#launch(
       "kube-controller-manager",
       flags({
         // It would evict the pods of nodes that renew no lease.
-        controllers: "*,-node-lifecycle-controller",
+        controllers: hasRealNode ? "*" : "*,-node-lifecycle-controller",
         "flex-volume-plugin-dir": join(this.#folder, "volume-plugins"),
         "kube-api-burst": 500,
         "kube-api-qps": 250,
@@ -172,6 +200,9 @@ export class Cluster {
         "service-account-private-key-file": join(this.#folder, "signer.key"),
       }),
     );
+  }
+
+  async #startStandIn(images: Readonly<Record<string, Image>>): Promise<void> {
     const settings: KubeletSettings = {
       access: this.access,
       folder: this.#stage.directory,
@@ -179,7 +210,6 @@ export class Cluster {
     };
     this.#stage.script("kubelet", KUBELET, [this.#write("kubelet.json", JSON.stringify(settings))]);
     await this.#until("/api/v1/nodes/node-b");
-    await this.#until("/api/v1/namespaces/default/serviceaccounts/default");
   }
 
   #launch(name: string, args: readonly string[]): Program {

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -9,11 +9,35 @@ const VERSION = "1.34";
 const PACKAGES = [
   `kubernetes-server=${VERSION}`,
   `kubernetes-client=${VERSION}`,
+  `kubernetes-node=${VERSION}`,
   "kubernetes-helm",
+  "coredns",
   "etcd",
 ];
 
-const PROGRAMS = ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm"];
+const PROGRAMS = [
+  "etcd",
+  "kube-apiserver",
+  "kube-controller-manager",
+  "kubectl",
+  "helm",
+  "kubelet",
+  "coredns",
+];
+
+/** Where Debian's packages for the real node are unpacked. */
+export const RUNTIME = join(tmpdir(), `weir-container-runtime-${userInfo().uid}`);
+
+/** Gets them, unless an earlier run has. They are not installed, so no daemon starts on this machine. */
+export async function containerRuntime(): Promise<void> {
+  if (existsSync(join(RUNTIME, "complete"))) return;
+  mkdirSync(RUNTIME, { recursive: true });
+  const script = `apt-get download busybox-static containerd containernetworking-plugins runc
+    for one in *.deb; do dpkg-deb --extract "$one" .; done; rm *.deb; touch complete`;
+  await promisify(execFile)("sh", ["-ec", script], { cwd: RUNTIME }).catch((cause: unknown) => {
+    throw new Error("the real node needs Debian 12, after `apt-get update`", { cause });
+  });
+}
 
 /**
  * The folder with Kubernetes' programs: `KUBERNETES_PROGRAMS`, or else conda-forge's, which are kept for the next run.

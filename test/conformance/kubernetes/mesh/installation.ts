@@ -14,7 +14,10 @@ export const STEP_MS = 240_000;
 const IMAGE = "weir:test";
 
 /** Debian's NATS is older than `sync_interval`. */
-const VALUES = `--set=image=${IMAGE},webhook.enabled=true,server.service.type=LoadBalancer,nats.syncInterval=`;
+const VALUES = `--set=image=${IMAGE},webhook.enabled=true,nats.syncInterval=`;
+
+/** They replace every pod of the chart. */
+const NEXT_VALUES = `${VALUES},${["server", "nats", "controller"].map((one) => `${one}.resources.requests.cpu=60m`)}`;
 
 const FIRST_REPLICA = { namespace: "weir", pod: "weir-server-0", container: "server" };
 
@@ -34,7 +37,7 @@ export class Installation {
     await this.#cluster.helm(["lint", "--strict", CHART, VALUES]);
     await this.#cluster.apply([restrictedNamespace("weir")]);
     await this.#helm("install", CHART, VALUES);
-    this.address = `${await this.#get("service/weir", ".status.loadBalancer.ingress[0].ip")}:7400`;
+    this.address = `${await this.#get("service/weir", ".spec.clusterIP")}:7400`;
     const exec = (line: string) =>
       this.#cluster.exec(FIRST_REPLICA, `weir ${line} --identity /var/run/weir`.split(" "));
     await exec("init --state-dir /var/lib/weir --replace");
@@ -45,18 +48,52 @@ export class Installation {
 
   /** Replaces every pod of the chart. */
   async upgrade(): Promise<void> {
-    const requests = ["server", "nats", "controller"].map(
-      (one) => `${one}.resources.requests.cpu=60m`,
-    );
-    await this.#helm("upgrade", CHART, `${VALUES},${requests}`);
+    await this.#helm("upgrade", CHART, NEXT_VALUES);
     this.#stage.note("the chart is upgraded");
   }
 
-  /** @returns what is left of it, apart from volumes */
+  /** `helm template | kubectl apply` twice, then a new replica. @returns whether both renderings were equal */
+  async renderTwice(): Promise<boolean> {
+    const render = () => this.#cluster.helm(["template", "weir", CHART, "-n", "weir", NEXT_VALUES]);
+    const renderings = [await render(), await render()];
+    for (const rendering of renderings) await this.#cluster.apply(rendering);
+    await this.#cluster.kubectl(["delete", "pod", "weir-server-2", "-n", "weir"]);
+    await this.#rolledOut("statefulset/weir-server");
+    this.#stage.note("the chart was rendered and applied twice");
+    return renderings[0] === renderings[1];
+  }
+
+  async scaleNats(replicas: number): Promise<void> {
+    const body = { spec: { replicas } };
+    await this.#cluster.api.call(
+      "PATCH",
+      "/apis/apps/v1/namespaces/weir/statefulsets/weir-nats",
+      body,
+    );
+    await waitUntil(`${replicas} NATS servers`, STEP_MS, async () => {
+      const counts = await this.#get(
+        "statefulset/weir-nats",
+        ".status['replicas','availableReplicas']",
+      );
+      return counts === `${replicas} ${replicas}`;
+    });
+  }
+
+  #rolledOut(what: string): Promise<string> {
+    return this.#cluster.kubectl([
+      "rollout",
+      "status",
+      what,
+      "-n",
+      "weir",
+      `--timeout=${STEP_MS}ms`,
+    ]);
+  }
+
+  /** @returns what is left of it, apart from volumes and Secrets */
   async uninstall(): Promise<string[]> {
     await this.#helm("uninstall");
-    const kinds =
-      "deployments,statefulsets,services,secrets,roles,clusterroles,clusterrolebindings";
+    const kinds = "deployments,statefulsets,services,jobs,roles,clusterroles,clusterrolebindings";
     const list = ["get", `${kinds},mutatingwebhookconfigurations`, "-n", "weir", "-o", "name"];
     return (await this.#cluster.kubectl(list)).split("\n").filter((name) => name.includes("/weir"));
   }

@@ -1,17 +1,17 @@
 /** `npm run e2e -- kubernetes`: one service of pods and a plain machine, called from both sides while the cluster changes and fails. */
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { createSocket } from "node:dgram";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Run, runOf } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/wait-until.ts";
 import { Cluster } from "../cluster.ts";
-import { scriptImage } from "../images.ts";
 import { runInside } from "../inside.ts";
 import { NODE_IP } from "../network.ts";
+import { containerRuntime } from "../programs.ts";
 import { Installation, STEP_MS } from "./installation.ts";
 import { Lists } from "./lists.ts";
+import { PlainApplication } from "./plain-application.ts";
 import type { CallReport } from "./shop.ts";
 import * as shop from "./workloads.ts";
 
@@ -22,8 +22,8 @@ const OUTSIDE = { orders: 18_080, web: 18_081, admin: "127.0.0.1:16000" };
 /** Longer than a lease, so that what is not renewed would expire. */
 const OUTAGE_MS = 20_000;
 
-/** A first and a last call of each pod of the first version, a first one of each of the second, and two jobs. */
-const EDGE_CALLS = 3 * shop.ORDERS_PODS + 2;
+/** A first and a last call of each pod of two versions, a first one of each of the third, and two jobs. */
+const EDGE_CALLS = 5 * shop.ORDERS_PODS + 2;
 
 interface World {
   readonly stage: Stage;
@@ -32,14 +32,16 @@ interface World {
   readonly lists: Lists;
 }
 
-export function kubernetesMesh(say: (line: string) => void): Promise<Run> {
+export async function kubernetesMesh(say: (line: string) => void): Promise<Run> {
+  await containerRuntime();
   return runInside<Run>(import.meta.url, "scenario", {}, say);
 }
 
 /** For `runInside`. @public */
 export function scenario(_options: unknown, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
-    const cluster = await Cluster.start(stage, { images: { shop: scriptImage(SHOP) } });
+    const cluster = await Cluster.start(stage, { hasRealNode: true });
+    const edges = edgeCalls(stage);
     const weir = new Installation(stage, cluster);
     await weir.install();
     const credentials = await weir.credentials();
@@ -49,7 +51,12 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
     await deploy(world);
     const watched = lists.watch();
 
+    const plain = new PlainApplication(cluster);
+    await plain.deploy();
+    await plain.followsProbe();
+    stage.note("an application with nothing but the label is balanced, with mutual TLS");
     await rollOut(world, "v2");
+    await rollOutWithoutNats(world);
     await cluster.stopApiServer();
     await delay(OUTAGE_MS);
     await cluster.startApiServer();
@@ -58,15 +65,25 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
     const shortfalls = await withoutController(world);
     await weir.loseVolume();
     await weir.upgrade();
+    if (!(await weir.renderTwice())) shortfalls.push("two renderings of the chart differ");
     if ((await weir.credentials()) !== credentials) shortfalls.push("the CA or a secret changed");
     await runJob(world, "after-upgrade");
 
     lists.stop();
     await watched;
     const reports = await callReports(cluster);
-    const edges = edgeCalls(stage);
-    const left = await weir.uninstall();
-    return verdict(reports, edges, lists, [...shortfalls, ...left.map((one) => `${one} is left`)]);
+    const beforeCut = [...edges];
+    stage.note(
+      `${Object.values(reports).flatMap(({ failures }) => failures).length} calls failed so far`,
+    );
+    await cluster.cutPower();
+    await plain.callsReach(2);
+    await untilRight(lists);
+    stage.note("the power was cut, and all is back");
+    const runtime = "-o=jsonpath={.status.nodeInfo.containerRuntimeVersion}";
+    const isReal = (await cluster.kubectl(["get", "node/node", runtime])).startsWith("containerd");
+    shortfalls.push(...(await weir.uninstall()).map((one) => `${one} is left`));
+    return verdict({ reports, edges: beforeCut, lists, plain, isReal }, shortfalls);
   });
 }
 
@@ -166,31 +183,53 @@ async function callReports(cluster: Cluster): Promise<Record<string, CallReport>
   };
 }
 
-function edgeCalls({ directory }: Stage): string[] {
-  const folder = join(directory, "pods");
-  return readdirSync(folder)
-    .filter((name) => name.endsWith(".app.log"))
-    .flatMap((name) => readFileSync(join(folder, name), "utf8").match(/^edge .*/gm) ?? []);
+/** @returns grows with each outcome that `shop.ts` sends */
+function edgeCalls(stage: Stage): readonly string[] {
+  const outcomes: string[] = [];
+  const socket = createSocket("udp4", (message) => outcomes.push(String(message)));
+  socket.bind(18_099, NODE_IP);
+  stage.onClose(() => void socket.close());
+  return outcomes;
+}
+
+/** New pods wait for NATS, so the former ones stay until it is back. */
+async function rollOutWithoutNats(world: World): Promise<void> {
+  await world.weir.scaleNats(0);
+  await world.cluster.apply(shop.orders("v3"));
+  await delay(OUTAGE_MS);
+  await world.weir.scaleNats(3);
+  await rollOut(world, "v3");
+}
+
+interface Seen {
+  readonly reports: Record<string, CallReport>;
+  readonly edges: readonly string[];
+  readonly lists: Lists;
+  readonly plain: PlainApplication;
+  readonly isReal: boolean;
 }
 
 function verdict(
-  reports: Record<string, CallReport>,
-  edges: readonly string[],
-  lists: Lists,
+  { reports, edges, lists, plain, isReal }: Seen,
   shortfalls: readonly string[],
 ): Run {
   const sides = Object.entries(reports);
   const failures = [
     ...sides.flatMap(([side, { failures }]) => failures.map((one) => `from the ${side}: ${one}`)),
     ...edges.filter((line) => !line.endsWith(" ok")),
+    ...plain.failures,
   ];
   const figures = {
-    requests: sides.reduce((sum, [, { requests }]) => sum + requests, edges.length),
+    requests: sides.reduce(
+      (sum, [, { requests }]) => sum + requests,
+      edges.length + plain.requests,
+    ),
     failed: failures.length,
     wrong_lists: lists.wrong.length,
     lists: lists.samples,
+    real_kubelet: Number(isReal),
   };
-  const instances = 2 * shop.ORDERS_PODS + 1;
+  const instances = 3 * shop.ORDERS_PODS + 1;
   const partial = sides.filter(([, report]) => Object.keys(report.instances).length < instances);
   return runOf("kubernetes", figures, [
     ...failures.slice(0, 10),

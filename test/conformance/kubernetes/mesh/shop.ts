@@ -1,7 +1,8 @@
 /**
  * The programs of `npm run e2e -- kubernetes`. They know nothing of the mesh but its host names, and never retry.
- * `orders PORT`, `web PORT` or `job`; each line on stdout that begins with `edge` is the outcome of a first or last call.
+ * `orders PORT`, `web PORT` or `job`; the outcome of a first or last call goes to the node in a datagram, since its log goes with the pod.
  */
+import { createSocket } from "node:dgram";
 import { createServer } from "node:http";
 import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
@@ -32,7 +33,9 @@ async function call(path: string, method = "GET"): Promise<string> {
 
 async function edgeCall(name: string): Promise<void> {
   const outcome = await call("/").then(() => "ok", String);
-  process.stdout.write(`edge ${name} ${outcome}\n`);
+  const socket = createSocket("udp4");
+  await new Promise((sent) => socket.send(`edge ${name} ${outcome}`, 18_099, "10.244.0.1", sent));
+  socket.close();
 }
 
 /** Refuses requests until it is warm, and drops those in flight at SIGTERM. */

@@ -25,7 +25,7 @@ function template(
     metadata: { ...metadata, labels: { app, ...metadata.labels } },
     spec: {
       serviceAccountName: app,
-      containers: [{ name: "app", image: "shop", securityContext: RESTRICTED, ...container }],
+      containers: [{ name: "app", image: "shop:test", securityContext: RESTRICTED, ...container }],
     },
   };
 }
@@ -66,7 +66,7 @@ export function orders(version: string): object[] {
 
 /** Pods without an agent, which the controller registers. */
 export function legacy(replicas: number): object[] {
-  const pod = template("legacy", { image: "idle" });
+  const pod = template("legacy", { image: "idle:test" });
   return [deployment("legacy", replicas, pod), service("legacy", "weir.mesh/import")];
 }
 
@@ -83,5 +83,32 @@ export function job(name: string): object {
 }
 
 export function idlePod(name: string, labels: object): object {
-  return object("v1", "Pod", name, { spec: template("legacy", { image: "idle" }).spec }, labels);
+  return object(
+    "v1",
+    "Pod",
+    name,
+    { spec: template("legacy", { image: "idle:test" }).spec },
+    labels,
+  );
+}
+
+/** Three services as a team would write them without a mesh, on the account `default`, plus the label. */
+export function store(): object[] {
+  const env = [{ name: "POD_IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } }];
+  const httpGet = { path: "/healthz", port: PORT };
+  const one = (app: string, replicas: number, name: string | undefined, probe: object) => {
+    const readinessProbe = { ...probe, periodSeconds: 1, timeoutSeconds: 5 };
+    const container = { image: "store:test", args: [app], env, readinessProbe };
+    const pod = template(app, container, { labels: { "weir.mesh/agent": "true" } });
+    const spec = { selector: { app }, ports: [{ name, port: PORT }] };
+    return [
+      deployment(app, replicas, { ...pod, spec: { containers: pod.spec.containers } }),
+      object("v1", "Service", app, { spec }),
+    ];
+  };
+  return [
+    ...one("front", 1, undefined, { httpGet }),
+    ...one("cart", 1, "http", { httpGet }),
+    ...one("stock", 2, "grpc", { exec: { command: ["test", "!", "-e", "/tmp/unready"] } }),
+  ];
 }

@@ -1,0 +1,73 @@
+import { waitUntil } from "../../../support/wait-until.ts";
+import type { Cluster } from "../cluster.ts";
+import { STEP_MS } from "./installation.ts";
+import { NAMESPACE, PORT, store } from "./workloads.ts";
+
+const CALLS = 100;
+
+/** Both hops had mutual TLS, as the account that the pods share. */
+const RIGHT = /^(stock-\S+)( spiffe:\/\/weir\/ns\/shop\/svc\/default){2} anonymous$/;
+
+/** The application of `store.ts`, called from outside the mesh. */
+export class PlainApplication {
+  requests = 0;
+  readonly failures: string[] = [];
+  readonly #cluster: Cluster;
+  #url = "";
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  async deploy(): Promise<void> {
+    await this.#cluster.apply(store());
+    for (const name of ["front", "cart", "stock"])
+      await this.#kubectl("rollout", "status", `deployment/${name}`, `--timeout=${STEP_MS}ms`);
+    const ip = await this.#kubectl("get", "service/front", "-o=jsonpath={.spec.clusterIP}");
+    this.#url = `http://${ip}:${PORT}/`;
+  }
+
+  /** Waits until calls reach exactly so many pods of `stock`, and then counts some. @returns those pods */
+  async callsReach(count: number): Promise<string[]> {
+    await waitUntil(`${count} pods of stock`, STEP_MS, async () => {
+      const seen = new Set(await this.#round());
+      if (seen.size !== count || ![...seen].every((one) => RIGHT.test(one)))
+        throw new Error([...seen].join("; "));
+      return true;
+    });
+    const responses = await this.#round();
+    this.requests += responses.length;
+    this.failures.push(...responses.filter((one) => !RIGHT.test(one)));
+    return [...new Set(responses.flatMap((one) => RIGHT.exec(one)?.[1] ?? []))];
+  }
+
+  /** A pod whose `exec` probe fails gets no calls until that passes again. */
+  async followsProbe(): Promise<void> {
+    const [pod = ""] = await this.callsReach(2);
+    const name = { namespace: NAMESPACE, pod, container: "app" };
+    await this.#cluster.exec(name, ["touch", "/tmp/unready"]);
+    await this.#kubectl(
+      "wait",
+      "--for=condition=Ready=false",
+      `pod/${pod}`,
+      `--timeout=${STEP_MS}ms`,
+    );
+    if ((await this.callsReach(1)).includes(pod))
+      this.failures.push(`${pod} is not ready, and gets calls`);
+    await this.#cluster.exec(name, ["rm", "/tmp/unready"]);
+    await this.callsReach(2);
+  }
+
+  async #round(): Promise<string[]> {
+    const call = (): Promise<string> =>
+      fetch(this.#url, { signal: AbortSignal.timeout(10_000) }).then((one) => one.text(), String);
+    const responses: string[] = [];
+    while (responses.length < CALLS)
+      responses.push(...(await Promise.all(Array.from({ length: 20 }, call))));
+    return responses;
+  }
+
+  #kubectl(...args: string[]): Promise<string> {
+    return this.#cluster.kubectl([...args, "-n", NAMESPACE]);
+  }
+}

@@ -1,0 +1,48 @@
+/**
+ * The programs of an application that knows nothing of the mesh: `front` calls `cart` by HTTP, and that `stock` by gRPC, on one
+ * channel. Each listens on its pod's address only. A response names the pod of `stock`, and the callers that agents proved.
+ */
+import { createServer } from "node:http";
+import { hostname } from "node:os";
+import grpc from "@grpc/grpc-js";
+
+const [role] = process.argv.slice(2);
+const host = process.env["POD_IP"];
+
+const write = (text: string): Buffer => Buffer.from(text);
+const COUNT = {
+  ...{ path: "/store.Stock/Count", requestStream: false, responseStream: false },
+  ...{ requestSerialize: write, responseSerialize: write },
+  ...{ requestDeserialize: String, responseDeserialize: String },
+};
+
+function serve(ask: () => Promise<string>): void {
+  createServer(({ url, headers }, response) => {
+    (url === "/healthz" ? Promise.resolve("") : ask()).then(
+      (text) => response.end(`${text} ${headers["x-weir-caller"] ?? "anonymous"}`),
+      (error: unknown) => response.writeHead(502).end(String(error)),
+    );
+  }).listen(8080, host);
+}
+
+process.once("SIGTERM", () => process.exit(0));
+if (role === "stock") {
+  const server = new grpc.Server();
+  const count: grpc.handleUnaryCall<string, string> = ({ metadata }, done) =>
+    done(null, `${hostname()} ${metadata.get("x-weir-caller")[0] ?? "anonymous"}`);
+  server.addService({ count: COUNT }, { count });
+  server.bindAsync(`${host}:8080`, grpc.ServerCredentials.createInsecure(), () => undefined);
+} else if (role === "cart") {
+  const stock = new grpc.Client(
+    "stock.shop.svc.cluster.local:8080",
+    grpc.credentials.createInsecure(),
+  );
+  serve(
+    () =>
+      new Promise((resolve, reject) => {
+        stock.makeUnaryRequest(COUNT.path, write, String, "all", (error, text = "") =>
+          error ? reject(error) : resolve(text),
+        );
+      }),
+  );
+} else serve(async () => (await fetch("http://cart:8080/")).text());

@@ -1,0 +1,44 @@
+#!/bin/bash
+# images.sh FOLDER RUNTIME REPOSITORY DIST NODE: packs the node's images into FOLDER/images.tar. They share one layer, which has
+# the Dockerfile's layout on busybox and this machine's glibc.
+set -euo pipefail
+folder=$1 runtime=$2 repository=$3 dist=$4 node=$5
+root=$folder/root home=$folder/root/opt/weir
+mkdir -p "$root"/{bin,etc,usr/bin,usr/local/bin,var/lib/weir} "$home" "$folder/archive"
+mkdir -m 1777 "$root/tmp"
+chown 1000:1000 "$root/var/lib/weir"
+cp "$runtime/bin/busybox" "$root/bin"
+for tool in sh sleep find test touch rm cat; do ln -s busybox "$root/bin/$tool"; done
+ln -s /bin/busybox "$root/usr/bin/env"
+for program in "$node" "$(command -v nats-server)"; do
+  cp "$program" "$root/usr/local/bin"
+  for library in $(ldd "$program" | grep -o '/[^ ]*'); do cp -L --parents "$library" "$root"; done
+done
+main=/opt/weir/dist/apps/cli/main.js
+printf '#!/bin/sh\nexec node %s "$@"\n' $main >"$root/usr/local/bin/weir"
+chmod +x "$root/usr/local/bin/weir"
+cp -r "$dist" "$home/dist"
+cd "$repository"
+cp package.json test/conformance/kubernetes/mesh/{shop,store}.ts "$home"
+jq -r '.packages | del(."") | map_values(select(.dev != true)) | keys[]' package-lock.json |
+  tar -c --ignore-failed-read --exclude='*.d.ts' --exclude='*.map' -T - 2>/dev/null | tar -x -C "$home"
+chmod -R a+rX "$root"
+
+cd "$folder/archive"
+tar -C "$root" -cf layer.tar .
+digest=sha256:$(sha256sum layer.tar | cut -c-64)
+image() {
+  jq -n --arg digest "$digest" --args '{ architecture: "amd64", os: "linux", rootfs: { type: "layers", diff_ids: [$digest] }, config: {
+    User: "1000:1000", Entrypoint: $ARGS.positional, Env: ["PATH=/usr/local/bin:/bin", "WEIR_STATE_DIR=/var/lib/weir"] } }' -- "${@:2}" >"${1%:*}.json"
+  jq -n --arg name "$1" '{ Config: ($name | sub(":.*"; ".json")), RepoTags: [$name], Layers: ["layer.tar"] }'
+}
+{
+  image weir:test node --disable-sigusr1 $main
+  image nats:2.10-alpine nats-server
+  image pause:test sleep 99999999
+  image idle:test sh -c 'trap exit TERM; sleep 99999999 & wait'
+  image shop:test node /opt/weir/shop.ts
+  image store:test node /opt/weir/store.ts
+} | jq -s . >manifest.json
+tar -cf ../images.tar -- *
+rm -r "$root" "$folder/archive"
