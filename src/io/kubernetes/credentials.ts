@@ -9,7 +9,7 @@ import { readTextFile } from "../text-file.ts";
 /** A code to sign in with lasts up to this long. */
 const PLUGIN_TIMEOUT_MS = 900_000;
 
-/** Without a terminal nobody may be there to sign in, and all requests wait for the plugin. */
+/** Without a terminal a prompt may go unseen, and all requests wait for the plugin. */
 const UNATTENDED_TIMEOUT_MS = 120_000;
 
 /** Of a plugin's last words, which say why it failed. */

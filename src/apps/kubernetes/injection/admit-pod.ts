@@ -33,7 +33,7 @@ export async function admitPod(
     return { allowed: false, status: { code: 503, message } };
   }
   const admission = admit(pod, { ...injection, services });
-  // Nobody reads the warnings that a ReplicaSet gets.
+  // The warnings that a ReplicaSet gets are shown nowhere.
   const { name, generateName } = pod.metadata ?? {};
   for (const warning of admission.warnings ?? [])
     world.log.warn({ pod: `${namespace}/${name ?? generateName}` }, warning);

@@ -144,7 +144,7 @@ export class Installation {
   /** The replica that made the CA crashes, and comes back with an empty volume. */
   async loseVolume(): Promise<void> {
     process.kill(this.#cluster.pid(FIRST_REPLICA), "SIGSTOP");
-    await this.#cluster.exec(FIRST_REPLICA, ["find", "/var/lib/weir", "-mindepth", "1", "-delete"]);
+    await this.#cluster.exec(FIRST_REPLICA, ["sh", "-c", "rm -rf /var/lib/weir/*"]);
     await this.#kill(FIRST_REPLICA);
     this.#stage.note("the first replica lost its volume, and is back");
   }

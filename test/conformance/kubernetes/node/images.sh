@@ -8,7 +8,7 @@ mkdir -p "$root"/{bin,etc,usr/bin,usr/local/bin,var/lib/weir} "$home" "$folder/a
 mkdir -m 1777 "$root/tmp"
 chown 1000:1000 "$root/var/lib/weir"
 cp "$runtime/bin/busybox" "$root/bin"
-for tool in sh sleep find test touch rm cat; do ln -s busybox "$root/bin/$tool"; done
+for tool in sh sleep test touch rm cat; do ln -s busybox "$root/bin/$tool"; done
 ln -s /bin/busybox "$root/usr/bin/env"
 for program in "$node" "$(command -v nats-server)"; do
   cp "$program" "$root/usr/local/bin"

@@ -148,7 +148,7 @@ export class Enrolment {
         return { authority: withReplica({ ...authority, replicas }, replica), secrets };
       });
     }
-    // Whoever may make a pod may also give it the account of that name.
+    // The right to make a pod includes that to give it the account of that name.
     const own = grant.role === "service" ? await accounts.serviceOf(account) : undefined;
     const names = [...new Set([...grant.names, ...(own ? [`${account.namespace}/${own}`] : [])])];
     return certify(issuer, shared.current, { ...grant, names, holder, publicKey }, clock.wallMs());

@@ -9,7 +9,7 @@ const CPU_LIMIT = { least: 100, most: 500, guaranteed: 250 };
 const GUARANTEED_MEMORY = "256Mi";
 
 /**
- * The agent's resources unless somebody names them. They keep what a quota and the pod's class of service depend on: a limit
+ * The agent's resources unless a setting names them. They keep what a quota and the pod's class of service depend on: a limit
  * of CPU on every container, and requests that equal the limits.
  */
 export function agentResources(pod: Pod): Resources {
