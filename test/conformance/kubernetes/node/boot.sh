@@ -36,7 +36,8 @@ if [ -e "$folder/images.tar" ]; then
   ctr --namespace k8s.io images import "$folder/images.tar"
   rm "$folder/images.tar"
 fi
-start kubelet --kubeconfig "$kubeconfig" --config "$folder/kubelet.json" --node-ip "$ip"
+# It ends at once while containerd still recovers its state.
+until kubelet --kubeconfig "$kubeconfig" --config "$folder/kubelet.json" --node-ip "$ip"; do sleep 1; done >>"$folder/kubelet.log" 2>&1 &
 start kube-scheduler --kubeconfig "$kubeconfig" --leader-elect=false --secure-port=0
 start kube-proxy --kubeconfig "$kubeconfig" --proxy-mode=nftables --oom-score-adj=0 --conntrack-max-per-core=0 \
   --conntrack-tcp-timeout-close-wait=0 --conntrack-tcp-timeout-established=0
