@@ -1,12 +1,15 @@
 import type { ApplyResult } from "../core/discovery/apply-result.ts";
 import { EndpointSet } from "../core/discovery/endpoint-set.ts";
-import type { EndpointsUpdate, Update } from "../core/discovery/update.ts";
+import type { EndpointsUpdate, ServiceUpdate, Update } from "../core/discovery/update.ts";
 import { type ServiceKey, serviceKey } from "../core/model/names.ts";
+import type { DeliveredResource } from "../core/resources/resource.ts";
 import type { WatchedService, WatchedServices } from "./endpoint-watch.ts";
 
 export interface CachedService extends WatchedService {
   /** A settled server has listed all endpoints, so a missing one has left. */
   isComplete: boolean;
+  /** Of its record, for a cache that has a listener for them. */
+  resources?: readonly DeliveredResource[] | undefined;
 }
 
 /** Called after each applied update, before it is acknowledged. @returns endpoints that the consumer cannot use */
@@ -20,8 +23,14 @@ export class EndpointCache implements WatchedServices {
   readonly wantsAll: boolean;
   readonly #services = new Map<ServiceKey, CachedService>();
   readonly #listener: CacheListener;
+  readonly #onResources: ((service: CachedService) => void) | undefined;
 
-  constructor(keys: readonly ServiceKey[] | "all", listener: CacheListener) {
+  constructor(
+    keys: readonly ServiceKey[] | "all",
+    listener: CacheListener,
+    onResources?: (service: CachedService) => void,
+  ) {
+    this.#onResources = onResources;
     this.wantsAll = keys === "all";
     this.#listener = listener;
     if (keys !== "all") for (const key of keys) this.#add(key);
@@ -41,6 +50,7 @@ export class EndpointCache implements WatchedServices {
   }
 
   apply(update: Update, epoch: number): ApplyResult | undefined {
+    if (update.type === "service") this.#recorded(update);
     if (update.type !== "endpoints") return undefined;
     const key = serviceKey(update.namespace, update.service);
     const service = this.#services.get(key) ?? (this.wantsAll ? this.#add(key) : undefined);
@@ -51,6 +61,13 @@ export class EndpointCache implements WatchedServices {
     const isGone = update.kind === "absent" && !update.exists && update.settled;
     if (isGone && this.wantsAll) this.#services.delete(key);
     return { ...result, rejected: [...result.rejected, ...rejected] };
+  }
+
+  #recorded({ namespace, service: name, resources }: ServiceUpdate): void {
+    const service = this.#services.get(serviceKey(namespace, name));
+    if (service === undefined || this.#onResources === undefined) return;
+    service.resources = resources;
+    this.#onResources(service);
   }
 
   #add(key: ServiceKey): CachedService {

@@ -1,22 +1,27 @@
 import { expect, test } from "vitest";
-import { NEW_VERSIONS, simulateRollouts } from "./simulated-rollout.ts";
+import { RELEASES, type ReleaseKind } from "./simulated-release.ts";
+import { simulateRollout, simulateRollouts } from "./simulated-rollout.ts";
 
-test("of 1,000 good versions, at most 1 % are rolled back, and nearly all are promoted in time [full]", () => {
-  const { promoted = 0, "rolled-back": rolledBack = 0 } = simulateRollouts(
-    1_000,
-    NEW_VERSIONS.good,
-  );
-  expect(rolledBack).toBeLessThanOrEqual(10);
-  expect(promoted).toBeGreaterThanOrEqual(980);
+/** `npm run e2e -- rollout` runs 1,000 of each kind. */
+const KINDS = (Object.keys(RELEASES) as ReleaseKind[]).filter((kind) => kind !== "no_traffic");
+
+test.each(KINDS)("releases of the kind %s get the right verdict", (kind) => {
+  expect(simulateRollouts(5, kind)).toEqual({ right: 5, wrong: 0, stalled: 0 });
 });
 
-test.each(["errors", "slow"] as const)(
-  "of 1,000 versions with the fault %s, at least 99 % are rolled back",
-  (fault) => {
-    expect(simulateRollouts(1_000, NEW_VERSIONS[fault])["rolled-back"]).toBeGreaterThanOrEqual(990);
-  },
-);
+test.each(KINDS)("of 50 releases of the kind %s, none gets the wrong verdict [full]", (kind) => {
+  const { wrong, stalled } = simulateRollouts(50, kind);
+  expect(wrong).toBe(0);
+  expect(stalled).toBeLessThanOrEqual(2);
+});
 
-test("a version without requests is neither promoted nor rolled back", () => {
-  expect(simulateRollouts(1_000, NEW_VERSIONS.silent)).toEqual({ observing: 1_000 });
+test("too little traffic is neither promoted nor rolled back", () => {
+  expect(simulateRollouts(100, "no_traffic")).toEqual({ right: 0, wrong: 0, stalled: 100 });
+});
+
+test.each(["one_fails", "one_slow"] as const)("the verdict on %s names the operation", (kind) => {
+  for (let seed = 1; seed <= 5; seed++)
+    expect(simulateRollout(seed, kind).reason).toMatch(
+      /in (GET \/path-0|shop.v1.Orders\/Call0), .*\d/,
+    );
 });

@@ -1,6 +1,9 @@
 import type { CachedService } from "../../client/endpoint-cache.ts";
+import { readRules } from "../../config/route-documents.ts";
 import type { RejectedEndpoint } from "../../core/discovery/update.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
+import { ROLLOUT_KIND } from "../../core/routing/route-spec.ts";
+import type { ServiceRules } from "../../core/routing/service-rules.ts";
 import type { Log } from "../../ports/log.ts";
 import { BackendKeeper, type WantedServers } from "./backend-keeper.ts";
 import { serverName } from "./core/server.ts";
@@ -35,6 +38,7 @@ export class ServedService {
   readonly #world: ServedServiceWorld;
   readonly #keepers: readonly BackendKeeper[];
   #cached: CachedService | undefined;
+  #rules: ServiceRules | undefined;
 
   constructor(options: ServedServiceOptions, world: ServedServiceWorld) {
     const { namespace, service, backend, onLook } = options;
@@ -68,6 +72,15 @@ export class ServedService {
     });
   }
 
+  /** Follows the service's rollout. HAProxy has rules of its own in place of a Route. */
+  resourcesChanged(cached: CachedService): void {
+    const rollouts = cached.resources?.filter(({ kind }) => kind === ROLLOUT_KIND) ?? [];
+    const rules = readRules(cached.key, rollouts);
+    if (typeof rules !== "string") this.#rules = rules;
+    else this.#world.log.warn({ service: cached.key, reason: rules }, "the rollout cannot be read");
+    if (this.#cached !== undefined) for (const keeper of this.#keepers) keeper.changed();
+  }
+
   /** Resolves when every HAProxy has the endpoints that are known now. */
   async applied(): Promise<void> {
     await Promise.all(this.#keepers.map((keeper) => keeper.applied()));
@@ -86,7 +99,7 @@ export class ServedService {
     const usable = endpoints.filter(
       (endpoint) => whyNoServer(endpoint, port, this.#world) === undefined,
     );
-    const serving = servingEndpoints(usable);
+    const serving = servingEndpoints(usable, this.#rules);
     const servers = await Promise.all(serving.map((one) => serverOf(one, port, this.#world)));
     const listed = new Set(endpoints.map(serverName));
     return { servers, mayRemove: (name) => isComplete || listed.has(name) };

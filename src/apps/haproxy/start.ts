@@ -38,8 +38,13 @@ export function followServices(options: HaproxyOptions, world: HaproxyWorld): ()
   const backendsOf = (key: ServiceKey) => byKey.get(key) ?? [];
   const requestsTo = (key: ServiceKey, endpoint: Endpoint): number =>
     backendsOf(key).reduce((sum, one) => sum + one.requestsTo(endpoint), 0);
-  const services = new EndpointCache([...byKey.keys()], (service, { upserts }) =>
-    backendsOf(service.key).flatMap((one) => one.changed(service, upserts)),
+  const services = new EndpointCache(
+    [...byKey.keys()],
+    (service, { upserts }) =>
+      backendsOf(service.key).flatMap((one) => one.changed(service, upserts)),
+    (service) => {
+      for (const one of backendsOf(service.key)) one.resourcesChanged(service);
+    },
   );
   const requests: Requests = {
     applied: (key) => Promise.all(backendsOf(key).map((one) => one.applied())),

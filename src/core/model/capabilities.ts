@@ -12,6 +12,7 @@ export const REPLICA_FEATURES = {
   limits: "the limits of rate and concurrency",
   "route-backends": "a Route with `managedBy`, or with a backend's `port` or `status`",
   "counted-guards": "the protection of Access, BackendTls and Rights from clients of NATS",
+  "automatic-rollouts": "a Policy with `rollout`",
   tap: "tapping the agents of all replicas, and a grant of `tap`",
 } as const;
 

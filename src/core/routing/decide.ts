@@ -49,7 +49,7 @@ export interface Decision extends RoutedTarget {
 
 /**
  * Routes a request by a service's rules. A backend that is another whole service applies its own rules in turn, but only
- * once, so that rules cannot form a loop.
+ * once, so that rules cannot form a loop. Within a subset of another service, only its rollout applies.
  *
  * @param target `undefined` for a connection, to which only the document's own backends apply
  */
@@ -61,13 +61,24 @@ export function decide<Request extends RouteRequest>(
 ): Decision {
   let decision = decideOne(rules, request, target, facts, undefined);
   for (let hop = 1; hop <= 2 && decision.redirect === undefined; hop++) {
-    const { service, subset } = decision.backend;
-    const isPassedOn = service !== decision.rules.service && subset === undefined;
-    const next = isPassedOn ? facts.rulesOf(service) : undefined;
+    const { service, subset, status } = decision.backend;
+    const isPassedOn = service !== decision.rules.service && status === undefined;
+    const theirs = isPassedOn ? facts.rulesOf(service) : undefined;
+    const next = subset === undefined ? theirs : theirs?.within(subset);
     if (next === undefined) break;
     decision = decideOne(next, request, hop === 1 ? decision : undefined, facts, decision);
   }
   return decision;
+}
+
+/** The instances of a mirror that get a copy. The rollout of its service holds for copies too. */
+export function mirrorBackend<Request extends RouteRequest>(
+  mirror: Backend,
+  request: Request,
+  facts: RoutingFacts<Request>,
+): Backend {
+  const rules = facts.rulesOf(mirror.service)?.within(mirror.subset);
+  return rules === undefined ? mirror : backendOf(rules, rules.fallback, request, facts);
 }
 
 const NO_TARGET: RoutedTarget = { path: "", strippedPrefix: "" };

@@ -1,10 +1,12 @@
 import type { ServiceKey } from "../model/names.ts";
 import type { Fault } from "./fault.ts";
+import type { LabelSubset } from "./label-subset.ts";
 import { MatchIndex } from "./match-index.ts";
 import { headerChanges, type MessageChanges } from "./message-changes.ts";
 import { compileMatch } from "./request-match.ts";
 import {
   DEFAULT_RULE,
+  type Labels,
   type RetrySpec,
   type RolloutTraffic,
   type RouteSpec,
@@ -36,6 +38,7 @@ export interface Rule {
 export interface ServiceRules {
   readonly service: ServiceKey;
   readonly spec: RouteSpec;
+  readonly rollout: RolloutTraffic | undefined;
   /** In the order of the document. */
   readonly rules: readonly Rule[];
   readonly index: MatchIndex<Rule>;
@@ -45,17 +48,23 @@ export interface ServiceRules {
   readonly whole: Backend;
   /** The other services that get requests or copies. */
   readonly others: readonly ServiceKey[];
+  /** The rollout alone, within a subset that is chosen elsewhere; `undefined` for a service without a rollout. */
+  within(subset: LabelSubset | undefined): ServiceRules | undefined;
 }
 
-/** @param route valid, as is `rollout` */
+/**
+ * @param route valid, as is `rollout`
+ * @param bounds the labels of all instances that may get requests, even as the last resort
+ */
 export function compileRules(
   service: ServiceKey,
   route: RouteSpec,
   rollout: RolloutTraffic | undefined,
   readers: SpecReaders,
+  bounds: Labels = {},
 ): ServiceRules {
   const builder = new BackendBuilder(service, rollout);
-  const whole = builder.plain({});
+  const whole = builder.plain({ subset: bounds });
   const splits = new Map<string, Split>();
   const splitOf = (name: string, spec: SplitSpec): Split => {
     const { backends: given = [{}], whenEmpty = route.whenEmpty } = spec;
@@ -89,7 +98,29 @@ export function compileRules(
     handling.mirror?.backend ?? whole,
   ]);
   const others = [...new Set(named.map((one) => one.service))].filter((key) => key !== service);
-  return { service, spec: route, rules, index: new MatchIndex(matches), fallback, whole, others };
+  const index = new MatchIndex(matches);
+  const within = narrowing(service, route, rollout, readers);
+  return { service, spec: route, rollout, rules, index, fallback, whole, others, within };
+}
+
+const ALL: LabelSubset = { labels: {}, without: [] };
+
+function narrowing(
+  service: ServiceKey,
+  { sticky }: RouteSpec,
+  rollout: RolloutTraffic | undefined,
+  readers: SpecReaders,
+): ServiceRules["within"] {
+  const compiled = new WeakMap<LabelSubset, ServiceRules>();
+  return (subset = ALL) => {
+    if (rollout === undefined) return undefined;
+    const known = compiled.get(subset);
+    if (known !== undefined) return known;
+    const route = { sticky, backends: [{ subset: subset.labels }] };
+    const rules = compileRules(service, route, rollout, readers, subset.labels);
+    compiled.set(subset, rules);
+    return rules;
+  };
 }
 
 function handlingOf(spec: RuleSpec, builder: BackendBuilder, readers: SpecReaders): Handling {

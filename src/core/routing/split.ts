@@ -33,6 +33,9 @@ export interface Split {
   readonly failsWhenEmpty: boolean;
 }
 
+/** Of the versions that a backend leaves out. Its name is a label of metrics. */
+const MAX_NAMED = 3;
+
 const NO_INSTANCE: LabelSubset = { labels: {}, without: [{}] };
 
 /** `orders` or `shop/orders`, as a document of `own` means it. */
@@ -100,7 +103,9 @@ export class BackendBuilder {
     without: readonly Labels[] = [],
   ): Backend {
     const own = labelsText(labels);
-    const text = [own, ...without.map((other) => `not ${labelsText(other)}`)].join(" ").trim();
+    const excluded = without.slice(-MAX_NAMED).map((other) => `not ${labelsText(other)}`);
+    const more = without.length > MAX_NAMED ? ["not earlier versions"] : [];
+    const text = [own, ...more, ...excluded].join(" ").trim();
     const key = JSON.stringify([labels, without]);
     const subset = text === "" ? undefined : (this.#subsets.get(key) ?? { labels, without });
     if (subset !== undefined) this.#subsets.set(key, subset);

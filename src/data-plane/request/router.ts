@@ -5,6 +5,7 @@ import type { Random } from "../../core/model/random.ts";
 import {
   type Decision,
   decide,
+  mirrorBackend,
   type RoutedTarget,
   type RoutingFacts,
 } from "../../core/routing/decide.ts";
@@ -86,6 +87,12 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
     this.#tried = tried;
     this.#nowMs = nowMs;
     return decide(rules, request, target, this);
+  }
+
+  /** The part of a mirror that gets the copy of a request. */
+  mirrorOf(mirror: Backend, request: Request): Backend {
+    this.#tried = NOTHING_TRIED;
+    return mirrorBackend(mirror, request, this);
   }
 
   /** @returns `undefined` for a service that is not known yet, and is watched from now on */

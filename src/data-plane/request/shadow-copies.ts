@@ -38,14 +38,14 @@ export class ShadowCopies {
     exchange.copy?.((copy) => this.#send(copy, exchange, decision, mirror.backend));
   }
 
-  #send(copy: RequestCopy, { traffic }: Exchange, decision: Decision, backend: Backend): void {
+  #send(copy: RequestCopy, exchange: Exchange, decision: Decision, backend: Backend): void {
     const service = this.#router.serviceOf(backend.service);
-    const choice = service?.choiceOf(backend.subset);
+    const choice = service?.choiceOf(this.#router.mirrorOf(backend, exchange).subset);
     if (!service || !choice?.canServe(NOTHING_TRIED) || this.#inFlight >= MAX_COPIES) return;
     const { random } = this.#router;
     const startedAtMs = this.#clock.nowMs();
     const load = service.pick(startedAtMs, random, random() * 2 ** 32, NOTHING_TRIED, choice);
-    const target = load && service.targetOf(load.endpoint, traffic, backend.port);
+    const target = load && service.targetOf(load.endpoint, exchange.traffic, backend.port);
     if (load === undefined || target === undefined) return;
     const { path, strippedPrefix, handling, rules, rule } = decision;
     const route = { path, strippedPrefix, changes: bothChanges(handling.changes, MARKED) };

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Pool } from "undici";
-import { NEW_VERSIONS, simulateRollouts } from "../../simulation/simulated-rollout.ts";
+import { RELEASES as GENERATED, type ReleaseKind } from "../../simulation/simulated-release.ts";
+import { simulateRollouts } from "../../simulation/simulated-rollout.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { startAgent } from "../harness/agents.ts";
 import {
@@ -12,34 +13,40 @@ import {
 import { Keeper } from "../harness/keeper.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { startVersion } from "./versions.ts";
-
-const OLD = { failedShare: 0.005, delayMs: 20 };
-
-/** By service: its new version, and how `weir rollout start --wait` must end. */
-const CASES = {
-  good: { version: OLD, state: "promoted", exit: 0, answers: "v2" },
-  errors: { version: { ...OLD, failedShare: 0.05 }, state: "rolled-back", exit: 1, answers: "v1" },
-  slow: { version: { ...OLD, delayMs: 60 }, state: "rolled-back", exit: 1, answers: "v1" },
-  silent: { version: OLD, state: "too-few-requests", exit: 7, answers: undefined },
-};
+import { judged, OLD, RELEASES, type Release } from "./releases.ts";
 
 /** On a busy machine, latency says nothing about a version. */
 const SMALL = {
-  cases: {
-    good: { ...CASES.good, version: { ...OLD, failedShare: 0 } },
-    errors: { ...CASES.errors, version: { ...OLD, failedShare: 0.5 } },
+  releases: {
+    good: judged({ ...OLD, failedShare: 0 }, "promoted"),
+    errors: judged({ ...OLD, failedShare: 0.5 }, "rolled-back"),
   },
   plan: ["--steps=20,50,100", "--step-time=10s", "--latency-ratio=10"],
 };
 
+const FULL = { releases: RELEASES, plan: ["--steps=5,50,100", "--step-time=10s"] };
+
+/** One in ten requests is a payment. */
+const PATHS = ["/pay", ...Array(9).fill("/")];
+
 /** Of each service that has traffic, every 20 ms: 200 a second. */
 const REQUESTS_A_TURN = 4;
 
-/** Four rollouts at once in a cluster of three replicas, whose leader is killed during them; and the simulation. */
-export function rollout({ isSmall }: Scale, say: (line: string) => void): Promise<Run> {
-  const { cases, plan: steps } = isSmall ? SMALL : { cases: CASES, plan: ["--step-time=10s"] };
-  return Stage.run(say, async (stage) => {
+/** Callers give up after this time. */
+const PATIENCE_MS = 3_000;
+
+const RELEASES_AT_ONCE = 3;
+
+interface End {
+  readonly state: string;
+  readonly problem?: string;
+}
+
+/** Releases in a cluster of three replicas, whose leader is killed during the first ones; then the generated releases. */
+export async function rollout({ isSmall }: Scale, say: (line: string) => void): Promise<Run> {
+  const { releases, plan } = isSmall ? SMALL : FULL;
+  const all: End[] = [];
+  await Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, { settleAfter: "2s" });
     await waitUntilAllSettled(cluster.replicas);
     const leader = await waitUntil("a leader", 60_000, () => leaderOf(cluster));
@@ -48,45 +55,22 @@ export function rollout({ isSmall }: Scale, say: (line: string) => void): Promis
     const pool = new Pool(
       (await startAgent(stage, { id: "agent", controlPlane: "", config })).origin,
     );
-    const ask = async (service: string): Promise<string> => {
-      const response = await pool.request({
-        path: "/",
-        method: "GET",
-        headers: { host: `${service}.weir` },
-      });
-      return response.body.text();
+    const weir = (...args: string[]) =>
+      stage.command([...args, "--server", cluster.addresses.join()]);
+    const queue = Object.entries<Release>(releases).values();
+    const work = async (): Promise<void> => {
+      for (const [service, release] of queue) {
+        const keeper = new Keeper(stage, other, service);
+        const team = { stage, service, keeper, plan, weir, ...callerOf(pool, service) };
+        const end = await release(team).then(
+          (state) => ({ state }),
+          (error: Error) => ({ state: "", problem: `${service}: ${error.message}` }),
+        );
+        stage.note(`${service}: ${JSON.stringify(end)}`);
+        all.push(end);
+      }
     };
-    const server = ["--server", cluster.addresses.join(), "-o", "json"];
-    const ends = Object.entries(cases).map(async ([service, wanted]) => {
-      const keeper = new Keeper(stage, other, service);
-      await keeper.register(await startVersion(stage, "v1", OLD));
-      await keeper.register(await startVersion(stage, "v2", wanted.version));
-      const stop = keepAsking(wanted.answers === undefined ? undefined : () => ask(service));
-      const timeout = service === "silent" ? "30s" : "10m";
-      const plan = ["--to", "version=v2", ...steps, "--step-timeout", timeout];
-      const { exit, stdout, stderr } = await stage.command([
-        "rollout",
-        "start",
-        service,
-        ...plan,
-        "--wait",
-        ...server,
-      ]);
-      stop();
-      const { state = stderr, detail = "" } = stdout === "" ? {} : JSON.parse(stdout).rollout;
-      stage.note(`${service}: ${state}, exit ${exit}: ${detail}`);
-      const answers =
-        wanted.answers &&
-        new Set(await Promise.all(Array.from({ length: 50 }, () => ask(service))));
-      const found = { state, exit, answers: answers && [...answers].join() };
-      return {
-        service,
-        state,
-        isRight: Object.entries(found).every(
-          ([name, value]) => value === Reflect.get(wanted, name),
-        ),
-      };
-    });
+    const workers = Array.from({ length: RELEASES_AT_ONCE }, work);
     await waitUntil("the good version is in its second step", 900_000, async () => {
       await delay(1_000);
       const response = await fetch(`http://${other.adminAddress}/routes?service=good`);
@@ -98,39 +82,55 @@ export function rollout({ isSmall }: Scale, say: (line: string) => void): Promis
     const killed = await waitUntil("a leader", 60_000, () => leaderOf(cluster));
     await killed.kill();
     stage.note(`killed the leader, ${killed.id}`);
-    return resultOf(await Promise.all(ends), isSmall ? 0 : 1_000);
+    await Promise.all(workers);
+    return resultOf(all, 0, say);
   });
+  return resultOf(all, isSmall ? 0 : 1_000, say);
 }
 
-function resultOf(
-  ends: readonly { service: string; state: string; isRight: boolean }[],
-  simulated: number,
-): Run {
-  const right = (state: string): number =>
-    ends.filter((end) => end.isRight && end.state === state).length;
-  const wrong = ends.filter(({ isRight }) => !isRight);
-  const [good, ...bad] = Object.values(NEW_VERSIONS).map((version) =>
-    simulateRollouts(simulated, version),
-  );
-  const figures = {
-    good_promoted: right("promoted"),
-    bad_rolled_back: right("rolled-back"),
-    wrong: wrong.length,
-    simulated_good_promoted: good?.promoted ?? 0,
-    simulated_good_rolled_back: good?.["rolled-back"] ?? 0,
-    simulated_bad_promoted: bad.reduce((sum, { promoted = 0 }) => sum + promoted, 0),
+function callerOf(pool: Pool, own: string) {
+  const ask = async (service = own): Promise<string> => {
+    const response = await pool.request({
+      path: PATHS[Math.floor(Math.random() * PATHS.length)],
+      method: "GET",
+      headers: { host: `${service}.weir` },
+      signal: AbortSignal.timeout(PATIENCE_MS),
+    });
+    return response.body.text();
   };
-  const isOff = Math.max(figures.simulated_good_rolled_back, figures.simulated_bad_promoted) > 10;
-  const lines = wrong.map(({ service, state }) => `${service} ended wrongly: ${state}`);
-  return runOf("rollout", figures, [...lines, ...(isOff ? ["the simulation errs too often"] : [])]);
+  async function underLoad<Result>(work: () => Promise<Result>): Promise<Result> {
+    const timer = setInterval(() => {
+      for (let i = 0; i < REQUESTS_A_TURN; i++) ask().catch(() => undefined);
+    }, 20);
+    return work().finally(() => clearInterval(timer));
+  }
+  return { ask, underLoad };
 }
 
-/** @returns how to stop */
-function keepAsking(ask: (() => Promise<unknown>) | undefined): () => void {
-  const timer = setInterval(() => {
-    for (let i = 0; i < REQUESTS_A_TURN; i++) ask?.().catch(() => undefined);
-  }, 20);
-  return () => clearInterval(timer);
+function resultOf(ends: readonly End[], count: number, say: (line: string) => void): Run {
+  const problems = ends.flatMap(({ problem }) => problem ?? []);
+  const simulated = (Object.keys(GENERATED) as ReleaseKind[]).map((kind) => {
+    const verdicts = simulateRollouts(count, kind);
+    if (count > 0) say(`generated, ${kind}: ${JSON.stringify(verdicts)}`);
+    return { ...verdicts, kind, verdict: GENERATED[kind].verdict };
+  });
+  const same = simulated.find(({ kind }) => kind === "same");
+  const bad = simulated.filter(({ verdict }) => verdict !== "promoted");
+  const figures = {
+    releases: ends.length,
+    good_promoted: ends.filter(({ state }) => state === "promoted").length,
+    bad_rolled_back: ends.filter(({ state }) => state === "rolled-back").length,
+    wrong: problems.length,
+    simulated_good_promoted: same?.right ?? 0,
+    simulated_good_rolled_back: same?.wrong ?? 0,
+    simulated_bad_promoted: bad.reduce((sum, { wrong }) => sum + wrong, 0),
+    simulated_most_wrong: Math.max(...simulated.map(({ wrong }) => wrong)),
+  };
+  const off = simulated.filter(({ wrong }) => wrong > count / 100);
+  return runOf("rollout", figures, [
+    ...problems,
+    ...off.map(({ kind, wrong }) => `${wrong} generated releases of the kind ${kind} end wrongly`),
+  ]);
 }
 
 async function leaderOf({ replicas }: Cluster): Promise<Replica | undefined> {

@@ -1,16 +1,19 @@
-/** An instance that answers with its name: `NAME [FAILED_SHARE] [DELAY_MS]`. It tells its port over the IPC channel. */
+/** An instance that answers with its name: `NAME [FAILED_SHARE] [DELAY_MS] [FAULT] [PATH]`. It tells its port over the IPC channel. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 
-const [name = "", failedShare = "0", delayMs = "0"] = process.argv.slice(2);
+const [name = "", failedShare = "0", delayMs = "0", fault = "500", faultyPath = ""] =
+  process.argv.slice(2);
 
 const server = createServer((request, response) => {
   const { url = "", headers } = request;
-  const status = Math.random() < Number(failedShare) ? 500 : 200;
+  const isFaulty = url.startsWith(faultyPath) && Math.random() < Number(failedShare);
+  const status = isFaulty ? Number(fault) : 200;
   const answer = () =>
     response.writeHead(status, { "x-seen": JSON.stringify({ url, headers }) }).end(name);
   request.resume();
-  if (delayMs === "0") answer();
+  if (isFaulty && fault === "hang") return;
+  if (delayMs === "0" || isFaulty) answer();
   else setTimeout(answer, Number(delayMs) * (0.5 + Math.random()));
 });
 server.keepAliveTimeout = 600_000;

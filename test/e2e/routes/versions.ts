@@ -11,13 +11,19 @@ export function labelsOf(name: string): Map<string, string> {
   return new Map([["version", name.split("-")[0] ?? ""]]);
 }
 
-/** Starts an HTTP instance, which the caller registers. */
+/** Starts an HTTP instance, which the caller registers. Its `fault` is a status, or `hang`. */
 export async function startVersion(
   stage: Stage,
   name: string,
-  { failedShare = 0, delayMs = 0 } = {},
+  { failedShare = 0, delayMs = 0, fault = "500", faultyPath = "" } = {},
 ): Promise<KeptProcess> {
-  const { child, pid } = stage.script(name, INSTANCE, [name, `${failedShare}`, `${delayMs}`]);
+  const { child, pid } = stage.script(name, INSTANCE, [
+    name,
+    `${failedShare}`,
+    `${delayMs}`,
+    fault,
+    faultyPath,
+  ]);
   const port = await new Promise<number>((resolve) => child.once("message", resolve));
   return { name, port, pid, metadata: labelsOf(name) };
 }

@@ -2,7 +2,7 @@ import {
   DEFAULT_PLAN,
   isOver,
   type RolloutSpec,
-} from "../../../src/apps/control-plane/rollouts/core/rollout.ts";
+} from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import { FollowedRollout } from "../../../src/apps/control-plane/rollouts/followed-rollout.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import { trafficCodec } from "../../../src/io/wire/traffic.ts";
@@ -15,12 +15,14 @@ import { NAMESPACE, SERVICES } from "../services.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
+import { RolloutLaws } from "./rollout-laws.ts";
 import { OPERATOR } from "./store.ts";
 
 const SERVICE = serviceKey(NAMESPACE, SERVICES[0]);
-const PLAN = { ...DEFAULT_PLAN, steps: [20, 100], stepTimeMs: 4_000 };
-const [OLD, GOOD, SLOW] = ["v0", "v1", "v2"];
-const ACTIONS = ["pause", "resume", "resume", "abort"] as const;
+const PLAN = { ...DEFAULT_PLAN, steps: [20, 100], stepTimeMs: 4_000, stepTimeoutMs: 15_000 };
+const [OLD, GOOD, SLOW, ABSENT] = ["v0", "v1", "v2", "v9"];
+const VERSIONS = [SLOW, GOOD, GOOD, SLOW, GOOD, ABSENT];
+const ACTIONS = ["pause", "resume", "resume", "abort", "promote", "undo", "apply"] as const;
 
 /** Of each version, at each agent. */
 const REQUESTS_A_SECOND = 15;
@@ -29,25 +31,42 @@ const REQUESTS_A_SECOND = 15;
 export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
   name: "rollouts",
   isIn: (seed) => seed % 12 === 1 || seed % 12 === 4,
-  steps: { start_rollout: 20, change_rollout: 6 },
+  steps: { start_rollout: 20, change_rollout: 12 },
   breaks: {
     /** A step's time counts from the start of the rollout. */
     "rollout-step-time": { plant: plantOneClock },
   },
   open(world) {
     let stored: Stored | undefined;
+    let saved: RolloutSpec | undefined;
+    const laws = new RolloutLaws(world, SERVICE);
     jetStreamOf(world).onStored.add(({ key, value = "" }) => {
-      if (key.endsWith(".Rollout")) stored = judged(world, stored, JSON.parse(value));
+      if (!key.endsWith(".Rollout")) return;
+      const former = stored;
+      stored = judged(world, former, JSON.parse(value));
+      saved ??= stored.spec;
+      if (former !== undefined) laws.stored(former.spec, stored.spec);
     });
     world.eachSecond(() => {
+      laws.look();
       for (const agent of world.agents) sendRequests(agent);
     });
     const ask = (who: number, action: (typeof ACTIONS)[number] | { version: string }): void => {
       const replica = replicaOf(world, who);
-      const { rollouts } = replica.plane?.access ?? {};
+      const { rollouts, resources } = replica.plane?.access ?? {};
       const id = world.newId("rollout");
       call(replica, async () => {
-        if (typeof action === "string") await rollouts?.change(OPERATOR, SERVICE, action, id);
+        const file = {
+          kind: "Rollout",
+          namespace: NAMESPACE,
+          name: SERVICES[0],
+          etag: "",
+          source: "",
+        };
+        const wanted = saved === undefined ? [] : [{ ...file, spec: JSON.stringify(saved) }];
+        if (action === "apply")
+          await resources?.apply(OPERATOR, wanted, { isValidateOnly: false, requestId: id });
+        else if (typeof action === "string") await rollouts?.change(OPERATOR, SERVICE, action, id);
         else await rollouts?.start(OPERATOR, SERVICE, { ...PLAN, to: action }, id);
       });
     };
@@ -57,12 +76,15 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
         ...(cluster && { cluster: { ...cluster, trafficCodec } }),
       }),
       actions: {
-        start_rollout: ({ who, what }) => ask(who, { version: what % 3 === 0 ? SLOW : GOOD }),
+        start_rollout: ({ who, what }) =>
+          ask(who, { version: VERSIONS[what % VERSIONS.length] ?? GOOD }),
         change_rollout: ({ who, what }) => ask(who, ACTIONS[what % ACTIONS.length] ?? "resume"),
       },
       whyNotConverged() {
         const { spec } = stored ?? {};
         if (spec === undefined || isOver(spec) || spec.state === "paused") return undefined;
+        if (spec.to["version"] === ABSENT)
+          return "the rollout of a version without instances goes on";
         // It waits for an agent that refuses an update, and names it.
         if (world.agents.some(({ isOld }) => isOld)) return undefined;
         const hasTraffic = world.agents.some((agent) =>
@@ -90,6 +112,8 @@ function judged(
   const isSame = former?.spec.startedAtMs === spec.startedAtMs;
   if (!isSame && former !== undefined && !isOver(former.spec))
     world.violate("a rollout replaces one that is under way");
+  if (former !== undefined && spec.startedAtMs < former.spec.startedAtMs)
+    world.violate("an earlier rollout returns");
   if (!isSame) return { spec, stepSinceMs: nowMs };
   const why = whyWrong(former, spec, changedBy === OPERATOR.name, nowMs);
   if (why !== undefined) world.violate(`a rollout ${why}`);
@@ -102,12 +126,13 @@ function whyWrong(
   isByOperator: boolean,
   nowMs: number,
 ): string | undefined {
+  if (former.state === "promoted" && spec.reason?.startsWith("undone")) return undefined;
   if (isOver(former)) return `that was ${former.state} becomes ${spec.state}`;
-  if (spec.step < former.step) return "goes back a step";
-  if (isByOperator) return undefined;
   const isSlow = spec.to["version"] === SLOW;
+  if (spec.step < former.step) return isSlow && spec.reason ? undefined : "goes back a step";
+  if (isByOperator) return undefined;
   if (spec.state === "rolled-back")
-    return isSlow || /no healthy/.test(spec.reason ?? "") ? undefined : "of the good version fails";
+    return isSlow || /healthy/.test(spec.reason ?? "") ? undefined : "of the good version fails";
   if (former.state === "paused") return "goes on while it is paused";
   if (spec.step === former.step && spec.state !== "promoted") return undefined;
   if (isSlow) return "of the slow version passes a step";

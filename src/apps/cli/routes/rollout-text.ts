@@ -8,16 +8,27 @@ const ROLLOUT_COLUMNS: readonly Column<RolloutStatus>[] = [
   { title: "SERVICE", text: ({ service }) => service },
   { title: "TO", text: ({ to }) => to },
   { title: "STATE", text: ({ state }) => state },
-  { title: "SHARE", text: ({ percent }) => `${percent} %`, isFigure: true },
+  {
+    title: "SHARE",
+    text: ({ percent, servedPercent = percent }) => `${servedPercent} %`,
+    isFigure: true,
+  },
   { title: "DETAIL", text: ({ detail }) => detail },
 ];
 
-const VERSION_COLUMNS: readonly Column<VersionFigures & { readonly name: string }>[] = [
+interface VersionRow extends VersionFigures {
+  readonly name: string;
+  readonly operation: string;
+}
+
+const VERSION_COLUMNS: readonly Column<VersionRow>[] = [
   { title: "VERSION", text: ({ name }) => name },
   { title: "REQUESTS", text: ({ requests }) => `${requests}`, isFigure: true },
   { title: "FAILED", text: ({ failed }) => `${failed}`, isFigure: true },
+  { title: "CLIENT ERRORS", text: ({ clientErrors }) => `${clientErrors}`, isFigure: true },
   { title: "P50", text: ({ p50Ms }) => (p50Ms > 0 ? `${p50Ms}ms` : ""), isFigure: true },
   { title: "P90", text: ({ p90Ms }) => (p90Ms > 0 ? `${p90Ms}ms` : ""), isFigure: true },
+  { title: "OPERATION", text: ({ operation }) => operation },
 ];
 
 export function rolloutsTable(rollouts: readonly RolloutStatus[], hasColours: boolean): string {
@@ -40,11 +51,25 @@ function headline({
   return printable(`${namespace}/${service} to ${to}: ${state}${where} (steps ${marked})`);
 }
 
+function whyOtherShare({ to, servedPercent }: RolloutStatus): string {
+  if (servedPercent === 0) return `${to} gets no requests while it has no healthy instance`;
+  return `${to} gets all requests while the old version has no healthy instance`;
+}
+
 export function statusText(status: RolloutStatus): string {
-  const { detail, waitsFor, newVersion, oldVersion } = status;
-  const lines = [detail, ...waitsFor.map((line) => `waits for ${line}`)].map(printable);
-  const rows = Object.entries({ new: newVersion, old: oldVersion }).flatMap(([name, figures]) =>
-    figures === undefined ? [] : [{ name, ...figures }],
+  const { detail, waitsFor, exceptions, operations, percent, servedPercent = percent } = status;
+  const lines = [
+    detail,
+    ...(servedPercent === percent ? [] : [whyOtherShare(status)]),
+    ...exceptions.map((line) => `warning: ${line}`),
+    ...waitsFor.map((line) => `waits for ${line}`),
+  ].map(printable);
+  const parts =
+    operations.length === 1 ? operations : [{ ...status, operation: "all" }, ...operations];
+  const rows = parts.flatMap(({ operation, newVersion, oldVersion }) =>
+    Object.entries({ new: newVersion, old: oldVersion }).flatMap(([name, figures]) =>
+      figures === undefined ? [] : [{ name, operation, ...figures }],
+    ),
   );
   const figures = rows.some(({ requests }) => requests > 0)
     ? table(VERSION_COLUMNS, rows, false)

@@ -51,8 +51,13 @@ interface Run {
 const ACTIONS = {
   pause: ["keep the present share; a failing version is still rolled back", "paused"],
   resume: ["go on after a pause", "promoted"],
-  promote: ["skip the remaining steps, and give the new version all requests", "promoted"],
+  promote: [
+    "skip the remaining steps, and give the new version all requests",
+    "promoted",
+    "adopted",
+  ],
   abort: ["take all requests away from the new version", "aborted", "rolled-back"],
+  undo: ["go back to the old version, also after a promotion", "aborted", "rolled-back"],
 } as const;
 
 /** `weir rollout ...`. */
@@ -66,7 +71,7 @@ export function defineRollout(rollout: Command, context: CliContext, verdict: Ve
       withApi(context, options, async (api) => {
         if (text === undefined) return list(context, api, options);
         const response = await api.rollouts.getRollout(serviceOf(context, options, text));
-        return report(run, api, options, response.rollout, ["promoted"]);
+        return report(run, api, options, response.rollout, ["promoted", "adopted"]);
       }),
     );
   for (const [action, [description, ...wanted]] of Object.entries(ACTIONS)) {

@@ -42,7 +42,10 @@ export class Discovery implements RegistryObserver, FollowedServices {
   readonly #progressListeners: ((service: ServiceKey) => void)[] = [];
   readonly #coalescer: Coalescer;
   #isUrgent = false;
-  #weigh: Weigh = (_key, { weight }) => weight;
+  #weightOf: Weigh = (_key, { weight }) => weight;
+  #isWithheld: (key: ServiceKey, registered: Endpoint) => boolean = () => false;
+  readonly #weigh: Weigh = (key, registered) =>
+    this.#isWithheld(key, registered) ? 0 : this.#weightOf(key, registered);
 
   constructor(clock: Clock, epoch: number) {
     this.epoch = epoch;
@@ -99,7 +102,12 @@ export class Discovery implements RegistryObserver, FollowedServices {
   }
 
   weighWith(weigh: Weigh): void {
-    this.#weigh = weigh;
+    this.#weightOf = weigh;
+  }
+
+  /** These endpoints have the weight 0 from their first publication on, so they get requests only while no other can. */
+  withholdWith(isWithheld: (key: ServiceKey, registered: Endpoint) => boolean): void {
+    this.#isWithheld = isWithheld;
   }
 
   /** Asks for the weights of a service again. `publish` sends those that changed. */

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { duration } from "../../../config/fields.ts";
 import { balancingText } from "../../../config/policy-document.ts";
+import { rolloutPolicyField } from "../../../config/rollout-schema.ts";
 import { readBalancing } from "../../../core/balancing/balancing.ts";
 import { POLICY_NAMES } from "../../../core/balancing/policy.ts";
 import { durationText } from "../../../core/model/duration-text.ts";
@@ -38,6 +39,7 @@ const schema = z
         examples: ["30s"],
       })
       .optional(),
+    rollout: rolloutPolicyField.optional(),
   })
   .refine(
     (spec) =>
@@ -62,4 +64,5 @@ export const POLICY: ResourceKind<PolicySpec> = {
   description: "How a service is balanced, whatever its instances ask for.",
   schema,
   isForAgents: true,
+  capabilityOf: (spec) => (JSON.parse(spec).rollout ? "automatic-rollouts" : undefined),
 };

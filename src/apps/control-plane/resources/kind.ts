@@ -1,5 +1,7 @@
 import type { z } from "zod";
 import type { ReplicaCapability } from "../../../core/model/capabilities.ts";
+import type { MeshError } from "../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
 
 /** A kind of resource. README.md says how to add one. */
 export interface ResourceKind<Spec = unknown> {
@@ -21,4 +23,15 @@ export interface ResourceKind<Spec = unknown> {
   capabilityOf?(spec: string): ReplicaCapability | undefined;
   /** Whether this spec answers requests by itself: its service then exists even if no instance registers. */
   needsNoInstances?(spec: Spec): boolean;
+  /** For state that the control plane keeps: the command that changes it. `apply` only creates what has never existed. */
+  readonly writtenBy?: string;
+  /** Why another resource of the service may not change in this way, while `spec` is in force. */
+  conflictWith?(spec: Spec, other: OtherResource): MeshError | undefined;
+}
+
+export interface OtherResource {
+  readonly service: ServiceKey;
+  readonly kind: string;
+  /** Valid for its kind. */
+  readonly json: string;
 }

@@ -10,6 +10,7 @@ import {
   MAX_TOTAL_BYTES,
   type ResourceKey,
   resourceKey,
+  serviceOfResource,
   splitResourceKey,
 } from "../../../core/resources/resource.ts";
 import type { PolicyChangeRequest } from "../../../ports/policy-service.ts";
@@ -93,7 +94,23 @@ export class Resources {
       }
     }
     if (found !== undefined) throw invalidArgument(found);
-    return this.#write([...changes.values()], request);
+    const all = [...changes.values()];
+    const kept = all.map((change) => this.#kept(change));
+    const written = await this.#write(
+      all.filter((_, i) => kept[i] === undefined),
+      request,
+    );
+    return kept.flatMap((one) => one ?? written.splice(0, 1));
+  }
+
+  /** A saved copy of the control plane's own state would rewind it. */
+  #kept({ key, spec, etag }: Change): Changed | undefined {
+    const { name, writtenBy } = this.kindOf(splitResourceKey(key).kind);
+    const revision = this.store.history.newest(key);
+    if (writtenBy === undefined || revision === undefined) return undefined;
+    if (etag === ETAG_OF_NONE && revision.spec !== undefined) return undefined;
+    const whyKept = `a ${name} in a file is not applied, because only \`${writtenBy}\` changes its state`;
+    return { revision, formerSpec: revision.spec, ...(spec !== revision.spec && { whyKept }) };
   }
 
   /**
@@ -162,6 +179,11 @@ export class Resources {
     revision: number,
     request: PolicyChangeRequest,
   ): Promise<Changed> {
+    const kind = this.kindOf(splitResourceKey(key).kind);
+    if (kind.writtenBy !== undefined) {
+      const description = `a ${kind.name} is state that only \`${kind.writtenBy}\` changes`;
+      throw invalidArgument([{ field: "name.kind", description }]);
+    }
     const found = this.history(key).find((one) => one.revision === revision);
     if (found?.spec === undefined) {
       const what = found === undefined ? "is not kept" : "deleted it";
@@ -169,7 +191,7 @@ export class Resources {
         `revision ${revision} of ${described(key)} ${what}; its history lists those that are there`,
       );
     }
-    const spec = validated(this.kindOf(splitResourceKey(key).kind), JSON.parse(found.spec));
+    const spec = validated(kind, JSON.parse(found.spec));
     return this.#writeOne({ key, spec, etag: request.etag }, request);
   }
 
@@ -205,6 +227,7 @@ export class Resources {
       const mayWait = !isPlainPolicy(change) && (isOffered || present === undefined);
       if (present?.spec !== change.spec && mayWait)
         this.needAllReplicas(this.#capabilityFor(change));
+      this.#checkConflicts(change);
       // A single write is judged by the store alone, which may know a newer etag than this replica's memory.
       const isJudgedHere = request.isValidateOnly || changes.length > 1;
       const isStale = !isExpected(change.etag, present) && !this.#repeated(change.key, request);
@@ -218,6 +241,16 @@ export class Resources {
     if (after.bytes > Math.max(MAX_TOTAL_BYTES, history.usage.bytes)) {
       const limit = `${MAX_TOTAL_BYTES / 2 ** 20} MiB`;
       throw limitReached(`${after.bytes} bytes of resources are more than the limit of ${limit}`);
+    }
+  }
+
+  #checkConflicts({ key, spec: json }: Change): void {
+    if (json === undefined || json === this.store.history.get(key)?.spec) return;
+    const other = { service: serviceOfResource(key), kind: splitResourceKey(key).kind, json };
+    for (const kind of this.kinds.filter(({ conflictWith }) => conflictWith !== undefined)) {
+      const { spec } = this.store.history.get(resourceKey(kind.name, other.service)) ?? {};
+      const conflict = spec && kind.conflictWith?.(JSON.parse(spec), other);
+      if (conflict) throw conflict;
     }
   }
 

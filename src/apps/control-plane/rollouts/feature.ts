@@ -12,7 +12,7 @@ export const rollouts = {
   kinds: [ROLLOUT],
   open(parts: RolloutsOptions & { guard: Guard; sharedClock: Clock }) {
     const running = new Rollouts({ ...parts, clock: parts.sharedClock });
-    const api = rolloutAccess(parts.guard, { ...parts, rollouts: running });
+    const api = rolloutAccess({ ...parts, rollouts: running });
     const page = (request: AdminRequest) =>
       routesPage(api, parts.traffic, request.caller, serviceIn(request));
     const grpc = () => [rolloutService(api)];

@@ -1,56 +1,68 @@
-import { endpointClass, ORDINARY } from "../../../core/balancing/endpoint-class.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
-import { hasLabels } from "../../../core/routing/label-subset.ts";
+import type { Labels } from "../../../core/routing/route-spec.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
-import type { RolloutSpec } from "./core/rollout.ts";
+import type { Absences } from "./core/rollout.ts";
+import type { RolloutSpec } from "./core/rollout-spec.ts";
 import { samplesOf } from "./core/samples.ts";
 import { StepTraffic } from "./core/step-traffic.ts";
+import { distinct, type Role, roleOf, versionsOf, withRole, works } from "./core/versions.ts";
+
+/** Old versions that are remembered. A label whose value differs for each instance would have no end. */
+const MAX_SEEN = 16;
 
 /** One rollout as a replica follows it. Every replica counts, so that a new leader goes on without a gap. */
 export class FollowedRollout {
   spec: RolloutSpec;
   traffic: StepTraffic;
-  /** Of the last look. */
-  healthyCount = 0;
-  /** The leader's: the revision that every agent has, and whether it is asking for that, or writing. */
+  /** The old versions that it has had. */
+  seen: readonly Labels[] = [];
+  /** The leader's: the revision that every agent has, and whether it is asking for that. */
   deliveredRevision = 0;
   isAsking = false;
-  isWriting = false;
-  /** Whether each instance is of the new version. Those that left stay for the step, because their reports come later. */
-  #isNew = new Map<string, boolean>();
-  #healthyAtMs: number | undefined;
+  /** Instances that left stay for the step, because their reports come later. */
+  #roles = new Map<string, Role>();
+  #wasHealthy = false;
+  #sinceMs: Record<keyof Absences, number>;
 
   constructor(spec: RolloutSpec, nowMs: number) {
     this.spec = spec;
     this.traffic = new StepTraffic(nowMs);
+    this.#sinceMs = { neverMs: nowMs, freshGoneMs: nowMs, oldGoneMs: nowMs };
   }
 
   /** A step's counts begin when every agent has its share. */
   update(spec: RolloutSpec, nowMs: number): void {
     const isBegun = this.spec.state === "delivering" && spec.state === "observing";
-    if (isBegun || spec.step !== this.spec.step) this.traffic = new StepTraffic(nowMs);
-    if (spec.step !== this.spec.step) this.#isNew = new Map();
+    if (spec.step < this.spec.step) this.traffic = new StepTraffic(nowMs);
+    else if (isBegun || spec.step > this.spec.step) this.traffic = this.traffic.next(nowMs);
+    if (spec.step !== this.spec.step) this.#roles = new Map();
     this.spec = spec;
   }
 
-  /** @returns for how long the new version has had no healthy instance; 0 before it had one */
-  look(endpoints: readonly Endpoint[], nowMs: number): number {
-    this.healthyCount = 0;
-    for (const endpoint of endpoints) {
-      const isNew = hasLabels(endpoint.metadata, this.spec.to);
-      this.#isNew.set(endpoint.id, isNew);
-      if (isNew && endpointClass(endpoint) === ORDINARY) this.healthyCount += 1;
-    }
-    if (this.healthyCount > 0) this.#healthyAtMs = nowMs;
-    else if (this.spec.step > 0) this.#healthyAtMs ??= nowMs;
-    return nowMs - (this.#healthyAtMs ?? nowMs);
+  /** @param isComplete false while instances may exist that this replica does not list */
+  look(endpoints: readonly Endpoint[], nowMs: number, isComplete = true): Absences {
+    const { spec } = this;
+    for (const { id, metadata } of endpoints) this.#roles.set(id, roleOf(spec, metadata));
+    const present = versionsOf(Object.keys(spec.to), withRole(spec, "old", endpoints));
+    this.seen = distinct([...this.seen, ...present]).slice(-MAX_SEEN);
+    const [isFresh, isOld] = [works(spec, "fresh", endpoints), works(spec, "old", endpoints)];
+    this.#wasHealthy ||= isFresh || spec.step > 0;
+    const lasted = (name: keyof Absences, holds: boolean): number => {
+      if (!holds || !isComplete) this.#sinceMs[name] = nowMs;
+      return nowMs - this.#sinceMs[name];
+    };
+    return {
+      neverMs: lasted("neverMs", !this.#wasHealthy && spec.state !== "paused"),
+      freshGoneMs: lasted("freshGoneMs", this.#wasHealthy && !isFresh && isOld),
+      oldGoneMs: lasted("oldGoneMs", isFresh && !isOld),
+    };
   }
 
   count(traffic: ServiceTraffic, nowMs: number): void {
     const side = traffic.isServed ? "served" : "callers";
-    for (const [id, sample] of samplesOf(traffic)) {
-      const isNew = this.#isNew.get(id);
-      if (isNew !== undefined) this.traffic.add(side, isNew, sample, nowMs);
+    for (const [id, samples] of samplesOf(traffic)) {
+      const role = this.#roles.get(id);
+      if (role === "fresh" || role === "old") this.traffic.add(side, role, samples, nowMs);
     }
   }
 }

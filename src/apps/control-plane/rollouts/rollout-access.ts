@@ -2,74 +2,66 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import { resourceKey } from "../../../core/resources/resource.ts";
-import { hasLabels, labelsText, sharesKey } from "../../../core/routing/label-subset.ts";
+import { hasLabels, labelsText } from "../../../core/routing/label-subset.ts";
+import { pinnedRules } from "../../../core/routing/pinned-versions.ts";
+import type { Labels } from "../../../core/routing/route-spec.ts";
 import type { RolloutStatus } from "../../../gen/weir/v1/route.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import { rulesOf } from "../discovery/view-rules.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
-import {
-  isOver,
-  promoted,
-  type RolloutPlan,
-  type RolloutSpec,
-  started,
-  withdrawn,
-} from "./core/rollout.ts";
+import { commanded } from "./core/commands.ts";
+import { isOver, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
+import { type Scene, started } from "./core/transitions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
-import type { RolloutAction, RolloutService } from "./ports/rollout-service.ts";
+import type { RolloutService } from "./ports/rollout-service.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
-import { statusOf, statusWithAgents } from "./rollout-status.ts";
+import { named, statusOf, statusWithAgents } from "./rollout-status.ts";
 import type { Rollouts } from "./rollouts.ts";
 
 interface Parts {
   readonly rollouts: Rollouts;
   readonly resources: Resources;
   readonly discovery: Discovery;
+  readonly guard: Guard;
 }
 
+type Change = (spec: RolloutSpec | undefined, scene: Scene) => RolloutSpec;
+
 /** Rollouts with access checks. Any replica takes an operator's change; the leader does the rest. */
-export function rolloutAccess(guard: Guard, parts: Parts): RolloutService {
-  const { rollouts, resources } = parts;
-  const write = async (
-    caller: Principal,
-    service: ServiceKey,
-    requestId: string,
-    change: (spec: RolloutSpec | undefined, wallMs: number) => RolloutSpec,
-  ): Promise<RolloutStatus> => {
-    const request = { etag: "", isValidateOnly: false, requestId, changedBy: caller.name };
-    const wallMs = Math.round(rollouts.clock.wallMs());
-    const { revision } = await resources.update(
-      ROLLOUT,
-      service,
-      (spec) => change(spec, wallMs),
-      request,
-    );
-    const rollout = new FollowedRollout(JSON.parse(revision.spec ?? ""), rollouts.clock.nowMs());
-    return statusOf(service, rollout, rollouts);
-  };
+export function rolloutAccess(parts: Parts): RolloutService {
+  const { rollouts, resources, guard } = parts;
   return {
-    async start(caller, service, plan, requestId) {
+    async start(caller, service, { to, ...given }, requestId) {
       guard.allow(caller, "policy", service, "start a rollout");
-      return write(caller, service, requestId, (former, wallMs) => {
+      return write(parts, { caller, service, requestId }, (former, scene) => {
         if (former !== undefined && !isOver(former)) throw underWay(service, former);
-        checkPlan(parts, service, plan);
-        return started(plan, former, labelsOf(parts, service), wallMs);
+        checkPlan(parts, service, to);
+        return started({ to, ...settingsOf(given, rollouts.policies.get(service)) }, former, scene);
       });
     },
     async change(caller, service, action, requestId) {
       guard.allow(caller, "policy", service, `${action} a rollout`);
-      return write(caller, service, requestId, (spec, wallMs) => {
+      return write(parts, { caller, service, requestId }, (spec, scene) => {
         if (spec === undefined) throw noRollout(resources, service);
-        return changed(parts, service, { spec, action, by: caller.name, wallMs });
+        // The way back stays open while a replica settles: a retired version serves when no other does.
+        if (action === "promote" || action === "undo") checkSettled(parts);
+        const next = commanded(spec, {
+          ...{ ...scene, action, service, by: caller.name },
+          beforeEnd: beforeEnd(resources, service, spec),
+          whyOverruled: rollouts.whyOverruled(service, spec.to),
+        });
+        if (typeof next === "string") throw conflict(next);
+        return next;
       });
     },
     async get(caller, service) {
       guard.allow(caller, "list", service);
       const rollout = rollouts.followed.get(service);
       if (rollout === undefined) throw noRollout(resources, service);
-      return statusWithAgents(service, rollout, rollouts);
+      const exceptions = exceptionsOf(parts, caller, service, rollout.spec);
+      return { ...(await statusWithAgents(service, rollout, rollouts)), exceptions };
     },
     list(caller, namespace) {
       guard.allowAll(caller, "list", namespace);
@@ -81,58 +73,70 @@ export function rolloutAccess(guard: Guard, parts: Parts): RolloutService {
   };
 }
 
-/** A replica that has just started would take the versions that it has not heard of for gone. */
-function labelsOf({ rollouts, discovery }: Parts, service: ServiceKey) {
-  if (!discovery.isSettled) {
-    const message = "this replica has not heard from all instances yet; try again in a moment";
-    throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });
-  }
-  return rollouts.endpointsOf(service).map(({ metadata }) => metadata);
+async function write(
+  parts: Parts,
+  { caller, service, requestId }: { caller: Principal; service: ServiceKey; requestId: string },
+  change: Change,
+): Promise<RolloutStatus> {
+  const { rollouts, resources } = parts;
+  const request = { etag: "", isValidateOnly: false, requestId, changedBy: caller.name };
+  const wallMs = Math.round(rollouts.clock.wallMs());
+  const changed = (spec: RolloutSpec | undefined): RolloutSpec => {
+    const seen = rollouts.followed.get(service)?.seen ?? [];
+    return change(spec, { wallMs, members: rollouts.endpointsOf(service), seen });
+  };
+  const { revision } = await resources.update(ROLLOUT, service, changed, request);
+  const rollout = new FollowedRollout(JSON.parse(revision.spec ?? ""), rollouts.clock.nowMs());
+  const exceptions = exceptionsOf(parts, caller, service, rollout.spec);
+  return { ...statusOf(service, rollout, rollouts), exceptions };
 }
 
-function checkPlan(parts: Parts, service: ServiceKey, { to }: RolloutPlan): void {
-  const instances = labelsOf(parts, service);
-  const view = parts.discovery.find(service);
-  if (view === undefined || instances.length === 0) {
+/** Of other services' Routes, only those that the caller may list. */
+function exceptionsOf(
+  { discovery, guard }: Parts,
+  caller: Principal,
+  service: ServiceKey,
+  spec: RolloutSpec,
+): string[] {
+  const lines = discovery.views().flatMap((view) => {
+    const { rules } = rulesOf(view);
+    const isNaming = view.key === service || rules?.others.includes(service);
+    if (!rules || !isNaming || !guard.may(caller, "list", view.key)) return [];
+    return pinnedRules(view.key, rules.spec, service, spec);
+  });
+  return named(lines);
+}
+
+function beforeEnd(
+  { store }: Resources,
+  service: ServiceKey,
+  { startedAtMs }: RolloutSpec,
+): RolloutSpec | undefined {
+  return store.history
+    .of(resourceKey(ROLLOUT.name, service))
+    .flatMap(({ spec }): RolloutSpec[] => (spec === undefined ? [] : [JSON.parse(spec)]))
+    .find((spec) => spec.startedAtMs === startedAtMs && !isOver(spec));
+}
+
+/** A replica that has just started would take the versions that it has not heard of for gone. */
+function checkSettled({ discovery }: Parts): void {
+  if (discovery.isComplete) return;
+  const message = "this replica has not heard from all instances yet; try again in a moment";
+  throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });
+}
+
+function checkPlan(parts: Parts, service: ServiceKey, to: Labels): void {
+  checkSettled(parts);
+  const instances = parts.rollouts.endpointsOf(service);
+  if (instances.length === 0) {
     const message = `${service} has no instance, so there is no old version to compare with; check the name`;
     throw new MeshError("SERVICE_NOT_FOUND", message);
   }
   if (Object.keys(to).length === 0) return;
-  const refuse = (description: string) => invalidArgument([{ field: "to", description }]);
-  if (instances.every((one) => hasLabels(one, to)))
-    throw refuse(`every instance of ${service} has ${labelsText(to)}, so there is no old version`);
-  const { backends = [] } = rulesOf(view).rules?.spec ?? {};
-  if (backends.some(({ subset = {} }) => sharesKey(subset, to)))
-    throw refuse(`the backends of the Route of ${service} choose by this label; remove them first`);
-}
-
-interface Change {
-  readonly spec: RolloutSpec;
-  readonly action: RolloutAction;
-  readonly by: string;
-  readonly wallMs: number;
-}
-
-function changed(
-  parts: Parts,
-  service: ServiceKey,
-  { spec, action, by, wallMs }: Change,
-): RolloutSpec {
-  if (isOver(spec)) {
-    // A pipeline's clean-up may abort what has failed already.
-    const isDone = action === (spec.state === "promoted" ? "promote" : "abort");
-    if (isDone) return spec;
-    throw conflict(`the rollout of ${service} is ${spec.state} already; start another one`);
-  }
-  if (action === "abort") return withdrawn(spec, "aborted", `aborted by ${by}`, wallMs);
-  if (action === "promote") {
-    const instances = labelsOf(parts, service);
-    if (!instances.some((one) => hasLabels(one, spec.to)))
-      throw conflict(`no instance of ${service} has ${labelsText(spec.to)}`);
-    return promoted(spec, `promoted by ${by}`, instances, wallMs);
-  }
-  if ((action === "pause") === (spec.state === "paused")) return spec;
-  return { ...spec, state: action === "pause" ? "paused" : "delivering", changedAtMs: wallMs };
+  const description = instances.every(({ metadata }) => hasLabels(metadata, to))
+    ? `every instance of ${service} has ${labelsText(to)}, so there is no old version`
+    : parts.rollouts.whyOverruled(service, to);
+  if (description !== undefined) throw invalidArgument([{ field: "to", description }]);
 }
 
 function underWay(service: ServiceKey, { to }: RolloutSpec): MeshError {

@@ -1,47 +1,60 @@
 import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
 import { labelsText } from "../../../core/routing/label-subset.ts";
-import type { RolloutStatus, VersionFigures } from "../../../gen/weir/v1/route.ts";
-import { quantileMs, type Sample } from "./core/analysis.ts";
-import { comparisonOf, isOver } from "./core/rollout.ts";
+import type {
+  OperationComparison,
+  RolloutStatus,
+  VersionFigures,
+} from "../../../gen/weir/v1/route.ts";
+import type { Verdict } from "./core/analysis.ts";
+import { comparisonOf } from "./core/rollout.ts";
+import { hasArrived, isOver, type RolloutSpec } from "./core/rollout-spec.ts";
+import { NO_SAMPLE, quantileMs, type Sample, successesOf, totalOf } from "./core/sample.ts";
+import type { Comparison } from "./core/step-traffic.ts";
+import { type Member, works } from "./core/versions.ts";
 import type { FollowedRollout } from "./followed-rollout.ts";
 import type { Rollouts } from "./rollouts.ts";
 
-/** Agents that a status names. */
+/** Agents, or rules, that a status names. */
 const MAX_NAMED = 5;
 
-/** A rollout as this replica sees it, without asking for agents. */
+const MAX_OPERATIONS = 10;
+
+/** A rollout as this replica sees it, without asking for agents and rules. */
 export function statusOf(
   service: ServiceKey,
-  rollout: FollowedRollout,
-  { clock }: Pick<Rollouts, "clock">,
+  { spec, traffic }: FollowedRollout,
+  rollouts: Pick<Rollouts, "clock" | "endpointsOf" | "whyOverruled">,
 ): RolloutStatus {
-  const { spec, traffic } = rollout;
-  const { verdict, fresh, old } = comparisonOf(
-    { ...spec, percent: spec.steps[spec.step] },
-    traffic,
-  );
-  const observedMs = clock.nowMs() - traffic.sinceMs;
-  const isUndecided = spec.state === "observing" && verdict.kind === "undecided";
-  const isStarved = isUndecided && observedMs >= spec.stepTimeMs;
-  const isStuck = isStarved || spec.state === "delivering";
-  const status = {
+  const { clock } = rollouts;
+  const members = rollouts.endpointsOf(service);
+  const comparison = comparisonOf(spec, traffic);
+  const { verdict } = comparison;
+  const leftMs = spec.stepTimeMs - (clock.nowMs() - traffic.sinceMs);
+  const isDue = spec.state === "observing" && leftMs <= 0;
+  const state = isDue && verdict.kind === "undecided" ? "too-few-requests" : spec.state;
+  const isStuck = isDue && (verdict.kind !== "pass" || !works(spec, "fresh", members));
+  const overruled = isOver(spec) ? undefined : rollouts.whyOverruled(service, spec.to);
+  const isLate = clock.wallMs() - spec.changedAtMs >= spec.stepTimeoutMs;
+  const isHeld = !isOver(spec) && verdict.kind === "fail" && !works(spec, "old", members);
+  const percent = spec.percent ?? (hasArrived(spec) ? 100 : 0);
+  return {
     ...splitServiceKey(service),
     to: labelsText(spec.to),
-    state: isStarved ? "too-few-requests" : spec.state,
+    state,
+    detail: overruled ?? detailOf(spec, verdict, members, leftMs),
     steps: [...spec.steps],
     step: spec.step,
-    percent: spec.percent ?? (spec.state === "promoted" ? 100 : 0),
+    percent,
+    servedPercent: servedPercentOf(spec, percent, members),
     isOver: isOver(spec),
-    isStalled: isStuck && clock.wallMs() - spec.changedAtMs >= spec.stepTimeoutMs,
+    isStalled: isHeld || (isLate && (isStuck || state === "delivering" || overruled !== undefined)),
     startedAtMs: spec.startedAtMs,
     changedAtMs: spec.changedAtMs,
-    newVersion: figuresOf(fresh),
-    oldVersion: figuresOf(old),
+    newVersion: figuresOf(totalOf(comparison.fresh)),
+    oldVersion: figuresOf(totalOf(comparison.old)),
+    operations: operationsOf(comparison),
     waitsFor: [],
-  };
-  return {
-    ...status,
-    detail: spec.reason ?? detailOf(status, rollout, spec.stepTimeMs - observedMs),
+    exceptions: [],
   };
 }
 
@@ -55,27 +68,63 @@ export async function statusWithAgents(
   const stored = rollouts.storedOf(service);
   if (stored === undefined) return status;
   const lacking = await rollouts.lacking(service, stored, 0);
-  const waitsFor = lacking
-    .slice(0, MAX_NAMED)
-    .map(({ agentId, detail }) => `${agentId}: ${detail}`);
-  if (lacking.length > MAX_NAMED) waitsFor.push(`${lacking.length - MAX_NAMED} more`);
+  const waitsFor = named(lacking.map(({ agentId, detail }) => `${agentId}: ${detail}`));
   return { ...status, waitsFor };
 }
 
+export function named(lines: readonly string[]): string[] {
+  const more = lines.length - MAX_NAMED;
+  return more > 0 ? [...lines.slice(0, MAX_NAMED), `${more} more`] : [...lines];
+}
+
+/** The share of a version without healthy instances goes to the others. */
+function servedPercentOf(spec: RolloutSpec, percent: number, members: readonly Member[]): number {
+  if (!works(spec, "fresh", members)) return 0;
+  return works(spec, "old", members) ? percent : 100;
+}
+
 function detailOf(
-  { state, to }: Pick<RolloutStatus, "state" | "to">,
-  { healthyCount }: FollowedRollout,
+  spec: RolloutSpec,
+  verdict: Verdict,
+  members: readonly Member[],
   leftMs: number,
 ): string {
-  if (state === "delivering") return "waiting until every agent has this share";
-  if (state === "paused") return "the share stays, and a failing version is still rolled back";
-  if (healthyCount === 0) return `no healthy instance has ${to}`;
-  if (state === "too-few-requests")
-    return "the requests so far show neither that it is as good, nor that it is worse";
-  return `the step lasts at least ${Math.max(0, Math.ceil(leftMs / 1_000))} s more`;
+  if (isOver(spec)) return spec.reason ?? "";
+  const isAlone = works(spec, "fresh", members) && !works(spec, "old", members);
+  if (isAlone && verdict.kind === "fail")
+    return `${verdict.why}; it is rolled back as soon as the old version has a healthy instance`;
+  if (spec.state === "delivering") return "waiting until every agent has this share";
+  if (spec.state === "paused") return "the share stays, and a failing version is still rolled back";
+  if (!works(spec, "fresh", members)) return `no healthy instance has ${labelsText(spec.to)}`;
+  if (isAlone && spec.percent !== 100) return "the old version has no healthy instance";
+  const again = spec.reason
+    ? `; the versions are compared again, because at 100 % ${spec.reason}`
+    : "";
+  if (leftMs > 0 || verdict.kind !== "undecided")
+    return `the step lasts at least ${Math.max(0, Math.ceil(leftMs / 1_000))} s more${again}`;
+  const of = verdict.operation === undefined ? "" : ` of ${verdict.operation || "no operation"}`;
+  return `the requests${of} so far show neither that it is as good, nor that it is worse${again}`;
+}
+
+/** That of the verdict first, then the busiest. None while the requests name no operation. */
+function operationsOf({ fresh, old, verdict }: Comparison): OperationComparison[] {
+  const first = verdict.kind === "pass" ? undefined : verdict.operation;
+  const rank = ([name, { requests }]: [string, Sample]): number =>
+    name === first ? Number.MAX_SAFE_INTEGER : requests;
+  return [...fresh]
+    .filter(([operation]) => operation !== "")
+    .sort((a, b) => rank(b) - rank(a))
+    .slice(0, MAX_OPERATIONS)
+    .map(([operation, sample]) => ({
+      operation,
+      newVersion: figuresOf(sample),
+      oldVersion: figuresOf(old.get(operation) ?? NO_SAMPLE),
+    }));
 }
 
 function figuresOf(sample: Sample): VersionFigures {
+  const { requests, failed } = sample;
   const ms = (quantile: number): number => Number(quantileMs(sample, quantile).toPrecision(3));
-  return { requests: sample.requests, failed: sample.failed, p50Ms: ms(0.5), p90Ms: ms(0.9) };
+  const clientErrors = Math.max(0, requests - failed - successesOf(sample));
+  return { requests, failed, clientErrors, p50Ms: ms(0.5), p90Ms: ms(0.9) };
 }

@@ -1,18 +1,27 @@
 import type { PendingAgent } from "../../../core/drains/drain-barrier.ts";
+import { parseDuration } from "../../../core/model/duration-text.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import { resourceKey } from "../../../core/resources/resource.ts";
+import { ETAG_OF_NONE, resourceKey } from "../../../core/resources/resource.ts";
+import { labelsText } from "../../../core/routing/label-subset.ts";
+import { whyOverruled } from "../../../core/routing/pinned-versions.ts";
+import type { Labels } from "../../../core/routing/route-spec.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
 import type { Log } from "../../../ports/log.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import type { Discovery } from "../discovery/discovery.ts";
+import { rulesOf } from "../discovery/view-rules.ts";
 import type { DrainWaits } from "../drains/drain-waits.ts";
+import { POLICY, type PolicySpec } from "../policies/policy-kind.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { Delivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Traffic } from "../traffic/traffic.ts";
-import { advanced, isOver, type RolloutSpec } from "./core/rollout.ts";
+import { byPolicy, type RolloutPolicy } from "./core/automatic.ts";
+import { advanced } from "./core/rollout.ts";
+import { isOver, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
+import { roleOf } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
 
@@ -41,15 +50,26 @@ export interface RolloutsOptions {
  */
 export class Rollouts {
   readonly followed = new Map<ServiceKey, FollowedRollout>();
+  readonly policies = new Map<ServiceKey, RolloutPolicy>();
   readonly clock: Clock;
   readonly #options: RolloutsOptions;
+  readonly #writing = new Set<ServiceKey>();
   readonly #stopped = new AbortController();
 
   constructor(options: RolloutsOptions) {
     this.#options = options;
-    const { clock, delivery, traffic } = options;
+    const { clock, delivery, discovery, traffic } = options;
     this.clock = clock;
+    // Each replica does this by itself, so a new version also waits while there is no leader.
+    discovery.withholdWith((service, { metadata }) => {
+      const spec = this.followed.get(service)?.spec;
+      return spec?.from !== undefined && roleOf(spec, metadata) === "waiting";
+    });
     delivery.follow(ROLLOUT, (service, spec) => this.#changed(service, spec));
+    delivery.follow(POLICY, (service, spec) => {
+      if (spec?.rollout === undefined) this.policies.delete(service);
+      else this.policies.set(service, policyOf(spec.rollout));
+    });
     traffic.listen((sum) => {
       if (this.followed.size === 0) return;
       const rollout = this.followed.get(serviceKey(sum.namespace, sum.service));
@@ -60,8 +80,9 @@ export class Rollouts {
   /** @returns how to stop */
   start(): () => void {
     const end = repeat(this.clock, LOOK_MS, () => {
-      for (const [service, rollout] of this.followed)
-        if (!isOver(rollout.spec)) this.#look(service, rollout);
+      const open = [...this.followed].filter(([, { spec }]) => !isOver(spec) || spec.from);
+      for (const service of new Set([...open.map(([key]) => key), ...this.policies.keys()]))
+        this.#look(service);
     });
     return () => {
       end();
@@ -71,6 +92,11 @@ export class Rollouts {
 
   endpointsOf(service: ServiceKey): readonly Endpoint[] {
     return this.#options.discovery.find(service)?.endpoints() ?? [];
+  }
+
+  whyOverruled(service: ServiceKey, to: Labels): string | undefined {
+    const view = this.#options.discovery.find(service);
+    return view && whyOverruled(service, rulesOf(view).rules?.spec ?? {}, { to });
   }
 
   storedOf(service: ServiceKey): Revision | undefined {
@@ -93,25 +119,33 @@ export class Rollouts {
     if (spec === undefined) this.followed.delete(service);
     else if (known?.spec.startedAtMs === spec.startedAtMs) known.update(spec, nowMs);
     else this.followed.set(service, new FollowedRollout(spec, nowMs));
-    this.followed.get(service)?.look(this.endpointsOf(service), nowMs);
+    const { discovery } = this.#options;
+    this.followed.get(service)?.look(this.endpointsOf(service), nowMs, discovery.isComplete);
+    discovery.reweigh(service);
   }
 
-  #look(service: ServiceKey, rollout: FollowedRollout): void {
+  #look(service: ServiceKey): void {
     const { cluster, discovery } = this.#options;
     const nowMs = this.clock.nowMs();
-    const endpoints = this.endpointsOf(service);
-    const goneMs = rollout.look(endpoints, nowMs);
+    const members = this.endpointsOf(service);
+    const rollout = this.followed.get(service);
+    const absences = rollout?.look(members, nowMs, discovery.isComplete);
     const stored = this.storedOf(service);
     const isLeader = cluster === undefined || cluster.leadership?.term() !== undefined;
-    if (!isLeader || !discovery.isSettled || stored === undefined || rollout.isWriting) return;
-    const next = advanced(rollout.spec, {
-      ...{ nowMs, wallMs: Math.round(this.clock.wallMs()), traffic: rollout.traffic },
+    const isUnread = (stored === undefined) !== (rollout === undefined);
+    if (!isLeader || !discovery.isComplete || isUnread || this.#writing.has(service)) return;
+    const scene = { wallMs: Math.round(this.clock.wallMs()), members, seen: rollout?.seen ?? [] };
+    const asked = byPolicy(rollout?.spec, this.policies.get(service), scene);
+    if (asked !== undefined) void this.#write(service, stored, asked);
+    if (asked || !rollout || !absences || !stored || isOver(rollout.spec)) return;
+    const { spec, traffic } = rollout;
+    const next = advanced(spec, {
+      ...{ ...scene, ...absences, nowMs, traffic },
       isDelivered: rollout.deliveredRevision === stored.revision,
-      goneMs: discovery.isComplete ? goneMs : 0,
-      instances: endpoints.map(({ metadata }) => metadata),
+      isOverruled: this.whyOverruled(service, spec.to) !== undefined,
     });
-    if (next !== undefined) void this.#write(service, rollout, stored, next);
-    else if (rollout.spec.state === "delivering") void this.#ask(service, rollout, stored);
+    if (next !== undefined) void this.#write(service, stored, next);
+    else if (spec.state === "delivering") void this.#ask(service, rollout, stored);
   }
 
   async #ask(service: ServiceKey, rollout: FollowedRollout, stored: Revision): Promise<void> {
@@ -125,22 +159,36 @@ export class Rollouts {
   /** A write that fails is decided anew by the next look. */
   async #write(
     service: ServiceKey,
-    rollout: FollowedRollout,
-    { etag }: Revision,
+    stored: Revision | undefined,
     next: RolloutSpec,
   ): Promise<void> {
     const { resources, log } = this.#options;
     const { state, percent, reason } = next;
-    rollout.isWriting = true;
+    const etag = stored?.etag ?? ETAG_OF_NONE;
+    this.#writing.add(service);
     try {
       const request = { etag, isValidateOnly: false, requestId: "", changedBy: "rollout" };
       await resources.update(ROLLOUT, service, () => next, request);
       const level = state === "rolled-back" ? "warn" : "info";
-      log[level]({ service, state, percent, reason }, `a rollout is ${state}`);
+      log[level](
+        { service, to: labelsText(next.to), state, percent, reason },
+        `a rollout is ${state}`,
+      );
     } catch (error) {
       log.warn({ err: error, service, state }, "the next state of a rollout could not be stored");
     } finally {
-      rollout.isWriting = false;
+      this.#writing.delete(service);
     }
   }
+}
+
+function policyOf({
+  stepTime,
+  stepTimeout,
+  ...given
+}: NonNullable<PolicySpec["rollout"]>): RolloutPolicy {
+  const [stepTimeMs, stepTimeoutMs] = [stepTime, stepTimeout].map((text) =>
+    parseDuration(text ?? ""),
+  );
+  return { ...settingsOf({ ...given, stepTimeMs, stepTimeoutMs }), label: given.label };
 }

@@ -3,6 +3,7 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import { type Decision, decide } from "../../../core/routing/decide.ts";
+import { pinnedRules } from "../../../core/routing/pinned-versions.ts";
 import { fieldOf, type RouteRequest } from "../../../core/routing/request-match.ts";
 import { withoutQuery } from "../../../core/routing/request-target.ts";
 import { ROUTE_KIND } from "../../../core/routing/route-spec.ts";
@@ -75,6 +76,11 @@ export function routeAccess(
       };
       const warnings = [
         ...ignoredParts(rules, xds.clientsOf(service)),
+        ...[service, ...rules.others].flatMap((key) => {
+          const view = guard.may(caller, "list", key) ? discovery.find(key) : undefined;
+          const { rollout } = (view && rulesOf(view).rules) ?? {};
+          return rollout === undefined ? [] : pinnedRules(service, rules.spec, key, rollout);
+        }),
         ...unreachable(rules),
         ...skippedByTcp(rules, endpointsOf),
         ...emptyBackends(rules, endpointsOf),

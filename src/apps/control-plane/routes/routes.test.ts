@@ -8,7 +8,7 @@ import { fencesIn } from "../../../../test/support/text-fences.ts";
 import { registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { resourceKey } from "../../../core/resources/resource.ts";
-import { DEFAULT_PLAN } from "../rollouts/core/rollout.ts";
+import { DEFAULT_PLAN } from "../rollouts/core/rollout-spec.ts";
 import type { ControlPlane } from "../start.ts";
 
 const ORDERS = "default/orders" as ServiceKey;

@@ -1,9 +1,13 @@
 import {
   type EndpointClass,
   endpointClass,
+  ORDINARY,
   UNUSABLE,
 } from "../../../core/balancing/endpoint-class.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
+
+import type { ServiceRules } from "../../../core/routing/service-rules.ts";
+import { type Share, sharesOf } from "../../../core/routing/split-shares.ts";
 
 /** The largest weight of a server. */
 const MAX_WEIGHT = 256;
@@ -18,7 +22,12 @@ export interface ServingEndpoint {
  * The endpoints that HAProxy sends requests to: the same that an agent chooses from. Those that drain or have weight 0 are
  * among them only while there are no others, and unhealthy ones never.
  */
-export function servingEndpoints(endpoints: readonly Endpoint[]): ServingEndpoint[] {
+export function servingEndpoints(
+  endpoints: readonly Endpoint[],
+  rules?: ServiceRules,
+): ServingEndpoint[] {
+  const shares = rules && sharesOf(endpoints, rules, undefined);
+  if (shares !== undefined) return byShares(shares);
   const best = endpoints.reduce<EndpointClass>(
     (least, endpoint) => Math.min(least, endpointClass(endpoint)),
     UNUSABLE,
@@ -30,4 +39,20 @@ export function servingEndpoints(endpoints: readonly Endpoint[]): ServingEndpoin
     endpoint,
     weight: Math.max(1, Math.round((endpoint.weight * MAX_WEIGHT) / largest)),
   }));
+}
+
+/** Weights are coarse, so a small share goes to some of its instances only. */
+function byShares(shares: ReadonlyMap<Endpoint, Share>): ServingEndpoint[] {
+  const healthy = [...shares].filter(([endpoint]) => endpointClass(endpoint) === ORDINARY);
+  const largest = healthy.reduce((most, [, { weight }]) => Math.max(most, weight), 0);
+  const groups = Map.groupBy(healthy, ([, { backend, priority }]) => `${priority} ${backend}`);
+  return [...groups.values()].flatMap((group) => {
+    let [exact, given] = [0, 0];
+    return group.flatMap(([endpoint, share]) => {
+      exact += (share.weight * MAX_WEIGHT) / largest;
+      const weight = Math.min(MAX_WEIGHT, Math.max(1, Math.round(exact)) - given);
+      given += weight;
+      return weight > 0 ? { endpoint, weight } : [];
+    });
+  });
 }

@@ -109,6 +109,20 @@ export interface VersionFigures {
   p50Ms: number;
   /** Likewise. */
   p90Ms: number;
+  /** Of `requests`, those that ended in a client error, such as 404 or UNAUTHENTICATED. */
+  clientErrors: number;
+}
+
+/** The requests of one operation in a step. */
+export interface OperationComparison {
+  /** Such as `GET /orders/:id` or `shop.v1.Orders/Get`. */
+  operation: string;
+  /** As in RolloutStatus. */
+  newVersion:
+    | VersionFigures
+    | undefined;
+  /** Likewise. */
+  oldVersion: VersionFigures | undefined;
 }
 
 /** A rollout as one replica sees it. */
@@ -119,7 +133,7 @@ export interface RolloutStatus {
   service: string;
   /** The labels of the new version, such as `version=v2`. */
   to: string;
-  /** delivering, observing, too-few-requests, paused, promoted, rolled-back or aborted. */
+  /** delivering, observing, too-few-requests, paused, promoted, rolled-back, aborted or adopted. */
   state: string;
   /** What it waits for, or why it is over; for people. */
   detail: string;
@@ -129,7 +143,7 @@ export interface RolloutStatus {
   step: number;
   /** The new version's share now. */
   percent: number;
-  /** It is promoted, rolled back or aborted. */
+  /** It is promoted, rolled back, aborted or adopted. */
   isOver: boolean;
   /** The step has had no verdict within its timeout. It goes on. */
   isStalled: boolean;
@@ -147,9 +161,17 @@ export interface RolloutStatus {
     | undefined;
   /** Agents that do not go by the present share, each with the reason. */
   waitsFor: string[];
+  /** The share that the new version gets. It differs from `percent` while a version has no healthy instance. */
+  servedPercent?:
+    | number
+    | undefined;
+  /** At most 10: the operation that the verdict depends on, then the busiest. */
+  operations: OperationComparison[];
+  /** Rules whose requests do not follow the share; for people. */
+  exceptions: string[];
 }
 
-/** See RolloutService.StartRollout. */
+/** See RolloutService.StartRollout. Unset settings are those of the `rollout` in the service's Policy, if it has them. */
 export interface StartRolloutRequest {
   /** The tenant; `default` when empty. */
   namespace: string;
@@ -198,7 +220,7 @@ export interface ChangeRolloutRequest {
   namespace: string;
   /** The service. */
   service: string;
-  /** pause, resume, promote or abort. */
+  /** pause, resume, promote, abort, or undo, which also takes back a promotion. */
   action: string;
   /** As in StartRolloutRequest. */
   requestId: string;
@@ -760,7 +782,7 @@ export const ReviewRouteResponse: MessageFns<ReviewRouteResponse> = {
 };
 
 function createBaseVersionFigures(): VersionFigures {
-  return { requests: 0, failed: 0, p50Ms: 0, p90Ms: 0 };
+  return { requests: 0, failed: 0, p50Ms: 0, p90Ms: 0, clientErrors: 0 };
 }
 
 export const VersionFigures: MessageFns<VersionFigures> = {
@@ -776,6 +798,9 @@ export const VersionFigures: MessageFns<VersionFigures> = {
     }
     if (message.p90Ms !== 0) {
       writer.uint32(33).double(message.p90Ms);
+    }
+    if (message.clientErrors !== 0) {
+      writer.uint32(41).double(message.clientErrors);
     }
     return writer;
   },
@@ -825,6 +850,82 @@ export const VersionFigures: MessageFns<VersionFigures> = {
             message.p90Ms = reader.double();
             continue;
           }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.clientErrors = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseOperationComparison(): OperationComparison {
+  return { operation: "", newVersion: undefined, oldVersion: undefined };
+}
+
+export const OperationComparison: MessageFns<OperationComparison> = {
+  encode(message: OperationComparison, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.operation !== "") {
+      writer.uint32(10).string(message.operation);
+    }
+    if (message.newVersion !== undefined) {
+      VersionFigures.encode(message.newVersion, writer.uint32(18).fork()).join();
+    }
+    if (message.oldVersion !== undefined) {
+      VersionFigures.encode(message.oldVersion, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OperationComparison {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOperationComparison();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.operation = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.newVersion = VersionFigures.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.oldVersion = VersionFigures.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -855,6 +956,9 @@ function createBaseRolloutStatus(): RolloutStatus {
     newVersion: undefined,
     oldVersion: undefined,
     waitsFor: [],
+    servedPercent: undefined,
+    operations: [],
+    exceptions: [],
   };
 }
 
@@ -908,6 +1012,15 @@ export const RolloutStatus: MessageFns<RolloutStatus> = {
     }
     for (const v of message.waitsFor) {
       writer.uint32(122).string(v!);
+    }
+    if (message.servedPercent !== undefined) {
+      writer.uint32(129).double(message.servedPercent);
+    }
+    for (const v of message.operations) {
+      OperationComparison.encode(v!, writer.uint32(138).fork()).join();
+    }
+    for (const v of message.exceptions) {
+      writer.uint32(146).string(v!);
     }
     return writer;
   },
@@ -1053,6 +1166,30 @@ export const RolloutStatus: MessageFns<RolloutStatus> = {
             }
 
             message.waitsFor.push(reader.string());
+            continue;
+          }
+          case 16: {
+            if (tag !== 129) {
+              break;
+            }
+
+            message.servedPercent = reader.double();
+            continue;
+          }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.operations.push(OperationComparison.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.exceptions.push(reader.string());
             continue;
           }
         }

@@ -36,7 +36,8 @@ export function resourceService(resources: ResourceService): GrpcService {
         wanted,
         changeFromWire({ ...request, etag: "" }),
       );
-      return { changes: changed.map(changeToWire), warning: resources.warning };
+      const notes = [resources.warning, ...new Set(changed.map(({ whyKept }) => whyKept))];
+      return { changes: changed.map(changeToWire), warning: notes.filter(Boolean).join("; ") };
     }),
     getResource: unary(({ name }, { principal }) => ({
       resource: revisionToWire(resources.get(principal, nameFromWire(name))),

@@ -17,6 +17,8 @@ export interface WantedResource extends ResourceName {
 export interface Changed {
   readonly revision: Revision;
   readonly formerSpec: string | undefined;
+  /** Why it was left as it is. */
+  readonly whyKept?: string;
 }
 
 export interface KindListing {

@@ -1,21 +1,18 @@
-import { halfBucketBoundMs, halfBucketOf } from "../../../../core/telemetry/latency-histogram.ts";
+import { halfBucketOf } from "../../../../core/telemetry/latency-histogram.ts";
+import { quantileMs, type Sample, type Samples, successesOf, totalOf } from "./sample.ts";
+import {
+  evidenceOfBad,
+  evidenceOfGood,
+  type Hypotheses,
+  pooled,
+  type Share,
+  type Shares,
+} from "./share-test.ts";
 
 /**
- * Compares a new version with the old one by four sequential probability ratio tests: of its errors, its client errors, its median and its
- * 90th percentile. Each may be looked at every second without raising its error rate (Ville's inequality).
- * Source: Wald, "Sequential Tests of Statistical Hypotheses", 1945. docs/rollouts.md states the hypotheses.
+ * Compares a new version with the old one by its errors, its client errors, its median and its 90th percentile: in each
+ * operation, and in all together. docs/rollouts.md states the hypotheses.
  */
-
-/** The requests that one version ended. */
-export interface Sample {
-  readonly requests: number;
-  /** All but successes and client errors. */
-  readonly failed: number;
-  /** Of the successes, by half bucket of the latency histogram; empty ones at the end may be missing. */
-  readonly latency: readonly number[];
-}
-
-export const NO_SAMPLE: Sample = { requests: 0, failed: 0, latency: [] };
 
 export interface Tolerance {
   /** A rise of the error rate, in percentage points, that must not pass. */
@@ -25,17 +22,19 @@ export interface Tolerance {
 }
 
 export type Verdict =
-  | { readonly kind: "pass" | "undecided" }
-  | { readonly kind: "fail"; readonly why: string };
+  | { readonly kind: "pass" }
+  /** `operation`: all together have passed, and this one has not. */
+  | { readonly kind: "undecided"; readonly operation?: string }
+  | { readonly kind: "fail"; readonly why: string; readonly operation: string };
 
-/** The chance that one test fails a version that is as good as the old one. */
+/** The chance that one test fails a version that is as good as the old one. The operations share it. */
 const FALSE_ALARM = 0.001;
 
 /** The same for tests of the last minute, which are repeated for as long as a rollout lasts. */
 export const RECENT_FALSE_ALARM = 0.000_001;
 
-/** The chance that one test of one step passes a version that is as bad as the tolerance says. */
-const MISS = 0.05;
+/** One test of one step passes a version that is as bad as the tolerance says with a chance of 1 in 20. */
+const PASS_EVIDENCE = Math.log(20);
 
 /** Of each version, before latencies are compared: the first requests of a process are slow. */
 const MIN_REQUESTS = 50;
@@ -43,141 +42,155 @@ const MIN_REQUESTS = 50;
 /** Smaller differences are those of the network and the scheduler. */
 const LATENCY_SLACK_MS = 2;
 
-/** The old version's figures are estimates too. A failure is judged against a bound this many standard errors worse. */
-const CAUTION = 2;
+/** The rise that one operation alone, or client errors, must rule out. A smaller one would take very long. */
+const COARSE_GAP = 0.1;
 
-/**
- * `leastIncrease`, in percentage points: client errors vary with the callers, and a small rise would take very long to rule out.
- * `mostRate` stands for a higher one of the old version, so that its repair can pass, and a version as broken cannot.
- */
-const ERROR_TESTS = [
-  { how: "failed", leastIncrease: 0, mostRate: 0.9, badOf: ({ failed }: Sample) => failed },
-  {
-    how: "did not succeed",
-    leastIncrease: 10,
-    mostRate: 1,
-    badOf: (sample: Sample) => Math.max(sample.failed, sample.requests - successesOf(sample)),
-  },
-];
+/** An operation with this share of the requests must pass by itself. */
+const FREQUENT = 0.05;
 
-type Errors = Pick<Sample, "failed" | "requests">;
+/** Stands for a higher error rate of the old version, so that its repair can pass, and a version as broken cannot. */
+const MOST_FAILED = 0.9;
 
-/** `good` and `bad`: the shares of requests beyond the limit under the two hypotheses, on both sides of `1 - quantile`. */
+/** `good` and `good + gap` lie on both sides of `1 - quantile`. */
 const LATENCY_TESTS = [
-  { name: "median", quantile: 0.5, good: 0.4, bad: 0.6 },
-  { name: "90th percentile", quantile: 0.9, good: 0.07, bad: 0.14 },
+  { name: "median", quantile: 0.5, good: 0.4, gap: 0.2 },
+  { name: "90th percentile", quantile: 0.9, good: 0.07, gap: 0.07 },
 ];
+
+/** The requests of one operation. */
+interface Pair {
+  readonly operation: string;
+  readonly fresh: Sample;
+  readonly old: Sample;
+}
+
+interface Test {
+  readonly hypotheses: Hypotheses;
+  /** Those of one operation's pass. They also find a grave fault sooner. */
+  readonly coarse: Hypotheses;
+  readonly most?: number;
+  /** It counts successes only. */
+  readonly isOfLatency?: boolean;
+  sharesOf(pair: Pair): Shares;
+  text(pair: Pair): string;
+}
+
+export interface Scrutiny {
+  readonly falseAlarm?: number;
+  /** A pass needs that of each frequent operation. */
+  readonly needsEach?: boolean;
+}
 
 export function judge(
-  fresh: Sample,
-  old: Sample,
+  fresh: Samples,
+  old: Samples,
   tolerance: Tolerance,
-  falseAlarm = FALSE_ALARM,
+  { falseAlarm = FALSE_ALARM, needsEach = false }: Scrutiny = {},
 ): Verdict {
-  if (fresh.requests === 0 || old.requests === 0) return { kind: "undecided" };
-  const rejects = (evidence: number): boolean => evidence >= -Math.log(falseAlarm);
-  let isPassed = Math.min(fresh.requests, old.requests) >= MIN_REQUESTS;
-  for (const { how, leastIncrease, mostRate, badOf } of ERROR_TESTS) {
-    const now = { failed: badOf(fresh), requests: fresh.requests };
-    const before = { failed: badOf(old), requests: old.requests };
-    const increase = Math.max(leastIncrease, tolerance.errorIncrease) / 100;
-    if (rejects(errorEvidence(now, worstErrorRate(before), increase))) {
-      const why = `${errorsText(now)} of the new version's requests ${how}, and ${errorsText(before)} of the old one's`;
-      return { kind: "fail", why };
-    }
-    const oldRate = Math.min((before.failed + 0.5) / (before.requests + 1), mostRate);
-    isPassed &&= oldRate + increase >= 1 || errorEvidence(now, oldRate, increase) <= Math.log(MISS);
+  const oldTotal = totalOf(old);
+  const pairs: Pair[] = [];
+  const unmatched: Pair[] = [];
+  for (const [operation, sample] of fresh) {
+    const before = old.get(operation);
+    if (before !== undefined) pairs.push({ operation, fresh: sample, old: before });
+    else if (sample.requests >= MIN_REQUESTS)
+      unmatched.push({ operation, fresh: sample, old: oldTotal });
   }
-  const latency = judgeLatency(fresh, old, tolerance, rejects);
-  return latency.kind === "pass" && !isPassed ? { kind: "undecided" } : latency;
-}
-
-/** Among successes: quick failures say nothing of a version's speed. */
-function judgeLatency(
-  fresh: Sample,
-  old: Sample,
-  tolerance: Tolerance,
-  rejects: (evidence: number) => boolean,
-): Verdict {
-  const [count, oldCount] = [successesOf(fresh), successesOf(old)];
-  // An old version that rarely succeeds is no yardstick.
-  if (oldCount < MIN_REQUESTS && 2 * oldCount < old.requests) return { kind: "pass" };
-  if (Math.min(count, oldCount) < MIN_REQUESTS) return { kind: "undecided" };
-  let isPassed = true;
-  for (const { name, quantile, good, bad } of LATENCY_TESTS) {
-    const evidenceAt = (q: number): number =>
-      logRatio(slowerThan(fresh, quantileIndex(old, q), tolerance), count, good, bad);
-    const error = Math.sqrt((quantile * (1 - quantile)) / oldCount);
-    if (rejects(evidenceAt(quantile + CAUTION * error))) {
-      const [now, before] = [fresh, old].map((one) => quantileMs(one, quantile).toPrecision(3));
-      const why = `the ${name} of the new version's latency is ${Number(now)} ms, and the old one's ${Number(before)} ms`;
-      return { kind: "fail", why };
-    }
-    isPassed &&= evidenceAt(quantile) <= Math.log(MISS);
-  }
-  return { kind: isPassed ? "pass" : "undecided" };
-}
-
-function successesOf({ latency }: Sample): number {
-  return latency.reduce((sum, count) => sum + count, 0);
-}
-
-/** The logarithm of how much likelier `hits` of `count` are at the rate `bad` than at `good`. */
-function logRatio(hits: number, count: number, good: number, bad: number): number {
-  return hits * Math.log(bad / good) + (count - hits) * Math.log((1 - bad) / (1 - good));
-}
-
-function errorEvidence(fresh: Errors, oldRate: number, increase: number): number {
-  const bad = oldRate + increase;
-  // An old version that fails nearly everything is no yardstick.
-  return bad >= 1 ? 0 : logRatio(fresh.failed, fresh.requests, oldRate, bad);
-}
-
-/** The upper end of Wilson's interval. */
-function worstErrorRate({ failed, requests }: Errors): number {
-  const square = CAUTION ** 2;
-  const spread = CAUTION * Math.sqrt((failed * (requests - failed)) / requests + square / 4);
-  return (failed + square / 2 + spread) / (requests + square);
-}
-
-/** How many requests took longer than the tolerance allows for the old version's half bucket `index`. */
-function slowerThan({ latency }: Sample, index: number, { latencyRatio }: Tolerance): number {
-  const oldMs = middleMs(index);
-  const limit = halfBucketOf(Math.max(oldMs * latencyRatio, oldMs + LATENCY_SLACK_MS));
-  let count = 0;
-  for (let i = limit + 1; i < latency.length; i++) count += latency[i] ?? 0;
-  return count;
-}
-
-function quantileIndex(sample: Sample, quantile: number): number {
-  const { latency } = sample;
-  const rank = quantile * successesOf(sample);
-  let seen = 0;
-  const index = latency.findIndex((count) => {
-    seen += count;
-    return seen >= rank;
+  const [errors, ...others] = testsOf(tolerance, oldTotal);
+  const limit = -Math.log(falseAlarm);
+  const failed = [
+    ...[errors, ...others].map((test) => failureOf(test, pairs, limit)),
+    // An operation that the old version never gets has no yardstick, except that it should not fail.
+    ...unmatched.map((pair) => failureOf(errors, [pair], limit + Math.log(fresh.size))),
+  ].find((verdict) => verdict !== undefined);
+  if (failed !== undefined) return failed;
+  if (![errors, ...others].every((test) => passes(test, pairs))) return { kind: "undecided" };
+  const frequent = [...old].filter(([, { requests }]) => requests >= FREQUENT * oldTotal.requests);
+  const lagging = (needsEach && pairs.length > 1 ? frequent : []).find(([operation]) => {
+    const own = pairs.filter((pair) => pair.operation === operation);
+    // A rule may keep an operation away from the new version.
+    return own.length > 0 && ![errors, ...others].every((test) => passes(alone(test), own));
   });
-  return index === -1 ? latency.length - 1 : index;
+  return lagging === undefined ? { kind: "pass" } : { kind: "undecided", operation: lagging[0] };
 }
 
-/** Within 10 %; 0 without successes. */
-export function quantileMs(sample: Sample, quantile: number): number {
-  return successesOf(sample) === 0 ? 0 : middleMs(quantileIndex(sample, quantile));
+function alone(test: Test): Test {
+  return { ...test, hypotheses: test.coarse, most: 1 };
 }
 
-function middleMs(index: number): number {
-  return halfBucketBoundMs(index - 0.5);
+function failureOf(test: Test, pairs: readonly Pair[], limit: number): Verdict | undefined {
+  const evidenceOf = (shares: Shares): number => {
+    const isEarly = Math.min(shares.fresh.count, shares.old.count) < MIN_REQUESTS;
+    if (test.isOfLatency && isEarly) return 0;
+    return Math.max(evidenceOfBad(shares, test.hypotheses), evidenceOfBad(shares, test.coarse));
+  };
+  const parts = pairs.map((pair) => ({ pair, ...test.sharesOf(pair) }));
+  const isAlone = (part: Shares): boolean => evidenceOf(part) >= limit + Math.log(pairs.length);
+  const guilty = parts.filter(isAlone);
+  if (guilty.length === 0 && evidenceOf(pooled(parts)) < limit) return undefined;
+  const excessOf = ({ fresh, old }: Shares): number =>
+    old.count === 0 ? 0 : fresh.hits - (fresh.count * old.hits) / old.count;
+  const { pair } = (guilty.length > 0 ? guilty : parts).reduce((worst, part) =>
+    excessOf(part) > excessOf(worst) ? part : worst,
+  );
+  const { operation } = pair;
+  const together = guilty.length > 0 ? "" : `${pairs.length} operations are worse together; `;
+  const where = operation === "" ? "" : `in ${operation}, `;
+  return { kind: "fail", operation, why: together + where + test.text(pair) };
 }
 
-function errorsText({ failed, requests }: Errors): string {
-  return `${Number(((100 * failed) / requests).toFixed(1))} % (${failed} of ${requests})`;
+function passes(test: Test, pairs: readonly Pair[]): boolean {
+  const shares = pooled(pairs.map(test.sharesOf));
+  if (Math.round(Math.min(shares.fresh.count, shares.old.count)) >= MIN_REQUESTS)
+    return evidenceOfGood(shares, test.hypotheses, test.most) >= PASS_EVIDENCE;
+  if (!test.isOfLatency) return false;
+  // An old version that rarely succeeds is no yardstick.
+  const requests = pairs.reduce((sum, { old }) => sum + old.requests, 0);
+  return shares.old.count < MIN_REQUESTS && 2 * shares.old.count < requests;
 }
 
-export function sumOf(a: Sample, b: Sample): Sample {
-  const [longer, shorter] = a.latency.length < b.latency.length ? [b, a] : [a, b];
+function testsOf(tolerance: Tolerance, oldTotal: Sample): [errors: Test, ...Test[]] {
+  const fine = { good: 0, gap: tolerance.errorIncrease / 100 };
+  const coarse = { good: 0, gap: Math.max(COARSE_GAP, fine.gap) };
+  const unsuccessful = (one: Sample): number =>
+    Math.max(one.failed, one.requests - successesOf(one));
+  return [
+    { ...errorTest("failed", ({ failed }) => failed), hypotheses: fine, coarse, most: MOST_FAILED },
+    { ...errorTest("did not succeed", unsuccessful), hypotheses: coarse, coarse },
+    ...LATENCY_TESTS.map(({ name, quantile, ...hypotheses }) => ({
+      ...{ hypotheses, coarse: hypotheses, isOfLatency: true },
+      sharesOf(pair: Pair): Shares {
+        const yardstick = successesOf(pair.old) >= MIN_REQUESTS ? pair.old : oldTotal;
+        const oldMs = quantileMs(yardstick, quantile);
+        return slowShares(pair, Math.max(oldMs * tolerance.latencyRatio, oldMs + LATENCY_SLACK_MS));
+      },
+      text({ fresh, old }: Pair): string {
+        const [now, before] = [fresh, old].map((one) => quantileMs(one, quantile).toPrecision(3));
+        return `the ${name} of the new version's latency is ${Number(now)} ms, and the old one's ${Number(before)} ms`;
+      },
+    })),
+  ];
+}
+
+function errorTest(how: string, badOf: (one: Sample) => number): Pick<Test, "sharesOf" | "text"> {
+  const shareOf = (one: Sample): Share => ({ hits: badOf(one), count: one.requests });
+  const figures = (one: Sample): string =>
+    `${Number(((100 * badOf(one)) / one.requests).toFixed(1))} % (${badOf(one)} of ${one.requests})`;
   return {
-    requests: a.requests + b.requests,
-    failed: a.failed + b.failed,
-    latency: longer.latency.map((count, i) => count + (shorter.latency[i] ?? 0)),
+    sharesOf: ({ fresh, old }) => ({ fresh: shareOf(fresh), old: shareOf(old) }),
+    text: ({ fresh, old }) =>
+      `${figures(fresh)} of the new version's requests ${how}, and ${figures(old)} of the old one's`,
+  };
+}
+
+/** The successes that took longer than a limit. A request that the old version would have failed may take any time. */
+function slowShares({ fresh, old }: Pair, limitMs: number): Shares {
+  const first = halfBucketOf(limitMs) + 1;
+  const [hits, count, oldCount] = [successesOf(fresh, first), successesOf(fresh), successesOf(old)];
+  const repaired = Math.max(0, count - (fresh.requests * oldCount) / old.requests);
+  const excused = Math.min(hits, repaired);
+  return {
+    fresh: { hits: hits - excused, count: count - excused },
+    old: { hits: successesOf(old, first), count: oldCount },
   };
 }

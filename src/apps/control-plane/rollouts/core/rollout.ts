@@ -1,142 +1,90 @@
-import type { Metadata } from "../../../../core/model/instance.ts";
-import { hasLabels, labelsText } from "../../../../core/routing/label-subset.ts";
-import type { Labels, RolloutTraffic } from "../../../../core/routing/route-spec.ts";
-import type { Tolerance } from "./analysis.ts";
-import { type Baseline, type Comparison, NO_BASELINE, type StepTraffic } from "./step-traffic.ts";
+import type { RolloutSpec } from "./rollout-spec.ts";
+import { type Comparison, NO_BASELINE, type StepTraffic } from "./step-traffic.ts";
+import { adopted, promoted, type Scene, withdrawn } from "./transitions.ts";
+import { works } from "./versions.ts";
 
-/**
- *   delivering --all agents have the share--> observing --passed--> delivering, or promoted after the last step
- *        '------------------- paused <-----------'          any of the three --failed--> rolled-back
- */
-export const ROLLOUT_STATES = [
-  "delivering",
-  "observing",
-  "paused",
-  "promoted",
-  "rolled-back",
-  "aborted",
-] as const;
-
-export type RolloutState = (typeof ROLLOUT_STATES)[number];
-
-/** What an operator asks for. */
-export interface RolloutPlan extends Tolerance, Pick<RolloutTraffic, "to" | "sticky"> {
-  /** Rising shares in percent; the last is 100. */
-  readonly steps: readonly number[];
-  /** The least time of a step. */
-  readonly stepTimeMs: number;
-  /** After this time without a verdict, a step counts as stalled. It goes on all the same. */
-  readonly stepTimeoutMs: number;
-}
-
-/** All that a new leader needs. Agents route by the same document, so that state and share cannot disagree. */
-export interface RolloutSpec extends RolloutPlan, RolloutTraffic {
-  readonly state: RolloutState;
-  /** Index into `steps`. */
-  readonly step: number;
-  /** In milliseconds since 1970. */
-  readonly startedAtMs: number;
-  readonly changedAtMs: number;
-  /** Why it is over. */
-  readonly reason?: string | undefined;
-  readonly baseline?: Baseline | undefined;
-}
-
-export const DEFAULT_PLAN = {
-  steps: [1, 10, 50, 100],
-  stepTimeMs: 60_000,
-  stepTimeoutMs: 600_000,
-  errorIncrease: 3,
-  latencyRatio: 1.5,
-};
-
-/** A new version that had instances, and has had no healthy one for this long, has failed. */
+/** For how long one version may have no healthy instance while the other has. */
 const MAX_GONE_MS = 60_000;
 
-export function isOver({ state }: RolloutSpec): boolean {
-  return state === "promoted" || state === "rolled-back" || state === "aborted";
-}
-
-/**
- * @param former the service's last rollout, which is over. What it retired stays so, while it has instances.
- * @param instances the labels of each
- */
-export function started(
-  plan: RolloutPlan,
-  former: RolloutSpec | undefined,
-  instances: readonly Metadata[],
-  wallMs: number,
-): RolloutSpec {
-  const retired = (former?.retired ?? []).filter((labels) => {
-    const those = instances.filter((one) => hasLabels(one, labels));
-    return those.length > 0 && !those.some((one) => hasLabels(one, plan.to));
-  });
-  const first = { state: "delivering", step: 0, percent: plan.steps[0] } as const;
-  return { ...plan, ...first, retired, startedAtMs: wallMs, changedAtMs: wallMs };
+/** In milliseconds; 0 for what is not so. */
+export interface Absences {
+  /** The new version has never had a healthy instance. */
+  readonly neverMs: number;
+  /** It had one, and only the old version has now. */
+  readonly freshGoneMs: number;
+  /** Only the new version has one. */
+  readonly oldGoneMs: number;
 }
 
 /** What the leader knows of a rollout that is not over. */
-export interface RolloutFacts {
-  readonly wallMs: number;
+export interface RolloutFacts extends Scene, Absences {
   readonly nowMs: number;
   readonly traffic: StepTraffic;
   /** Every agent goes by the stored revision. */
   readonly isDelivered: boolean;
-  /** Since the new version's last healthy instance went; 0 while it has one, and before it had any. */
-  readonly goneMs: number;
-  readonly instances: readonly Metadata[];
+  /** The service's Route decides the share. */
+  readonly isOverruled: boolean;
 }
 
 export function comparisonOf(spec: RolloutSpec, traffic: StepTraffic): Comparison {
-  return traffic.compare(spec, spec.percent === 100 ? (spec.baseline ?? NO_BASELINE) : undefined);
+  const last = spec.steps.length - 1;
+  return traffic.compare({
+    errorIncrease: spec.errorIncrease,
+    latencyRatio: spec.latencyRatio,
+    baseline: spec.step === last ? (spec.baseline ?? NO_BASELINE) : undefined,
+    // Small shares would take very long to show each operation.
+    needsEach: spec.step === last - 1,
+  });
 }
 
 /** @returns `undefined` when it stays as it is */
 export function advanced(spec: RolloutSpec, facts: RolloutFacts): RolloutSpec | undefined {
-  const { wallMs: changedAtMs, nowMs, traffic } = facts;
+  const { wallMs: changedAtMs, nowMs, traffic, members } = facts;
   const { verdict } = comparisonOf(spec, traffic);
-  if (verdict.kind === "fail") return withdrawn(spec, "rolled-back", verdict.why, changedAtMs);
-  if (facts.goneMs >= MAX_GONE_MS) {
-    const why = "the new version has had no healthy instance for a minute";
-    return withdrawn(spec, "rolled-back", why, changedAtMs);
-  }
+  // While it is all that works, a worse version stays.
+  if (verdict.kind === "fail" && works(spec, "old", members))
+    return failed(spec, verdict.why, facts);
+  const absent = afterAbsence(spec, verdict.kind === "undecided", facts);
+  if (absent !== undefined) return absent;
   if (spec.state === "delivering" && facts.isDelivered)
     return { ...spec, state: "observing", changedAtMs };
   const isDue = spec.state === "observing" && nowMs - traffic.sinceMs >= spec.stepTimeMs;
-  if (!isDue || verdict.kind !== "pass") return undefined;
-  const step = spec.step + 1;
-  const percent = spec.steps[step];
-  if (percent === undefined)
-    return promoted(spec, "every step passed", facts.instances, changedAtMs);
+  const isShown = verdict.kind === "pass" && works(spec, "fresh", members) && !facts.isOverruled;
+  if (!isDue || !isShown) return undefined;
+  const isLast = spec.step === spec.steps.length - 1;
+  return isLast ? promoted(spec, "every step passed", facts) : atStep(spec, spec.step + 1, facts);
+}
+
+/** At 100 %, the cause may be a dependency or a change of the load. So both versions run side by side once more. */
+function failed(spec: RolloutSpec, why: string, facts: RolloutFacts): RolloutSpec {
+  const isAlone = spec.step === spec.steps.length - 1;
+  if (!isAlone || spec.reason !== undefined) return withdrawn(spec, "rolled-back", why, facts);
+  const state = spec.state === "paused" ? spec.state : "delivering";
+  return { ...atStep(spec, spec.step - 1, facts), state, baseline: undefined, reason: why };
+}
+
+function afterAbsence(
+  spec: RolloutSpec,
+  isUndecided: boolean,
+  facts: RolloutFacts,
+): RolloutSpec | undefined {
+  const rolledBack = (why: string): RolloutSpec => withdrawn(spec, "rolled-back", why, facts);
+  if (facts.freshGoneMs >= MAX_GONE_MS)
+    return rolledBack("the new version has had no healthy instance for a minute");
+  if (spec.state === "paused") return undefined;
+  if (facts.neverMs >= spec.stepTimeoutMs)
+    return rolledBack("no instance of the new version became healthy within the step's timeout");
+  if (facts.oldGoneMs < MAX_GONE_MS) return undefined;
+  // It has all requests anyway.
+  const last = spec.steps.length - 1;
+  if (spec.step < last) return atStep(spec, last, facts);
+  const isStalled = isUndecided && facts.nowMs - facts.traffic.sinceMs >= spec.stepTimeoutMs;
+  if (!isStalled || spec.from === undefined) return undefined;
+  return adopted(spec, "the old version left before the two could be compared", facts);
+}
+
+function atStep(spec: RolloutSpec, step: number, { traffic, wallMs }: RolloutFacts): RolloutSpec {
   const baseline = traffic.addedTo(spec.baseline ?? NO_BASELINE);
-  return { ...spec, state: "delivering", step, percent, baseline, changedAtMs };
-}
-
-/** Retires the other versions that there are now. Later ones get requests as they would without a rollout. */
-export function promoted(
-  spec: RolloutSpec,
-  reason: string,
-  instances: readonly Metadata[],
-  wallMs: number,
-): RolloutSpec {
-  const others = instances
-    .filter((one) => !hasLabels(one, spec.to))
-    .map((one) => Object.fromEntries(Object.keys(spec.to).map((key) => [key, one.get(key) ?? ""])));
-  return { ...ended(spec, others, reason, wallMs), state: "promoted" };
-}
-
-/** Retires the new version. */
-export function withdrawn(
-  spec: RolloutSpec,
-  state: "rolled-back" | "aborted",
-  reason: string,
-  wallMs: number,
-): RolloutSpec {
-  return { ...ended(spec, [spec.to], reason, wallMs), state };
-}
-
-function ended(spec: RolloutSpec, more: readonly Labels[], reason: string, changedAtMs: number) {
-  const all = [...(spec.retired ?? []), ...more];
-  const retired = [...new Map(all.map((labels) => [labelsText(labels), labels])).values()];
-  return { ...spec, percent: undefined, baseline: undefined, retired, reason, changedAtMs };
+  const percent = spec.steps[step];
+  return { ...spec, state: "delivering", step, percent, baseline, changedAtMs: wallMs };
 }

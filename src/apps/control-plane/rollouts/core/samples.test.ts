@@ -2,12 +2,13 @@ import { expect, test } from "vitest";
 import { ABANDONED } from "../../../../core/model/request-outcome.ts";
 import { resultOfStatus } from "../../../../core/resilience/outcome.ts";
 import { RequestCounter } from "../../../../core/telemetry/request-counter.ts";
-import { judge, type Sample } from "./analysis.ts";
-import { DEFAULT_PLAN } from "./rollout.ts";
+import { judge } from "./analysis.ts";
+import { DEFAULT_PLAN } from "./rollout-spec.ts";
+import type { Samples } from "./sample.ts";
 import { samplesOf } from "./samples.ts";
 
 /** 300 requests that end so in turn; 0 for one that is abandoned. Only successes take time. */
-function version(statuses: readonly number[], retriedCount = 0): Sample {
+function version(statuses: readonly number[], retriedCount = 0): Samples {
   const counter = new RequestCounter();
   const attempts = { succeeded: 0, refused: 0, failed: retriedCount, cancelled: 0 };
   for (let i = 0; i < 300; i++) {
@@ -20,7 +21,7 @@ function version(statuses: readonly number[], retriedCount = 0): Sample {
     { id: "a", ...attempts, latency: [], latencySumMs: 0, inFlight: 0, ejectedBy: 0 },
   ];
   const names = { namespace: "default", service: "orders", source: "", retries: 0, unavailable: 0 };
-  return samplesOf({ ...names, endpoints, requests: counter.take() })[0]?.[1] as Sample;
+  return samplesOf({ ...names, endpoints, requests: counter.take() })[0]?.[1] as Samples;
 }
 
 test.each([

@@ -1,19 +1,21 @@
-import { isAnswered } from "../../../../core/model/request-outcome.ts";
+import { isAnswered, RESULT_OF_ATTEMPT } from "../../../../core/model/request-outcome.ts";
 import { countOf } from "../../../../core/telemetry/recent-requests.ts";
 import {
   addLatencies,
   type Latencies,
   requestsOf,
+  scaled,
 } from "../../../../core/telemetry/request-rows.ts";
 import type { RequestCount, ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
-import type { Sample } from "./analysis.ts";
+import type { Sample, Samples } from "./sample.ts";
 
 /**
  * The requests that ended at each instance. An attempt that failed there and was retried counts against it too: at 100 %
  * no other version would take the retry.
  */
-export function samplesOf(traffic: ServiceTraffic): [instanceId: string, Sample][] {
-  const rowsAt = Map.groupBy(requestsOf(traffic), ({ endpoint }) => endpoint);
+export function samplesOf(traffic: ServiceTraffic): [instanceId: string, Samples][] {
+  const all = requestsOf(traffic);
+  const rowsAt = Map.groupBy(all, ({ endpoint }) => endpoint);
   return traffic.endpoints.map((attempts) => {
     const own = rowsAt.get(attempts.id) ?? [];
     // The rows of a very large report lose their endpoint.
@@ -21,19 +23,30 @@ export function samplesOf(traffic: ServiceTraffic): [instanceId: string, Sample]
     const rows = isWhole
       ? own
       : requestsOf({ ...traffic, endpoints: [attempts], unavailable: 0, requests: undefined });
-    return [attempts.id, sampleOf(rows, attempts.failed)];
+    const lastFailures = rows.filter(({ outcome: how }) => !isAnswered(how) && how !== "abandoned");
+    const retried = retriedRows(attempts.failed - countOf(lastFailures), isWhole ? all : []);
+    const byOperation = Map.groupBy([...rows, ...retried], ({ operation }) => operation);
+    return [attempts.id, new Map([...byOperation].map(([name, those]) => [name, sampleOf(those)]))];
   });
 }
 
-function sampleOf(rows: readonly RequestCount[], failedAttempts: number): Sample {
-  const bad = rows.filter(({ outcome }) => !isAnswered(outcome));
-  const lastFailures = countOf(bad.filter(({ outcome }) => outcome !== "abandoned"));
-  const retried = Math.max(0, failedAttempts - lastFailures);
+/** Reports do not name the operation of an attempt, so these are divided as the service's requests are. */
+function retriedRows(count: number, all: readonly RequestCount[]): RequestCount[] {
+  if (count <= 0) return [];
+  const row = { ...RESULT_OF_ATTEMPT.failure, endpoint: "", latency: [], latencySumMs: 0 };
+  if (countOf(all) === 0) return [{ ...row, operation: "", count }];
+  const shares = scaled(
+    all.map((one) => one.count),
+    count / countOf(all),
+  );
+  return all.flatMap(({ operation }, i) =>
+    shares[i] ? { ...row, operation, count: shares[i] } : [],
+  );
+}
+
+function sampleOf(rows: readonly RequestCount[]): Sample {
   const times: Latencies = { latency: [], latencySumMs: 0 };
   for (const row of rows) addLatencies(times, row);
-  return {
-    requests: countOf(rows) + retried,
-    failed: countOf(bad) + retried,
-    latency: times.latency,
-  };
+  const failed = countOf(rows.filter(({ outcome }) => !isAnswered(outcome)));
+  return { requests: countOf(rows), failed, latency: times.latency };
 }

@@ -1,12 +1,6 @@
-import {
-  judge,
-  NO_SAMPLE,
-  RECENT_FALSE_ALARM,
-  type Sample,
-  sumOf,
-  type Tolerance,
-  type Verdict,
-} from "./analysis.ts";
+import { OTHER } from "../../../../core/model/operation.ts";
+import { judge, RECENT_FALSE_ALARM, type Tolerance, type Verdict } from "./analysis.ts";
+import { merged, NO_SAMPLE, type Sample, type Samples, sumOf, totalOf } from "./sample.ts";
 
 /** Where requests were counted: by the agents that sent them, or beside the instances. The two are never mixed. */
 export type Side = "callers" | "served";
@@ -18,10 +12,17 @@ export type Baseline = Readonly<Record<Side, Sample>>;
 
 export const NO_BASELINE: Baseline = { callers: NO_SAMPLE, served: NO_SAMPLE };
 
-export interface Comparison {
+export type Version = "fresh" | "old";
+
+export interface Comparison extends Readonly<Record<Version, Samples>> {
   readonly verdict: Verdict;
-  readonly fresh: Sample;
-  readonly old: Sample;
+}
+
+export interface Question extends Tolerance {
+  /** In place of the old version's present requests. */
+  readonly baseline: Baseline | undefined;
+  /** A pass needs that of each frequent operation. */
+  readonly needsEach: boolean;
 }
 
 /** "The last minute" is one to two of these. */
@@ -30,18 +31,25 @@ const WINDOW_MS = 30_000;
 /** Callers also see what never arrives, so their counts decide, unless most requests come from others. */
 const SERVED_LEAD = 2;
 
-type Versions = Record<"fresh" | "old", Sample>;
-type Counts = Record<Side, Versions>;
+/** Each agent names 100 at most, but not all name the same. */
+const MAX_OPERATIONS = 200;
+
+type Counts = Record<Side, Record<Version, Map<string, Sample>>>;
 
 function noCounts(): Counts {
-  const none = (): Versions => ({ fresh: NO_SAMPLE, old: NO_SAMPLE });
-  return { callers: none(), served: none() };
+  return {
+    callers: { fresh: new Map(), old: new Map() },
+    served: { fresh: new Map(), old: new Map() },
+  };
 }
 
 /** What both versions were asked during one step of a rollout. */
 export class StepTraffic {
   readonly sinceMs: number;
   readonly #all = noCounts();
+  /** The baseline by operation, as far as this replica has counted it. */
+  #earlier: Readonly<Record<Side, Samples>> = { callers: new Map(), served: new Map() };
+  #operations = new Set<string>();
   #former = noCounts();
   #present = noCounts();
   #windowAtMs: number;
@@ -51,42 +59,61 @@ export class StepTraffic {
     this.#windowAtMs = nowMs;
   }
 
-  add(side: Side, isNew: boolean, sample: Sample, nowMs: number): void {
+  /** New counts, for which the old version's requests so far are part of the baseline. */
+  next(nowMs: number): StepTraffic {
+    const next = new StepTraffic(nowMs);
+    const earlier = (side: Side): Samples => merged(this.#earlier[side], this.#all[side].old);
+    next.#earlier = { callers: earlier("callers"), served: earlier("served") };
+    next.#operations = this.#operations;
+    return next;
+  }
+
+  add(side: Side, version: Version, samples: Samples, nowMs: number): void {
     if (nowMs - this.#windowAtMs >= WINDOW_MS) {
       [this.#former, this.#present] = [this.#present, noCounts()];
       this.#windowAtMs = nowMs;
     }
-    const version = isNew ? "fresh" : "old";
-    for (const { [side]: versions } of [this.#all, this.#present])
-      versions[version] = sumOf(versions[version], sample);
+    for (const [name, sample] of samples) {
+      if (this.#operations.size < MAX_OPERATIONS) this.#operations.add(name);
+      const operation = this.#operations.has(name) ? name : OTHER;
+      for (const counts of [this.#all[side][version], this.#present[side][version]])
+        counts.set(operation, sumOf(counts.get(operation) ?? NO_SAMPLE, sample));
+    }
   }
 
-  /** @param baseline in place of the old version's present requests */
-  compare(tolerance: Tolerance, baseline: Baseline | undefined): Comparison {
-    const [callers, served] = SIDES.map((side) =>
-      this.#compare(side, tolerance, baseline?.[side]),
-    ) as [Comparison, Comparison];
+  compare(question: Question): Comparison {
+    const [callers, served] = SIDES.map((side) => this.#compare(side, question)) as [
+      Comparison,
+      Comparison,
+    ];
     const failed = [callers, served].find(({ verdict }) => verdict.kind === "fail");
-    const countOf = ({ fresh, old }: Versions): number => fresh.requests + old.requests;
-    const isServed = countOf(this.#all.served) > SERVED_LEAD * countOf(this.#all.callers);
-    return failed ?? (isServed ? served : callers);
+    const countOf = (side: Side): number =>
+      totalOf(this.#all[side].fresh).requests + totalOf(this.#all[side].old).requests;
+    return failed ?? (countOf("served") > SERVED_LEAD * countOf("callers") ? served : callers);
   }
 
   addedTo(baseline: Baseline): Baseline {
     const { callers, served } = this.#all;
     return {
-      callers: sumOf(baseline.callers, callers.old),
-      served: sumOf(baseline.served, served.old),
+      callers: sumOf(baseline.callers, totalOf(callers.old)),
+      served: sumOf(baseline.served, totalOf(served.old)),
     };
   }
 
   /** The last minute is judged apart, because a long good time would hide a version that breaks. */
-  #compare(side: Side, tolerance: Tolerance, baseline: Sample | undefined): Comparison {
-    const { fresh, old: present } = this.#all[side];
-    const old = baseline ?? present;
-    const recent = (version: keyof Versions): Sample =>
-      sumOf(this.#former[side][version], this.#present[side][version]);
-    const lately = judge(recent("fresh"), baseline ?? recent("old"), tolerance, RECENT_FALSE_ALARM);
-    return { fresh, old, verdict: lately.kind === "fail" ? lately : judge(fresh, old, tolerance) };
+  #compare(side: Side, { baseline, needsEach, ...tolerance }: Question): Comparison {
+    // A replica that started during the rollout has only the stored sum of all operations.
+    const stored = baseline?.[side];
+    const isSum = stored && 2 * totalOf(this.#earlier[side]).requests < stored.requests;
+    const before = stored && (isSum ? new Map([["", stored]]) : this.#earlier[side]);
+    const shaped = (all: Samples): Samples => (isSum ? new Map([["", totalOf(all)]]) : all);
+    const recent = (version: Version): Samples =>
+      merged(this.#former[side][version], this.#present[side][version]);
+    const [fresh, old] = [shaped(this.#all[side].fresh), before ?? this.#all[side].old];
+    const lately = judge(shaped(recent("fresh")), before ?? recent("old"), tolerance, {
+      falseAlarm: RECENT_FALSE_ALARM,
+    });
+    const verdict = lately.kind === "fail" ? lately : judge(fresh, old, tolerance, { needsEach });
+    return { fresh, old, verdict };
   }
 }

@@ -5,10 +5,8 @@ import type { GrpcService } from "../../../../io/grpc/server/server.ts";
 import { serviceKeyFromWire } from "../../../../io/grpc/services/lease-keys.ts";
 import { changeFromWire } from "../../../../io/grpc/services/policy-server.ts";
 import { durationToMs } from "../../../../io/wire/duration.ts";
-import { DEFAULT_PLAN } from "../core/rollout.ts";
-import type { RolloutAction, RolloutService } from "../ports/rollout-service.ts";
-
-const ACTIONS: readonly RolloutAction[] = ["pause", "resume", "promote", "abort"];
+import { ROLLOUT_ACTIONS } from "../core/commands.ts";
+import type { RolloutService } from "../ports/rollout-service.ts";
 
 /** `weir.v1.RolloutService`. */
 export function rolloutService(rollouts: RolloutService): GrpcService {
@@ -19,20 +17,20 @@ export function rolloutService(rollouts: RolloutService): GrpcService {
       const plan = {
         to: Object.fromEntries(request.to),
         sticky: request.sticky || undefined,
-        steps: request.steps.length > 0 ? request.steps : DEFAULT_PLAN.steps,
-        stepTimeMs: durationToMs(request.stepTime) ?? DEFAULT_PLAN.stepTimeMs,
-        stepTimeoutMs: durationToMs(request.stepTimeout) ?? DEFAULT_PLAN.stepTimeoutMs,
-        errorIncrease: request.errorIncrease ?? DEFAULT_PLAN.errorIncrease,
-        latencyRatio: request.latencyRatio ?? DEFAULT_PLAN.latencyRatio,
+        steps: request.steps.length > 0 ? request.steps : undefined,
+        stepTimeMs: durationToMs(request.stepTime),
+        stepTimeoutMs: durationToMs(request.stepTimeout),
+        errorIncrease: request.errorIncrease,
+        latencyRatio: request.latencyRatio,
       };
       const service = serviceKeyFromWire(request);
       return { rollout: await rollouts.start(principal, service, plan, idOf(request.requestId)) };
     }),
     changeRollout: unary(async (request, { principal }) => {
-      const action = ACTIONS.find((one) => one === request.action);
+      const action = ROLLOUT_ACTIONS.find((one) => one === request.action);
       if (action === undefined)
         throw invalidArgument([
-          { field: "action", description: `must be one of ${ACTIONS.join(", ")}` },
+          { field: "action", description: `must be one of ${ROLLOUT_ACTIONS.join(", ")}` },
         ]);
       const service = serviceKeyFromWire(request);
       return {

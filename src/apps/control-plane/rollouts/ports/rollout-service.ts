@@ -1,16 +1,15 @@
 import type { ServiceKey } from "../../../../core/model/names.ts";
 import type { RolloutStatus } from "../../../../gen/weir/v1/route.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
-import type { RolloutPlan } from "../core/rollout.ts";
-
-export type RolloutAction = "pause" | "resume" | "promote" | "abort";
+import type { RolloutAction } from "../core/commands.ts";
+import type { GivenSettings, RolloutPlan } from "../core/rollout-spec.ts";
 
 /** `weir.v1.RolloutService`. Methods throw MeshError. A change that is repeated with its `requestId` is made once. */
 export interface RolloutService {
   start(
     caller: Principal,
     service: ServiceKey,
-    plan: RolloutPlan,
+    plan: GivenSettings & Pick<RolloutPlan, "to">,
     requestId: string,
   ): Promise<RolloutStatus>;
   change(

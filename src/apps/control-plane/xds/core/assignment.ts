@@ -10,7 +10,7 @@ import type { Address, Locality } from "../../../../core/model/instance.ts";
 import { speaksMeshTls } from "../../../../core/model/mesh-tls.ts";
 import type { InstanceId, RegistrationId } from "../../../../core/model/names.ts";
 import { choosePort, type Traffic } from "../../../../core/routing/port-choice.ts";
-import type { Share } from "./split-shares.ts";
+import type { Share } from "../../../../core/routing/split-shares.ts";
 
 /** Endpoints that clients treat alike. */
 export interface EndpointGroup {

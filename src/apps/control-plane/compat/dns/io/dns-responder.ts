@@ -7,8 +7,10 @@ import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import { isMissingService } from "../../../../../core/model/missing-service.ts";
 import type { ServiceKey } from "../../../../../core/model/names.ts";
 import type { Tally } from "../../../../../core/model/tally.ts";
+import { byRollout } from "../../../../../core/routing/split-shares.ts";
 import type { ReplicaAddress } from "../../../../../ports/destination.ts";
 import type { RegistryService } from "../../../../../ports/registry-service.ts";
+import { rulesOf } from "../../../discovery/view-rules.ts";
 import { answerTo, type DnsAnswer, type DnsCode } from "../core/dns-answer.ts";
 import { type DnsEndpoint, dnsEndpoints } from "../core/dns-endpoint.ts";
 import { type DnsQuery, readQuery } from "./dns-query.ts";
@@ -105,9 +107,10 @@ export class DnsResponder {
       // A resolver would keep a short list, whereas after SERVFAIL it asks another server.
       if (this.#registry.awaitsPeers) return [];
       const known = this.#listed.get(view);
-      if (known?.version === view.version) return known.endpoints;
-      const endpoints = dnsEndpoints(view.endpoints());
-      this.#listed.set(view, { version: view.version, endpoints });
+      const version = Math.max(view.version, view.serviceVersion);
+      if (known?.version === version) return known.endpoints;
+      const endpoints = dnsEndpoints(byRollout(view.endpoints(), rulesOf(view).rules));
+      this.#listed.set(view, { version, endpoints });
       return endpoints;
     } catch (error) {
       if (isMissingService(error)) return service === SERVERS ? this.#servers() : [];

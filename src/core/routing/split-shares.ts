@@ -1,8 +1,8 @@
-import { endpointClass, ORDINARY } from "../../../../core/balancing/endpoint-class.ts";
-import type { Endpoint } from "../../../../core/model/endpoint.ts";
-import { isInSubset } from "../../../../core/routing/label-subset.ts";
-import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
-import type { Backend } from "../../../../core/routing/split.ts";
+import { endpointClass, ORDINARY } from "../balancing/endpoint-class.ts";
+import type { Endpoint } from "../model/endpoint.ts";
+import { isInSubset } from "./label-subset.ts";
+import type { ServiceRules } from "./service-rules.ts";
+import type { Backend } from "./split.ts";
 
 /**
  * A split is one cluster, whose endpoints have the weights that give each backend its share. So a share and the instances
@@ -48,6 +48,24 @@ export function sharesOf(
     divide(members, backend.name, (TOTAL_WEIGHT * backend.weight) / total, shares);
   }
   return shares;
+}
+
+/** With the weights that the service's rollout alone gives them: 0 for a retired version, and at most 10,000. */
+export function byRollout(
+  endpoints: readonly Endpoint[],
+  rules: ServiceRules | undefined,
+): readonly Endpoint[] {
+  const rollout = rules?.within(undefined);
+  const shares = rollout && sharesOf(endpoints, rollout, undefined);
+  if (shares === undefined) return endpoints;
+  const isSplit = rules?.rollout?.percent !== undefined;
+  return endpoints.map((endpoint) => {
+    const share = shares.get(endpoint);
+    if (share === undefined) return { ...endpoint, weight: 0 };
+    if (!isSplit || endpoint.weight === 0) return endpoint;
+    const weight = Math.ceil((10_000 * Math.min(share.weight, TOTAL_WEIGHT)) / TOTAL_WEIGHT);
+    return { ...endpoint, weight };
+  });
 }
 
 function divide(

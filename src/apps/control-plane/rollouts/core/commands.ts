@@ -1,0 +1,64 @@
+import { labelsText } from "../../../../core/routing/label-subset.ts";
+import type { Labels } from "../../../../core/routing/route-spec.ts";
+import { hasArrived, isOver, type RolloutSpec } from "./rollout-spec.ts";
+import { promoted, type Scene, withdrawn, withRevived } from "./transitions.ts";
+import { without, works } from "./versions.ts";
+
+export const ROLLOUT_ACTIONS = ["pause", "resume", "promote", "abort", "undo"] as const;
+
+export type RolloutAction = (typeof ROLLOUT_ACTIONS)[number];
+
+export interface Command extends Scene {
+  readonly action: RolloutAction;
+  readonly by: string;
+  /** As people write it. */
+  readonly service: string;
+  /** The last state in which the rollout was under way, if the history still has it. */
+  readonly beforeEnd: RolloutSpec | undefined;
+  /** Why the service's Route decides the share. */
+  readonly whyOverruled: string | undefined;
+}
+
+/** @returns the next state, or why the command is refused */
+export function commanded(spec: RolloutSpec, command: Command): RolloutSpec | string {
+  const { action, by, service, members, wallMs } = command;
+  if (isOver(spec)) return afterEnd(spec, command);
+  if (action === "abort" || action === "undo") return backed(spec, `aborted by ${by}`, command);
+  if (action === "promote") {
+    if (!works(spec, "fresh", members))
+      return `no healthy instance of ${service} has ${labelsText(spec.to)}, and a promotion would retire the version that serves`;
+    return command.whyOverruled ?? promoted(spec, `promoted by ${by}`, command);
+  }
+  if ((action === "pause") === (spec.state === "paused")) return spec;
+  return { ...spec, state: action === "pause" ? "paused" : "delivering", changedAtMs: wallMs };
+}
+
+function afterEnd(spec: RolloutSpec, command: Command): RolloutSpec | string {
+  const { action, service, by } = command;
+  const already = `the rollout of ${service} is ${spec.state} already`;
+  // A pipeline's clean-up may abort what has failed already, and must not take back what has not.
+  if (!hasArrived(spec))
+    return action === "abort" || action === "undo" ? spec : `${already}; start another one`;
+  if (action === "promote") return spec;
+  if (action !== "undo") return `${already}; \`weir rollout undo ${service}\` takes it back`;
+  const replaced = replacedBy(spec, command.beforeEnd);
+  const revived = withRevived(spec, replaced);
+  if (works(revived, "old", command.members)) return backed(revived, `undone by ${by}`, command);
+  const names = [...replaced, ...(spec.from ?? [])].map(labelsText).join(" or ");
+  return `no healthy instance of ${service} has the former version${names && ` (${names})`}; start one, and repeat the command`;
+}
+
+function replacedBy(
+  { state, retired = [] }: RolloutSpec,
+  before: RolloutSpec | undefined,
+): Labels[] {
+  if (state === "adopted") return [];
+  return before === undefined ? retired.slice(-1) : without(retired, before.retired ?? []);
+}
+
+function backed(spec: RolloutSpec, reason: string, command: Command): RolloutSpec | string {
+  const { members, service } = command;
+  if (works(spec, "old", members) || !works(spec, "fresh", members))
+    return withdrawn(spec, "aborted", reason, command);
+  return `only ${labelsText(spec.to)} has healthy instances of ${service}; start the old version and repeat the command, or promote this one`;
+}

@@ -1,0 +1,83 @@
+import type { Labels, RolloutTraffic } from "../../../../core/routing/route-spec.ts";
+import type { Tolerance } from "./analysis.ts";
+import type { Baseline } from "./step-traffic.ts";
+
+/**
+ *   delivering --all agents have the share--> observing --passed--> delivering, or promoted after the last step
+ *        '------------------- paused <-----------'          any of the three --failed--> rolled-back
+ *
+ * `adopted`: under a Policy, a version serves that could not be compared with another.
+ */
+export const ROLLOUT_STATES = [
+  "delivering",
+  "observing",
+  "paused",
+  "promoted",
+  "rolled-back",
+  "aborted",
+  "adopted",
+] as const;
+
+export type RolloutState = (typeof ROLLOUT_STATES)[number];
+
+export interface RolloutSettings extends Tolerance, Pick<RolloutTraffic, "sticky"> {
+  /** Rising shares in percent; the last is 100. */
+  readonly steps: readonly number[];
+  /** The least time of a step. */
+  readonly stepTimeMs: number;
+  /** After this time without a verdict, a step counts as stalled. It goes on all the same. */
+  readonly stepTimeoutMs: number;
+}
+
+/** What an operator asks for. */
+export interface RolloutPlan extends RolloutSettings, Pick<RolloutTraffic, "to"> {}
+
+/** All that a new leader needs. Agents route by the same document, so that state and share cannot disagree. */
+export interface RolloutSpec extends RolloutPlan, RolloutTraffic {
+  readonly state: RolloutState;
+  /** Index into `steps`. */
+  readonly step: number;
+  /** In milliseconds since 1970. */
+  readonly startedAtMs: number;
+  readonly changedAtMs: number;
+  /** Why it is over; before that, why it went back from the last step. */
+  readonly reason?: string | undefined;
+  readonly baseline?: Baseline | undefined;
+  /** Only under a Policy: the versions in service besides `to`. Any other waits for its rollout. */
+  readonly from?: readonly Labels[] | undefined;
+}
+
+export const DEFAULT_PLAN: RolloutSettings = {
+  steps: [1, 10, 50, 100],
+  stepTimeMs: 60_000,
+  stepTimeoutMs: 600_000,
+  errorIncrease: 3,
+  latencyRatio: 1.5,
+};
+
+export function isOver({ state }: RolloutSpec): boolean {
+  return state !== "delivering" && state !== "observing" && state !== "paused";
+}
+
+/** It is over, and its version is in service. */
+export function hasArrived({ state }: RolloutSpec): boolean {
+  return state === "promoted" || state === "adopted";
+}
+
+export type GivenSettings = {
+  readonly [Name in keyof RolloutSettings]?: RolloutSettings[Name] | undefined;
+};
+
+export function settingsOf(
+  given: GivenSettings,
+  defaults: RolloutSettings = DEFAULT_PLAN,
+): RolloutSettings {
+  return {
+    sticky: given.sticky ?? defaults.sticky,
+    steps: given.steps ?? defaults.steps,
+    stepTimeMs: given.stepTimeMs ?? defaults.stepTimeMs,
+    stepTimeoutMs: given.stepTimeoutMs ?? defaults.stepTimeoutMs,
+    errorIncrease: given.errorIncrease ?? defaults.errorIncrease,
+    latencyRatio: given.latencyRatio ?? defaults.latencyRatio,
+  };
+}

@@ -1,0 +1,85 @@
+import type { Labels } from "../../../../core/routing/route-spec.ts";
+import { hasArrived, type RolloutPlan, type RolloutSpec } from "./rollout-spec.ts";
+import {
+  apartFrom,
+  distinct,
+  isHealthy,
+  type Member,
+  membersOf,
+  retiring,
+  versionsOf,
+  without,
+  withRole,
+  works,
+} from "./versions.ts";
+
+/** How rollouts begin and end, for commands and verdicts alike. */
+
+export interface Scene {
+  readonly wallMs: number;
+  readonly members: readonly Member[];
+  /** Old versions that this replica saw during the rollout. They may be down now. */
+  readonly seen?: readonly Labels[];
+}
+
+/** @param former the service's last rollout, which is over. What it retired stays so. */
+export function started(
+  plan: RolloutPlan,
+  former: RolloutSpec | undefined,
+  { members, wallMs }: Scene,
+): RolloutSpec {
+  const { to } = plan;
+  const kept = apartFrom(to, former?.retired ?? [], members);
+  const known = former?.from && [...former.from, ...(hasArrived(former) ? [former.to] : [])];
+  // A retired version that serves as the last resort is the old one; else the new one would get all requests at once.
+  const serving = works({ to, retired: kept, from: known }, "old", members)
+    ? []
+    : kept.filter((labels) => membersOf(labels, members).some(isHealthy));
+  return {
+    ...plan,
+    ...{ state: "delivering", step: 0, percent: plan.steps[0] },
+    retired: without(kept, serving),
+    from: known && without(distinct([...known, ...serving]), [to]),
+    // It identifies the rollout, and orders it after the former one whatever the clocks say.
+    startedAtMs: Math.max(wallMs, (former?.startedAtMs ?? -1) + 1),
+    changedAtMs: wallMs,
+  };
+}
+
+/** Retires the old versions. Later ones get requests as they would without a rollout. */
+export function promoted(spec: RolloutSpec, reason: string, scene: Scene): RolloutSpec {
+  const { members, seen = [] } = scene;
+  const present = versionsOf(Object.keys(spec.to), withRole(spec, "old", members));
+  const old = [...(spec.from ?? []), ...seen, ...present];
+  const retired = apartFrom(spec.to, retiring(spec, old, members), members);
+  return { ...ended(spec, reason, scene), state: "promoted", retired, from: spec.from && [] };
+}
+
+/** Retires the new version. */
+export function withdrawn(
+  spec: RolloutSpec,
+  state: "rolled-back" | "aborted",
+  reason: string,
+  scene: Scene,
+): RolloutSpec {
+  return {
+    ...ended(spec, reason, scene),
+    state,
+    retired: retiring(spec, [spec.to], scene.members),
+  };
+}
+
+/** Retires nothing, because nothing was compared. */
+export function adopted(spec: RolloutSpec, reason: string, scene: Scene): RolloutSpec {
+  return { ...ended(spec, reason, scene), state: "adopted" };
+}
+
+/** The rollout before its promotion retired these versions. */
+export function withRevived(spec: RolloutSpec, replaced: readonly Labels[]): RolloutSpec {
+  const from = spec.from && distinct([...spec.from, ...replaced]);
+  return { ...spec, retired: without(spec.retired ?? [], replaced), from };
+}
+
+function ended(spec: RolloutSpec, reason: string, { wallMs }: Scene): RolloutSpec {
+  return { ...spec, percent: undefined, baseline: undefined, reason, changedAtMs: wallMs };
+}

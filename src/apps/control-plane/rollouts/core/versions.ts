@@ -1,0 +1,78 @@
+import { endpointClass, ORDINARY } from "../../../../core/balancing/endpoint-class.ts";
+import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import type { Metadata } from "../../../../core/model/instance.ts";
+import { hasLabels, labelsText } from "../../../../core/routing/label-subset.ts";
+import type { Labels } from "../../../../core/routing/route-spec.ts";
+import type { RolloutSpec } from "./rollout-spec.ts";
+
+export type Member = Pick<Endpoint, "metadata" | "state" | "weight" | "firstRegistered">;
+
+/** `waiting`: a Policy has not begun its rollout yet. */
+export type Role = "fresh" | "old" | "retired" | "waiting";
+
+type Roles = Pick<RolloutSpec, "to" | "retired" | "from">;
+
+/** Agents test every instance against each. Beyond it, the oldest without instances are forgotten. */
+const MAX_RETIRED = 50;
+
+export function roleOf({ to, retired = [], from }: Roles, metadata: Metadata): Role {
+  if (hasLabels(metadata, to)) return "fresh";
+  const isAmong = (all: readonly Labels[]): boolean => all.some((one) => hasLabels(metadata, one));
+  if (isAmong(retired)) return "retired";
+  return from === undefined || isAmong(from) ? "old" : "waiting";
+}
+
+export function withRole(spec: Roles, role: Role, members: readonly Member[]): Member[] {
+  return members.filter(({ metadata }) => roleOf(spec, metadata) === role);
+}
+
+export function isHealthy(member: Member): boolean {
+  return endpointClass(member) === ORDINARY;
+}
+
+export function works(spec: Roles, role: Role, members: readonly Member[]): boolean {
+  return withRole(spec, role, members).some(isHealthy);
+}
+
+export function membersOf(labels: Labels, members: readonly Member[]): Member[] {
+  return members.filter(({ metadata }) => hasLabels(metadata, labels));
+}
+
+/** The values that instances have under these keys; the version that appeared last comes last. */
+export function versionsOf(keys: readonly string[], members: readonly Member[]): Labels[] {
+  return distinct(
+    members
+      .toSorted((a, b) => (a.firstRegistered ?? 0) - (b.firstRegistered ?? 0))
+      .map(({ metadata }) => Object.fromEntries(keys.map((key) => [key, metadata.get(key) ?? ""]))),
+  );
+}
+
+export function distinct(all: readonly Labels[]): Labels[] {
+  return [...new Map(all.map((labels) => [labelsText(labels), labels])).values()];
+}
+
+export function without(all: readonly Labels[], others: readonly Labels[]): Labels[] {
+  const texts = new Set(others.map(labelsText));
+  return all.filter((labels) => !texts.has(labelsText(labels)));
+}
+
+/** Those that do not take in the version `to`, as `track=canary` would take in `version=v3`. */
+export function apartFrom(
+  to: Labels,
+  all: readonly Labels[],
+  members: readonly Member[],
+): Labels[] {
+  const fresh = membersOf(to, members);
+  return without(all, [to]).filter((labels) => membersOf(labels, fresh).length === 0);
+}
+
+/** The last that was retired comes last. */
+export function retiring(
+  { retired = [] }: Pick<RolloutSpec, "retired">,
+  more: readonly Labels[],
+  members: readonly Member[],
+): Labels[] {
+  const all = [...without(retired, more), ...distinct(more)];
+  const gone = all.filter((labels) => membersOf(labels, members).length === 0);
+  return without(all, without(gone, more).slice(0, Math.max(0, all.length - MAX_RETIRED)));
+}

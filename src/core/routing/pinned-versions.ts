@@ -1,0 +1,41 @@
+import type { ServiceKey } from "../model/names.ts";
+import { labelsText, sharesKey } from "./label-subset.ts";
+import { type RolloutTraffic, type RouteSpec, ruleName } from "./route-spec.ts";
+import { serviceNamed } from "./split.ts";
+
+/** Where Routes choose a version themselves, so that a rollout's share does not hold. */
+
+/** @returns `undefined` unless the service's own Route takes all requests out of the rollout's hands */
+export function whyOverruled(
+  service: ServiceKey,
+  { backends = [] }: RouteSpec,
+  { to }: Pick<RolloutTraffic, "to">,
+): string | undefined {
+  if (!backends.some(({ subset = {} }) => sharesKey(subset, to))) return undefined;
+  return `the backends of the Route of ${service} choose by this label, in place of the rollout to ${labelsText(to)}; remove them first`;
+}
+
+/** The rules of `owner` whose requests to `service` stay with a version: any during a rollout, a retired one after it. */
+export function pinnedRules(
+  owner: ServiceKey,
+  route: RouteSpec,
+  service: ServiceKey,
+  { to, percent, retired = [] }: RolloutTraffic,
+): string[] {
+  const uses = [
+    { name: "`backends`", backends: route.backends },
+    ...(route.rules ?? []).map((rule, i) => ({ ...rule, name: `rule ${ruleName(rule, i)}` })),
+  ];
+  return uses.flatMap(({ name, backends = [] }) => {
+    const chosen = backends.flatMap(({ subset = {}, weight, service: named }) => {
+      if (weight === 0 || serviceNamed(named, owner) !== service) return [];
+      const isRetired = retired.some((labels) =>
+        Object.entries(labels).every(([key, value]) => subset[key] === value),
+      );
+      if (isRetired) return `${labelsText(subset)}, which a rollout has retired`;
+      const isPinned = percent !== undefined && sharesKey(subset, to);
+      return isPinned ? `${labelsText(subset)}, whatever the rollout's share` : [];
+    });
+    return chosen.map((text) => `${name} of the Route of ${owner} chooses ${text}`);
+  });
+}

@@ -1,0 +1,219 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { waitUntil } from "../../support/wait-until.ts";
+import type { Keeper, KeptProcess } from "../harness/keeper.ts";
+import type { Stage } from "../harness/stage.ts";
+import { startVersion } from "./versions.ts";
+
+/** Releases as teams make them, each of a service of its own. One throws when it goes wrong. */
+
+type Version = Parameters<typeof startVersion>[2];
+
+export interface Team {
+  readonly stage: Stage;
+  readonly service: string;
+  readonly keeper: Keeper;
+  /** The flags of `weir rollout start`. */
+  readonly plan: readonly string[];
+  weir(...args: string[]): ReturnType<Stage["command"]>;
+  /** @returns the version that responded */
+  ask(service?: string): Promise<string>;
+  /** Sends requests until `work` is done. */
+  underLoad<Result>(work: () => Promise<Result>): Promise<Result>;
+}
+
+/** @returns the state in which its rollout ended */
+export type Release = (team: Team) => Promise<string>;
+
+export const OLD = { failedShare: 0.005, delayMs: 20 };
+
+function check(isRight: boolean, what: string): void {
+  if (!isRight) throw new Error(what);
+}
+
+async function deploy(
+  { stage, keeper }: Team,
+  name: string,
+  version: Version = OLD,
+): Promise<KeptProcess> {
+  const process = await startVersion(stage, name, version);
+  await keeper.register(process);
+  return process;
+}
+
+async function rollout(team: Team, action: string, ...flags: string[]) {
+  const { exit, stdout, stderr } = await team.weir(
+    "rollout",
+    action,
+    team.service,
+    ...flags,
+    "-o",
+    "json",
+  );
+  return {
+    exit,
+    state: "",
+    to: "",
+    detail: stderr,
+    ...(stdout === "" ? {} : JSON.parse(stdout).rollout),
+  };
+}
+
+async function apply({ stage, service, weir }: Team, document: object | string) {
+  const file = join(stage.directory, `${service}.yaml`);
+  await writeFile(file, typeof document === "string" ? document : JSON.stringify(document));
+  return weir("apply", "-f", file, "--wait");
+}
+
+/** Of 200 requests. */
+async function checkShare(
+  team: Team,
+  version: string,
+  least: number,
+  most: number,
+  service?: string,
+) {
+  const answers: string[] = [];
+  while (answers.length < 200)
+    answers.push(...(await Promise.all(Array.from({ length: 20 }, () => team.ask(service)))));
+  const percent = answers.filter((one) => one === version).length / 2;
+  check(percent >= least && percent <= most, `${version} gets ${percent} %`);
+}
+
+/** `weir rollout start --wait` under load. */
+export function judged(
+  fresh: Version,
+  wanted: "promoted" | "rolled-back",
+  old: Version = OLD,
+  why = "",
+): Release {
+  return async (team) => {
+    await deploy(team, "v1", old);
+    await deploy(team, "v2", fresh);
+    const end = await team.underLoad(() =>
+      rollout(team, "start", "--to=version=v2", ...team.plan, "--wait"),
+    );
+    team.stage.note(`${team.service}: ${end.state}: ${end.detail}`);
+    const isPromoted = wanted === "promoted";
+    check(end.state === wanted && end.exit === (isPromoted ? 0 : 1), `${end.state}: ${end.detail}`);
+    check(end.detail.includes(why), `the reason is: ${end.detail}`);
+    await checkShare(team, isPromoted ? "v2" : "v1", 100, 100);
+    return end.state;
+  };
+}
+
+/** v1 and v2 run, and every agent has the first step. */
+async function halfWay(team: Team, steps: string): Promise<KeptProcess> {
+  await deploy(team, "v1");
+  const fresh = await deploy(team, "v2");
+  await rollout(team, "start", "--to=version=v2", `--steps=${steps}`, "--step-time=1h");
+  await team.ask();
+  await rollout(team, "pause", "--wait");
+  return fresh;
+}
+
+export const RELEASES = {
+  good: judged(OLD, "promoted"),
+  errors: judged({ ...OLD, failedShare: 0.05 }, "rolled-back"),
+  slow: judged({ ...OLD, delayMs: 90 }, "rolled-back"),
+  hangs: judged({ ...OLD, failedShare: 0.33, fault: "hang" }, "rolled-back"),
+  "not-found": judged({ failedShare: 1, fault: "404" }, "rolled-back"),
+  repair: judged(OLD, "promoted", { ...OLD, failedShare: 0.6 }),
+  "one-operation": judged(
+    { ...OLD, failedShare: 0.25, faultyPath: "/pay" },
+    "rolled-back",
+    OLD,
+    "GET /pay",
+  ),
+  async silent(team) {
+    await deploy(team, "v1");
+    await deploy(team, "v2");
+    const end = await rollout(
+      team,
+      "start",
+      "--to=version=v2",
+      "--step-time=10s",
+      "--step-timeout=30s",
+      "--wait",
+    );
+    check(end.state === "too-few-requests" && end.exit === 7, `${end.state}, exit ${end.exit}`);
+    return end.state;
+  },
+  async unhealthy(team) {
+    await deploy(team, "v1");
+    await rollout(team, "start", "--to=version=v2", "--step-timeout=45s");
+    check((await rollout(team, "promote", "--wait")).exit === 6, "the promotion is not refused");
+    const end = await rollout(team, "status", "--wait");
+    check(end.state === "rolled-back" && end.exit === 1, `${end.state}, exit ${end.exit}`);
+    return end.state;
+  },
+  async undone(team) {
+    await halfWay(team, "50");
+    await rollout(team, "promote", "--wait");
+    await checkShare(team, "v2", 100, 100);
+    const end = await rollout(team, "undo", "--wait");
+    await checkShare(team, "v1", 100, 100);
+    return end.state;
+  },
+  async subset(team) {
+    const name = `${team.service}-edge`;
+    const backends = [{ service: team.service, subset: { pool: "" } }];
+    await halfWay(team, "1");
+    await apply(team, { kind: "Route", name, spec: { rules: [{ backends }] } });
+    await checkShare(team, "v1", 94, 100, name);
+    const end = await rollout(team, "abort", "--wait");
+    await checkShare(team, "v1", 100, 100, name);
+    return end.state;
+  },
+  async pipeline(team) {
+    await halfWay(team, "50");
+    const saved = (await team.weir("get", "rollout", team.service)).stdout.replace(
+      /^etag:.*$/m,
+      "",
+    );
+    const spec = { backends: [{ subset: { version: "v1" } }] };
+    const { exit } = await apply(team, { kind: "Route", name: team.service, spec });
+    check(exit === 6, "the older Route is not refused");
+    await checkShare(team, "v2", 30, 70);
+    await rollout(team, "abort", "--wait");
+    check((await apply(team, saved)).exit === 0, "the saved file fails");
+    await checkShare(team, "v1", 100, 100);
+    return (await rollout(team, "status")).state;
+  },
+  async returning(team) {
+    const fresh = await halfWay(team, "50");
+    await rollout(team, "abort", "--wait");
+    await team.keeper.deregister(fresh);
+    await delay(1_000);
+    await rollout(team, "start", "--to=version=v3");
+    await rollout(team, "pause", "--wait");
+    await team.keeper.register({ ...fresh, name: "v2-again" });
+    await delay(1_000);
+    await checkShare(team, "v1", 100, 100);
+    return (await rollout(team, "abort")).state;
+  },
+  async automatic(team) {
+    const reached = (to: string) =>
+      waitUntil(
+        `a rollout to ${to}`,
+        120_000,
+        async () => (await rollout(team, "status")).to === to,
+      );
+    await deploy(team, "v1");
+    const spec = { rollout: { label: "version", steps: [5, 50, 100], stepTime: "10s" } };
+    await apply(team, { kind: "Policy", name: team.service, spec });
+    await reached("version=v1");
+    await team.ask();
+    await deploy(team, "v2", { failedShare: 0.5 });
+    await checkShare(team, "v2", 0, 15);
+    await reached("version=v2");
+    const bad = await team.underLoad(() => rollout(team, "status", "--wait"));
+    check(bad.state === "rolled-back", `v2 is ${bad.state}`);
+    await deploy(team, "v3");
+    await reached("version=v3");
+    const good = await team.underLoad(() => rollout(team, "status", "--wait"));
+    await checkShare(team, "v3", 100, 100);
+    return good.state;
+  },
+} satisfies Record<string, Release>;

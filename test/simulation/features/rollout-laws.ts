@@ -1,0 +1,109 @@
+import {
+  isOver,
+  type RolloutSpec,
+} from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
+import { readRules } from "../../../src/config/route-documents.ts";
+import type { ServiceKey } from "../../../src/core/model/names.ts";
+import { decide } from "../../../src/core/routing/decide.ts";
+import { isInSubset } from "../../../src/core/routing/label-subset.ts";
+import type { ServiceRules } from "../../../src/core/routing/service-rules.ts";
+import { isOrdinary } from "../agent-check.ts";
+import type { SimAgent } from "../sim-agent.ts";
+import type { World } from "../world.ts";
+
+/** A decision may be stored this long after the list that it was made for. */
+const MAX_LAG_MS = 30_000;
+
+const REQUEST = { method: "GET", host: "", header: () => "" };
+
+const versionsIn = ({ retired = [] }: RolloutSpec): string[] =>
+  retired.map((one) => `${one["version"]}`);
+
+/** The share holds by every way, a retired version stays so, and the only version that works is not retired. */
+export class RolloutLaws {
+  readonly #world: World;
+  readonly #service: ServiceKey;
+  /** Another service, whose rule names a subset that holds all instances. */
+  readonly #edge: ServiceRules;
+  /** When any replica last listed a healthy instance of each version. */
+  readonly #healthyAtMs = new Map<string, number>();
+  /** When any replica last listed none. */
+  readonly #lackingAtMs = new Map<string, number>();
+
+  constructor(world: World, service: ServiceKey) {
+    this.#world = world;
+    this.#service = service;
+    const spec = JSON.stringify({ rules: [{ backends: [{ service, subset: { pool: "" } }] }] });
+    this.#edge = readRules("default/edge" as ServiceKey, [{ kind: "Route", spec }]) as ServiceRules;
+  }
+
+  look(): void {
+    const { replicas, agents, timeline } = this.#world;
+    for (const { plane } of replicas) {
+      const healthy = (plane?.discovery.find(this.#service)?.endpoints() ?? []).filter(isOrdinary);
+      const versions = new Set(healthy.map(({ metadata }) => metadata.get("version") ?? ""));
+      for (const version of new Set([...versions, ...this.#healthyAtMs.keys()]))
+        (versions.has(version) ? this.#healthyAtMs : this.#lackingAtMs).set(
+          version,
+          timeline.nowMs,
+        );
+    }
+    for (const agent of agents) this.#checkShares(agent);
+  }
+
+  stored(former: RolloutSpec, spec: RolloutSpec): void {
+    const world = this.#world;
+    const lately = (times: Map<string, number>, version: string): boolean =>
+      world.timeline.nowMs - (times.get(version) ?? Number.NEGATIVE_INFINITY) < MAX_LAG_MS;
+    const [to, retired] = [`${spec.to["version"]}`, versionsIn(spec)];
+    const others = [...this.#healthyAtMs.keys()].filter(
+      (one) => one !== to && !retired.includes(one),
+    );
+    if (spec.state === "promoted" && !lately(this.#healthyAtMs, to))
+      world.violate("a version without a healthy instance is promoted");
+    const isWithdrawn = isOver(spec) && retired.includes(to);
+    const worked = lately(this.#healthyAtMs, to) && !lately(this.#lackingAtMs, to);
+    if (isWithdrawn && worked && !others.some((one) => lately(this.#healthyAtMs, one)))
+      world.violate("the only version that works is retired");
+    const back = versionsIn(former).filter((one) => one !== to && !retired.includes(one));
+    const wasServing = others.every((one) => back.includes(one) || lately(this.#lackingAtMs, one));
+    if (back.length > 0 && !spec.reason?.startsWith("undone") && (isOver(spec) || !wasServing))
+      world.violate(`the retired version ${back} returns`);
+  }
+
+  /** A draw just below the share gives the new version, and one just above it the old one. */
+  #checkShares(agent: SimAgent): void {
+    const upstream = agent.plane?.table.entry(this.#service)?.upstream;
+    const rules = upstream?.rules;
+    if (upstream === undefined || rules?.rollout === undefined) return;
+    const { to, percent = 0, retired = [] } = rules.rollout;
+    const healthy = [...upstream.loads].map(({ endpoint }) => endpoint).filter(isOrdinary);
+    const isNew = (version: string | undefined): boolean =>
+      percent > 0 && version === to["version"];
+    for (const [draw, wantsNew] of [
+      [percent / 100 - 0.001, true],
+      [percent / 100 + 0.001, false],
+    ] as const) {
+      const isWanted = ({ metadata }: (typeof healthy)[number]): boolean =>
+        isNew(metadata.get("version")) === wantsNew &&
+        !retired.some((one) => one["version"] === (metadata.get("version") ?? ""));
+      if (draw < 0 || draw > 1 || !healthy.some(isWanted)) continue;
+      for (const called of [rules, this.#edge]) {
+        const { backend } = decide(
+          called,
+          REQUEST,
+          { path: "/", strippedPrefix: "" },
+          {
+            random: () => draw,
+            caller: () => "",
+            rulesOf: () => rules,
+            canServe: ({ subset }) => healthy.some(({ metadata }) => isInSubset(metadata, subset)),
+            stickyKey: () => "",
+          },
+        );
+        if (!healthy.filter(({ metadata }) => isInSubset(metadata, backend.subset)).every(isWanted))
+          this.#world.violate(`a request by ${called.service} does not follow the rollout's share`);
+      }
+    }
+  }
+}

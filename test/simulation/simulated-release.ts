@@ -1,0 +1,149 @@
+import type { Endpoint } from "../../src/core/model/endpoint.ts";
+import type { Random } from "../../src/core/model/random.ts";
+import { ABANDONED, isAnswered, type RequestResult } from "../../src/core/model/request-outcome.ts";
+import { resultOfStatus } from "../../src/core/resilience/outcome.ts";
+import { RequestCounter } from "../../src/core/telemetry/request-counter.ts";
+import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
+
+/** How one version serves, beyond the failures that every service has. */
+interface Behaviour {
+  /** This share of the requests, drawn from the range, ends so. */
+  readonly ends?: readonly [how: keyof ReturnType<typeof resultsOf>, least: number, most: number];
+  /** Times the latency, likewise. */
+  readonly slowness?: readonly [least: number, most: number];
+  /** The fault is in one operation of ten. */
+  readonly isOfOne?: boolean;
+}
+
+interface Release {
+  readonly verdict: "promoted" | "rolled-back" | undefined;
+  readonly old?: Behaviour;
+  readonly fresh?: Behaviour;
+  /** The new version's callers prefer other operations, as with `--sticky`. */
+  readonly hasOtherMix?: boolean;
+  /** Requests a second; default: 1 to 1,000. */
+  readonly perSecond?: number;
+}
+
+const worse = (fresh: Behaviour): Release => ({ verdict: "rolled-back", fresh });
+const ONE_BROKEN: Behaviour = { ends: ["error", 1, 1], isOfOne: true };
+
+export const RELEASES = {
+  same: { verdict: "promoted" },
+  faster: { verdict: "promoted", fresh: { slowness: [0.2, 1] } },
+  other_mix: { verdict: "promoted", hasOtherMix: true, old: ONE_BROKEN, fresh: ONE_BROKEN },
+  repair: { verdict: "promoted", old: { ends: ["error", 0.1, 1] } },
+  repair_of_one: { verdict: "promoted", old: ONE_BROKEN },
+  server_errors: worse({ ends: ["error", 0.05, 1] }),
+  no_response: worse({ ends: ["reset", 0.05, 1] }),
+  retried: worse({ ends: ["retried", 0.05, 1] }),
+  hangs: worse({ ends: ["hang", 0.05, 1] }),
+  client_errors: worse({ ends: ["refusal", 0.2, 1] }),
+  slow: worse({ slowness: [3, 10] }),
+  one_fails: worse({ ends: ["error", 0.2, 1], isOfOne: true }),
+  one_hangs: worse({ ends: ["hang", 0.2, 1], isOfOne: true }),
+  one_client_errors: worse({ ends: ["refusal", 0.3, 1], isOfOne: true }),
+  one_slow: worse({ slowness: [3, 10], isOfOne: true }),
+  no_traffic: { verdict: undefined, perSecond: 0.01 },
+} satisfies Record<string, Release>;
+
+export type ReleaseKind = keyof typeof RELEASES;
+
+function resultsOf(isGrpc: boolean) {
+  const of = (status: number, code: string): RequestResult =>
+    isGrpc ? { ...resultOfStatus(status), cause: code } : resultOfStatus(status);
+  return {
+    success: resultOfStatus(200),
+    error: of(500, "INTERNAL"),
+    refusal: of(404, "UNAUTHENTICATED"),
+    reset: { outcome: "no_response", cause: "reset" } as RequestResult,
+    hang: ABANDONED,
+    retried: undefined,
+  };
+}
+
+/** Evenly spaced quantiles of the standard normal distribution, by a logistic approximation. */
+const NORMAL = Array.from({ length: 256 }, (_, i) => Math.log((i + 0.5) / (255.5 - i)) / 1.702);
+
+/** A service of HTTP or gRPC, with one or ten operations, and one to ten instances of each version. */
+export class SimulatedService {
+  readonly perSecond: number;
+  readonly members: Endpoint[];
+  readonly #random: Random;
+  readonly #counter = new RequestCounter();
+  readonly #results: ReturnType<typeof resultsOf>;
+  readonly #operations: { name: string; times: number[] }[];
+  readonly #versions;
+  readonly #failedShare: number;
+  readonly #hasOtherMix: boolean;
+
+  constructor(random: Random, kind: ReleaseKind) {
+    const release: Release = RELEASES[kind];
+    const between = (least: number, most: number): number => least * (most / least) ** random();
+    const isGrpc = random() < 0.5;
+    const hasTen = (release.old ?? release.fresh)?.isOfOne === true || random() < 0.5;
+    this.#random = random;
+    this.#results = resultsOf(isGrpc);
+    this.perSecond = release.perSecond ?? between(1, 1_000);
+    this.#failedShare = 0.01 * random();
+    this.#hasOtherMix = release.hasOtherMix ?? false;
+    // Log-normal latencies: a median of 5 to 200 ms, from narrow to a p99 that is ten times the median.
+    this.#operations = Array.from({ length: hasTen ? 10 : 1 }, (_, i) => {
+      const [medianMs, sigma] = [between(5, 200), 0.2 + 0.8 * random()];
+      const name = isGrpc ? `shop.v1.Orders/Call${i}` : `GET /path-${i}`;
+      return { name, times: NORMAL.map((z) => medianMs * Math.exp(sigma * z)) };
+    });
+    this.#versions = [release.old, release.fresh].map(({ ends, slowness, isOfOne } = {}, i) => ({
+      ids: Array.from({ length: 1 + Math.floor(10 * random()) }, (_, n) => `v${i + 1}-${n}`),
+      result: this.#results[ends?.[0] ?? "success"],
+      share: ends === undefined ? 0 : between(ends[1], ends[2]),
+      slowness: slowness === undefined ? 1 : between(...slowness),
+      isOfOne,
+    }));
+    this.members = this.#versions
+      .flatMap(({ ids }) => ids)
+      .map((id) => {
+        const metadata = new Map([["version", id.slice(0, 2)]]);
+        return { id, metadata, state: "healthy", weight: 100 } as unknown as Endpoint;
+      });
+  }
+
+  /** What all agents report in this time, while the new version has that share. */
+  report(seconds: number, percent: number): ServiceTraffic {
+    const random = this.#random;
+    const none = { succeeded: 0, failed: 0, cancelled: 0, inFlight: 0, ejectedBy: 0 };
+    const attempts = new Map(
+      this.members.map(({ id }) => [id as string, { id, ...none, latency: [], latencySumMs: 0 }]),
+    );
+    const pick = <Item>(all: readonly Item[], draw = random()): Item =>
+      all[Math.floor(draw * all.length)] as Item;
+    for (let left = Math.round(seconds * this.perSecond); left > 0; left--) {
+      const isFresh = 100 * random() < percent;
+      const version = pick(this.#versions, isFresh ? 0.5 : 0);
+      const operation = pick(this.#operations, random() ** (isFresh && this.#hasOtherMix ? 2 : 1));
+      const isAffected = !version.isOfOne || operation === this.#operations[0];
+      const usual = random() < this.#failedShare ? this.#results.error : this.#results.success;
+      const result = isAffected && random() < version.share ? version.result : usual;
+      const id = pick(version.ids);
+      const counts = attempts.get(id) ?? none;
+      counts[attemptOf(result)] += 1;
+      if (result === undefined) counts.succeeded += 1;
+      const ms = pick(operation.times) * (isAffected ? version.slowness : 1);
+      this.#counter.add(operation.name, id, result ?? this.#results.success, ms);
+    }
+    const names = {
+      namespace: "default",
+      service: "orders",
+      source: "",
+      retries: 0,
+      unavailable: 0,
+    };
+    return { ...names, endpoints: [...attempts.values()], requests: this.#counter.take() };
+  }
+}
+
+/** @param result `undefined` for a first attempt that is retried */
+function attemptOf(result: RequestResult | undefined): "succeeded" | "failed" | "cancelled" {
+  if (result?.outcome === "abandoned") return "cancelled";
+  return result !== undefined && isAnswered(result.outcome) ? "succeeded" : "failed";
+}
