@@ -10,6 +10,9 @@ import { distinct, type Role, roleOf, versionsOf, withRole, works } from "./core
 /** Old versions that are remembered. A label whose value differs for each instance would have no end. */
 const MAX_SEEN = 16;
 
+/** After the way back from 100 %, reports still tell of the time in which the old version had no requests. */
+const LATE_REPORTS_MS = 5_000;
+
 /** One rollout as a replica follows it. Every replica counts, so that a new leader goes on without a gap. */
 export class FollowedRollout {
   spec: RolloutSpec;
@@ -22,6 +25,7 @@ export class FollowedRollout {
   /** Instances that left stay for the step, because their reports come later. */
   #roles = new Map<string, Role>();
   #wasHealthy = false;
+  #countsFromMs = Number.NEGATIVE_INFINITY;
   #sinceMs: Record<keyof Absences, number>;
 
   constructor(spec: RolloutSpec, nowMs: number) {
@@ -33,8 +37,10 @@ export class FollowedRollout {
   /** A step's counts begin when every agent has its share. */
   update(spec: RolloutSpec, nowMs: number): void {
     const isBegun = this.spec.state === "delivering" && spec.state === "observing";
-    if (spec.step < this.spec.step) this.traffic = new StepTraffic(nowMs);
-    else if (isBegun || spec.step > this.spec.step) this.traffic = this.traffic.next(nowMs);
+    if (spec.step < this.spec.step) {
+      this.traffic = new StepTraffic(nowMs);
+      this.#countsFromMs = nowMs + LATE_REPORTS_MS;
+    } else if (isBegun || spec.step > this.spec.step) this.traffic = this.traffic.next(nowMs);
     if (spec.step !== this.spec.step) this.#roles = new Map();
     this.spec = spec;
   }
@@ -59,6 +65,7 @@ export class FollowedRollout {
   }
 
   count(traffic: ServiceTraffic, nowMs: number): void {
+    if (nowMs < this.#countsFromMs) return;
     const side = traffic.isServed ? "served" : "callers";
     for (const [id, samples] of samplesOf(traffic)) {
       const role = this.#roles.get(id);

@@ -184,7 +184,7 @@ test("a dependency that fails at 100 % rolls nothing back", async () => {
   await service.start("v2", { steps: [50, 100] });
   await service.run(14, EQUAL);
   await service.run(3, { v2: [200, 60] });
-  await service.run(14, { v1: [200, 60], v2: [200, 60] });
+  await service.run(16, { v1: [200, 60], v2: [200, 60] });
   await service.run(14, { v2: [200, 60] });
   expect((await service.status()).state).toBe("promoted");
 });
