@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { newFastRandom } from "../core/model/fast-random.ts";
 import type { ServiceKey } from "../core/model/names.ts";
-import { decide } from "../core/routing/decide.ts";
+import { decide, mirrorBackend } from "../core/routing/decide.ts";
 import { drawFault, LATE } from "../core/routing/fault.ts";
 import { isInSubset } from "../core/routing/label-subset.ts";
 import { coversHost, fieldOf, hostName, readField } from "../core/routing/request-match.ts";
@@ -320,4 +320,35 @@ test.each([
   [{ name: "default" }, "is taken"],
 ])("the rule %j is refused", (rule, why) => {
   expect(() => rulesOf({ rules: [rule] })).toThrow(why);
+});
+
+describe("a rollout holds within a subset that is chosen elsewhere", () => {
+  const to = { version: "v2" };
+  const backends = [{ service: "orders", subset: { pool: "" } }];
+  const edge = rulesOf({ rules: [{ backends }] }, undefined, "edge");
+  const aborted = rulesOf({}, { to, retired: [to] });
+
+  test("by another service's rule", () => {
+    expect(percents(edge, { others: [rulesOf({}, { to, percent: 10 })] })).toEqual({
+      "pool= not version=v2": 90,
+      "pool=,version=v2": 10,
+    });
+  });
+
+  test("whose last resort is a retired version, but no instance outside the subset", () => {
+    expect(percents(edge, { others: [aborted] })).toEqual({ "pool= not version=v2": 100 });
+    expect(percents(edge, { others: [aborted], versions: ["v2"] })).toEqual({ "pool=": 100 });
+  });
+
+  test("by a mirror", () => {
+    const facts = {
+      random,
+      caller: () => "",
+      rulesOf: () => aborted,
+      canServe: () => true,
+      stickyKey: fieldOf,
+    };
+    const request = { method: "GET", host: "", header: () => "" };
+    expect(mirrorBackend(aborted.whole, request, facts).name).toBe("not version=v2");
+  });
 });

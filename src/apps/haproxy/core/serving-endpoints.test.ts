@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import type { Endpoint, EndpointState } from "../../../core/model/endpoint.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../../core/model/instance.ts";
-import type { InstanceId, RegistrationId } from "../../../core/model/names.ts";
+import type { InstanceId, RegistrationId, ServiceKey } from "../../../core/model/names.ts";
+import { compileRules } from "../../../core/routing/service-rules.ts";
 import { isOwnServer, serverName } from "./server.ts";
 import { servingEndpoints } from "./serving-endpoints.ts";
 
@@ -36,6 +37,22 @@ test.each([
 ])("of %j, HAProxy gets %j: %s", (endpoints, servers) => {
   const words = endpoints.split(" ").filter((word) => word !== "");
   const serving = servingEndpoints(words.map(endpoint));
+  expect(serving.map((one) => `${one.endpoint.id}*${one.weight}`).join(" ")).toBe(servers);
+});
+
+test.each([
+  ["a n1", { percent: 10 }, "a*256 n1*28"],
+  ["a n1 n2 n3 n4 n5 n6", { percent: 1 }, "a*256 n1*1 n4*1 n6*1"],
+  ["a n1", { retired: [{ new: "yes" }] }, "a*256"],
+  ["a=unhealthy n1", { retired: [{ new: "yes" }] }, "n1*100"],
+])("of %j in the rollout %j, HAProxy gets %j", (endpoints, state, servers) => {
+  const labelled = endpoints.split(" ").map((word) => {
+    const metadata = new Map([["new", word.startsWith("n") ? "yes" : "no"]]);
+    return { ...endpoint(word), metadata };
+  });
+  const rollout = { to: { new: "yes" }, ...state };
+  const rules = compileRules("default/a" as ServiceKey, {}, rollout, {} as never);
+  const serving = servingEndpoints(labelled, rules);
   expect(serving.map((one) => `${one.endpoint.id}*${one.weight}`).join(" ")).toBe(servers);
 });
 

@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import type { Endpoint } from "../model/endpoint.ts";
+import type { ServiceKey } from "../model/names.ts";
+import { compileRules } from "./service-rules.ts";
+import { byRollout } from "./split-shares.ts";
+
+const to = { version: "v2" };
+
+const ENDPOINTS = ["v1", "v1", "v2"].map((version) => {
+  const metadata = new Map([["version", version]]);
+  return { metadata, state: "healthy", weight: 100, priority: 0 } as unknown as Endpoint;
+});
+
+test.each([
+  [undefined, [100, 100, 100]],
+  [{ to, percent: 10 }, [4_500, 4_500, 1_000]],
+  [{ to, retired: [to] }, [100, 100, 0]],
+])("the rollout %j gives the weights %j, whatever the Route says", (rollout, weights) => {
+  const route = { backends: [{ subset: { zone: "a" } }] };
+  const rules = compileRules("default/a" as ServiceKey, route, rollout, {} as never);
+  expect(byRollout(ENDPOINTS, rules).map(({ weight }) => weight)).toEqual(weights);
+});
