@@ -14,6 +14,7 @@ import type { Guard } from "../rights/guard.ts";
 import { commanded } from "./core/commands.ts";
 import { isOver, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
 import { type Scene, started } from "./core/transitions.ts";
+import { versionsOf, withRole } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
 import type { RolloutService } from "./ports/rollout-service.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
@@ -93,7 +94,7 @@ async function write(
 
 /** Of other services' Routes, only those that the caller may list. */
 function exceptionsOf(
-  { discovery, guard }: Parts,
+  { discovery, guard, rollouts }: Parts,
   caller: Principal,
   service: ServiceKey,
   spec: RolloutSpec,
@@ -104,7 +105,10 @@ function exceptionsOf(
     if (!rules || !isNaming || !guard.may(caller, "list", view.key)) return [];
     return pinnedRules(view.key, rules.spec, service, spec);
   });
-  return named(lines);
+  const waiting = withRole(spec, "waiting", rollouts.endpointsOf(service));
+  const { label = "" } = rollouts.policies.get(service) ?? {};
+  const versions = versionsOf([label], waiting).map(labelsText);
+  return named([...versions.map((text) => `${text} waits for its rollout`), ...lines]);
 }
 
 function beforeEnd(

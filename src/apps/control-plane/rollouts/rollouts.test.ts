@@ -357,3 +357,34 @@ test("a version that replaces the old one at once is adopted, and is the next on
   await service.only("v2", "v3");
   expect(await service.status()).toMatchObject({ to: "version=v3", servedPercent: 10 });
 });
+
+test("a version that comes right after the Policy has its rollout too", async () => {
+  const service = aService("v1");
+  await service.run(1);
+  await service.apply("Policy", AUTOMATIC);
+  service.register("v2");
+  service.plane.discovery.commit();
+  expect(service.weights()).toEqual({ v1: true, v2: false });
+  await service.only("v1", "v2");
+  expect(service.spec()).toMatchObject({
+    to: { version: "v2" },
+    from: [{ version: "v1" }],
+    percent: 10,
+  });
+});
+
+test("a version that stands in for the old one does not become the next one's yardstick", async () => {
+  const service = aService("v1");
+  await service.apply("Policy", AUTOMATIC);
+  await service.run(3);
+  await service.only("v1", "v2");
+  await service.only("v2");
+  await service.only("v2", "v3");
+  expect((await service.status()).exceptions).toEqual(["version=v3 waits for its rollout"]);
+  await service.only("v1", "v2", "v3");
+  expect(service.spec()).toMatchObject({
+    to: { version: "v3" },
+    from: [{ version: "v1" }],
+    retired: [{ version: "v2" }],
+  });
+});

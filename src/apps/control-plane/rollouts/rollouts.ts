@@ -18,10 +18,10 @@ import type { Revision } from "../resources/core/revision.ts";
 import type { Delivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Traffic } from "../traffic/traffic.ts";
-import { byPolicy, type RolloutPolicy } from "./core/automatic.ts";
+import { byPolicy, isWaiting, type RolloutPolicy } from "./core/automatic.ts";
 import { advanced } from "./core/rollout.ts";
 import { isOver, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
-import { roleOf } from "./core/versions.ts";
+import { versionsOf } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
 
@@ -61,15 +61,11 @@ export class Rollouts {
     const { clock, delivery, discovery, traffic } = options;
     this.clock = clock;
     // Each replica does this by itself, so a new version also waits while there is no leader.
-    discovery.withholdWith((service, { metadata }) => {
-      const spec = this.followed.get(service)?.spec;
-      return spec?.from !== undefined && roleOf(spec, metadata) === "waiting";
-    });
+    discovery.withholdWith((service, { metadata }) =>
+      isWaiting(this.followed.get(service)?.spec, this.policies.get(service), metadata),
+    );
     delivery.follow(ROLLOUT, (service, spec) => this.#changed(service, spec));
-    delivery.follow(POLICY, (service, spec) => {
-      if (spec?.rollout === undefined) this.policies.delete(service);
-      else this.policies.set(service, policyOf(spec.rollout));
-    });
+    delivery.follow(POLICY, (service, spec) => this.#policyChanged(service, spec?.rollout));
     traffic.listen((sum) => {
       if (this.followed.size === 0) return;
       const rollout = this.followed.get(serviceKey(sum.namespace, sum.service));
@@ -113,6 +109,19 @@ export class Rollouts {
     return (await this.#options.drains.until(question, waitMs, this.#stopped.signal)).pending;
   }
 
+  #policyChanged(service: ServiceKey, field: PolicySpec["rollout"]): void {
+    const { discovery } = this.#options;
+    const former = this.policies.get(service);
+    if (field === undefined) this.policies.delete(service);
+    else {
+      const present = versionsOf([field.label], this.endpointsOf(service));
+      const isNew = former?.label !== field.label && discovery.isComplete && present.length > 0;
+      const running = isNew ? present : former?.running;
+      this.policies.set(service, { ...policyOf(field), running });
+    }
+    if (former?.running !== undefined) discovery.reweigh(service);
+  }
+
   #changed(service: ServiceKey, spec: RolloutSpec | undefined): void {
     const known = this.followed.get(service);
     const nowMs = this.clock.nowMs();
@@ -121,6 +130,8 @@ export class Rollouts {
     else this.followed.set(service, new FollowedRollout(spec, nowMs));
     const { discovery } = this.#options;
     this.followed.get(service)?.look(this.endpointsOf(service), nowMs, discovery.isComplete);
+    const policy = this.policies.get(service);
+    if (policy && spec?.from) this.policies.set(service, { ...policy, running: undefined });
     discovery.reweigh(service);
   }
 

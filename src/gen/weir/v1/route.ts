@@ -167,7 +167,7 @@ export interface RolloutStatus {
     | undefined;
   /** At most 10: the operation that the verdict depends on, then the busiest. */
   operations: OperationComparison[];
-  /** Rules whose requests do not follow the share; for people. */
+  /** Rules whose requests do not follow the share, and versions that wait for their rollout; for people. */
   exceptions: string[];
 }
 

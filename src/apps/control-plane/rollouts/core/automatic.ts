@@ -1,11 +1,32 @@
-import { labelsText } from "../../../../core/routing/label-subset.ts";
-import { isOver, type RolloutSettings, type RolloutSpec } from "./rollout-spec.ts";
+import type { Metadata } from "../../../../core/model/instance.ts";
+import { hasLabels, labelsText } from "../../../../core/routing/label-subset.ts";
+import type { Labels } from "../../../../core/routing/route-spec.ts";
+import {
+  hasArrived,
+  isOver,
+  type RolloutSettings,
+  type RolloutSpec,
+  settingsOf,
+} from "./rollout-spec.ts";
 import { adopted, type Scene, started, withdrawn } from "./transitions.ts";
-import { isHealthy, retiring, roleOf, versionsOf, withRole } from "./versions.ts";
+import { retiring, roleOf, versionsOf, withRole, works } from "./versions.ts";
 
 /** The `rollout` of a Policy. */
 export interface RolloutPolicy extends RolloutSettings {
   readonly label: string;
+  /** The versions that ran when the Policy arrived, until the rollout's `from` has taken their place. */
+  readonly running?: readonly Labels[] | undefined;
+}
+
+/** Whether an instance has to wait for its rollout. */
+export function isWaiting(
+  spec: RolloutSpec | undefined,
+  policy: RolloutPolicy | undefined,
+  metadata: Metadata,
+): boolean {
+  if (spec?.from !== undefined) return roleOf(spec, metadata) === "waiting";
+  const known = policy?.running && [...policy.running, ...(spec ? [spec.to] : [])];
+  return known?.every((labels) => !hasLabels(metadata, labels)) ?? false;
 }
 
 /**
@@ -18,23 +39,34 @@ export function byPolicy(
   scene: Scene,
 ): RolloutSpec | undefined {
   if (policy === undefined) return spec?.from && { ...spec, from: undefined };
-  if (spec === undefined) return first(policy, scene);
-  const { label, ...settings } = policy;
+  const { label } = policy;
   const { members } = scene;
-  if (!spec.from || ![spec.to, ...spec.from].some((one) => Object.hasOwn(one, label)))
-    return withKnown(spec, label, scene);
+  if (!spec?.from || ![spec.to, ...spec.from].some((one) => Object.hasOwn(one, label))) {
+    const earlier = members.filter(({ metadata }) => !isWaiting(undefined, policy, metadata));
+    const then = earlier.some(isUp) ? { ...scene, members: earlier } : scene;
+    return spec === undefined ? first(policy, then) : withKnown(spec, label, then);
+  }
   const waiting = withRole(spec, "waiting", members).filter(({ state }) => state !== "draining");
   const versions = versionsOf([label], waiting);
   const to = versions.pop();
-  if (to === undefined || spec.state === "paused") return undefined;
+  if (to === undefined || spec.state === "paused" || isStandingIn(spec, scene)) return undefined;
   const former = isOver(spec)
     ? spec
     : withdrawn(spec, "aborted", `superseded by ${labelsText(to)}`, scene);
   const retired = retiring(former, versions, members);
-  const next = started({ ...settings, to }, { ...former, retired }, scene);
+  const next = started({ ...settingsOf(policy), to }, { ...former, retired }, scene);
   if (withRole(next, "old", members).length > 0) return next;
   // Until it is healthy, the old version may only be restarting.
   return waiting.some(isUp) ? adopted(next, "no other version had an instance", scene) : undefined;
+}
+
+/** A version that has not passed serves in place of the old one, which may return. It must not become the next yardstick. */
+function isStandingIn(spec: RolloutSpec, { members }: Scene): boolean {
+  if (hasArrived(spec) ? works(spec, "fresh", members) : works(spec, "old", members)) return false;
+  const standIns = hasArrived(spec) ? (["retired"] as const) : (["fresh", "retired"] as const);
+  if (!standIns.some((role) => works(spec, role, members))) return false;
+  const mayReturn = withRole(spec, hasArrived(spec) ? "fresh" : "old", members).length > 0;
+  return mayReturn || (!isOver(spec) && spec.percent !== 100);
 }
 
 /** A version that waits has no weight. */
@@ -42,11 +74,11 @@ function isUp({ state }: Scene["members"][number]): boolean {
   return state === "healthy";
 }
 
-function first({ label, ...settings }: RolloutPolicy, scene: Scene): RolloutSpec | undefined {
-  const from = versionsOf([label], scene.members.filter(isHealthy));
+function first(policy: RolloutPolicy, scene: Scene): RolloutSpec | undefined {
+  const from = versionsOf([policy.label], scene.members.filter(isUp));
   const to = from.pop();
   if (to === undefined) return undefined;
-  const spec = { ...started({ ...settings, to }, undefined, scene), from };
+  const spec = { ...started({ ...settingsOf(policy), to }, undefined, scene), from };
   return adopted(spec, "it was the first version under the Policy", scene);
 }
 
