@@ -79,7 +79,7 @@ function aService(...versions: string[]) {
     async only(...ids: string[]) {
       for (const id of service.versions.filter((one) => !ids.includes(one))) {
         const registrationId = `${id}-${starts.get(id) ?? 0}`;
-        plane.replica.deregister({ service: ORDERS, instanceId: id, registrationId } as never);
+        void plane.replica.deregister({ service: ORDERS, instanceId: id, registrationId } as never);
         starts.set(id, (starts.get(id) ?? 0) + 1);
       }
       service.versions = ids;
