@@ -104,12 +104,18 @@ export function judge(
     ...unmatched.map((pair) => failureOf(errors, [pair], limit + Math.log(fresh.size))),
   ].find((verdict) => verdict !== undefined);
   if (failed !== undefined) return failed;
-  if (![errors, ...others].every((test) => passes(test, pairs))) return { kind: "undecided" };
+  const failures = pooled(pairs.map(errors.sharesOf));
+  const isRepair =
+    evidenceOfBad({ fresh: failures.old, old: failures.fresh }, errors.coarse) >= limit;
+  if (![errors, ...others].every((test) => passes(test, pairs, isRepair)))
+    return { kind: "undecided" };
   const frequent = [...old].filter(([, { requests }]) => requests >= FREQUENT * oldTotal.requests);
   const lagging = (needsEach && pairs.length > 1 ? frequent : []).find(([operation]) => {
     const own = pairs.filter((pair) => pair.operation === operation);
     // A rule may keep an operation away from the new version.
-    return own.length > 0 && ![errors, ...others].every((test) => passes(alone(test), own));
+    return (
+      own.length > 0 && ![errors, ...others].every((test) => passes(alone(test), own, isRepair))
+    );
   });
   return lagging === undefined ? { kind: "pass" } : { kind: "undecided", operation: lagging[0] };
 }
@@ -139,10 +145,12 @@ function failureOf(test: Test, pairs: readonly Pair[], limit: number): Verdict |
   return { kind: "fail", operation, why: together + where + test.text(pair) };
 }
 
-function passes(test: Test, pairs: readonly Pair[]): boolean {
+/** @param isRepair the old version fails clearly more. Agents then eject it, so that its requests may never be enough. */
+function passes(test: Test, pairs: readonly Pair[], isRepair: boolean): boolean {
   const shares = pooled(pairs.map(test.sharesOf));
   if (Math.round(Math.min(shares.fresh.count, shares.old.count)) >= MIN_REQUESTS)
     return evidenceOfGood(shares, test.hypotheses, test.most) >= PASS_EVIDENCE;
+  if (isRepair && shares.fresh.count >= MIN_REQUESTS) return true;
   if (!test.isOfLatency) return false;
   // An old version that rarely succeeds is no yardstick.
   const requests = pairs.reduce((sum, { old }) => sum + old.requests, 0);
