@@ -30,3 +30,21 @@ test("a revision that is replaced and removed while the stream is read is not ta
   await copy.check(bucket as unknown as NatsBucket);
   expect([copy.alarm, copy.history.lastRevision]).toEqual(["", 3]);
 });
+
+test("a replica with an empty disk notifies its listeners of a deletion that it reads", async () => {
+  const content = { ...stored("orders", 2), spec: undefined };
+  const bucket = {
+    usage: new StreamUsage(1),
+    state: async () => ({ identity: 1, lastRevision: 2, messageCount: 1 }),
+    async follow(listener: (entry: BucketEntry) => void) {
+      listener({ content, revision: 2, isLast: true });
+      return () => undefined;
+    },
+  };
+  const lastGood = { load: () => undefined, save: async () => undefined };
+  const copy = new NatsFollower({ bucket: "b", lastGood, clock: new FakeClock(), log: quietLog });
+  const keys: string[] = [];
+  copy.listeners.add((key) => keys.push(key));
+  await copy.check(bucket as unknown as NatsBucket);
+  expect(keys).toEqual([content.key]);
+});

@@ -150,8 +150,9 @@ export class NatsFollower {
     for (const own of found.identity === identity ? history.revisions() : []) read.record(own);
     this.history = read;
     this.identity = found.identity;
-    const keys = new Set([...history.list(), ...read.list()].map(({ key }) => key));
-    for (const key of keys) if (history.get(key)?.etag !== read.get(key)?.etag) this.#notify(key);
+    // Also of deletions that are news: without their position, agents take this replica for one that lags.
+    for (const key of new Set([...history.list(), ...read.latest()].map((one) => one.key)))
+      if (history.newest(key)?.etag !== read.newest(key)?.etag) this.#notify(key);
     this.#save();
   }
 
