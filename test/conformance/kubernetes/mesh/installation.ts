@@ -109,6 +109,12 @@ export class Installation {
     return this.#command([...args, "--server", this.address]);
   }
 
+  async apply(resource: object): Promise<void> {
+    const file = join(this.#stage.directory, "resource.json");
+    writeFileSync(file, JSON.stringify(resource));
+    await this.weir("apply", "-f", file, "--wait");
+  }
+
   /** `weir inject | kubectl apply`. */
   async applyInjected(manifest: object): Promise<void> {
     const file = join(this.#stage.directory, "manifest.json");

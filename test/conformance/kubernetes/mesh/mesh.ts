@@ -55,6 +55,7 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
     await plain.deploy();
     await plain.followsProbe();
     stage.note("an application with nothing but the label is balanced, with mutual TLS");
+    stage.note(`its bad release was rolled back: ${await plain.rollsBack(weir)}`);
     await rollOut(world, "v2");
     await rollOutWithoutNats(world);
     await cluster.stopApiServer();

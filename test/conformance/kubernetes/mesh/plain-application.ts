@@ -1,6 +1,6 @@
 import { waitUntil } from "../../../support/wait-until.ts";
 import type { Cluster } from "../cluster.ts";
-import { STEP_MS } from "./installation.ts";
+import { type Installation, STEP_MS } from "./installation.ts";
 import { NAMESPACE, PORT, store } from "./workloads.ts";
 
 const CALLS = 100;
@@ -56,6 +56,27 @@ export class PlainApplication {
       this.failures.push(`${pod} is not ready, and gets calls`);
     await this.#cluster.exec(name, ["rm", "/tmp/unready"]);
     await this.callsReach(2);
+  }
+
+  /** A Deployment gets a version that is ready, and fails half of its calls. Those count only after its rollback. */
+  async rollsBack(weir: Installation): Promise<string> {
+    const rollout = { label: "pod-template-hash", steps: [10, 100] };
+    await weir.apply({ kind: "Policy", namespace: NAMESPACE, name: "stock", spec: { rollout } });
+    const good = await this.callsReach(2);
+    await this.#kubectl("patch", "deployment/stock", "-p", '{"spec":{"minReadySeconds":900}}');
+    await this.#kubectl("set", "env", "deployment/stock", "BROKEN=1");
+    const why = await waitUntil("the bad version is rolled back", STEP_MS, async () => {
+      await this.#round();
+      const json = await weir.weir("rollout", "status", `${NAMESPACE}/stock`, "-o", "json");
+      const { state, detail, waitsFor } = JSON.parse(json).rollout;
+      if (state !== "rolled-back" || waitsFor.length > 0) throw new Error(`${state}: ${detail}`);
+      return detail as string;
+    });
+    const responses = await this.#round();
+    this.requests += responses.length;
+    this.failures.push(...responses.filter((one) => !good.includes(RIGHT.exec(one)?.[1] ?? "")));
+    await this.#kubectl("rollout", "undo", "deployment/stock");
+    return why;
   }
 
   async #round(): Promise<string[]> {

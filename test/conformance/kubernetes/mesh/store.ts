@@ -29,7 +29,9 @@ process.once("SIGTERM", () => process.exit(0));
 if (role === "stock") {
   const server = new grpc.Server();
   const count: grpc.handleUnaryCall<string, string> = ({ metadata }, done) =>
-    done(null, `${hostname()} ${metadata.get("x-weir-caller")[0] ?? "anonymous"}`);
+    process.env["BROKEN"] && Math.random() < 0.5
+      ? done({ code: grpc.status.INTERNAL, details: "the bad release" })
+      : done(null, `${hostname()} ${metadata.get("x-weir-caller")[0] ?? "anonymous"}`);
   server.addService({ count: COUNT }, { count });
   server.bindAsync(`${host}:8080`, grpc.ServerCredentials.createInsecure(), () => undefined);
 } else if (role === "cart") {
