@@ -358,20 +358,25 @@ test("a version that replaces the old one at once is adopted, and is the next on
   expect(await service.status()).toMatchObject({ to: "version=v3", servedPercent: 10 });
 });
 
-test("a version that comes right after the Policy has its rollout too", async () => {
-  const service = aService("v1");
-  await service.run(1);
-  await service.apply("Policy", AUTOMATIC);
-  service.register("v2");
-  service.plane.discovery.commit();
-  expect(service.weights()).toEqual({ v1: true, v2: false });
-  await service.only("v1", "v2");
-  expect(service.spec()).toMatchObject({
-    to: { version: "v2" },
-    from: [{ version: "v1" }],
-    percent: 10,
-  });
-});
+test.each([true, false])(
+  "a version that comes right after the Policy has its rollout too (settled: %s)",
+  async (isSettled) => {
+    const service = aService("v1");
+    await service.run(1);
+    service.plane.discovery.isSettled = isSettled;
+    await service.apply("Policy", AUTOMATIC);
+    service.register("v2");
+    service.plane.discovery.commit();
+    expect(service.weights()).toEqual({ v1: true, v2: false });
+    service.plane.discovery.isSettled = true;
+    await service.only("v1", "v2");
+    expect(service.spec()).toMatchObject({
+      to: { version: "v2" },
+      from: [{ version: "v1" }],
+      percent: 10,
+    });
+  },
+);
 
 test("a version that stands in for the old one does not become the next one's yardstick", async () => {
   const service = aService("v1");

@@ -115,7 +115,8 @@ export class Rollouts {
     if (field === undefined) this.policies.delete(service);
     else {
       const present = versionsOf([field.label], this.endpointsOf(service));
-      const isNew = former?.label !== field.label && discovery.isComplete && present.length > 0;
+      const isKnown = this.followed.get(service)?.spec.from !== undefined;
+      const isNew = former?.label !== field.label && !isKnown && present.length > 0;
       const running = isNew ? present : former?.running;
       this.policies.set(service, { ...policyOf(field), running });
     }
