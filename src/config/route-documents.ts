@@ -14,6 +14,17 @@ export function routingResources(all: readonly DeliveredResource[] = []): Delive
   return all.filter(({ kind }) => kind === ROUTE_KIND || kind === ROLLOUT_KIND);
 }
 
+/** For callers that follow a rollout, but no Route. */
+export function readRollout(
+  service: ServiceKey,
+  all: readonly DeliveredResource[] = [],
+): ReturnType<typeof readRules> {
+  return readRules(
+    service,
+    all.filter(({ kind }) => kind === ROLLOUT_KIND),
+  );
+}
+
 /** @returns `undefined` for a service without rules, and the reason for resources that this release cannot apply */
 export function readRules(
   service: ServiceKey,

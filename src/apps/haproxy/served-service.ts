@@ -1,8 +1,7 @@
 import type { CachedService } from "../../client/endpoint-cache.ts";
-import { readRules } from "../../config/route-documents.ts";
+import { readRollout } from "../../config/route-documents.ts";
 import type { RejectedEndpoint } from "../../core/discovery/update.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
-import { ROLLOUT_KIND } from "../../core/routing/route-spec.ts";
 import type { ServiceRules } from "../../core/routing/service-rules.ts";
 import type { Log } from "../../ports/log.ts";
 import { BackendKeeper, type WantedServers } from "./backend-keeper.ts";
@@ -74,8 +73,7 @@ export class ServedService {
 
   /** Follows the service's rollout. HAProxy has rules of its own in place of a Route. */
   resourcesChanged(cached: CachedService): void {
-    const rollouts = cached.resources?.filter(({ kind }) => kind === ROLLOUT_KIND) ?? [];
-    const rules = readRules(cached.key, rollouts);
+    const rules = readRollout(cached.key, cached.resources);
     if (typeof rules !== "string") this.#rules = rules;
     else this.#world.log.warn({ service: cached.key, reason: rules }, "the rollout cannot be read");
     if (this.#cached !== undefined) for (const keeper of this.#keepers) keeper.changed();

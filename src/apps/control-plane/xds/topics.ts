@@ -1,11 +1,11 @@
 import type { HostAddresses } from "../../../client/host-addresses.ts";
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
+import { sharesOf } from "../../../core/discovery/split-shares.ts";
 import type { Trust } from "../../../core/identity/trust.ts";
 import { hash64 } from "../../../core/model/hash.ts";
 import type { Address, Protocol } from "../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
-import { sharesOf } from "../../../core/routing/split-shares.ts";
 import { balancingFor } from "../../../core/xds/client-balancing.ts";
 import { isEnvoy, type XdsClientKind } from "../../../core/xds/client-kind.ts";
 import { clusterName, type NamedPort, parseResourceName } from "../../../core/xds/resource-name.ts";

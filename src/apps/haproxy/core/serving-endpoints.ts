@@ -4,10 +4,9 @@ import {
   ORDINARY,
   UNUSABLE,
 } from "../../../core/balancing/endpoint-class.ts";
+import { type Share, sharesOf } from "../../../core/discovery/split-shares.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
-
 import type { ServiceRules } from "../../../core/routing/service-rules.ts";
-import { type Share, sharesOf } from "../../../core/routing/split-shares.ts";
 
 /** The largest weight of a server. */
 const MAX_WEIGHT = 256;

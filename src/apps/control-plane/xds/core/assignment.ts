@@ -4,13 +4,13 @@ import {
   ORDINARY,
   UNUSABLE,
 } from "../../../../core/balancing/endpoint-class.ts";
+import type { Share } from "../../../../core/discovery/split-shares.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { hash32 } from "../../../../core/model/hash.ts";
 import type { Address, Locality } from "../../../../core/model/instance.ts";
 import { speaksMeshTls } from "../../../../core/model/mesh-tls.ts";
 import type { InstanceId, RegistrationId } from "../../../../core/model/names.ts";
 import { choosePort, type Traffic } from "../../../../core/routing/port-choice.ts";
-import type { Share } from "../../../../core/routing/split-shares.ts";
 
 /** Endpoints that clients treat alike. */
 export interface EndpointGroup {

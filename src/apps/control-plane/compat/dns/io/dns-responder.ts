@@ -1,16 +1,16 @@
 import { isIP } from "node:net";
+import { readRollout } from "../../../../../config/route-documents.ts";
 import { SERVER_PORT } from "../../../../../core/consul/names.ts";
 import type { ServiceView } from "../../../../../core/discovery/service-view.ts";
+import { byRollout } from "../../../../../core/discovery/split-shares.ts";
 import { hostOf } from "../../../../../core/model/host-port.ts";
 import { DEFAULT_WEIGHT } from "../../../../../core/model/instance.ts";
 import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import { isMissingService } from "../../../../../core/model/missing-service.ts";
 import type { ServiceKey } from "../../../../../core/model/names.ts";
 import type { Tally } from "../../../../../core/model/tally.ts";
-import { byRollout } from "../../../../../core/routing/split-shares.ts";
 import type { ReplicaAddress } from "../../../../../ports/destination.ts";
 import type { RegistryService } from "../../../../../ports/registry-service.ts";
-import { rulesOf } from "../../../discovery/view-rules.ts";
 import { answerTo, type DnsAnswer, type DnsCode } from "../core/dns-answer.ts";
 import { type DnsEndpoint, dnsEndpoints } from "../core/dns-endpoint.ts";
 import { type DnsQuery, readQuery } from "./dns-query.ts";
@@ -109,7 +109,10 @@ export class DnsResponder {
       const known = this.#listed.get(view);
       const version = Math.max(view.version, view.serviceVersion);
       if (known?.version === version) return known.endpoints;
-      const endpoints = dnsEndpoints(byRollout(view.endpoints(), rulesOf(view).rules));
+      const rules = readRollout(service, view.resources);
+      const endpoints = dnsEndpoints(
+        byRollout(view.endpoints(), typeof rules === "string" ? undefined : rules),
+      );
       this.#listed.set(view, { version, endpoints });
       return endpoints;
     } catch (error) {

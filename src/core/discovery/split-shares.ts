@@ -1,8 +1,8 @@
 import { endpointClass, ORDINARY } from "../balancing/endpoint-class.ts";
 import type { Endpoint } from "../model/endpoint.ts";
-import { isInSubset } from "./label-subset.ts";
-import type { ServiceRules } from "./service-rules.ts";
-import type { Backend } from "./split.ts";
+import { isInSubset } from "../routing/label-subset.ts";
+import type { ServiceRules } from "../routing/service-rules.ts";
+import type { Backend } from "../routing/split.ts";
 
 /**
  * A split is one cluster, whose endpoints have the weights that give each backend its share. So a share and the instances
@@ -50,13 +50,12 @@ export function sharesOf(
   return shares;
 }
 
-/** With the weights that the service's rollout alone gives them: 0 for a retired version, and at most 10,000. */
+/** With the weights that a rollout gives them: 0 for a retired version, and at most 10,000. @param rules of the rollout alone */
 export function byRollout(
   endpoints: readonly Endpoint[],
   rules: ServiceRules | undefined,
 ): readonly Endpoint[] {
-  const rollout = rules?.within(undefined);
-  const shares = rollout && sharesOf(endpoints, rollout, undefined);
+  const shares = rules && sharesOf(endpoints, rules, undefined);
   if (shares === undefined) return endpoints;
   const isSplit = rules?.rollout?.percent !== undefined;
   return endpoints.map((endpoint) => {

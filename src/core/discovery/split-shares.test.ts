@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Endpoint } from "../model/endpoint.ts";
 import type { ServiceKey } from "../model/names.ts";
-import { compileRules } from "./service-rules.ts";
+import { compileRules } from "../routing/service-rules.ts";
 import { byRollout } from "./split-shares.ts";
 
 const to = { version: "v2" };
@@ -15,8 +15,7 @@ test.each([
   [undefined, [100, 100, 100]],
   [{ to, percent: 10 }, [4_500, 4_500, 1_000]],
   [{ to, retired: [to] }, [100, 100, 0]],
-])("the rollout %j gives the weights %j, whatever the Route says", (rollout, weights) => {
-  const route = { backends: [{ subset: { zone: "a" } }] };
-  const rules = compileRules("default/a" as ServiceKey, route, rollout, {} as never);
+])("the rollout %j gives the weights %j", (rollout, weights) => {
+  const rules = compileRules("default/a" as ServiceKey, {}, rollout, {} as never);
   expect(byRollout(ENDPOINTS, rules).map(({ weight }) => weight)).toEqual(weights);
 });
