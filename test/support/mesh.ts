@@ -64,6 +64,7 @@ export async function registered(
     readonly service?: string;
     readonly defaults?: ServiceDefaults;
     readonly protocol?: Protocol;
+    readonly version?: string;
   } = {},
 ): Promise<ControlPlaneApi> {
   const api = connectApi(controlPlane);
@@ -71,7 +72,16 @@ export async function registered(
   const { service = "orders", defaults, protocol = "http1" } = more;
   const ports = [{ name: "http", port, protocol }];
   const process = `${id}-process` as RegistrationId;
-  const instance = anInstance({ id, service, ports, leaseMs: 300_000, registrationId: process });
+  const labels =
+    more.version === undefined ? {} : { metadata: new Map([["version", more.version]]) };
+  const instance = anInstance({
+    id,
+    service,
+    ports,
+    leaseMs: 300_000,
+    registrationId: process,
+    ...labels,
+  });
   await api.registry.register({ instance, defaults, leaseToken: new Uint8Array() });
   return api;
 }

@@ -3,6 +3,7 @@ import type { Endpoint } from "../model/endpoint.ts";
 import { isInSubset } from "../routing/label-subset.ts";
 import type { ServiceRules } from "../routing/service-rules.ts";
 import type { Backend } from "../routing/split.ts";
+import { withWeight } from "./weighted-endpoint.ts";
 
 /**
  * A split is one cluster, whose endpoints have the weights that give each backend its share. So a share and the instances
@@ -60,10 +61,10 @@ export function byRollout(
   const isSplit = rules?.rollout?.percent !== undefined;
   return endpoints.map((endpoint) => {
     const share = shares.get(endpoint);
-    if (share === undefined) return { ...endpoint, weight: 0 };
+    if (share === undefined) return withWeight(endpoint, 0);
     if (!isSplit || endpoint.weight === 0) return endpoint;
     const weight = Math.ceil((10_000 * Math.min(share.weight, TOTAL_WEIGHT)) / TOTAL_WEIGHT);
-    return { ...endpoint, weight };
+    return withWeight(endpoint, weight);
   });
 }
 

@@ -1,3 +1,4 @@
+import { Resolver } from "node:dns/promises";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -72,6 +73,26 @@ test.skipIf(isMissing)(
     await haproxy.has("own", "weir:a", "weir:b", "weir:c");
   },
 );
+
+test.skipIf(isMissing)("HAProxy and DNS leave out the version that a rollout retires", async () => {
+  const { address, doors } = await aControlPlaneServer({ dns: "127.0.0.1:0", settleAfter: "0s" });
+  const haproxy = await aHaproxy();
+  onTestFinished(await runHaproxy(settingsOf(address, haproxy.socket), "test"));
+  const resolver = new Resolver();
+  resolver.setServers([doors.dns ?? ""]);
+  const ports = async () =>
+    (await resolver.resolveSrv("orders.weir")).map(({ port }) => port).sort();
+  await registered(address, "a", 8081, { version: "v1" });
+  const { rollouts } = await registered(address, "b", 8082, { version: "v2" });
+  const name = { namespace: "default", service: "orders", requestId: "" };
+  const plan = { steps: [], sticky: "", stepTime: undefined, stepTimeout: undefined };
+  await rollouts.startRollout({ ...name, ...plan, to: new Map([["version", "v2"]]) });
+  await haproxy.has("weir:a", "weir:b");
+  expect(await ports()).toEqual([8081, 8082]);
+  await rollouts.changeRollout({ ...name, action: "abort" });
+  await haproxy.has("weir:a");
+  expect(await ports()).toEqual([8081]);
+});
 
 test.skipIf(isMissing).each([
   ["level admin", "level operator", "write `stats socket"],

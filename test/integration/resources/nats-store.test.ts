@@ -156,10 +156,9 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     await expect(write(store, "round_robin")).rejects.toMatchObject({ code: "STORAGE_FAILED" });
     expect(balancing(store)).toBe("peak_ewma");
     await two.start();
-    await waitUntil("a majority writes again", ELECTION_LIMIT_MS, async () => {
-      const stored = await write(store, "round_robin").catch(() => undefined);
-      return stored !== undefined;
-    });
+    await waitUntil("a majority writes again", ELECTION_LIMIT_MS, () =>
+      write(store, "round_robin"),
+    );
     expect(balancing(store)).toBe("round_robin");
   });
 });
