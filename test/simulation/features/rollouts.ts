@@ -3,6 +3,7 @@ import {
   isOver,
   type RolloutSpec,
 } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
+import { roleOf } from "../../../src/apps/control-plane/rollouts/core/versions.ts";
 import { FollowedRollout } from "../../../src/apps/control-plane/rollouts/followed-rollout.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import { trafficCodec } from "../../../src/io/wire/traffic.ts";
@@ -20,7 +21,8 @@ import { OPERATOR } from "./store.ts";
 
 const SERVICE = serviceKey(NAMESPACE, SERVICES[0]);
 const PLAN = { ...DEFAULT_PLAN, steps: [20, 100], stepTimeMs: 4_000, stepTimeoutMs: 15_000 };
-const [OLD, GOOD, SLOW, ABSENT] = ["v0", "v1", "v2", "v9"];
+const [GOOD, SLOW, ABSENT] = ["v1", "v2", "v9"];
+const ROLES = ["fresh", "old"] as const;
 const VERSIONS = [SLOW, GOOD, GOOD, SLOW, GOOD, ABSENT];
 const ACTIONS = ["pause", "resume", "resume", "abort", "promote", "undo", "apply"] as const;
 
@@ -88,7 +90,7 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
         // It waits for an agent that refuses an update, and names it.
         if (world.agents.some(({ isOld }) => isOld)) return undefined;
         const hasTraffic = world.agents.some((agent) =>
-          [OLD, spec.to["version"]].every((version) => loadOf(agent, version) !== undefined),
+          ROLES.every((role) => loadOf(agent, spec, role) !== undefined),
         );
         return hasTraffic ? `a rollout stays ${spec.state} at step ${spec.step}` : undefined;
       },
@@ -144,12 +146,12 @@ function sendRequests(agent: SimAgent): void {
   const entry = agent.plane?.table.entry(SERVICE);
   const json = entry?.resources?.find(({ kind }) => kind === "Rollout")?.spec;
   if (entry === undefined || json === undefined || !agent.process.isRunning) return;
-  const { percent, to } = JSON.parse(json) as RolloutSpec;
-  if (percent === undefined) return;
+  const spec = JSON.parse(json) as RolloutSpec;
+  if (spec.percent === undefined) return;
   const nowMs = agent.process.clock.nowMs();
-  for (const version of percent === 100 ? [to["version"]] : [OLD, to["version"]]) {
-    const load = loadOf(agent, version);
-    const startedMs = nowMs - (version === SLOW ? 100 : 10);
+  for (const role of ROLES.slice(0, spec.percent === 100 ? 1 : 2)) {
+    const load = loadOf(agent, spec, role);
+    const startedMs = nowMs - (role === "fresh" && spec.to["version"] === SLOW ? 100 : 10);
     for (let n = 0; load !== undefined && n < REQUESTS_A_SECOND; n++) {
       entry.upstream.begin(load, startedMs);
       entry.upstream.end(load, "success", startedMs, nowMs);
@@ -157,11 +159,11 @@ function sendRequests(agent: SimAgent): void {
   }
 }
 
-function loadOf({ plane }: SimAgent, version: string | undefined) {
+function loadOf({ plane }: SimAgent, spec: RolloutSpec, role: (typeof ROLES)[number]) {
   return plane?.table
     .entry(SERVICE)
     ?.upstream.candidates.find(
-      ({ endpoint }) => isOrdinary(endpoint) && endpoint.metadata.get("version") === version,
+      ({ endpoint }) => isOrdinary(endpoint) && roleOf(spec, endpoint.metadata) === role,
     );
 }
 
