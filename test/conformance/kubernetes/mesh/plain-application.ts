@@ -63,7 +63,7 @@ export class PlainApplication {
     const rollout = { label: "pod-template-hash", steps: [10, 100] };
     await weir.apply({ kind: "Policy", namespace: NAMESPACE, name: "stock", spec: { rollout } });
     const good = await this.callsReach(2);
-    await this.#kubectl("patch", "deployment/stock", "-p", '{"spec":{"minReadySeconds":900}}');
+    await this.#kubectl("patch", "deployment/stock", "-p", '{"spec":{"minReadySeconds":500}}');
     await this.#kubectl("set", "env", "deployment/stock", "BROKEN=1");
     const why = await waitUntil("the bad version is rolled back", STEP_MS, async () => {
       await this.#round();
