@@ -53,6 +53,7 @@ export class RolloutLaws {
 
   stored(former: RolloutSpec, spec: RolloutSpec): void {
     const world = this.#world;
+    this.look();
     const lately = (times: Map<string, number>, version: string): boolean =>
       world.timeline.nowMs - (times.get(version) ?? Number.NEGATIVE_INFINITY) < MAX_LAG_MS;
     const [to, retired] = [`${spec.to["version"]}`, versionsIn(spec)];
@@ -67,7 +68,11 @@ export class RolloutLaws {
       world.violate("the only version that works is retired");
     const back = versionsIn(former).filter((one) => one !== to && !retired.includes(one));
     const wasServing = others.every((one) => back.includes(one) || lately(this.#lackingAtMs, one));
-    if (back.length > 0 && !spec.reason?.startsWith("undone") && (isOver(spec) || !wasServing))
+    if (
+      back.length > 0 &&
+      !spec.reason?.startsWith("undone") &&
+      (former.state !== "promoted" || !wasServing)
+    )
       world.violate(`the retired version ${back} returns`);
   }
 

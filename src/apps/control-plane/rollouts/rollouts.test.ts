@@ -393,3 +393,19 @@ test("a version that stands in for the old one does not become the next one's ya
     retired: [{ version: "v2" }],
   });
 });
+
+test.each([
+  ["abort", "v2", [{ version: "v2" }]],
+  ["promote", "v1", []],
+] as const)(
+  "after %s, when only %s runs, the next rollout keeps %j retired",
+  async (action, left, retired) => {
+    const service = aService("v1", "v2");
+    await service.run(1);
+    await service.start("v2");
+    await service.change(action);
+    await service.only(left);
+    await service.start("v3");
+    expect(service.retired()).toEqual(retired);
+  },
+);

@@ -10,7 +10,6 @@ import {
   versionsOf,
   without,
   withRole,
-  works,
 } from "./versions.ts";
 
 /** How rollouts begin and end, for commands and verdicts alike. */
@@ -31,10 +30,14 @@ export function started(
   const { to } = plan;
   const kept = apartFrom(to, former?.retired ?? [], members);
   const known = former?.from && [...former.from, ...(hasArrived(former) ? [former.to] : [])];
-  // A retired version that serves as the last resort is the old one; else the new one would get all requests at once.
-  const serving = works({ to, retired: kept, from: known }, "old", members)
-    ? []
-    : kept.filter((labels) => membersOf(labels, members).some(isHealthy));
+  // A team went back by deploying the replaced version again. Without it, the new one would get all requests at once.
+  const isBack =
+    former?.state === "promoted" &&
+    withRole({ to, retired: kept, from: known }, "old", members).length === 0;
+  const replaced = isBack ? (former.retired?.slice(-1) ?? []) : [];
+  const serving = apartFrom(to, replaced, members).filter((one) =>
+    membersOf(one, members).some(isHealthy),
+  );
   return {
     ...plan,
     ...{ state: "delivering", step: 0, percent: plan.steps[0] },
