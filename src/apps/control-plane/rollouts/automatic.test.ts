@@ -1,0 +1,79 @@
+import { expect, test } from "vitest";
+import { aService, EQUAL } from "../../../../test/support/rolled-out-service.ts";
+
+const AUTOMATIC = { rollout: { label: "version", steps: [10, 100], stepTime: "5s" } };
+
+test("under a Policy a new version has no weight until its rollout has begun, which needs no command", async () => {
+  const service = aService("v1");
+  await service.apply("Policy", AUTOMATIC);
+  await service.run(3);
+  expect(await service.status()).toMatchObject({ state: "adopted", to: "version=v1" });
+  service.register("v2");
+  service.plane.discovery.commit();
+  expect(service.weights()).toEqual({ v1: true, v2: false });
+  await service.only("v1", "v2");
+  expect(await service.status()).toMatchObject({ to: "version=v2", percent: 10 });
+  expect(service.weights()).toEqual({ v1: true, v2: true });
+  await service.run(20, EQUAL);
+  expect(service.spec()).toMatchObject({ state: "promoted", retired: [{ version: "v1" }] });
+  await service.only("v1", "v2", "v3");
+  await service.only("v1", "v2", "v3", "v4");
+  expect(service.spec()).toMatchObject({
+    to: { version: "v4" },
+    from: [{ version: "v2" }],
+    retired: [{ version: "v1" }, { version: "v3" }],
+  });
+  await service.apply("Policy", {});
+  await service.run(2);
+  expect(service.spec()?.from).toBeUndefined();
+});
+
+test("a version that replaces the old one at once is adopted, and is the next one's yardstick", async () => {
+  const service = aService("v1");
+  await service.apply("Policy", AUTOMATIC);
+  await service.run(3);
+  await service.only("v2");
+  expect(await service.status()).toMatchObject({
+    state: "adopted",
+    to: "version=v2",
+    servedPercent: 100,
+  });
+  await service.only("v2", "v3");
+  expect(await service.status()).toMatchObject({ to: "version=v3", servedPercent: 10 });
+});
+
+test.each([true, false])(
+  "a version that comes right after the Policy has its rollout too (settled: %s)",
+  async (isSettled) => {
+    const service = aService("v1");
+    await service.run(1);
+    service.plane.discovery.isSettled = isSettled;
+    await service.apply("Policy", AUTOMATIC);
+    service.register("v2");
+    service.plane.discovery.commit();
+    expect(service.weights()).toEqual({ v1: true, v2: false });
+    service.plane.discovery.isSettled = true;
+    await service.only("v1", "v2");
+    expect(service.spec()).toMatchObject({
+      to: { version: "v2" },
+      from: [{ version: "v1" }],
+      percent: 10,
+    });
+  },
+);
+
+test("a version that stands in for the old one does not become the next one's yardstick", async () => {
+  const service = aService("v1");
+  await service.apply("Policy", AUTOMATIC);
+  await service.run(3);
+  await service.only("v1", "v2");
+  await service.only("v2");
+  await service.only("v2", "v3");
+  expect((await service.status()).exceptions).toEqual(["version=v3 waits for its rollout"]);
+  await service.only("v1", "v2", "v3");
+  expect(service.spec()).toMatchObject({
+    to: { version: "v3" },
+    from: [{ version: "v1" }],
+    retired: [{ version: "v2" }],
+  });
+});
