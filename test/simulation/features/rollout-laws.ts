@@ -51,6 +51,14 @@ export class RolloutLaws {
     for (const agent of agents) this.#checkShares(agent);
   }
 
+  /** Whether each old version has lately had no healthy instance at some replica. */
+  lackedOld(spec: RolloutSpec): boolean {
+    const sinceMs = this.#world.timeline.nowMs - MAX_LAG_MS;
+    return [...this.#healthyAtMs.keys()]
+      .filter((one) => one !== spec.to["version"] && !versionsIn(spec).includes(one))
+      .every((one) => (this.#lackingAtMs.get(one) ?? Number.NEGATIVE_INFINITY) > sinceMs);
+  }
+
   stored(former: RolloutSpec, spec: RolloutSpec): void {
     const world = this.#world;
     this.look();

@@ -45,7 +45,7 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
     jetStreamOf(world).onStored.add(({ key, value = "" }) => {
       if (!key.endsWith(".Rollout")) return;
       const former = stored;
-      stored = judged(world, former, JSON.parse(value));
+      stored = judged(world, former, JSON.parse(value), laws);
       saved ??= stored.spec;
       if (former !== undefined) laws.stored(former.spec, stored.spec);
     });
@@ -108,6 +108,7 @@ function judged(
   world: World,
   former: Stored | undefined,
   { spec, changedBy }: { readonly spec: RolloutSpec; readonly changedBy: string },
+  laws: RolloutLaws,
 ): Stored {
   const { nowMs } = world.timeline;
   world.say(`${changedBy} stores: ${spec.to["version"]} ${spec.state} at step ${spec.step}`);
@@ -117,7 +118,9 @@ function judged(
   if (former !== undefined && spec.startedAtMs < former.spec.startedAtMs)
     world.violate("an earlier rollout returns");
   if (!isSame) return { spec, stepSinceMs: nowMs };
-  const why = whyWrong(former, spec, changedBy === OPERATOR.name, nowMs);
+  // Without an old version it has all requests, and goes to the last step.
+  const isAlone = spec.step > former.spec.step && laws.lackedOld(spec);
+  const why = isAlone ? undefined : whyWrong(former, spec, changedBy === OPERATOR.name, nowMs);
   if (why !== undefined) world.violate(`a rollout ${why}`);
   return { spec, stepSinceMs: spec.step === former.spec.step ? former.stepSinceMs : nowMs };
 }

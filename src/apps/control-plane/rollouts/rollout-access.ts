@@ -39,7 +39,11 @@ export function rolloutAccess(parts: Parts): RolloutService {
       return write(parts, { caller, service, requestId }, (former, scene) => {
         if (former !== undefined && !isOver(former)) throw underWay(service, former);
         checkPlan(parts, service, to);
-        return started({ to, ...settingsOf(given, rollouts.policies.get(service)) }, former, scene);
+        const plan = { to, ...settingsOf(given, rollouts.policies.get(service)) };
+        const next = started(plan, former, scene);
+        const hasOld = withRole(next, "old", scene.members).length > 0;
+        if (!hasOld && Object.keys(to).length > 0) throw onlyRetired(service);
+        return next;
       });
     },
     async change(caller, service, action, requestId) {
@@ -141,6 +145,12 @@ function checkPlan(parts: Parts, service: ServiceKey, to: Labels): void {
     ? `every instance of ${service} has ${labelsText(to)}, so there is no old version`
     : parts.rollouts.whyOverruled(service, to);
   if (description !== undefined) throw invalidArgument([{ field: "to", description }]);
+}
+
+function onlyRetired(service: ServiceKey): MeshError {
+  return conflict(
+    `the other instances of ${service} are retired or wait for a rollout, so the new version would get all requests at once; start the old version, or end all retirement with \`weir delete rollout ${service}\``,
+  );
 }
 
 function underWay(service: ServiceKey, { to }: RolloutSpec): MeshError {

@@ -209,18 +209,15 @@ test("a Route that would decide the share is refused, and rules that choose a ve
   expect((await service.change("abort")).exceptions).toEqual([expect.stringContaining("retired")]);
 });
 
-test.each([
-  ["abort", "v2", [{ version: "v2" }]],
-  ["promote", "v1", []],
-] as const)(
-  "after %s, when only %s runs, the next rollout keeps %j retired",
-  async (action, left, retired) => {
-    const service = aService("v1", "v2");
-    await service.run(1);
-    await service.start("v2");
-    await service.change(action);
-    await service.only(left);
-    await service.start("v3");
-    expect(service.retired()).toEqual(retired);
-  },
-);
+test("a replaced version that is all that runs is the next old one, and an aborted one is not", async () => {
+  const service = aService("v1", "v2");
+  await service.run(1);
+  await service.start("v2");
+  await service.change("promote");
+  await service.only("v1", "v3");
+  await service.start("v3");
+  expect(service.retired()).toEqual([]);
+  await service.change("abort");
+  await service.only("v3");
+  await expect(service.start("v4")).rejects.toThrow("weir delete rollout");
+});
