@@ -12,6 +12,8 @@ while IFS=: read -r number controllers _; do
   [ "$number" = 0 ] && continue
   mount --mkdir -t cgroup -o "$controllers" none "/sys/fs/cgroup/${controllers#name=}"
 done </proc/self/cgroup
+# A machine that lost its power has no groups of former pods. The kubelet would spend seconds on each of them.
+find /sys/fs/cgroup -mindepth 2 -depth -type d -path '/sys/fs/cgroup/*/kubepods*' -delete || true
 
 # No namespace covers these settings. The kubelet insists on its values, so it sees copies, and the machine's are read-only.
 for part in kernel vm; do mount --bind -o ro /proc/sys/$part /proc/sys/$part; done
