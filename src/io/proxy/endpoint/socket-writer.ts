@@ -1,5 +1,6 @@
 import { writeSync, writevSync } from "node:fs";
 import type { Socket } from "node:net";
+import { BlockPool, blocks } from "../block-pool.ts";
 
 /** Up to this size head and body are joined before they are written. Size: that of Node's own stack buffer. */
 const MAX_TEXT_BYTES = 16 * 1024;
@@ -9,8 +10,11 @@ const BUFFER_BYTES = 128 * 1024;
 
 const JOINED = Buffer.allocUnsafeSlow(2 * MAX_TEXT_BYTES);
 
-/** Reused as soon as the kernel has taken its bytes, which is usually at once. */
-let spare: Buffer | undefined;
+/** By size. The spare block is reused as soon as the kernel has taken its bytes, which is usually at once. */
+const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }[] = [
+  { pool: blocks },
+  { pool: new BlockPool(BUFFER_BYTES) },
+];
 
 /**
  * Writes a head and borrowed bytes with one system call.
@@ -83,19 +87,22 @@ function writeCopy(socket: Socket, head: string, part: Buffer): void {
     return;
   }
   const size = head.length + part.length;
-  // Behind other bytes it would wait in a queue, and hold the whole buffer.
-  const fits = size <= BUFFER_BYTES && socket.writableLength === 0;
-  const buffer = fits ? (spare ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)) : undefined;
-  const bytes = buffer?.subarray(0, size) ?? Buffer.allocUnsafeSlow(size);
-  bytes.write(head, "latin1");
-  part.copy(bytes, head.length);
-  const isFree = writeToStream(socket, bytes);
-  if (fits) spare = isFree ? buffer : undefined;
+  const source = SOURCES.find(({ pool }) => size <= pool.blockBytes);
+  const block = source?.spare ?? source?.pool.take() ?? Buffer.allocUnsafeSlow(size);
+  block.write(head, "latin1");
+  part.copy(block, head.length);
+  let isFree = true;
+  isFree = writeToStream(
+    socket,
+    block.subarray(0, size),
+    () => isFree || source?.pool.release(block),
+  );
+  if (source !== undefined) source.spare = isFree ? block : undefined;
 }
 
-function writeToStream(socket: Socket, bytes: Buffer): boolean {
+function writeToStream(socket: Socket, bytes: Buffer, written?: () => void): boolean {
   const isEncryptedNow = encryptsNow(socket);
-  socket.write(bytes);
+  socket.write(bytes, written);
   return isEncryptedNow || socket.writableLength === 0;
 }
 

@@ -1,12 +1,10 @@
-import { BLOCK_BYTES, BlockPool } from "./block-pool.ts";
+import { BLOCK_BYTES, blocks } from "../block-pool.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
 const NOTHING = Buffer.alloc(0);
 
 /** Blocks grow with the queue, which limits the unused room at both of its ends. From this size on they are the pool's. */
 const MIN_POOLED_BYTES = 12 * 1024;
-
-const pool = new BlockPool();
 
 interface Block {
   readonly bytes: Buffer;
@@ -23,12 +21,17 @@ interface Block {
 export class HeldBytes {
   length = 0;
   readonly #budget: WindowBudget | undefined;
+  readonly #isCleared: boolean;
   #first: Block | undefined;
   #last: Block | undefined;
 
-  /** @param budget is charged for the queue, which must then be emptied or cleared. */
-  constructor(budget?: WindowBudget) {
+  /**
+   * @param budget is charged for the queue
+   * @param isCleared whether its owner empties or clears it in the end, so that it can borrow blocks
+   */
+  constructor(budget?: WindowBudget, isCleared = budget !== undefined) {
     this.#budget = budget;
+    this.#isCleared = isCleared;
   }
 
   /** @param bytes are borrowed: copy what you keep. */
@@ -66,7 +69,7 @@ export class HeldBytes {
   }
 
   #drop({ bytes, isPooled, next }: Block): void {
-    if (isPooled) pool.release(bytes);
+    if (isPooled) blocks.release(bytes);
     this.#first = next;
     if (next === undefined) this.#last = undefined;
   }
@@ -75,9 +78,8 @@ export class HeldBytes {
     const last = this.#last;
     if (last !== undefined && last.to < last.bytes.length) return last;
     const size = this.length + byteCount;
-    // Other queues may be dropped without `clear`.
-    const isPooled = this.#budget !== undefined && size >= MIN_POOLED_BYTES;
-    const bytes = isPooled ? pool.take() : Buffer.allocUnsafe(Math.min(BLOCK_BYTES, size));
+    const isPooled = this.#isCleared && size >= MIN_POOLED_BYTES;
+    const bytes = isPooled ? blocks.take() : Buffer.allocUnsafe(Math.min(BLOCK_BYTES, size));
     const block = { bytes, isPooled, from: 0, to: 0, next: undefined };
     if (last === undefined) this.#first = block;
     else last.next = block;

@@ -1,5 +1,6 @@
 import { Duplex } from "node:stream";
 import type { FrameOutput } from "../http2/frame-output.ts";
+import { HeldBytes } from "../http2/held-bytes.ts";
 import {
   CLOSE,
   CREDIT,
@@ -30,7 +31,7 @@ export interface StreamHome {
   forget(stream: MuxStream): void;
 }
 
-/** One connection inside a shared one. It has what the relay uses of a socket. */
+/** One connection inside a shared one. It has what the relay uses of a socket, and is read only while it flows. */
 export class MuxStream extends Duplex {
   readonly id: number;
   readonly remoteAddress: string | undefined;
@@ -48,6 +49,8 @@ export class MuxStream extends Duplex {
   #uncredited = 0;
   #runBytes = 0;
   #waiting: { readonly bytes: Buffer; readonly done: () => void } | undefined;
+  /** Received during a pause. Node's own buffer would come from malloc, which keeps the memory of a burst. */
+  readonly #held = new HeldBytes(undefined, true);
   #hasPeerEnded = false;
   #farewell = CLOSE;
 
@@ -64,11 +67,8 @@ export class MuxStream extends Duplex {
     this.#runBytes += bytes.length;
     this.#uncredited += bytes.length;
     if (this.#uncredited > this.#window || this.#hasPeerEnded) return false;
-    const isDirect =
-      this.onBytes !== undefined && this.readableFlowing && this.readableLength === 0;
-    const goesOn = isDirect ? this.onBytes?.(bytes) : this.push(Buffer.from(bytes));
-    if (isDirect && !goesOn) this.pause();
-    else if (goesOn) this.#credit();
+    if (this.readableFlowing && this.#held.length === 0) this.#deliver(bytes);
+    else this.#held.add(bytes, 0, bytes.length);
     return true;
   }
 
@@ -80,7 +80,7 @@ export class MuxStream extends Duplex {
   }
 
   peerEnded(): void {
-    if (!this.#hasPeerEnded) this.push(null);
+    if (!this.#hasPeerEnded && this.#held.length === 0) this.push(null);
     this.#hasPeerEnded = true;
   }
 
@@ -96,9 +96,11 @@ export class MuxStream extends Duplex {
   }
 
   override resume(): this {
+    super.resume();
+    if (this.#held.length > 0) process.nextTick(() => this.#deliverHeld());
     // A pause by `onBytes` leaves nothing in the buffer, so no `_read` would follow.
-    if (this.readableLength === 0) this.#credit();
-    return super.resume();
+    else if (this.readableLength === 0) this.#credit();
+    return this;
   }
 
   destroySoon(): void {
@@ -140,7 +142,22 @@ export class MuxStream extends Duplex {
     if (!this.isDeaf) this.#home.signal(this.#farewell, this.id);
     this.#leave();
     this.#waiting = undefined;
+    this.#held.clear();
     done(error);
+  }
+
+  #deliver(bytes: Buffer): void {
+    const isDirect = this.onBytes !== undefined && this.readableLength === 0;
+    const goesOn = isDirect ? this.onBytes?.(bytes) : this.push(Buffer.from(bytes));
+    if (isDirect && !goesOn) this.pause();
+    else if (goesOn) this.#credit();
+  }
+
+  #deliverHeld(): void {
+    while (this.readableFlowing && this.#held.length > 0) {
+      this.#deliver(this.#held.take());
+      if (this.#hasPeerEnded && this.#held.length === 0 && !this.destroyed) this.push(null);
+    }
   }
 
   #takesAtOnce(length: number): boolean {
@@ -162,7 +179,7 @@ export class MuxStream extends Duplex {
   }
 
   #credit(): void {
-    if (this.#uncredited < this.#window / 2 || this.isDeaf) return;
+    if (this.#uncredited < this.#window / 2 || this.isDeaf || this.#held.length > 0) return;
     const isLong =
       this.#runBytes >= WINDOWS_TO_GROW * this.#window && this.#window < MAX_WINDOW_BYTES;
     const growth = isLong ? Math.min(this.#window, this.#home.spareBytes) : 0;

@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { BLOCK_BYTES, BlockPool } from "./block-pool.ts";
-import { HeldBytes } from "./held-bytes.ts";
-import { WindowBudget } from "./window-budget.ts";
+import { HeldBytes } from "./http2/held-bytes.ts";
+import { WindowBudget } from "./http2/window-budget.ts";
 
 test("a block is reused only after the callback that released it", async () => {
   const pool = new BlockPool();

@@ -8,16 +8,21 @@ const IDLE_MS = 5_000;
  * handed out during a burst stays in the process.
  */
 export class BlockPool {
+  readonly blockBytes: number;
   readonly #free: Buffer[] = [];
   #returned: Buffer[] = [];
   /** The fewest free blocks since the last trim. */
   #unusedCount = 0;
   #timer: NodeJS.Timeout | undefined;
 
+  constructor(blockBytes = BLOCK_BYTES) {
+    this.blockBytes = blockBytes;
+  }
+
   take(): Buffer {
     const block = this.#free.pop();
     this.#unusedCount = Math.min(this.#unusedCount, this.#free.length);
-    return block ?? newBlock();
+    return block ?? newBlock(this.blockBytes);
   }
 
   /** Its bytes stay valid until the present callback of the event loop has returned. */
@@ -39,12 +44,14 @@ export class BlockPool {
   };
 }
 
-function newBlock(): Buffer {
+function newBlock(size: number): Buffer {
   try {
-    const memory = new ArrayBuffer(BLOCK_BYTES, { maxByteLength: BLOCK_BYTES });
-    return Buffer.from(memory, 0, BLOCK_BYTES);
+    const memory = new ArrayBuffer(size, { maxByteLength: size });
+    return Buffer.from(memory, 0, size);
   } catch {
     // Linux limits the mappings of a process.
-    return Buffer.allocUnsafeSlow(BLOCK_BYTES);
+    return Buffer.allocUnsafeSlow(size);
   }
 }
+
+export const blocks = new BlockPool();
