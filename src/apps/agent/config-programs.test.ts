@@ -27,7 +27,10 @@ test.each([
   [`upstream: [a:1]\nprograms: []`, "agent.yaml:1: upstream: belongs to one program"],
   [`workers: 2\nprograms: []`, "workers: needs an agent of its own"],
   [`programs:\n  - { ${WEB}, health: /up }`, "agent.yaml:2: programs[0].health: has no effect"],
-  [`programs:\n  - { ${WEB}, upstream: [nonsense] }`, "agent.yaml:2: upstream[0]: nonsense is no"],
+  [
+    `programs:\n  - { ${WEB}, upstream: [nonsense] }`,
+    "agent.yaml:2: programs[0].upstream[0]: nonsense is no",
+  ],
   [`programs: [{ ${WEB}, instances: [{ service: b, port: 1 }] }]`, "give b an entry of its own"],
   [`programs: [{ ${WEB} }, { service: web, listen: '127.0.0.1:1' }]`, "has two entries"],
   [

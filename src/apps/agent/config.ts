@@ -10,6 +10,7 @@ import {
 import { securityViolations } from "../../config/security-fields.ts";
 import { withoutSecrets } from "../../config/without-secrets.ts";
 import { isLoopback } from "../../core/model/loopback.ts";
+import type { MeshError } from "../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { PathRoute } from "../../core/routing/match.ts";
 import type { Upstream } from "../../core/routing/upstream.ts";
@@ -100,7 +101,12 @@ export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
 }
 
 /** Where settings come from. */
-type Origin = Pick<ParsedSettings<unknown>, "placeOf" | "sources"> & Pick<AgentConfigInput, "env">;
+interface Origin
+  extends Pick<ParsedSettings<unknown>, "placeOf" | "sources">,
+    Pick<AgentConfigInput, "env"> {
+  /** For an entry of `programs`: the error that names its settings as the file does. */
+  readonly errorOf?: (violations: readonly SettingViolation[]) => MeshError;
+}
 
 function programConfig(
   entry: ProgramEntry,
@@ -109,8 +115,17 @@ function programConfig(
   origin: Origin,
 ): ProgramConfig {
   const { program, own } = programSettings(entry, machine);
-  const placeOf: Origin["placeOf"] = (path) =>
-    origin.placeOf(String(path[0]) in own ? ["programs", index, ...path] : path);
+  const inFile = (path: readonly PropertyKey[]): readonly PropertyKey[] => {
+    if (path[0] === "instances" && path[1] === entry.instances.length)
+      return ["programs", index, ...path.slice(2)];
+    return String(path[0]) in own ? ["programs", index, ...path] : path;
+  };
+  const placeOf: Origin["placeOf"] = (path) => origin.placeOf(inFile(path));
+  const errorOf: Origin["errorOf"] = (violations) =>
+    settingsError(
+      violations.map((one) => ({ ...one, path: inFile(one.path) })),
+      origin.placeOf,
+    );
   const sources = origin.sources.flatMap((one) => {
     if (!(one.name in own)) return one.name === "programs" ? [] : one;
     const value = withoutSecrets(own[one.name as keyof typeof own]);
@@ -118,13 +133,13 @@ function programConfig(
   });
   const isDefault = origin.placeOf(["controlPlane"]) === "default";
   const settings = withTokenAddresses({ ...machine, ...own }, isDefault);
-  return { ...configOf(settings, { ...origin, placeOf, sources }), program };
+  return { ...configOf(settings, { ...origin, placeOf, sources, errorOf }), program };
 }
 
 /** @param joined the instance of `--service` */
 function configOf(
   settings: AgentSettings,
-  { placeOf, sources, env }: Origin,
+  { placeOf, sources, env, errorOf }: Origin,
   joined?: InboundInstanceSettings,
 ): AgentConfig {
   const { namespace, listen, admin } = settings;
@@ -134,13 +149,14 @@ function configOf(
     ...repeatedPorts(settings),
     ...exposedToken(settings),
   ];
-  if (exposed.length > 0) throw settingsError(exposed, placeOf);
+  if (exposed.length > 0) throw errorOf?.(exposed) ?? settingsError(exposed, placeOf);
   const listed = joined === undefined ? settings.instances : [...settings.instances, joined];
   const entries = settings.capture ? listed.map(behindCapture) : listed;
   const { upstreams, violations: ofUpstreams } = upstreamsOf(settings, entries);
   const of = localInstances(entries.map(advertised), namespace, settings.locality);
   const violations = [...inboundViolations(entries), ...of.violations, ...ofUpstreams];
   if (violations.length > 0) {
+    if (errorOf) throw errorOf(violations);
     const isJoined = (path: readonly PropertyKey[]) =>
       path[0] === "instances" && path[1] === settings.instances.length;
     throw settingsError(violations, (path) => (isJoined(path) ? "--service" : placeOf(path)));

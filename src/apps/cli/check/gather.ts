@@ -1,5 +1,5 @@
 import type { ReportedAlarm } from "../../../api/alarms.ts";
-import { portOf, withoutPort } from "../../../core/model/host-port.ts";
+import { isWildcard, portOf, withoutPort } from "../../../core/model/host-port.ts";
 import { NO_METADATA } from "../../../core/model/instance.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
@@ -276,7 +276,7 @@ function reachableAdmin(target: string, server: ServerState | undefined): string
   if (listener === undefined) return undefined;
   const host = withoutPort(listener.address);
   if (isThisMachine(host)) return isThisMachine(withoutPort(target)) ? listener.address : undefined;
-  const isEverywhere = host === "0.0.0.0" || host === "[::]";
+  const isEverywhere = isWildcard(listener.address);
   return isEverywhere ? `${withoutPort(target)}:${portOf(listener.address)}` : listener.address;
 }
 

@@ -1,4 +1,4 @@
-import { withoutPort } from "../../../core/model/host-port.ts";
+import { isWildcard, withoutPort } from "../../../core/model/host-port.ts";
 import { isLoopback } from "../../../core/model/loopback.ts";
 import type { AgentState, AgentView } from "../../../ports/registry-service.ts";
 import type { LostAgent } from "./lost-agents.ts";
@@ -43,8 +43,7 @@ export function agentView(watcher: Watcher, nowMs: number): AgentView {
 function reachable(address: string, peer: string): string | undefined {
   const host = withoutPort(address);
   if (host === "") return undefined;
-  const isAnywhere = host === "0.0.0.0" || host === "[::]";
-  if (isAnywhere) return `${withoutPort(peer)}${address.slice(host.length)}`;
+  if (isWildcard(address)) return `${withoutPort(peer)}${address.slice(host.length)}`;
   return isLoopback(address) && !isLoopback(peer) ? undefined : address;
 }
 
