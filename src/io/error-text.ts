@@ -1,3 +1,5 @@
+import { fileShortage } from "./open-files.ts";
+
 /** One line for a connection's error, with its code. */
 export function errorText(error: unknown): string {
   const { code, message } = errorParts(error);
@@ -10,6 +12,11 @@ export function errorParts(error: unknown): { readonly code: string; readonly me
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
   // When all addresses of a name fail, the first error is reported.
   const first = error instanceof AggregateError ? error.errors[0] : undefined;
-  const message = first instanceof Error ? first.message : error.message;
+  const message = fileShortage(code) ?? (first instanceof Error ? first : error).message;
   return { code, message: message === "" ? error.name : message };
+}
+
+/** How an attempt ends whose connect has failed. */
+export function connectEnd(error: unknown): "connect-failed" | "no-socket" {
+  return fileShortage(errorParts(error).code) === undefined ? "connect-failed" : "no-socket";
 }

@@ -1,10 +1,11 @@
-import { accessSync, constants, readdirSync, readFileSync, statfsSync } from "node:fs";
+import { accessSync, constants, statfsSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import type { ListenerState, ProcessState, StateDirectoryState } from "../api/server.ts";
 import { errorMessage } from "../core/model/mesh-error.ts";
 import type { ServerCertificates } from "../ports/certificates.ts";
 import type { FinishedCallCount, ServerHost } from "../ports/server-host.ts";
+import { countOpenFiles, openFilesLimit } from "./open-files.ts";
 
 /** Ten samples a second find every lag that a user would notice. */
 const LAG_RESOLUTION_MS = 100;
@@ -123,24 +124,5 @@ function directoryState(path: string): StateDirectoryState {
   } catch (error) {
     const problem = errorMessage(error);
     return { path, freeBytes: 0, totalBytes: 0, problem };
-  }
-}
-
-/** @returns 0 where there is no /proc. */
-function countOpenFiles(): number {
-  try {
-    return readdirSync("/proc/self/fd").length;
-  } catch {
-    return 0;
-  }
-}
-
-/** The soft limit of this process. @returns 0 when unknown or without limit. */
-export function openFilesLimit(): number {
-  try {
-    const limits = readFileSync("/proc/self/limits", "utf8");
-    return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? 0);
-  } catch {
-    return 0;
   }
 }

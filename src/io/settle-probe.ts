@@ -1,4 +1,6 @@
 import type { ProbeResult } from "../ports/prober.ts";
+import { errorParts } from "./error-text.ts";
+import { fileShortage } from "./open-files.ts";
 
 /** A pause of this process, however long, uses up one part of the timeout, so it does not fail a healthy instance. */
 const TIMEOUT_PARTS = 4;
@@ -32,8 +34,11 @@ export function settleProbe(
       close?.();
       resolve({ ok, detail, ...more });
     };
-    const fail = (error: unknown) =>
-      settle(false, describeFailure(error), wasRefused(error) ? { isRefused: true } : {});
+    const fail = (error: unknown): void => {
+      const shortage = fileShortage(errorParts(error).code);
+      if (shortage) settle(false, `the probe was not sent: ${shortage}`, { isUnsent: true });
+      else settle(false, describeFailure(error), wasRefused(error) ? { isRefused: true } : {});
+    };
     const onAbort = (): void => settle(false, "the probe was cancelled");
     let partsLeft = TIMEOUT_PARTS;
     const timer = setInterval(

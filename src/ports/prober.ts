@@ -55,6 +55,8 @@ export interface ProbeResult {
   readonly location?: string | undefined;
   /** The connection was refused: unlike a timeout, this proves that no process listens there. */
   readonly isRefused?: true;
+  /** This process could not open a socket, which says nothing of the target. */
+  readonly isUnsent?: true;
   /** It failed as a process that is still starting does. */
   readonly isStarting?: true;
 }

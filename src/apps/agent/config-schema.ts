@@ -129,6 +129,11 @@ export const agentSchema = z.strictObject({
     "<duration> how long a stop waits for other agents",
     LIVE,
   ),
+  closeTimeout: setting(
+    duration({ minMs: 0, maxMs: 86_400_000 }).default(20_000),
+    "<duration> how long a stop then waits for open requests and TCP connections",
+    LIVE,
+  ),
   workloadDir: setting(
     z.string().min(1).optional(),
     "<folder> keep certificates there for Envoy, gRPC and SPIFFE clients",

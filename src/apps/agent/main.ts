@@ -10,6 +10,7 @@ import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
 import { type JoinedIdentity, joinedIdentity } from "../../io/joined-identity.ts";
 import { type OpenListenerSecurity, openListenerSecurity } from "../../io/listener-security.ts";
 import { systemNetwork } from "../../io/local-network.ts";
+import { reserveOpenFiles } from "../../io/open-files.ts";
 import { programLog } from "../../io/program-log.ts";
 import { limitHeapGrowth, releaseStartMemory } from "../../io/release-memory.ts";
 import { systemClock } from "../../io/system-clock.ts";
@@ -21,8 +22,8 @@ import type { KeptCertificates } from "./certificates/main.ts";
 import type { AgentConfig } from "./config.ts";
 import { withInboundAddresses } from "./inbound-auto.ts";
 import { startAdminPorts } from "./io/admin-ports.ts";
-import { openRequestPorts } from "./io/request-ports.ts";
-import { IDLE_GRACE_MS, PROBERS, requestWorld, STOP_GRACE_MS } from "./io/request-world.ts";
+import { closeRequestPorts, openRequestPorts } from "./io/request-ports.ts";
+import { PROBERS, requestWorld } from "./io/request-world.ts";
 import { metricsAddress } from "./metrics-address.ts";
 import { planAgentReload, refuseOtherForm } from "./reload.ts";
 import { assembleAgent } from "./start.ts";
@@ -285,7 +286,11 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
   };
   const stop = async (): Promise<void> => {
     await leave();
-    await Promise.all([bound.stop(STOP_GRACE_MS, IDLE_GRACE_MS), workers?.stop(), kept?.stop()]);
+    await Promise.all([
+      closeRequestPorts(bound, agent.config(), log),
+      workers?.stop(),
+      kept?.stop(),
+    ]);
     await agent.stop();
     pools.destroy();
     withdraw();
@@ -300,6 +305,7 @@ async function startAgent(config: AgentConfig, start: Start): Promise<RunningAge
   if (start.program === undefined) {
     releaseStartMemory();
     limitHeapGrowth();
+    reserveOpenFiles(log);
   }
   log.info({ id, listen: bound.listenAddress, ...ports }, "the agent is up");
   return {

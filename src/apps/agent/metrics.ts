@@ -13,6 +13,9 @@ export interface ProcessFigures {
   readonly residentBytes: number;
   readonly cpuSeconds: number;
   readonly uptimeSeconds: number;
+  /** Both are 0 when unknown. */
+  readonly openFiles: number;
+  readonly openFilesLimit: number;
 }
 
 export interface MetricsInput {
@@ -68,10 +71,12 @@ export function agentMetrics(input: MetricsInput): string {
       value: expiresAtMs / 1_000,
     })),
   );
-  const { residentBytes, cpuSeconds, uptimeSeconds } = input.process;
+  const { residentBytes, cpuSeconds, uptimeSeconds, openFiles, openFilesLimit } = input.process;
   text.gauge("process_resident_memory_bytes", "Resident memory.", one(residentBytes));
   text.counter("process_cpu_seconds_total", "CPU time, user and system.", one(cpuSeconds));
   text.gauge("process_uptime_seconds", "Time since the start.", one(uptimeSeconds));
+  text.gauge("process_open_fds", "Open files and sockets.", one(openFiles));
+  text.gauge("process_max_fds", "The limit of open files; 0 when unknown.", one(openFilesLimit));
   return text.toString();
 }
 

@@ -15,6 +15,7 @@ import { startAdmin } from "../../io/http/admin-listener.ts";
 import { dashboardFiles } from "../../io/http/dashboard-files.ts";
 import { type OpenListenerSecurity, openListenerSecurity } from "../../io/listener-security.ts";
 import { noRegistryStore } from "../../io/no-registry-store.ts";
+import { reserveOpenFiles } from "../../io/open-files.ts";
 import { tcpProber } from "../../io/probe/tcp-prober.ts";
 import { programLog } from "../../io/program-log.ts";
 import { NodeServerHost } from "../../io/server-host.ts";
@@ -83,6 +84,7 @@ export async function runServer(
   softwareVersion: string,
 ): Promise<RunningServer> {
   const log = programLog({ env: process.env, name: "server", format: given.logFormat });
+  reserveOpenFiles(log);
   const plan = await planOwnNats(given, process.env);
   const config = { ...given, ...plan?.settings };
   const security = openListenerSecurity(

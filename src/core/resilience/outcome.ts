@@ -12,6 +12,7 @@ import {
  * - `responded`: the whole response was relayed.
  * - `connect-failed`: nothing was sent; any request may be retried.
  * - `pool-full`: the same, because all connections allowed for the endpoint are in use.
+ * - `no-socket`: the same, because this process has no file descriptor left. The endpoint is not at fault.
  * - `refused`: the endpoint reported that it did not process the request; any request may be retried.
  * - `reset`: the connection broke before a response was relayed; idempotent requests may be retried.
  * - `timed-out`: the endpoint took longer than allowed; no response was relayed.
@@ -27,6 +28,7 @@ export type AttemptEnd =
   | "responded"
   | "connect-failed"
   | "pool-full"
+  | "no-socket"
   | "refused"
   | "reset"
   | "timed-out"
@@ -81,6 +83,7 @@ export function outcomeOfAttempt(
     case "client-gone":
       // gRPC clients cancel at their deadline instead of waiting for the agent to report it.
       return isDeadlineOver(timeoutMs, elapsedMs) ? "failure" : "cancelled";
+    case "no-socket":
     case "client-slow":
     case "client-invalid":
     case "body-too-large":

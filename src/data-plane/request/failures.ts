@@ -29,6 +29,7 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set([
 export const NOT_PROCESSED: ReadonlySet<AttemptEnd> = new Set([
   "connect-failed",
   "pool-full",
+  "no-socket",
   "refused",
 ]);
 
@@ -64,6 +65,12 @@ export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
     reason: "UO",
     what: "no connection to an endpoint is free",
     advice: "Raise pool.maxConnectionsPerEndpoint, or start more instances.",
+  },
+  "no-socket": {
+    status: 503,
+    reason: "UO",
+    what: "no socket is left for a connection to an endpoint",
+    advice: "Raise the limit of open files (ulimit -n; systemd: LimitNOFILE).",
   },
   refused: {
     status: 503,

@@ -64,6 +64,7 @@ const SAME_REPORT_MS = 2;
 const SEEN_AS: { readonly [End in AttemptEnd]?: SeenFailure } = {
   "connect-failed": "not-sent",
   "pool-full": "not-sent",
+  "no-socket": "not-sent",
   refused: "not-sent",
   reset: "broken",
 };

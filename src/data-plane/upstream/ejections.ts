@@ -125,7 +125,7 @@ export class Ejections {
     });
   }
 
-  #probed(suspect: Suspect, { ok, detail }: ProbeResult, tookMs: number): void {
+  #probed(suspect: Suspect, { ok, detail, isUnsent }: ProbeResult, tookMs: number): void {
     const { service, load } = suspect;
     this.#pending.delete(load);
     if (ok) {
@@ -135,6 +135,8 @@ export class Ejections {
       // The machine may have started anew, and would answer nothing on connections from before.
       this.#world.retirePool(poolKey(service.key, id, registrationId));
       this.#return(suspect);
+    } else if (isUnsent) {
+      if (load.ejection !== undefined) this.#probeLater(suspect);
     } else if (load.ejection === undefined) this.#eject(suspect, detail);
     else {
       this.#historyOf(load).failures++;

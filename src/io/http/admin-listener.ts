@@ -9,8 +9,9 @@ import type {
 import type { HttpAnswer } from "../../ports/http-answer.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import { ANONYMOUS, Authenticator } from "../listener/authenticator.ts";
+import type { BindOptions } from "../listener/bound-port.ts";
 import { bearerToken, type Peer, peerOf } from "../listener/credentials.ts";
-import { type BindOptions, type Listener, listen } from "../listener/listen.ts";
+import { type Listener, listen } from "../listener/listen.ts";
 import { isOwnHost } from "../listener/own-host.ts";
 import { portSecurity } from "../listener/port-security.ts";
 import { fieldsOf, refusalOfChange } from "./admin-change.ts";
@@ -22,6 +23,7 @@ const MAX_CONNECTIONS = 2_048;
 
 const PORT = {
   name: "the admin port",
+  usesReserve: true,
   flag: "--admin",
   protocols: ["http/1.1"],
   maxConnections: MAX_CONNECTIONS,

@@ -6,7 +6,8 @@ import type { Caller } from "../../ports/exchange.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import { MeshPort } from "../identity/mesh-port.ts";
-import { type BindOptions, type Listener, listen } from "../listener/listen.ts";
+import type { BindOptions } from "../listener/bound-port.ts";
+import { type Listener, listen } from "../listener/listen.ts";
 import { MESH_SERVER_TLS } from "../listener/tls-options.ts";
 import { adminServer } from "./admin-server.ts";
 import { failed } from "./http-caller.ts";
@@ -16,6 +17,7 @@ const MAX_CONNECTIONS = 64;
 
 const PORT = {
   name: "the metrics port",
+  usesReserve: true,
   flag: "--metrics",
   protocols: ["http/1.1"],
   maxConnections: MAX_CONNECTIONS,

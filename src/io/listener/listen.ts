@@ -1,36 +1,24 @@
-import { once } from "node:events";
-import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
-import { type HostPort, joinHostPort, parseHostPort, portOf } from "../../core/model/host-port.ts";
+import { joinHostPort, parseHostPort, portOf } from "../../core/model/host-port.ts";
 import { errorMessage, MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import { echo } from "../../core/model/text.ts";
 import type { ServerCertificates } from "../../ports/certificates.ts";
+import { errorParts } from "../error-text.ts";
+import { closeIfInReserve } from "../open-files.ts";
+import { holdPort, type SocketOptions } from "./bound-port.ts";
 import { keepClientChains } from "./client-chain.ts";
 import { handshakeOptions, serverContext } from "./tls-options.ts";
 import { detectTls, type TlsOrPlaintext } from "./tls-or-plaintext.ts";
-
-/** Only Linux spreads connections over the sockets that share a port. */
-export const CAN_SHARE_PORTS = process.platform === "linux";
-
-/** Connections that the kernel accepts while the event loop is busy; 4,096 is its default maximum. */
-const BACKLOG = 4_096;
 
 /** Connections beyond a port's limit, and their time to send a request and read the response. */
 const SPARE_CONNECTIONS = 1_024;
 const SPARE_MS = 5_000;
 
-/** What to do about a port in use; without an option it is an error. */
-export interface BindOptions {
-  /** Share the port with the process that holds it. Left out where the program has no `--take-over`. */
-  readonly takeOver?: boolean;
-  /** Use any free port instead. */
-  readonly mayMove?: boolean;
-}
-
 /** Gets each new connection of a port, and calls `accept` with it, or with the TLS socket that it carries. */
 export type Entrance = (accept: (socket: Socket) => void) => (socket: Socket) => void;
 
-export interface ListenOptions extends BindOptions {
+export interface ListenOptions extends SocketOptions {
   /** For errors: `the admin port`. */
   readonly name: string;
   /** The setting that moves it: `--admin`. */
@@ -49,11 +37,8 @@ export interface ListenOptions extends BindOptions {
   readonly protocols?: readonly string[];
   /** Further connections are accepted for a moment, so that their clients get a refusal. Default: no limit. */
   readonly maxConnections?: number;
-  /**
-   * Sockets that share the port, where the system allows that. Node accepts one connection from each in a turn of the
-   * event loop, which takes milliseconds under load. Default: 1.
-   */
-  readonly socketCount?: number;
+  /** It still accepts connections when the process is short of file descriptors. */
+  readonly usesReserve?: boolean;
 }
 
 export interface Listener {
@@ -97,55 +82,35 @@ export async function listen(
     }
     accept(socket, isFull);
   });
-  server.maxConnections = maxConnections + SPARE_CONNECTIONS;
-  server.on("connection", (socket) => {
-    // Node counts each socket of the port by itself.
-    if (sockets.size >= server.maxConnections) socket.destroy();
+  const allClosed = Promise.withResolvers<void>();
+  let isStopped = false;
+  const held = await holdPort(wanted, options, (socket) => {
+    if (!options.usesReserve && closeIfInReserve(socket, "accepted")) return;
+    if (sockets.size >= maxConnections + SPARE_CONNECTIONS) return void socket.destroy();
     sockets.add(socket);
-    socket.once("close", () => sockets.delete(socket));
-  });
-  await bind(server, wanted, options).catch((error: unknown) => {
+    socket.once("close", () => {
+      sockets.delete(socket);
+      if (isStopped && sockets.size === 0) allClosed.resolve();
+    });
+    server.emit("connection", socket);
+  }).catch((error: unknown) => {
     server.close();
     throw listenError(address, options, error);
   });
-  const { address: ip, port } = server.address() as AddressInfo;
-  const servers = [server, ...(await furtherSockets(server, { host: ip, port }, options))];
-  // For example out of file descriptors: one connection is lost, but the listener keeps working.
-  for (const one of servers) one.on("error", (error) => process.emitWarning(error));
   return {
-    address: joinHostPort(wanted.host, port),
-    bound: joinHostPort(ip, port),
+    address: joinHostPort(wanted.host, held.port),
+    bound: joinHostPort(held.host, held.port),
     async stop(graceMs = 0) {
+      isStopped = true;
+      held.release();
       const cut = setTimeout(() => {
         for (const socket of sockets) socket.destroy();
       }, graceMs);
-      await Promise.all(servers.map((one) => new Promise((resolve) => one.close(resolve))));
+      if (sockets.size > 0) await allClosed.promise;
       clearTimeout(cut);
+      server.close();
     },
   };
-}
-
-/** They pass their connections to `server`. The port works without them, so one that cannot be bound is left out. */
-async function furtherSockets(
-  server: Server,
-  address: HostPort,
-  { socketCount = 1 }: ListenOptions,
-): Promise<Server[]> {
-  const bound = Array.from({ length: CAN_SHARE_PORTS ? socketCount - 1 : 0 }, async () => {
-    const one = createServer({ noDelay: true }, (socket) => server.emit("connection", socket));
-    return open(one, address, true).then(
-      () => [one],
-      () => [],
-    );
-  });
-  return (await Promise.all(bound)).flat();
-}
-
-function open(server: Server, address: HostPort, reusePort: boolean): Promise<unknown> {
-  return once(
-    server.listen({ ...address, reusePort, backlog: BACKLOG, exclusive: true }),
-    "listening",
-  );
 }
 
 /** Calls `sweep` at least once a second: one timer for the timeouts of all connections. @returns stops that */
@@ -199,27 +164,6 @@ function mixedServer(
   });
 }
 
-async function bind(
-  server: Server,
-  address: HostPort,
-  { takeOver, mayMove }: BindOptions,
-): Promise<void> {
-  if (takeOver && !CAN_SHARE_PORTS)
-    throw new Error("taking over a port needs Linux: stop the running agent first");
-  try {
-    // Sharing would hide that another program uses the port, so a plain bind is tried first.
-    if (!takeOver && CAN_SHARE_PORTS && address.port !== 0) {
-      const probe = createServer((socket) => socket.destroy());
-      await open(probe, address, false);
-      await once(probe.close(), "close");
-    }
-    await open(server, address, CAN_SHARE_PORTS);
-  } catch (error) {
-    if (!mayMove || codeOf(error) !== "EADDRINUSE") throw error;
-    await open(server, { ...address, port: 0 }, CAN_SHARE_PORTS);
-  }
-}
-
 /** @param cause Node's error */
 export function listenError(address: string, options: ListenOptions, cause: unknown): MeshError {
   const { name, flag, takeOver, errorCode = "LISTEN_FAILED" } = options;
@@ -231,12 +175,8 @@ export function listenError(address: string, options: ListenOptions, cause: unkn
     EADDRNOTAVAIL: foreign,
     ENOTFOUND: foreign,
   };
-  const why = advice[codeOf(cause)] ?? errorMessage(cause);
+  const why = advice[errorParts(cause).code] ?? errorMessage(cause);
   return new MeshError(errorCode, `cannot listen on ${address} for ${name}: ${why}`, { cause });
-}
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && "code" in error ? String(error.code) : "";
 }
 
 function ignore(): void {}

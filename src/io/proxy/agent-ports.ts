@@ -1,7 +1,7 @@
 import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
-import type { BindOptions } from "../listener/listen.ts";
+import type { BindOptions } from "../listener/bound-port.ts";
 import { openInbound } from "./inbound-listener.ts";
 import { ProxyListener, type UpstreamPort } from "./proxy-listener.ts";
 import { type TcpEntrance, TcpListener, type TcpListenerOptions } from "./tcp/tcp-listener.ts";

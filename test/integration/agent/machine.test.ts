@@ -1,4 +1,5 @@
 import { writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/free-port.ts";
@@ -111,7 +112,10 @@ test("programs come, change and go by a reload, and no request of another one fa
   const seen = new Set<string>();
   let isOver = false;
   const load = (async () => {
-    while (!isOver) seen.add(await call(web, "orders.weir"));
+    const port = Number(web.listen.split(":")[1]);
+    const headers = { host: "orders.weir" };
+    while (!isOver)
+      seen.add(await ask({ port }, { headers }).then(({ body }) => `${body}`, String));
   })();
 
   let said = await machine.reload({ programs: [web, orders, cart] });
@@ -201,4 +205,31 @@ test("a port passes from one program to another in one reload, with the identity
   const clash = await move(second.replace("127.0.0.1", "0.0.0.0"), second);
   await expect.poll(clash).toContain("is also a port of default/web");
   expect(await machine.page("/metrics")).toContain("programs_reload_applied 0\n");
+});
+
+test("an open TCP connection of a removed program delays no other change, and ends after closeTimeout [full]", async () => {
+  const [web, orders] = [await anEntry("web"), await anEntry("orders")];
+  const [port, localPort] = [await freePort(), await freePort()];
+  const echo = createServer((socket) => socket.on("error", () => undefined).pipe(socket));
+  onTestFinished(() => void echo.close());
+  echo.listen(port, "127.0.0.1");
+  const db = { ...orders, port, protocol: "tcp" };
+  const caller = { ...web, upstream: [`orders=${at(localPort)}`] };
+  const machine = await aMachine([caller, db], { closeTimeout: "8s" });
+  await expect.poll(() => machine.page("/serving")).toBe("200 serving\n");
+  await expect.poll(() => machine.page("/ready")).toMatch(/^200/);
+  let heard = "";
+  const socket = connect(localPort, "127.0.0.1").on("error", () => undefined);
+  socket.on("data", (bytes) => (heard += bytes)).write("a");
+  await expect.poll(() => heard).toBe("a");
+
+  const said = await machine.reload({ programs: [db] });
+  expect(said()).toContain("applied: the removal of default/web");
+  expect(said()).toContain("for at most 8s (--close-timeout)");
+  await machine.reload({ programs: [web, db] });
+  await expect.poll(() => call(web, "web.weir")).toBe("web for web");
+  socket.write("b");
+  await expect.poll(() => heard).toBe("ab");
+  await expect.poll(() => socket.destroyed, { timeout: 15_000 }).toBe(true);
+  expect(await call(web, "web.weir")).toBe("web for web");
 });

@@ -3,7 +3,8 @@ import { connect } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { splitHostPort } from "../../../src/core/model/host-port.ts";
-import { CAN_SHARE_PORTS, listen } from "../../../src/io/listener/listen.ts";
+import { CAN_SHARE_PORTS } from "../../../src/io/listener/bound-port.ts";
+import { listen } from "../../../src/io/listener/listen.ts";
 
 const BURST = 80;
 
@@ -29,5 +30,22 @@ test.runIf(CAN_SHARE_PORTS)(
     expect(turns).toBeLessThan(BURST / 2);
     await listener.stop();
     await expect(once(connect(address), "connect")).rejects.toThrow("ECONNREFUSED");
+  },
+);
+
+test.runIf(CAN_SHARE_PORTS)(
+  "a successor in the same process gets the connections that wait in the kernel",
+  async () => {
+    const accepted = { former: 0, next: 0 };
+    const port = { name: "requests", flag: "--listen", socketCount: 8 };
+    const former = await listen("127.0.0.1:0", port, () => accepted.former++);
+    const next = await listen(former.address, { ...port, takeOver: true }, () => accepted.next++);
+    onTestFinished(() => next.stop());
+    for (let i = 0; i < BURST; i++)
+      connect(splitHostPort(former.address)).on("error", () => undefined);
+    // Node has connected by then, and not yet accepted.
+    await new Promise((resolve) => process.nextTick(resolve));
+    await former.stop();
+    await expect.poll(() => accepted).toEqual({ former: 0, next: BURST });
   },
 );

@@ -198,6 +198,12 @@ export const AGENTS_FAULTS: readonly Fault[] = [
     mends: /weir check/,
   },
   {
+    id: "agent-open-files",
+    change: agent({ openFiles: { count: 900, limit: 1_024 } }),
+    says: /900 of at most 1024/,
+    mends: /LimitNOFILE/,
+  },
+  {
     id: "agent-listener-unreachable",
     change: agent({
       listener: { address: "127.0.0.1:15001", port: { kind: "closed", detail: "refused" } },

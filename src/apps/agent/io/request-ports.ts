@@ -1,6 +1,11 @@
+import { formatDuration } from "../../../core/model/duration-text.ts";
 import { type AgentPortsOptions, openAgentPorts } from "../../../io/proxy/agent-ports.ts";
 import { systemClock } from "../../../io/system-clock.ts";
 import type { Edge, GatewaySettings, Issued } from "../../../ports/gateway.ts";
+import type { Log } from "../../../ports/log.ts";
+
+/** Idle client connections are closed soon, so that their clients notice at once when no other agent takes over the port. */
+export const IDLE_GRACE_MS = 1_000;
 
 export interface RequestPortsOptions extends AgentPortsOptions {
   readonly workers: number;
@@ -30,4 +35,15 @@ export async function openRequestPorts(options: RequestPortsOptions) {
     return { gateway: { ...now, ports } };
   };
   return { ...bound, asBound };
+}
+
+/** Closes the ports at once, and resolves when their connections have ended. @param closeTimeout breaks the rest off */
+export async function closeRequestPorts(
+  ports: { stop(graceMs: number, idleGraceMs: number): Promise<void> },
+  { closeTimeout }: { readonly closeTimeout: number },
+  log: Log,
+): Promise<void> {
+  const message = `waiting for open requests and connections, for at most ${formatDuration(closeTimeout)} (--close-timeout)`;
+  const cancel = systemClock.after(2 * IDLE_GRACE_MS, () => log.info({}, message));
+  await ports.stop(closeTimeout, IDLE_GRACE_MS).finally(cancel);
 }

@@ -1,5 +1,6 @@
 import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
 import { systemNetwork } from "../../../io/local-network.ts";
+import { countOpenFiles, openFilesLimit } from "../../../io/open-files.ts";
 import { httpProber } from "../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../io/probe/tcp-prober.ts";
 import { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
@@ -9,12 +10,6 @@ import { openOtlpSpanWriter } from "../../../io/traces/otlp-span-writer.ts";
 import type { FilterWorld } from "../../../ports/filter-world.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
-
-/** A stopping agent aborts requests that take longer: supervisors usually allow 30 s for a stop. */
-export const STOP_GRACE_MS = 20_000;
-
-/** Idle client connections are closed soon, so that their clients notice at once when no other agent takes over the port. */
-export const IDLE_GRACE_MS = 1_000;
 
 export const PROBERS = { http: httpProber, tcp: tcpProber, grpc: grpcProber };
 
@@ -66,5 +61,7 @@ function processFigures() {
     residentBytes: process.memoryUsage.rss(),
     cpuSeconds: (user + system) / 1e6,
     uptimeSeconds: process.uptime(),
+    openFiles: countOpenFiles(),
+    openFilesLimit: openFilesLimit(),
   };
 }

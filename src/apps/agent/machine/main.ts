@@ -6,8 +6,10 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import { isTransient } from "../../../core/model/transient-error.ts";
 import { startAdmin } from "../../../io/http/admin-listener.ts";
 import { type JoinedIdentity, joinedIdentity } from "../../../io/joined-identity.ts";
-import { CAN_SHARE_PORTS, listen } from "../../../io/listener/listen.ts";
+import { CAN_SHARE_PORTS } from "../../../io/listener/bound-port.ts";
+import { listen } from "../../../io/listener/listen.ts";
 import { openListenerSecurity } from "../../../io/listener-security.ts";
+import { reserveOpenFiles } from "../../../io/open-files.ts";
 import { limitHeapGrowth, releaseStartMemory } from "../../../io/release-memory.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -57,16 +59,18 @@ export async function runMachine(
   const all = (): Program[] => [...programs.values()];
   const security = openListenerSecurity(first, clock, log);
   const closers: (() => unknown)[] = [security.stop];
+  const stopping = new Set<Promise<void>>();
   const stop = async (): Promise<void> => {
     // A program's last requests may go to another one.
     await Promise.all(all().map((one) => one.leave()));
     await Promise.all(all().map((one) => one.stop()));
+    await Promise.all(stopping);
     for (const close of closers.splice(0).reverse()) await close();
   };
   try {
     const shared = await joinedIdentity(first, log, JOIN_PATIENCE_MS);
     if (shared) closers.push(shared.stop);
-    const newProgram = programMaker({ version, log, shared, all });
+    const newProgram = programMaker({ version, log, shared, all, stopping });
     for (const one of first.programs ?? []) programs.set(one.program, newProgram(one));
     const pages = machinePages({
       version,
@@ -80,6 +84,7 @@ export async function runMachine(
     await startAll(all());
     releaseStartMemory();
     limitHeapGrowth();
+    reserveOpenFiles(log);
     return {
       adminAddress: admin.address,
       isTls: security.certificates !== undefined,
@@ -129,9 +134,11 @@ interface Machine {
   readonly log: Log;
   readonly shared: JoinedIdentity | undefined;
   readonly all: () => readonly Program[];
+  /** Former agents whose connections are still open. */
+  readonly stopping: Set<Promise<void>>;
 }
 
-function programMaker({ version, log: machineLog, shared, all }: Machine) {
+function programMaker({ version, log: machineLog, shared, all, stopping: stops }: Machine) {
   // One at a time, so that no two find the same port free.
   let opening: Promise<unknown> = Promise.resolve();
   return (first: ProgramConfig): Program => {
@@ -157,16 +164,24 @@ function programMaker({ version, log: machineLog, shared, all }: Machine) {
         needsRestart: (wanted: AgentConfig) => agent.needsRestart({ ...wanted, takeOver }),
       };
     };
+    const stopping = (stopped: Promise<void>): void => {
+      const ended: Promise<void> = stopped
+        .catch((error: unknown) => log.error({ err: error }, "a former agent did not stop cleanly"))
+        .finally(() => stops.delete(ended));
+      stops.add(ended);
+    };
     const canSharePorts = CAN_SHARE_PORTS;
-    return new Program(first, { clock, random: Math.random, log, canSharePorts, start });
+    return new Program(first, { clock, random: Math.random, log, canSharePorts, start, stopping });
   };
 }
 
 /** A takeover would share a new port with any agent that holds it. @throws MeshError */
 async function checkFree(wanted: ProgramConfig, former: ProgramConfig | undefined): Promise<void> {
-  const port = { name: wanted.program, flag: "its entry of programs" };
-  for (const address of fixedAddresses(wanted).filter((one) => !(former && holds(former, one))))
+  for (const address of fixedAddresses(wanted).filter((one) => !(former && holds(former, one)))) {
+    const key = (["listen", "admin", "metrics"] as const).find((one) => wanted[one] === address);
+    const port = { name: wanted.program, flag: `${key ? `${key} in ` : ""}its entry of programs` };
     await (await listen(address, port, (socket) => socket.destroy())).stop();
+  }
 }
 
 /** A program's own identity comes before that of its machine. @throws MeshError */

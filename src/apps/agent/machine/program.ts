@@ -11,6 +11,9 @@ import type { ProgramConfig } from "../config.ts";
 /** How long a replaced agent keeps serving while its successor's instances are not registered. */
 const HANDOVER = { maxMs: 5_000, checkMs: 50 };
 
+/** A change waits this long for the connections of a former agent. The rest ends while other changes go on. */
+const CLOSING_MS = 3_000;
+
 /** What serves one program. */
 export interface ProgramAgent {
   readonly listenAddress: string;
@@ -30,6 +33,8 @@ export interface ProgramWorld {
   readonly log: Log;
   /** Whether a successor can open its ports before its predecessor closes them. */
   readonly canSharePorts: boolean;
+  /** Gets the stop of each former agent, which must end before the process does. */
+  stopping(stopped: Promise<void>): void;
   /** @param former the settings of the agent whose ports it takes over */
   start(config: ProgramConfig, former?: ProgramConfig): Promise<ProgramAgent>;
 }
@@ -93,7 +98,7 @@ export class Program {
   /** Drains its instances and closes its ports, until settings are applied again. */
   close(): Promise<void> {
     return this.#inTurn(async () => {
-      await this.agent?.stop();
+      if (this.agent) await this.#retire(this.agent);
       this.agent = undefined;
       this.problem = this.#isEnded ? "it has stopped" : "it is changing its ports";
     });
@@ -129,7 +134,7 @@ export class Program {
   async #replace(former: ProgramAgent, wanted: ProgramConfig): Promise<void> {
     const { clock, canSharePorts } = this.#world;
     if (!canSharePorts) {
-      await former.stop();
+      await this.#retire(former);
       this.agent = undefined;
       return this.#start(wanted);
     }
@@ -138,6 +143,17 @@ export class Program {
     while (!(next.isConnected() && next.isServing()) && clock.nowMs() < endMs)
       await pause(clock, HANDOVER.checkMs);
     this.agent = next;
-    await former.stop();
+    await this.#retire(former);
+  }
+
+  /** Resolves when its ports for requests are closed. */
+  async #retire(former: ProgramAgent): Promise<void> {
+    await former.leave();
+    const stopped = former.stop();
+    this.#world.stopping(stopped);
+    await new Promise<void>((resolve, reject) => {
+      const cancel = this.#world.clock.after(CLOSING_MS, resolve);
+      stopped.then(resolve, reject).finally(cancel);
+    });
   }
 }

@@ -6,11 +6,12 @@ import { newFastRandom } from "../../../core/model/fast-random.ts";
 import { STOP_SIGNALS } from "../../../core/model/signals.ts";
 import { keepNextTickFast } from "../../../io/fast-next-tick.ts";
 import { openListenerSecurity } from "../../../io/listener-security.ts";
+import { reserveOpenFiles } from "../../../io/open-files.ts";
 import { programLog } from "../../../io/program-log.ts";
 import { limitHeapGrowth, releaseStartMemory } from "../../../io/release-memory.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
-import { openRequestPorts } from "../io/request-ports.ts";
-import { IDLE_GRACE_MS, PROBERS, requestWorld, STOP_GRACE_MS } from "../io/request-world.ts";
+import { closeRequestPorts, openRequestPorts } from "../io/request-ports.ts";
+import { PROBERS, requestWorld } from "../io/request-world.ts";
 import { type AgentWorld, assembleAgent } from "../start.ts";
 import { ForwardedTap } from "./forwarded-tap.ts";
 import { GivenIdentity } from "./given-identity.ts";
@@ -62,6 +63,7 @@ async function start({ settings, credentials, issued }: Extract<Message, { type:
   const ports = await openRequestPorts({ ...config, ...shared, takeOver: true, isWorker: true });
   releaseStartMemory();
   limitHeapGrowth();
+  reserveOpenFiles(log);
   send({ type: "listening" });
   const handlers: {
     [Type in Message["type"]]?: (message: Extract<Message, { type: Type }>) => unknown;
@@ -83,7 +85,7 @@ async function start({ settings, credentials, issued }: Extract<Message, { type:
         .catch(() => undefined);
     },
     async stop() {
-      await ports.stop(STOP_GRACE_MS, IDLE_GRACE_MS);
+      await closeRequestPorts(ports, config, log);
       await agent.stop();
       process.exit(0);
     },

@@ -12,6 +12,11 @@ const REFUSED_SHARE = 0.1;
 
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
+/** It refuses connections from seven eighths of a low limit on. */
+function isShortOfFiles({ openFiles: { count, limit } }: AgentPages): boolean {
+  return limit > 0 && count > limit * 0.8;
+}
+
 function fixOfWaiting(whyNotReady: string): string {
   return whyNotReady.includes("there is no Route")
     ? "weir apply -f ROUTE_FILE    # or correct the gateway's --route"
@@ -103,14 +108,26 @@ export const AGENT_RULES: readonly CheckRule[] = [
     }),
   },
   {
+    id: "agent-open-files",
+    severity: "error",
+    title: "The agent has nearly reached its limit of open files",
+    why: "Each connection needs one; close to the limit, the agent refuses new connections.",
+    find: ofAgent((pages) =>
+      onlyIf(isShortOfFiles(pages), () => ({
+        subject: `agent ${pages.id}`,
+        what: `${pages.openFiles.count} of at most ${pages.openFiles.limit} files and sockets are open.`,
+        fix: "ulimit -n 65536 && weir agent    # systemd: LimitNOFILE=65536; ss -tnp shows which programs hold the connections",
+      })),
+    ),
+  },
+  {
     id: "agent-listener-unreachable",
     severity: "error",
     title: "The agent's port for requests does not answer",
     why: "Applications get connection errors although the agent runs.",
     find: ({ agent }) => {
-      const listener = agent?.pages?.listener;
-      if (listener === undefined) return undefined;
-      const { address, port } = listener;
+      if (agent?.pages?.listener === undefined || isShortOfFiles(agent.pages)) return undefined;
+      const { address, port } = agent.pages.listener;
       return onlyIf(!["http1", "tls", "http2"].includes(port.kind), () => ({
         subject: address,
         what: `The agent's port for requests, ${address}, does not answer HTTP: ${port.detail}.`,

@@ -117,6 +117,8 @@ export interface AgentPages {
   readonly listener: { readonly address: string; readonly port: PortAnswer } | undefined;
   /** Of its ports. */
   readonly certificates: readonly { readonly file: string; readonly expiresAtMs: number }[];
+  /** Both are 0 when unknown. */
+  readonly openFiles: { readonly count: number; readonly limit: number };
   readonly retries: readonly {
     readonly service: string;
     readonly made: number;

@@ -89,6 +89,7 @@ async function gatherPages(
     instances: instances?.instances ?? [],
     listener: await listenerOf(probe, address, listen),
     certificates: certificatesOf(metrics?.body ?? ""),
+    openFiles: openFilesOf(metrics?.body ?? ""),
     retries: retriesOf(metrics?.body ?? ""),
   };
 }
@@ -131,6 +132,13 @@ function certificatesOf(metrics: string): AgentPages["certificates"] {
     file,
     expiresAtMs: Number(seconds) * 1_000,
   }));
+}
+
+function openFilesOf(metrics: string): AgentPages["openFiles"] {
+  return {
+    count: Number(/^process_open_fds (\d+)$/m.exec(metrics)?.[1] ?? 0),
+    limit: Number(/^process_max_fds (\d+)$/m.exec(metrics)?.[1] ?? 0),
+  };
 }
 
 /** Counts by service, from the agent's Prometheus metrics. */

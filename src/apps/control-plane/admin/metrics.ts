@@ -90,6 +90,8 @@ function resourceMetrics(text: MetricsText, { policyStore, process }: ServerReso
   );
   text.gauge("nodejs_heap_size_used_bytes", "Heap in use.", one(process.heapUsedBytes));
   text.gauge("process_open_fds", "Open files and sockets.", one(process.openFiles));
+  const limit = one(process.openFilesLimit);
+  text.gauge("process_max_fds", "The limit of open files; 0 when unknown.", limit);
 }
 
 function byState(counts: ReadonlyMap<string, number>): Sample[] {

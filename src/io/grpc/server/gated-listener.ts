@@ -1,21 +1,15 @@
 import { lookup } from "node:dns/promises";
 import type { Socket } from "node:net";
 import { joinHostPort, splitHostPort } from "../../../core/model/host-port.ts";
-import {
-  CAN_SHARE_PORTS,
-  type Listener,
-  type ListenOptions,
-  listen,
-  listenError,
-} from "../../listener/listen.ts";
+import { type Listener, type ListenOptions, listen, listenError } from "../../listener/listen.ts";
 import { ConnectionGate, type ConnectionGateOptions } from "./connection-gate.ts";
 
 /**
- * libuv accepts one connection per listener and turn of the event loop. After the loss of a replica turns
- * are long, and its clients would time out in the kernel's queue. So several listeners share the port, and
+ * libuv accepts one connection per socket and turn of the event loop. After the loss of a replica turns
+ * are long, and its clients would time out in the kernel's queue. So several sockets share the port, and
  * the kernel spreads connections over them.
  */
-const LISTENERS = CAN_SHARE_PORTS ? 8 : 1;
+const SOCKET_COUNT = 8;
 
 /** Pause between admissions while too many handshakes are pending. */
 const PAUSE_MS = 10;
@@ -44,12 +38,10 @@ export async function listenGated(
   let failure: unknown;
   for (const ip of new Set(found.map((one) => one.address))) {
     try {
-      for (let i = 0; i < LISTENERS; i++) {
-        const sharing = i === 0 ? options : { ...options, takeOver: true };
-        const listener = await listen(joinHostPort(ip, port), sharing, admit);
-        listeners.push(listener);
-        ({ port } = splitHostPort(listener.bound));
-      }
+      const several = { ...options, socketCount: SOCKET_COUNT };
+      const listener = await listen(joinHostPort(ip, port), several, admit);
+      listeners.push(listener);
+      ({ port } = splitHostPort(listener.bound));
     } catch (error) {
       // A name may have an IPv6 address on a machine without IPv6.
       failure ??= error;

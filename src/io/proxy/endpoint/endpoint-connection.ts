@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { AttemptTarget } from "../../../ports/exchange.ts";
+import { closeIfInReserve } from "../../open-files.ts";
 import type { MuxStream } from "../mux/mux-stream.ts";
 import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
 import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
@@ -111,6 +112,7 @@ export class EndpointConnection implements RequestCarrier {
     );
     this.socket.on("connect", () => {
       clearTimeout(this.#connectTimer);
+      if (closeIfInReserve(this.socket, "dialled")) return;
       if (target.tls === undefined || stream !== undefined) this.#connected();
       else this.#connectTimer = this.#limit(connectTimeoutMs * HANDSHAKE_FACTOR, "TLS handshake");
     });

@@ -1,7 +1,7 @@
 import { readOrcaReport } from "../../../core/balancing/orca-report.ts";
 import type { AttemptEnd } from "../../../core/resilience/outcome.ts";
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
-import { errorText } from "../../error-text.ts";
+import { connectEnd, errorText } from "../../error-text.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
 import { NOT_SENT_DETAIL } from "../../not-sent.ts";
 import {
@@ -96,7 +96,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   }
 
   connectFailed(error: Error): void {
-    this.fail("connect-failed", errorText(error));
+    this.fail(connectEnd(error), errorText(error));
   }
 
   received(bytes: Buffer): boolean {

@@ -7,7 +7,7 @@ import {
 import { type AttemptEnd, isDeadlineOver } from "../../../core/resilience/outcome.ts";
 import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
-import { errorText } from "../../error-text.ts";
+import { connectEnd, errorText } from "../../error-text.ts";
 import { AnswerOrder } from "./answer-order.ts";
 import { changedBlock, withValue } from "./block-fields.ts";
 import type { Http2Pool, StreamWaiter } from "./connection-pool.ts";
@@ -114,7 +114,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   }
 
   connectFailed(error: Error): void {
-    this.#end("connect-failed", 0, errorText(error));
+    this.#end(connectEnd(error), 0, errorText(error));
   }
 
   upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void {

@@ -8,7 +8,7 @@ import type {
   ReasonFlag,
   RoutedPath,
 } from "../../../ports/exchange.ts";
-import { errorText } from "../../error-text.ts";
+import { connectEnd, errorText } from "../../error-text.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
@@ -123,7 +123,7 @@ export class TcpExchange implements Exchange, ConnectionOwner {
   /** Handles failures to connect. Later events go to the relay. */
   closed(connection: EndpointConnection, error: Error | undefined): void {
     if (connection !== this.#connection || this.#relay !== undefined) return;
-    this.#ended("connect-failed", 0, errorText(error ?? new Error("it closed the connection")));
+    this.#ended(connectEnd(error), 0, errorText(error ?? new Error("it closed the connection")));
   }
 
   #clientClosed(): void {

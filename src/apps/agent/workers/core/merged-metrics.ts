@@ -1,8 +1,8 @@
 /** The gauges that are parts of a whole. Of the others, the primary's value stands for the agent. */
 const SUMMED_GAUGES = /^(weir_agent_in_flight|process_resident_memory_bytes)\b/;
 
-/** A worker that leaves an endpoint out matters as much as the primary. */
-const LARGEST_GAUGES = /^weir_agent_ejected_endpoints\b/;
+/** A worker that leaves an endpoint out, or is short of files, matters as much as the primary. */
+const LARGEST_GAUGES = /^(weir_agent_ejected_endpoints|process_open_fds)\b/;
 
 interface Family {
   readonly head: string;

@@ -1,0 +1,74 @@
+import { writeFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { ask } from "../../support/http-client.ts";
+import { aControlPlaneServer, aServer } from "../../support/mesh.ts";
+import { RunningProcess } from "../../support/running-process.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { weirCheck } from "../../support/weir-check.ts";
+import { MAIN } from "../../support/weir-process.ts";
+
+const LIMIT = 160;
+
+test.runIf(process.platform === "linux")(
+  "an agent that is out of file descriptors says so, and blames no instance [full]",
+  async () => {
+    const { address } = await aControlPlaneServer();
+    let probeCount = 0;
+    const serve = () =>
+      aServer(({ url }, response) => {
+        if (url === "/up") probeCount++;
+        if (url !== "/hang") response.end();
+      });
+    const instances = [await serve(), await serve()].map(({ port }) => ({
+      ...{ service: "web", port },
+      probe: { http: "/up", interval: "200ms", timeout: "2s" },
+    }));
+    const [cwd, port, admin] = [scratchFolder(), await freePort(), `127.0.0.1:${await freePort()}`];
+    const settings = { controlPlane: address, listen: `127.0.0.1:${port}`, admin, instances };
+    writeFileSync(join(cwd, "agent.yaml"), JSON.stringify({ ...settings, stateDir: "state" }));
+    const command = [process.execPath, MAIN, "agent", "--config", "agent.yaml"];
+    const script = `ulimit -n ${LIMIT} && exec "$@"`;
+    const agent = new RunningProcess("/bin/sh", ["-c", script, "sh", ...command], {
+      cwd,
+      env: {},
+    });
+    onTestFinished(async () => void (await agent.end("SIGKILL")));
+    const status = () =>
+      ask({ port }, { headers: { host: "web.weir" } }).then(
+        (answer) => answer.status,
+        () => 0,
+      );
+    const metrics = async () => (await fetch(`http://${admin}/metrics`)).text();
+    await expect.poll(status).toBe(200);
+    await expect.poll(metrics).toContain('weir_agent_candidates{service="default/web"} 2');
+
+    let heard = "";
+    const sockets: Socket[] = Array.from({ length: LIMIT }, () =>
+      connect(port, "127.0.0.1")
+        .on("error", () => undefined)
+        .on("data", (bytes) => (heard += bytes)),
+    );
+    const closeAll = () => {
+      for (const socket of sockets) socket.destroy();
+    };
+    onTestFinished(closeAll);
+    await expect.poll(() => agent.stderr).toContain("refusing connections, because this process");
+    for (const socket of sockets) socket.write("GET /hang HTTP/1.1\r\nHost: web.weir\r\n\r\n");
+    await expect.poll(() => heard).toMatch(/503: no socket is left .* Raise the limit of open/);
+
+    const before = probeCount;
+    await expect.poll(() => probeCount).toBeGreaterThan(before + 8);
+    expect(agent.stderr).not.toContain("the instance is unhealthy");
+    expect(await metrics()).toContain('weir_agent_ejections_total{service="default/web"} 0');
+    expect(await metrics()).toContain(`process_max_fds ${LIMIT}\n`);
+    const { ids } = await weirCheck("--server", address, "--agent", admin);
+    const ofAgent = ids.filter((id) => id.startsWith("agent-"));
+    expect(ofAgent).toEqual(["agent-open-files"]);
+
+    closeAll();
+    await expect.poll(status).toBe(200);
+  },
+);
