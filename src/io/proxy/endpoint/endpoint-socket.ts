@@ -6,7 +6,7 @@ import { dialOptions } from "../../listener/dial.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
 import { RecordGatherer } from "./record-gatherer.ts";
-import { READ_BYTES } from "./socket-reader.ts";
+import { READ_BYTES, readLent } from "./socket-reader.ts";
 
 /** TCP keep-alive detects dead machines, because streams may be silent for hours. */
 export const KEEP_ALIVE_DELAY_MS = 30_000;
@@ -65,7 +65,8 @@ export function openEndpointSocket(
   // On a socket of its own, which `resetSocket` needs.
   const protocols = isOpaque ? [TUNNEL_STATUS_PROTOCOL] : [];
   const socket = pool.dialer.connect({ ...dial, protocols, options: { socket: connect(options) } });
-  return socket.on("data", (bytes: Buffer) => received(bytes) || socket.pause());
+  readLent(socket, (bytes) => received(bytes) || socket.pause());
+  return socket;
 }
 
 /** How long to wait for a response after writing failed. It has arrived already, or never will. */
