@@ -58,6 +58,7 @@ export async function rollout({ isSmall }: Scale, say: (line: string) => void): 
     const weir = (...args: string[]) =>
       stage.command([...args, "--server", cluster.addresses.join()]);
     const queue = Object.entries<Release>(releases).values();
+    const leaderKilled = Promise.withResolvers<void>();
     const work = async (): Promise<void> => {
       for (const [service, release] of queue) {
         const keeper = new Keeper(stage, other, service);
@@ -68,6 +69,8 @@ export async function rollout({ isSmall }: Scale, say: (line: string) => void): 
         );
         stage.note(`${service}: ${JSON.stringify(end)}`);
         all.push(end);
+        // A command whose replica dies during its call fails, and rightly so.
+        await leaderKilled.promise;
       }
     };
     const workers = Array.from({ length: RELEASES_AT_ONCE }, work);
@@ -82,6 +85,7 @@ export async function rollout({ isSmall }: Scale, say: (line: string) => void): 
     const killed = await waitUntil("a leader", 60_000, () => leaderOf(cluster));
     await killed.kill();
     stage.note(`killed the leader, ${killed.id}`);
+    leaderKilled.resolve();
     await Promise.all(workers);
     return resultOf(all, 0, say);
   });
