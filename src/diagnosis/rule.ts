@@ -6,6 +6,9 @@ export const SEVERITIES = ["error", "warning", "info"] as const;
 
 export type Severity = (typeof SEVERITIES)[number];
 
+/** The rest leaves room for one bad day. */
+export const NEAR_LIMIT = 0.8;
+
 /** What one rule found wrong, once for each subject. */
 export interface Found {
   /** The thing that is wrong, for example `default/orders` or `agent web-1`. */

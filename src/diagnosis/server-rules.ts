@@ -4,10 +4,7 @@ import { withoutPort } from "../core/model/host-port.ts";
 import { isThisMachine } from "../core/model/loopback.ts";
 import type { ServerState } from "../ports/control-plane-api.ts";
 import type { MeshFacts } from "./facts.ts";
-import { type Found, onlyIf, type Rule, weir } from "./rule.ts";
-
-/** The rest leaves room for one bad day. */
-const NEAR_LIMIT = 0.8;
+import { type Found, NEAR_LIMIT, onlyIf, type Rule, weir } from "./rule.ts";
 
 const HEAP_ERROR = 0.95;
 

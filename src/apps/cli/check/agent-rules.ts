@@ -1,7 +1,7 @@
 import { formatDuration } from "../../../core/model/duration-text.ts";
 import { portOf } from "../../../core/model/host-port.ts";
 import { endOf } from "../../../diagnosis/gateway-rules.ts";
-import { type Found, onlyIf } from "../../../diagnosis/rule.ts";
+import { type Found, NEAR_LIMIT, onlyIf } from "../../../diagnosis/rule.ts";
 import type { AgentPages, CheckRule, LocalAgentFacts } from "./facts.ts";
 
 /** With fewer refusals, their share says nothing. */
@@ -12,9 +12,8 @@ const REFUSED_SHARE = 0.1;
 
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
-/** It refuses connections from seven eighths of a low limit on. */
 function isShortOfFiles({ openFiles: { count, limit } }: AgentPages): boolean {
-  return limit > 0 && count > limit * 0.8;
+  return limit > 0 && count > limit * NEAR_LIMIT;
 }
 
 function fixOfWaiting(whyNotReady: string): string {
