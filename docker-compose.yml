@@ -14,9 +14,9 @@
 #                                              server-3  7420 gRPC, 7421 admin
 #
 # Inside the network of this file, everything listens on all addresses in plaintext; --insecure allows
-# this. docs/operating.md describes what a cluster on several machines needs.
+# this. docs/tasks/operating.md describes what a cluster on several machines needs.
 #
-# The profile `secure` is a second cluster on the same NATS, with identities and mutual TLS (docs/security.md):
+# The profile `secure` is a second cluster on the same NATS, with identities and mutual TLS (docs/tasks/security.md):
 #
 #   docker compose --profile secure up --build --wait secure-web
 #   curl -H 'Host: echo.weir' http://127.0.0.1:15201/       the response shows x-weir-caller
@@ -30,7 +30,7 @@ x-hardened: &hardened
 x-nats: &nats
   <<: *hardened
   image: weir-nats:local
-  # Without this, a server refuses new routes for up to two minutes after a network failure: docs/nats.md.
+  # Without this, a server refuses new routes for up to two minutes after a network failure: docs/tasks/nats.md.
   sysctls:
     net.ipv4.tcp_retries2: 5
   build:

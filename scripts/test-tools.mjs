@@ -4,7 +4,7 @@ import { delimiter, join } from "node:path";
 
 /**
  * nginx: an HTTP server from another project. wrk: steady load. openssl: all kinds of certificates. python3: the
- * services of docs/joining.md. pip3: Python's gRPC, which tests install into a separate folder. nats-server: the
+ * services of docs/start/adding-a-service.md. pip3: Python's gRPC, which tests install into a separate folder. nats-server: the
  * bus between replicas. initdb: PostgreSQL, whose protocol is not HTTP. prometheus: its alerts and dashboards. dig: a client of
  * DNS. haproxy: what `weir haproxy` controls. etcd: a registry that `weir mirror` follows. faketime: a wrong clock.
  */

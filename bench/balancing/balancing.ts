@@ -99,7 +99,7 @@ async function writePlot(figures: Readonly<Record<string, number>>): Promise<voi
     ratios: Object.fromEntries(POLICIES.map((policy) => ratioOf(policy, scenario))),
   }));
   const title = "p99 at 80 % load, relative to an omniscient balancer (1 is the best possible)";
-  await writeFile(pathOf("../docs/balancing.svg"), plot(title, rows));
+  await writeFile(pathOf("../docs/images/balancing.svg"), plot(title, rows));
 }
 
 function cells(scenarios: readonly string[], policies: readonly SimPolicy[]): CellName[] {

@@ -3,7 +3,7 @@
 # An outage that explains others keeps their alerts quiet: one fault, one message.
 #
 # critical: requests fail, or soon will. warning: look at it within a day.
-# "operating.md" in a description is docs/operating.md, which has a section for each of these situations.
+# "operating.md" in a description is docs/tasks/operating.md, which has a section for each of these situations.
 groups:
   # What callers see of each service, for alerts, long histories and dashboards of your own. A request counts once,
   # whatever its retries. What follows `or` counts attempts, and applies until the replicas are upgraded to 0.2.

@@ -18,7 +18,7 @@ export interface SettingFacts {
 const FACTS = new WeakMap<z.ZodType, SettingFacts>();
 
 /**
- * Declares a setting. Its flag, its variable, its help and its row in docs/settings.md follow from the key that it gets.
+ * Declares a setting. Its flag, its variable, its help and its row in docs/reference/settings.md follow from the key that it gets.
  * @param help begins with the flag's value, if it takes one: `<file> settings file (YAML)`
  */
 export function setting<Field extends z.ZodType>(

@@ -85,7 +85,7 @@ export const SERVER_RULES: readonly Rule[] = [
           what: `Degraded: ${what}.`,
           fix:
             /set aside/.test(what) || what === server.policyStore?.problem
-              ? "weir apply -f FILES    # or weir restore, for what is missing (docs/operating.md); a restart then ends this finding"
+              ? "weir apply -f FILES    # or weir restore, for what is missing (docs/tasks/operating.md); a restart then ends this finding"
               : `ls -ld ${server.stateDirectory?.path || "STATE_DIR"} && df -h ${server.stateDirectory?.path || "STATE_DIR"}    # make it writable for the server's user, or free disk space`,
         })),
     ),

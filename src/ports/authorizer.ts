@@ -13,7 +13,7 @@ export interface Principal {
   readonly port?: "dns" | "nacos";
 }
 
-/** What a caller wants to do; docs/rights.md says what each verb covers. */
+/** What a caller wants to do; docs/tasks/permissions.md says what each verb covers. */
 export type Verb =
   | "register"
   | "deregister"

@@ -1,6 +1,6 @@
 /** Something that is wrong, as `weir check` and the dashboard show it. */
 export interface Finding {
-  /** The kind of fault: see docs/checks.md. */
+  /** The kind of fault: see docs/reference/checks.md. */
   readonly id: string;
   readonly severity: "error" | "warning" | "info";
   /** The thing that is wrong, for example `default/orders`. */

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ALL_FAULTS } from "../simulation/features/all.ts";
 import { repositoryFile } from "./text-fences.ts";
 
-/** test/faults.md names the tests of each fault in docs/faults.md. Every named test must exist. */
+/** test/faults.md names the tests of each fault in docs/reference/guarantees.md. Every named test must exist. */
 
 const WANTED = [
   ...["A1", "A2", "A3", "A4", "A5", "A6", "A7", "A8", "A10"],
@@ -13,7 +13,7 @@ const WANTED = [
   ...["F1", "F3", "F4", "F5", "F6"],
 ];
 
-const rows = read("docs/faults.md")
+const rows = read("docs/reference/guarantees.md")
   .split("\n")
   .filter((line) => /^\| [A-Z]\d+ \|/.test(line))
   .map((line) => line.split("|").slice(1, -1).map(trimmed));

@@ -16,7 +16,7 @@ export interface HaproxyPlaces {
   readonly backend: string;
 }
 
-/** haproxy.cfg as docs/haproxy.md shows it, but without retries: nothing hides a request that fails. */
+/** haproxy.cfg as docs/tasks/haproxy.md shows it, but without retries: nothing hides a request that fails. */
 export function haproxyConfig({ port, socket, backend }: HaproxyPlaces): string {
   return `
 global

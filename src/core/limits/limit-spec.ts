@@ -1,7 +1,7 @@
 import type { ServiceKey } from "../model/names.ts";
 import type { MatchSpec } from "../routing/route-spec.ts";
 
-/** The document that protects a service from overload, as it is stored. docs/limits.md describes the fields. */
+/** The document that protects a service from overload, as it is stored. docs/tasks/limits.md describes the fields. */
 
 export const LIMITS_KIND = "Limits";
 

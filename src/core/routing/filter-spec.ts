@@ -1,4 +1,4 @@
-/** The fields of a rule that agents and gateways apply before they send a request. docs/gateway-rules.md describes them. */
+/** The fields of a rule that agents and gateways apply before they send a request. docs/tasks/gateway-rules.md describes them. */
 
 /** As the Gateway API's CORS filter. */
 export interface CorsSpec {

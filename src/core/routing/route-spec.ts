@@ -1,6 +1,6 @@
 import type { CommonFilters, FilterSpecs } from "./filter-spec.ts";
 
-/** The documents that say how a service's requests are routed, as they are stored. docs/routes.md describes the fields. */
+/** The documents that say how a service's requests are routed, as they are stored. docs/tasks/routes.md describes the fields. */
 
 export const ROUTE_KIND = "Route";
 /** In a service's record, a Route with filters has this kind, and `Route` is its form for earlier releases. */

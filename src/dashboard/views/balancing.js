@@ -4,7 +4,7 @@ import { usePolled } from "../polled.js";
 
 const REFRESH_MS = 5_000;
 
-/** The policies, and when to use each. Source: docs/balancing.md. */
+/** The policies, and when to use each. Source: docs/concepts/balancing.md. */
 const POLICIES = /** @type {const} */ ([
   ["adaptive", "learns how busy instances are"],
   ["least_request", "the idler of two"],

@@ -3,7 +3,7 @@ import type { Stage } from "../../e2e/harness/stage.ts";
 
 /** One probe, and what each server responded, without what may differ between two runs of one server. */
 export interface Comparison {
-  /** `consul/filter/not-in`. docs/registry-differences.md names probes so. */
+  /** `consul/filter/not-in`. docs/reference/registry-differences.md names probes so. */
   readonly probe: string;
   readonly real: unknown;
   readonly weir: unknown;

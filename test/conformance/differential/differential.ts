@@ -10,7 +10,7 @@ const SYSTEMS: Readonly<Record<string, Differential>> = {
   eureka: eurekaDifferential,
 };
 
-const TABLE = new URL("../../../docs/registry-differences.md", import.meta.url);
+const TABLE = new URL("../../../docs/reference/registry-differences.md", import.meta.url);
 
 const MIN_PROBES = 300;
 const MAX_DOCUMENTED_SHARE = 0.05;

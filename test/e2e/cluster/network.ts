@@ -12,7 +12,7 @@ const NETWORK = "10.231";
 const NETWORKS = 250;
 
 /**
- * As docs/nats.md has it: a connection that gets no answer ends after some 13 s. NATS servers otherwise
+ * As docs/tasks/nats.md has it: a connection that gets no answer ends after some 13 s. NATS servers otherwise
  * hold a dead route for a live one, and refuse the new one, until TCP tries again, which takes up to two minutes.
  */
 const TCP_RETRIES = 5;

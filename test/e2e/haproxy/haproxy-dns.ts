@@ -21,7 +21,7 @@ import { Stage } from "../harness/stage.ts";
 
 const SERVED_TIMEOUT_MS = 20_000;
 
-/** Nothing tells when HAProxy has let go of an instance that left DNS: docs/dns.md says within two seconds. */
+/** Nothing tells when HAProxy has let go of an instance that left DNS: docs/tasks/dns.md says within two seconds. */
 const GRACE_MS = 3_000;
 
 /** HAProxy finds the instances by DNS, while all of them are replaced. What fails is a figure, and no shortfall. */

@@ -59,7 +59,7 @@ interface DashboardScale {
   /** At most 50. */
   readonly services: number;
   readonly instancesEach: number;
-  /** Where pictures of the views go, for docs/dashboard.md. Default: none are taken. */
+  /** Where pictures of the views go, for docs/tasks/dashboard.md. Default: none are taken. */
   readonly pictures?: string;
 }
 

@@ -46,7 +46,7 @@ export class Mesh {
     this.replicas = zones.map(({ replica }) => replica);
   }
 
-  /** As docs/security.md describes it. */
+  /** As docs/tasks/security.md describes it. */
   static async start(
     stage: Stage,
     recorder: Recorder,

@@ -1,4 +1,4 @@
-/** `npm run e2e -- tutorial`: runs the commands of docs/tutorial.md, each on its machine. */
+/** `npm run e2e -- tutorial`: runs the commands of docs/start/tutorial.md, each on its machine. */
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { repositoryFile } from "../../support/text-fences.ts";
@@ -22,7 +22,9 @@ export function tutorial(say: (line: string) => void): Promise<Run> {
     const shells = new Map(
       NAMES.map((name) => [name as string, machines[name].start(name, "bash")]),
     );
-    const steps = [...readFileSync(repositoryFile("docs/tutorial.md"), "utf8").matchAll(STEP)];
+    const steps = [
+      ...readFileSync(repositoryFile("docs/start/tutorial.md"), "utf8").matchAll(STEP),
+    ];
     let token = "";
     for (const [, lost, names = "", until, code = ""] of steps) {
       if (lost !== undefined) machines[lost as (typeof NAMES)[number]].lose();

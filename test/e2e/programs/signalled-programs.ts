@@ -15,7 +15,7 @@ export interface SignalledProgram {
 
 export type ProgramMaker = (folder: string, port: number) => Promise<SignalledProgram>;
 
-/** nginx and gunicorn run without keep-alive, as docs/joining.md advises: their reloads close idle connections unannounced. */
+/** nginx and gunicorn run without keep-alive, as docs/start/adding-a-service.md advises: their reloads close idle connections unannounced. */
 export const SIGNALLED_PROGRAMS: readonly ProgramMaker[] = [nginx, gunicorn, node];
 
 /** With a master and two workers, as in its image. */

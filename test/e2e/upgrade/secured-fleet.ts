@@ -39,7 +39,7 @@ export class SecuredFleet {
     this.release = release;
   }
 
-  /** As docs/security.md describes it. */
+  /** As docs/tasks/security.md describes it. */
   static async start(stage: Stage, release: Release): Promise<SecuredFleet> {
     const fleet = new SecuredFleet(stage, release);
     await fleet.#startReplicas();

@@ -1,4 +1,4 @@
-/** Replicas and agents that can be replaced by another release, as docs/upgrading.md describes it. */
+/** Replicas and agents that can be replaced by another release, as docs/tasks/upgrading.md describes it. */
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../support/free-port.ts";

@@ -35,7 +35,7 @@ function outcomeOf({ status, headers, body }: Awaited<ReturnType<typeof ask>>): 
   return status === 200 ? String(body) : `${status} ${headers.location ?? ""}`.trim();
 }
 
-test("Envoy routes what comes from outside as docs/grpc.md writes it down", async (context) => {
+test("Envoy routes what comes from outside as docs/tasks/xds.md writes it down", async (context) => {
   // With CI=true a missing tool is a failure.
   if (process.env["CI"] !== "true") {
     const failure = await envoyBinary().then(() => undefined, String);
@@ -47,7 +47,7 @@ test("Envoy routes what comes from outside as docs/grpc.md writes it down", asyn
       const plane = await startControlPlane(stage, { settleAfter: "1s" });
       for (const service of ["hello", "shop/orders"]) await serve(stage, plane.address, service);
       const [plain, secure] = [await freePort(), await freePort()];
-      const shown = fencesIn("docs/grpc.md", "gateway").get("edge.yaml") ?? "";
+      const shown = fencesIn("docs/tasks/xds.md", "gateway").get("edge.yaml") ?? "";
       const own = shown.replace("0.0.0.0:8080", `127.0.0.1:${plain}`);
       const tls = `tls: { certificate: ${stage.directory}/edge.crt, key: ${stage.directory}/edge.key }`;
       makeCertificate(stage.directory);

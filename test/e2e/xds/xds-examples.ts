@@ -8,7 +8,7 @@ import type { Stage } from "../harness/stage.ts";
 
 const START_TIMEOUT_MS = 60_000;
 
-/** Runs the programs of docs/grpc.md as the page says. @returns what was wrong */
+/** Runs the programs of docs/tasks/xds.md as the page says. @returns what was wrong */
 export async function runExamples(
   stage: Stage,
   plane: ControlPlane,
@@ -21,7 +21,7 @@ export async function runExamples(
   });
   const folder = join(stage.directory, "examples");
   await cp(repositoryFile("examples/xds"), folder, { recursive: true });
-  const lines = fencesIn("docs/grpc.md", "run");
+  const lines = fencesIn("docs/tasks/xds.md", "run");
   const packages = join(folder, "packages");
   const environment = terminalEnvironment({
     GRPC_XDS_BOOTSTRAP: join(stage.directory, "python-bootstrap.json"),

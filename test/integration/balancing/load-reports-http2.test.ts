@@ -116,7 +116,7 @@ test.each([
   },
 ])("gRPC's weighted_round_robin prefers the quicker of $what [full]", async ({ start }) => {
   const ports = [await start("slow", 50), await start("quick", 1)];
-  // Both must have answered before weights count: docs/findings/grpc-js-weighted-round-robin-newcomer.sh.
+  // Both must have answered before weights count: docs/internals/findings/grpc-js-weighted-round-robin-newcomer.sh.
   const policy = { weighted_round_robin: { blackout_period: "2s", weight_update_period: "0.1s" } };
   const client = new EchoClient(`ipv4:${ports.map((port) => `127.0.0.1:${port}`).join()}`, {
     "grpc.service_config": JSON.stringify({ loadBalancingConfig: [policy] }),

@@ -38,7 +38,7 @@ function row(
   return `| ${cells.join(" | ")}${isLive ? ". A reload applies it" : ""} |\n`;
 }
 
-test("docs/settings.md lists every setting", async () => {
+test("docs/reference/settings.md lists every setting", async () => {
   let page = HEAD;
   for (const name of ["server", "agent", "gateway", "kubernetes"] as const) {
     const schemas = await PROGRAM_SCHEMAS[name]();
@@ -50,10 +50,10 @@ test("docs/settings.md lists every setting", async () => {
       schemas.length > 1 ? "The first flags describe one instance, and are no variables.\n\n" : "";
     page += `\n## weir ${name}\n\n${note}| key | flag | default | meaning |\n|---|---|---|---|\n${rows.join("")}`;
   }
-  await expect(page).toMatchFileSnapshot("../../../docs/settings.md");
+  await expect(page).toMatchFileSnapshot("../../../docs/reference/settings.md");
 });
 
-test("docs/routes.md says what each caller does with each field", async () => {
+test("docs/tasks/routes.md says what each caller does with each field", async () => {
   const callers = Object.keys(CALLERS) as Caller[];
   const rows = Object.entries(ROUTE_FIELDS).map(([field, support]) => {
     const cells = callers.map((caller) => support[caller]);
@@ -61,14 +61,16 @@ test("docs/routes.md says what each caller does with each field", async () => {
     return `| \`${field}\` | ${words.join(" | ")} |\n`;
   });
   const table = `| field | ${Object.values(CALLERS).join(" | ")} |\n|${"---|".repeat(callers.length + 1)}\n${rows.join("")}`;
-  const page = readFileSync(new URL("../../../docs/routes.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/tasks/routes.md", import.meta.url), "utf8");
   expect(page).toMatch(FIELD_TABLE);
-  await expect(page.replace(FIELD_TABLE, table)).toMatchFileSnapshot("../../../docs/routes.md");
+  await expect(page.replace(FIELD_TABLE, table)).toMatchFileSnapshot(
+    "../../../docs/tasks/routes.md",
+  );
 });
 
 const COMMANDS_HEAD = `# Commands
 
-Every command with its arguments and flags, as \`weir help COMMAND\` prints them. [command-line.md](command-line.md) explains output, exit codes and failover.
+Every command with its arguments and flags, as \`weir help COMMAND\` prints them. [command-line.md](../tasks/command-line.md) explains output, exit codes and failover.
 
 <!-- Generated from the parser: npx vitest run reference.test -u -->
 `;
@@ -125,7 +127,7 @@ function section(command: Command, path: string, shared: readonly string[]): str
   return own + children.map((child) => section(child, `${path} ${child.name()}`, shared)).join("");
 }
 
-test("docs/commands.md lists every command with its flags", async () => {
+test("docs/reference/commands.md lists every command with its flags", async () => {
   const { commands } = await wholeProgram();
   const named = (name: string) => commands.find((one) => one.name() === name) as Command;
   const ofMembers = flagRows(named("members"));
@@ -135,18 +137,18 @@ test("docs/commands.md lists every command with its flags", async () => {
     const shown = verbs.filter(({ description }) => description !== "");
     page += `\n## ${task}\n${shown.map(({ name }) => section(named(name), `weir ${name}`, shared)).join("")}`;
   }
-  await expect(page).toMatchFileSnapshot("../../../docs/commands.md");
+  await expect(page).toMatchFileSnapshot("../../../docs/reference/commands.md");
 });
 
 const METRICS_HEAD = `# Metrics
 
-Each program serves \`/metrics\` on its admin port, in the text format of Prometheus. [operating.md](operating.md#monitoring) shows how to scrape
+Each program serves \`/metrics\` on its admin port, in the text format of Prometheus. [operating.md](../tasks/operating.md#monitoring) shows how to scrape
 them, and has alerts and dashboards. A metric of a feature that is not in use may be absent: a single server has none of the cluster and the bus.
 
 <!-- Generated from the sources: npx vitest run reference.test -u -->
 `;
 
-test("docs/metrics.md lists every metric", async () => {
+test("docs/reference/metrics.md lists every metric", async () => {
   const programs = {
     server: declaredMetrics("src/apps/control-plane", "weir_route"),
     agent: declaredMetrics("src/apps/agent", "weir_agent_route"),
@@ -161,7 +163,7 @@ test("docs/metrics.md lists every metric", async () => {
     const title = program === "agent" ? "agent and gateway" : program;
     page += `\n## weir ${title}\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n${rows.join("")}`;
   }
-  await expect(page).toMatchFileSnapshot("../../../docs/metrics.md");
+  await expect(page).toMatchFileSnapshot("../../../docs/reference/metrics.md");
 
   // What running programs have shown proves that the sources were read correctly.
   const read = Object.entries(programs).flatMap(([program, metrics]) =>

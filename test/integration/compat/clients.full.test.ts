@@ -11,7 +11,7 @@ import { fencesIn, repositoryFile } from "../../support/text-fences.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
 
-/** docs/clients.md: each language's own program, built as the page says, against a real control plane. */
+/** docs/tasks/clients.md: each language's own program, built as the page says, against a real control plane. */
 
 /** The first build of a language fetches its packages. */
 const BUILD_TIMEOUT_MS = 600_000;
@@ -104,7 +104,8 @@ for (const { language, name, isInstalled } of LANGUAGES) {
       const cwd = join(folder, "examples/clients", language);
       const packages = join(folder, "packages");
       const environment = terminalEnvironment({ PIP_TARGET: packages, PYTHONPATH: packages });
-      const lines = fencesIn("docs/clients.md", "run").get(language)?.trimEnd().split("\n") ?? [];
+      const lines =
+        fencesIn("docs/tasks/clients.md", "run").get(language)?.trimEnd().split("\n") ?? [];
       const start = lines.pop();
       for (const line of lines) await runIn(cwd, "sh", ["-c", line], environment);
 
@@ -144,8 +145,8 @@ for (const { language, name, isInstalled } of LANGUAGES) {
 }
 
 test.each([
-  { page: "docs/clients.md", count: LANGUAGES.length },
-  { page: "docs/grpc.md", count: LANGUAGES.length + 1 },
+  { page: "docs/tasks/clients.md", count: LANGUAGES.length },
+  { page: "docs/tasks/xds.md", count: LANGUAGES.length + 1 },
 ])("what $page shows of a file is in that file", ({ page, count }) => {
   const shown = fencesIn(page, "file");
   expect([...shown.keys()]).toHaveLength(count);

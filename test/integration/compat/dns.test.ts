@@ -79,7 +79,7 @@ test.skipIf(HAPROXY === undefined)(
     const [{ port: a }, { port: b }] = [await named("a"), await named("b")];
     const { address, dnsAddress } = await aMeshWith([a]);
     const port = await freePort();
-    const documented = fencesIn("docs/dns.md", "dns").get("haproxy") ?? "";
+    const documented = fencesIn("docs/tasks/dns.md", "dns").get("haproxy") ?? "";
     const file = join(scratchFolder(), "haproxy.cfg");
     writeFileSync(
       file,

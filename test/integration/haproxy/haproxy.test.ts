@@ -114,8 +114,8 @@ frontend test
   bind 127.0.0.1:1
 `;
 
-test.skipIf(isMissing).each([...fencesIn("docs/haproxy.md", "haproxy")])(
-  "HAProxy accepts the configuration %j of docs/haproxy.md",
+test.skipIf(isMissing).each([...fencesIn("docs/tasks/haproxy.md", "haproxy")])(
+  "HAProxy accepts the configuration %j of docs/tasks/haproxy.md",
   async (_, config) => {
     const folder = scratchFolder();
     const files = [join(folder, "frontend.cfg"), join(folder, "haproxy.cfg")];

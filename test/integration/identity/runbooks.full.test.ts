@@ -10,7 +10,7 @@ import { fencesIn } from "../../support/text-fences.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
 
-const RUNBOOKS = fencesIn("docs/security.md", "runbook");
+const RUNBOOKS = fencesIn("docs/tasks/security.md", "runbook");
 const PATIENCE_MS = 60_000;
 
 /** Runs the page's commands in one folder, with its paths and addresses replaced by local ones. */

@@ -11,7 +11,7 @@ import { RunningProcess } from "../../support/running-process.ts";
 import { fencesIn, repositoryFile } from "../../support/text-fences.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 
-/** docs/joining.md and the programs in examples/, as real processes against a real control plane. */
+/** docs/start/adding-a-service.md and the programs in examples/, as real processes against a real control plane. */
 
 /** A build and a start on a busy machine. */
 const BUILD_TIMEOUT_MS = 600_000;
@@ -62,10 +62,11 @@ function start(command: readonly string[], env: Record<string, string> = {}, bel
 /** An agent of a test listens where nobody else does. */
 const AGENT = { WEIR_LISTEN: "127.0.0.1:0", WEIR_ADMIN: "127.0.0.1:0" };
 
-/** Starts the shell lines of docs/joining.md, on another port than 8080. */
+/** Starts the shell lines of docs/start/adding-a-service.md, on another port than 8080. */
 function startDocumented(name: string, port: number, below = ""): RunningProcess {
-  const lines = fencesIn("docs/joining.md", "run").get(name);
-  if (lines === undefined) throw new Error(`docs/joining.md has no <!-- run: ${name} -->`);
+  const lines = fencesIn("docs/start/adding-a-service.md", "run").get(name);
+  if (lines === undefined)
+    throw new Error(`docs/start/adding-a-service.md has no <!-- run: ${name} -->`);
   const state = { WEIR_STATE_DIR: join(folder, "state", name) };
   return start(["sh", "-c", lines.replaceAll("8080", String(port))], { ...AGENT, ...state }, below);
 }
@@ -174,8 +175,8 @@ test("gRPC services join by three lines, and every call of a client is balanced"
   await joined("orders", 1);
 });
 
-test("what docs/joining.md shows of a file is in that file", () => {
-  const shown = fencesIn("docs/joining.md", "file");
+test("what docs/start/adding-a-service.md shows of a file is in that file", () => {
+  const shown = fencesIn("docs/start/adding-a-service.md", "file");
   expect(shown.size).toBe(5);
   for (const [name, code] of shown) {
     const [path = ""] = name.split("#");

@@ -13,12 +13,12 @@ import { scratchFolder } from "../../support/scratch-folder.ts";
 import { fencesIn } from "../../support/text-fences.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 
-/** docs/nats.md: every configuration of NATS that it shows, with replicas that it lets in. */
+/** docs/tasks/nats.md: every configuration of NATS that it shows, with replicas that it lets in. */
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 25_000;
 
-const DOC = "docs/nats.md";
+const DOC = "docs/tasks/nats.md";
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
@@ -111,7 +111,7 @@ function fileOf(content: string): string {
   return path;
 }
 
-describe.skipIf(findNatsServer() === undefined)("the configurations of docs/nats.md", () => {
+describe.skipIf(findNatsServer() === undefined)("the configurations of docs/tasks/nats.md", () => {
   test("user and password, with just the permissions that are shown", async () => {
     const nats = await natsWith(withPermissions(documented("nats", "password")));
     const files = {

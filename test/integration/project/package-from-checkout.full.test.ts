@@ -13,7 +13,7 @@ import { scratchFolder } from "../../support/scratch-folder.ts";
 import { repositoryFile } from "../../support/text-fences.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 
-/** Each way of docs/installing.md, from a clone in which nothing is installed or built. */
+/** Each way of docs/start/installing.md, from a clone in which nothing is installed or built. */
 
 /** Installing and compiling on a busy machine. */
 const INSTALL_TIMEOUT_MS = 600_000;

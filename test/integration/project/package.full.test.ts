@@ -83,8 +83,8 @@ async function node(file: string): Promise<string> {
 }
 
 function example(name: string): string {
-  const code = fencesIn("docs/library.md", "example").get(name);
-  if (code === undefined) throw new Error(`docs/library.md has no <!-- example: ${name} -->`);
+  const code = fencesIn("docs/tasks/library.md", "example").get(name);
+  if (code === undefined) throw new Error(`docs/tasks/library.md has no <!-- example: ${name} -->`);
   return code;
 }
 
@@ -130,7 +130,7 @@ test("the installed server has its dashboard, and the packages that a browser lo
   expect(new Set(Object.values(files))).toEqual(new Set([200]));
 });
 
-test("the first example of docs/library.md balances over both, in JavaScript", async () => {
+test("the first example of docs/tasks/library.md balances over both, in JavaScript", async () => {
   writeFileSync(join(folder, "library.mjs"), example("library.mjs"));
   const printed = await node("library.mjs");
   expect(printed).toContain("hello from one");
@@ -138,7 +138,7 @@ test("the first example of docs/library.md balances over both, in JavaScript", a
 });
 
 test.each([{ skipLibCheck: true }, { skipLibCheck: false }])(
-  "the first example of docs/library.md compiles in a strict TypeScript project, and runs: %o",
+  "the first example of docs/tasks/library.md compiles in a strict TypeScript project, and runs: %o",
   async ({ skipLibCheck }) => {
     writeFileSync(join(folder, "library.ts"), example("library.ts"));
     const compilerOptions = {

@@ -5,7 +5,7 @@ import { freePort } from "../../support/free-port.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
 
-/** The heap that docs/operating.md plans. */
+/** The heap that docs/tasks/operating.md plans. */
 export const SMALL_HEAP = { NODE_OPTIONS: "--max-old-space-size=256" };
 
 const PORTS = [

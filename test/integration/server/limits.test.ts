@@ -123,7 +123,7 @@ const file = (command: string, content: string | number) => async () => {
 };
 const ANY_PORTS = "--listen 127.0.0.1:0 --admin 127.0.0.1:0";
 
-/** The row of the table in docs/configuration.md, an input beyond it, and what its refusal says. */
+/** The row of the table in docs/reference/configuration.md, an input beyond it, and what its refusal says. */
 const LIMITS: readonly (readonly [string, string, () => Promise<string>, string])[] = [
   [
     "names",
@@ -218,7 +218,7 @@ const LIMITS: readonly (readonly [string, string, () => Promise<string>, string]
   ],
 ];
 
-const manual = readFileSync("docs/configuration.md", "utf8");
+const manual = readFileSync("docs/reference/configuration.md", "utf8");
 
 test.each(LIMITS)(
   "%s (%s): a short refusal names the limit, and the programs go on",

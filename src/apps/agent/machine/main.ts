@@ -1,4 +1,4 @@
-/** The agent of a machine: an agent for each entry of `programs`, all in this process. See docs/adr/0016-programs-in-one-process.md. */
+/** The agent of a machine: an agent for each entry of `programs`, all in this process. See docs/internals/adr/0016-programs-in-one-process.md. */
 import { END_ADVICE } from "../../../client/local-registration.ts";
 import { planReload, type Reloaded } from "../../../config/reload.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";

@@ -171,10 +171,13 @@ test("commands name the control plane when it is not the default one", () => {
   );
 });
 
-test("ids are unique, and docs/checks.md lists each with its severity and title", () => {
+test("ids are unique, and docs/reference/checks.md lists each with its severity and title", () => {
   const ids = ALL_RULES.map(({ id }) => id);
   expect(new Set(ids).size).toBe(ids.length);
-  const docs = readFileSync(new URL("../../../../docs/checks.md", import.meta.url), "utf8");
+  const docs = readFileSync(
+    new URL("../../../../docs/reference/checks.md", import.meta.url),
+    "utf8",
+  );
   const rows = ALL_RULES.map(
     ({ id, severity, title, why }) => `| \`${id}\` | ${severity} | ${title} | ${why} |`,
   );

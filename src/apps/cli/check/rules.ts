@@ -13,5 +13,5 @@ export const RULES_WITHOUT_KUBERNETES: readonly CheckRule[] = [
   ...AGENT_RULES,
 ];
 
-/** Every kind of fault that `weir check` finds; docs/checks.md lists the same ones. */
+/** Every kind of fault that `weir check` finds; docs/reference/checks.md lists the same ones. */
 export const ALL_RULES: readonly CheckRule[] = [...RULES_WITHOUT_KUBERNETES, ...KUBERNETES_RULES];

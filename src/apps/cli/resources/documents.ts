@@ -94,7 +94,7 @@ function whyForeign(content: unknown): string | undefined {
   const { apiVersion, kind = "" } = manifest.safeParse(content).data ?? {};
   if (apiVersion === undefined || apiVersion.startsWith("weir/")) return undefined;
   const then = apiVersion.startsWith("gateway.networking.k8s.io/")
-    ? ", and `weir kubernetes` translates it (docs/gateway-api.md)"
+    ? ", and `weir kubernetes` translates it (docs/tasks/gateway-api.md)"
     : "";
   return `is a manifest of Kubernetes (${echo(kind)}), not a resource of Weir; apply it with kubectl${then}`;
 }

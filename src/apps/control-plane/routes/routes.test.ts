@@ -166,7 +166,7 @@ test("agents also get a guarded Route in a form that an earlier release reads, a
 });
 
 const EXAMPLES = ["routes", "gateway-rules"].flatMap((page) => [
-  ...fencesIn(`docs/${page}.md`, "route"),
+  ...fencesIn(`docs/tasks/${page}.md`, "route"),
 ]);
 
 test.each(EXAMPLES)("the example %s is valid", async (_, text) => {

@@ -1,6 +1,6 @@
 /**
  * The ALPN protocol by which an agent carries many HTTP/1.1 connections to another agent on one TLS connection
- * (docs/adr/0010-shared-tls-connections.md). Frames have the head of HTTP/2's: length, type, flags, stream.
+ * (docs/internals/adr/0010-shared-tls-connections.md). Frames have the head of HTTP/2's: length, type, flags, stream.
  */
 export const MUX_PROTOCOL = "weir-mux-1";
 

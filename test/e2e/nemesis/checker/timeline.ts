@@ -6,7 +6,7 @@ import {
   type Span,
 } from "../history.ts";
 
-/** After a repair: 15 s until NATS and replicas notice, and 10 s until they agree (docs/faults.md, B1 and B4). */
+/** After a repair: 15 s until NATS and replicas notice, and 10 s until they agree (docs/reference/guarantees.md, B1 and B4). */
 export const RECOVERY_MS = 25_000;
 
 /** Without a fault, a change is everywhere in milliseconds; the rest is for a busy machine. */

@@ -15,7 +15,7 @@ export interface Backup {
   readonly startMs: number;
 }
 
-/** The backups of a run, and the runbook of docs/security.md for a restore. */
+/** The backups of a run, and the runbook of docs/tasks/security.md for a restore. */
 export class Backups {
   readonly #mesh: Mesh;
   readonly #all: Backup[] = [];

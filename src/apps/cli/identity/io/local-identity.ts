@@ -54,7 +54,7 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
       const isNew = local.read() === undefined;
       // Strict would ignore the resources and the messages of the replicas that run.
       if (isNew && wish.mode === "strict" && existsSync(join(stateDir, "policies-last-good"))) {
-        const message = `${stateDir} is that of a cluster that has run; add --permissive, and turn strict when all have joined (docs/security.md)`;
+        const message = `${stateDir} is that of a cluster that has run; add --permissive, and turn strict when all have joined (docs/tasks/security.md)`;
         throw new MeshError("INVALID_ARGUMENT", message);
       }
       if (isNew) await local.initialise(wish);

@@ -5,9 +5,9 @@ import { CATALOGUE } from "../../../../diagnosis/catalogue.ts";
 import { ALARM_RULES } from "../alarm-rules.ts";
 import { parseAlarmSettings } from "../settings.ts";
 
-const DOC = "docs/alarms.md";
+const DOC = "docs/tasks/alarms.md";
 
-test("docs/alarms.md lists each rule with its severity, its title, its time and what else raises it", () => {
+test("docs/tasks/alarms.md lists each rule with its severity, its title, its time and what else raises it", () => {
   const text = readFileSync(repositoryFile(DOC), "utf8");
   const listed = text.split("\n").filter((line) => /^\| `[a-z]+-/.test(line));
   const expected = ALARM_RULES.map(({ id, severity, title, forMs }) => {

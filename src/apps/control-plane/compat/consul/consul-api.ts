@@ -10,7 +10,7 @@ import { unsupported } from "./unsupported.ts";
 /** Of a route, before the name that follows. */
 const MAX_WORDS = 4;
 
-/** Consul's HTTP API, as far as programs use it to register and to discover: docs/consul.md. */
+/** Consul's HTTP API, as far as programs use it to register and to discover: docs/tasks/consul.md. */
 export function consulApi(options: ConsulApiOptions): RegistryApi {
   const routes = new Map(Object.entries(consulRoutes(options)));
   return (request) => {

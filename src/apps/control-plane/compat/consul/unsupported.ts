@@ -32,6 +32,6 @@ export function unsupported([, ...path]: readonly string[]): HttpAnswer {
   if (instead !== undefined) return { status: 501, body: `${instead}\n` };
   return {
     status: 404,
-    body: "Weir's Consul API does not have this path; docs/consul.md lists what it has\n",
+    body: "Weir's Consul API does not have this path; docs/tasks/consul.md lists what it has\n",
   };
 }

@@ -26,7 +26,7 @@ export async function jetStreamAt({ servers, wanted, cluster }: Site, kind: "sin
 }
 
 /**
- * The founder's next step from its single server to the cluster (docs/adr/0014-own-nats.md). Each can be repeated.
+ * The founder's next step from its single server to the cluster (docs/internals/adr/0014-own-nats.md). Each can be repeated.
  * Writes go on until all that needs three servers is done; what follows needs only a majority.
  */
 export async function advanceMove(site: Site): Promise<void> {

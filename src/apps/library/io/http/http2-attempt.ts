@@ -10,7 +10,7 @@ const STREAM_CREATED = "http2.client.stream.created";
 /** Node resets new streams while a session holds 10 MB of unsent data, so bodies are written in pieces. */
 const PIECE_BYTES = 64 * 1024;
 
-const UNWATCHED = `with Node ${process.version} and this version of undici, the mesh cannot tell whether an HTTP/2 response is whole; use the versions in docs/dependencies.md`;
+const UNWATCHED = `with Node ${process.version} and this version of undici, the mesh cannot tell whether an HTTP/2 response is whole; use the versions in docs/internals/dependencies.md`;
 
 type Controller = Dispatcher.DispatchController;
 type Handler = Dispatcher.DispatchHandler;
