@@ -15,8 +15,9 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { ARCHITECTURES, addNats, addNode, nfpm, run, sha256 } from "./package/programs.mjs";
+import { ARCHITECTURES, addNats, addNode, nfpm, run } from "./package/programs.mjs";
 import { PROGRAM, root } from "./program.mjs";
+import { sha256 } from "./release-archive.ts";
 
 /** The dashboard serves files of these; all others are in the bundle. */
 const SERVED_PACKAGES = ["preact", "uplot", "@dagrejs/dagre"];

@@ -34,6 +34,12 @@ function run(command, args) {
   return spawnSync(command, args, { cwd: root, stdio: ["ignore", 2, 2] }).status === 0;
 }
 
+/** Runs another script with the project's own Node. */
+function runScript(name, ...args) {
+  const node = existsSync(localNode) ? localNode : process.execPath;
+  return run(node, [join(root, "scripts", name), ...args]);
+}
+
 function lockHash() {
   return createHash("sha256").update(readFileSync(lockFile)).digest("hex");
 }
@@ -103,8 +109,7 @@ function linkCommand() {
 function buildProgram() {
   if (isProgramFresh()) return;
   say("building weir, as npm run build does");
-  const node = existsSync(localNode) ? localNode : process.execPath;
-  if (!run(node, [join(root, "scripts", "build-program.mjs")])) {
+  if (!runScript("build-program.mjs")) {
     say("the build failed, see above; continuing with the sources");
   }
 }
@@ -125,5 +130,6 @@ if (!process.argv.includes("--test")) {
   if (isFirst) prepareNpx();
 }
 if (process.argv.includes("--test")) {
+  runScript("install-programs.mjs", ...process.argv.slice(2));
   installTools(missingTools({ isFull: process.argv.includes("--full") }), { say, run });
 }

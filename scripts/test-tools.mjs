@@ -4,11 +4,11 @@ import { delimiter, join } from "node:path";
 
 /**
  * nginx: an HTTP server from another project. wrk: steady load. openssl: all kinds of certificates. python3: the
- * services of docs/start/adding-a-service.md. pip3: Python's gRPC, which tests install into a separate folder. nats-server: the
- * bus between replicas. initdb: PostgreSQL, whose protocol is not HTTP. prometheus: its alerts and dashboards. dig: a client of
+ * services of docs/start/adding-a-service.md. pip3: Python's gRPC, which tests install into a separate folder.
+ * initdb: PostgreSQL, whose protocol is not HTTP. prometheus: its alerts and dashboards. dig: a client of
  * DNS. haproxy: what `weir haproxy` controls. etcd: a registry that `weir mirror` follows. faketime: a wrong clock.
  */
-const TOOLS = ["nginx", "wrk", "openssl", "python3", "nats-server", "dig", "haproxy", "etcd"];
+const TOOLS = ["nginx", "wrk", "openssl", "python3", "dig", "haproxy", "etcd"];
 
 /** Partitions between network namespaces, which only root on Linux can make. */
 const NETWORK_TOOLS =
@@ -32,7 +32,6 @@ const POSTGRES_VERSIONS = "/usr/lib/postgresql";
 
 /** The system services that packages also install. */
 const SERVICES = {
-  "nats-server": "nats-server",
   postgresql: "postgresql",
   prometheus: "prometheus",
   haproxy: "haproxy",

@@ -1,11 +1,12 @@
 /**
  * `npm test` runs the quick tests, `npm run test:full` (`--full`) the check and the other tests. Each ends with its
- * slowest files, its failed tests, and its total as one line, `N passed, N failed, N skipped`.
+ * slowest files, its skipped and failed tests, and its total as one line, `N passed, N failed, N skipped`.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runCheck } from "./check.mjs";
+import { findProgram, programsOfSuite } from "./pinned-programs.ts";
 import { environment, readCounts, root, runCommand } from "./run-step.mjs";
 import { installCommand, missingTools } from "./test-tools.mjs";
 
@@ -21,7 +22,8 @@ const folder = mkdtempSync(join(tmpdir(), "weir-tests-"));
 process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
 const durations = join(folder, "durations");
 const failedTests = join(folder, "failures");
-for (const path of [durations, failedTests]) writeFileSync(path, "");
+const skippedTests = join(folder, "skipped");
+for (const path of [durations, failedTests, skippedTests]) writeFileSync(path, "");
 
 const print = (text) => process.stdout.write(text);
 
@@ -29,7 +31,12 @@ const print = (text) => process.stdout.write(text);
 async function runProjects(filters, more = [], isLive = true) {
   const args = ["run", ...filters.map((filter) => `--project=${filter}`), ...more];
   const { code, everything } = await runCommand("vitest", args, {
-    env: { ...environment, WEIR_TEST_DURATIONS: durations, WEIR_TEST_FAILURES: failedTests },
+    env: {
+      ...environment,
+      WEIR_TEST_DURATIONS: durations,
+      WEIR_TEST_FAILURES: failedTests,
+      WEIR_TEST_SKIPPED: skippedTests,
+    },
     onOutput: isLive ? print : undefined,
   });
   const counts = readCounts(everything) ?? { passed: 0, failed: 0, skipped: 0 };
@@ -40,11 +47,16 @@ async function runProjects(filters, more = [], isLive = true) {
 /** In CI a missing tool is a failure, because a test that is skipped there runs nowhere. */
 function checkTools(isFull) {
   const missing = missingTools({ isFull });
-  if (missing.length === 0) return 0;
-  process.stdout.write(
-    `${missing.join(" and ")} not found: tests that need them are skipped. To run them: ${installCommand(missing)}\n`,
-  );
-  return process.env.CI === "true" ? missing.length : 0;
+  if (missing.length > 0)
+    print(
+      `Not installed: ${missing.join(", ")}. To run the tests that need them: ${installCommand(missing)}\n`,
+    );
+  const programs = programsOfSuite(isFull).filter((program) => !findProgram(program));
+  for (const { name, version } of programs)
+    print(
+      `Not installed: ${name} ${version}. The set-up needs Go or access to github.com to get it.\n`,
+    );
+  return process.env.CI === "true" ? missing.length + programs.length : 0;
 }
 
 async function runQuick() {
@@ -88,6 +100,8 @@ function printSlowest() {
 const isFull = process.argv.includes("--full");
 const parts = await (isFull ? runFull() : runQuick());
 printSlowest();
+const skippedList = readFileSync(skippedTests, "utf8");
+if (skippedList !== "") print(`\nskipped:\n${skippedList}`);
 const failureList = readFileSync(failedTests, "utf8");
 if (failureList !== "") print(`\nfailed:\n${failureList}`);
 const sum = (name) => parts.reduce((total, counts) => total + counts[name], 0);

@@ -1,8 +1,8 @@
 /** The programs of others that the packages contain or need, from their makers and at pinned versions. */
 import { execFileSync } from "node:child_process";
-import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { unpackRelease } from "../release-archive.ts";
 
 const {
   node: NODE,
@@ -19,27 +19,13 @@ export function run(command, args, options = {}) {
   return execFileSync(command, args, { encoding: "utf8", stdio, ...options });
 }
 
-export function sha256(bytes) {
-  return createHash("sha256").update(bytes).digest("hex");
-}
-
-async function download(url) {
-  const response = await fetch(url).catch((error) => {
-    throw new Error(`cannot get ${url}: ${error.cause?.message ?? error.message}`);
-  });
-  if (!response.ok) throw new Error(`cannot get ${url}: status ${response.status}`);
-  return Buffer.from(await response.arrayBuffer());
-}
-
 /** Puts Node and its licence into `home`. @param mirror has the layout of nodejs.org/dist */
 export async function addNode(home, architecture, mirror, scratch) {
   const name = `node-${NODE}-linux-${architecture}`;
-  const sums = String(await download(`${mirror}/${NODE}/SHASUMS256.txt`)).split("\n");
-  const archive = await download(`${mirror}/${NODE}/${name}.tar.gz`);
-  if (!sums.includes(`${sha256(archive)}  ${name}.tar.gz`))
-    throw new Error(`${name}.tar.gz of ${mirror} does not have the checksum in SHASUMS256.txt`);
-  writeFileSync(join(scratch, "node.tar.gz"), archive);
-  run("tar", ["--no-same-owner", "-xzf", "node.tar.gz"], { cwd: scratch });
+  await unpackRelease(
+    { baseUrl: `${mirror}/${NODE}`, archive: `${name}.tar.gz`, checksums: "SHASUMS256.txt" },
+    scratch,
+  );
   const folder = join(scratch, name);
   cpSync(join(folder, "bin/node"), join(home, "libexec/node"));
   cpSync(join(folder, "LICENSE"), join(home, "licenses/node.txt"));

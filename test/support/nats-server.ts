@@ -1,17 +1,15 @@
-import { appendFileSync, existsSync } from "node:fs";
+import { appendFileSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import {
+  findProgram,
+  installProgram,
+  NATS_SERVER,
+  type PinnedProgram,
+} from "../../scripts/pinned-programs.ts";
 import { freePort } from "./free-port.ts";
 import { RunningProcess } from "./running-process.ts";
-
-/** Usual places of the program; the first existing one is used. */
-const BINARIES = [
-  "/usr/sbin/nats-server",
-  "/usr/local/bin/nats-server",
-  "/usr/bin/nats-server",
-  "/opt/homebrew/bin/nats-server",
-];
 
 const LOOPBACK = "127.0.0.1";
 
@@ -25,6 +23,8 @@ process.on("exit", () => {
 });
 
 export interface NatsServerOptions {
+  /** The shipped version by default. */
+  readonly program?: PinnedProgram;
   /** A free port by default. */
   readonly port?: number;
   /** The address to listen on; loopback by default. */
@@ -39,9 +39,9 @@ export interface NatsServerOptions {
   readonly logPath?: string;
 }
 
-/** The program's path, or `undefined` when it is not installed (`apt-get install nats-server`). */
+/** The program's path, or `undefined` when the set-up could not install it. */
 export function findNatsServer(): string | undefined {
-  return BINARIES.find((path) => existsSync(path));
+  return findProgram(NATS_SERVER);
 }
 
 /** A real nats-server in its own process, which keeps its port across restarts. */
@@ -79,11 +79,8 @@ export class NatsServerProcess {
   }
 
   /** Starts it again, on the same port and with the same streams. */
-  async start(): Promise<void> {
-    const binary = findNatsServer();
-    if (binary === undefined) {
-      throw new Error("nats-server is not installed; try: apt-get install nats-server");
-    }
+  async start(program = this.#options.program ?? NATS_SERVER): Promise<void> {
+    const binary = await installProgram(program);
     await this.configure(this.#options.config ?? "");
     const command = [
       ...(this.#options.within ?? []),

@@ -31,13 +31,20 @@ export class PlainLineReporter implements Reporter {
       const failedBefore = count.failed;
       for (const test of module.children.allTests()) {
         const { state } = test.result();
-        if (state !== "skipped" || this.#chosen?.test(test.fullName) !== false) count[state]++;
+        if (state === "skipped" && this.#chosen?.test(test.fullName) === false) continue;
+        count[state]++;
+        if (state === "skipped") noteSkipped(`${module.relativeModuleId} > ${test.fullName}`);
       }
       if (module.state() === "failed" && count.failed === failedBefore) count.failed++;
     }
     const skipped = count.skipped + count.pending;
     process.stdout.write(`${count.passed} passed, ${count.failed} failed, ${skipped} skipped\n`);
   }
+}
+
+function noteSkipped(name: string): void {
+  const path = process.env["WEIR_TEST_SKIPPED"];
+  if (path) appendFileSync(path, `${name}\n`);
 }
 
 function noteFailure(name: string, error: SerializedError | undefined): void {

@@ -3,7 +3,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { packagedNats } from "../../support/packaged-nats.ts";
+import { installProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
 import { findLibfaketime } from "../alarms/faked-time.ts";
 import { Network } from "../cluster/network.ts";
@@ -61,7 +61,7 @@ export function nemesis(scale: Scale, say: (line: string) => void): Promise<Run>
     const recorder = new Recorder(stage);
     try {
       const serverArgs = scale.settleAfter ? [`--settle-after=${scale.settleAfter}`] : [];
-      if (hasOwnNats) serverArgs.push(`--nats-program=${await packagedNats()}`);
+      if (hasOwnNats) serverArgs.push(`--nats-program=${await installProgram(NATS_SERVER)}`);
       await exercise(await Mesh.start(stage, recorder, serverArgs, hasOwnNats), seed, isSmall);
     } finally {
       recorder.end();

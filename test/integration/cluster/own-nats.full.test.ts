@@ -9,10 +9,10 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { connect } from "nats";
-import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { installProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { freePorts } from "../../support/free-port.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { hasGo, packagedNats } from "../../support/packaged-nats.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
@@ -23,7 +23,7 @@ const LIMIT_MS = 90_000;
 /** Replicas on loopback, each in a folder of its name, and their operator's commands. */
 async function aSite() {
   const cwd = scratchFolder();
-  const env = { PATH: dirname(await packagedNats()) };
+  const env = { PATH: dirname(await installProgram(NATS_SERVER)) };
   const ports = { a: await freePorts(4), b: await freePorts(4), c: await freePorts(4) };
   type Id = keyof typeof ports;
   const at = (id: Id, offset = 0) => `127.0.0.1:${ports[id] + offset}`;
@@ -76,9 +76,7 @@ function admits(address: string, { folder, password }: ReturnType<typeof seatOf>
   );
 }
 
-describe.skipIf(!hasGo() || !findNatsServer())("a cluster that runs its own NATS", () => {
-  beforeAll(async () => void (await packagedNats()), 600_000);
-
+describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   test(
     "starts as one replica, which says that it would not survive a loss",
     async () => {

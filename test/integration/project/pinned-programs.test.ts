@@ -1,0 +1,57 @@
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { findProgram, installProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
+import { sha256 } from "../../../scripts/release-archive.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+const { archive, checksums, member } = NATS_SERVER.release;
+
+/** A release server, and the options of a machine without Go that uses it. */
+async function aMirror() {
+  const cwd = scratchFolder();
+  mkdirSync(dirname(join(cwd, member)));
+  writeFileSync(join(cwd, member), "#!/bin/sh\necho released\n", { mode: 0o755 });
+  const bytes = execFileSync("tar", ["-czf", "-", member], { cwd });
+  const files = new Map([
+    [archive, bytes],
+    [checksums, Buffer.from(`${sha256(bytes)}  ${archive}\n`)],
+  ]);
+  const prefix = `/nats-io/nats-server/releases/download/${NATS_SERVER.version}/`;
+  const server = createServer(({ url = "" }, response) => {
+    const file = files.get(url.replace(prefix, ""));
+    response.writeHead(file ? 200 : 404, { connection: "close" }).end(file);
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const env = { PATH: cwd, WEIR_TEST_RELEASE_MIRROR: url };
+  return { files, options: { cache: scratchFolder(), env } };
+}
+
+test("without Go, the release archive is downloaded once", async () => {
+  const { files, options } = await aMirror();
+  const path = await installProgram(NATS_SERVER, options);
+  expect(String(execFileSync(path))).toBe("released\n");
+  files.clear();
+  expect(await installProgram(NATS_SERVER, options)).toBe(path);
+});
+
+test("an archive with a wrong checksum is not installed", async () => {
+  const { files, options } = await aMirror();
+  files.set(checksums, Buffer.from(`${"0".repeat(64)}  ${archive}\n`));
+  await expect(installProgram(NATS_SERVER, options)).rejects.toThrow("does not have the checksum");
+  expect(findProgram(NATS_SERVER, options.cache)).toBeUndefined();
+});
+
+test("the error says why each source failed", async () => {
+  const { files, options } = await aMirror();
+  files.delete(checksums);
+  await expect(installProgram(NATS_SERVER, options)).rejects.toThrow(
+    /Go is not on PATH; cannot get \S+SHA256SUMS: status 404/,
+  );
+});
