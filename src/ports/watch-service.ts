@@ -10,6 +10,8 @@ import type { ReplicaAddress } from "./destination.ts";
 
 /** The server's end of a Watch stream, as the hub writes to it. */
 export interface WatchSink {
+  /** True if the stream must not be moved to another replica only to balance the load. */
+  readonly isPinned?: boolean;
   /** Sends one prepared message. @returns false on back-pressure: nothing more until `writable`. */
   send(frame: Uint8Array): boolean;
   heartbeat(): void;
@@ -17,7 +19,7 @@ export interface WatchSink {
   drain(retryAfterMs: number, reason: string, moveTo: string): void;
   limits?(limits: LimitShares): void;
   tap?(question: TapQuestion): void;
-  /** Tells the agent that it gets nothing about these services. */
+  /** Tells the agent that it gets nothing about these services. Without this method, a refusal fails the stream. */
   refuse?(requests: readonly SubscriptionRequest[], reason: string): void;
   /** Ends the stream; without an error with status OK. */
   end(error?: MeshError): void;

@@ -132,3 +132,17 @@ test("clients stay when the replica is in contact again", () => {
   advance(clock, 60_000);
   expect(asked(streams)).toEqual([]);
 });
+
+test("a pinned stream leaves only a partitioned replica", () => {
+  const { clock, turnover } = turning(0);
+  const stream = Object.assign(new TestStream(clock), { isPinned: true });
+  turnover.opened(stream, "watch");
+  advance(clock, 2 * STREAM_AGE_MS);
+  turnover.rebalance(1);
+  turnover.move("watch", ["other"]);
+  advance(clock, 2 * REBALANCE_WINDOW_MS);
+  expect(asked([stream])).toEqual([]);
+  turnover.setCutOff(true);
+  advance(clock, 2 * REBALANCE_WINDOW_MS);
+  expect(asked([stream])).toEqual([stream]);
+});

@@ -33,6 +33,8 @@ const MAX_VISITORS = 120_000;
 
 /** A stream that can be asked to move to another replica. */
 export interface MovableStream {
+  /** A pinned stream is never moved for its age or for balance, but still leaves a partitioned replica. */
+  readonly isPinned?: boolean;
   /** @param moveTo the id of the replica that its client should try first; `""` for any */
   drain(retryAfterMs: number, reason: string, moveTo: string): void;
   /** Ends it with status OK. */
@@ -41,6 +43,7 @@ export interface MovableStream {
 
 interface Stay {
   readonly kind: StreamKind;
+  readonly isPinned: boolean;
   readonly client: string;
   readonly openedAtMs: number;
   moveTo: string;
@@ -82,9 +85,14 @@ export class StreamTurnover {
   /** @param client the same when it connects again */
   opened(stream: MovableStream, kind: StreamKind, client = ""): void {
     this.closed(stream);
-    const times = { openedAtMs: this.#options.clock.nowMs(), dueAtMs: this.#oldAtMs(kind) };
+    const { isPinned = false } = stream;
+    const times = {
+      openedAtMs: this.#options.clock.nowMs(),
+      dueAtMs: this.#oldAtMs({ kind, isPinned }),
+    };
     const stay = {
       kind,
+      isPinned,
       client: `${kind} ${client}`,
       ...times,
       moveTo: "",
@@ -111,7 +119,11 @@ export class StreamTurnover {
     const nowMs = clock.nowMs();
     const withinMs = Math.min(REBALANCE_WINDOW_MS, (1_000 * moves.length) / MOVES_PER_SECOND);
     const stays = [...this.#stays.values()].filter(
-      (stay) => stay.kind === kind && !stay.isAsked && nowMs - stay.openedAtMs >= MIN_MOVED_AGE_MS,
+      (stay) =>
+        stay.kind === kind &&
+        !stay.isPinned &&
+        !stay.isAsked &&
+        nowMs - stay.openedAtMs >= MIN_MOVED_AGE_MS,
     );
     let asked = 0;
     for (const [i, stay] of stays.entries()) {
@@ -148,7 +160,7 @@ export class StreamTurnover {
     const { clock, random } = this.#options;
     let chosen = 0;
     for (const stay of this.#stays.values()) {
-      if (stay.kind === "xds" || stay.isAsked || random() >= share) continue;
+      if (stay.kind === "xds" || stay.isPinned || stay.isAsked || random() >= share) continue;
       const dueAtMs = clock.nowMs() + random() * REBALANCE_WINDOW_MS;
       stay.dueAtMs = Math.min(stay.dueAtMs, dueAtMs);
       stay.reason = reason;
@@ -187,7 +199,7 @@ export class StreamTurnover {
   }
 
   #restart(stay: Stay): void {
-    stay.dueAtMs = this.#oldAtMs(stay.kind);
+    stay.dueAtMs = this.#oldAtMs(stay);
     stay.moveTo = "";
     stay.reason = OLD;
   }
@@ -199,8 +211,8 @@ export class StreamTurnover {
     visits.set(client, (visits.get(client) ?? 0) + 1);
   }
 
-  #oldAtMs(kind: StreamKind): number {
-    if (kind === "xds") return Number.POSITIVE_INFINITY;
+  #oldAtMs({ kind, isPinned }: Pick<Stay, "kind" | "isPinned">): number {
+    if (kind === "xds" || isPinned) return Number.POSITIVE_INFINITY;
     const { clock, random, streamAgeMs = STREAM_AGE_MS } = this.#options;
     return clock.nowMs() + streamAgeMs * (0.5 + random());
   }

@@ -1,12 +1,14 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "nats";
-import { expect, onTestFinished, test } from "vitest";
+import { test as anyTest, expect, onTestFinished } from "vitest";
 import { backupFolder } from "../../../src/apps/cli/backup/io/backup-folder.ts";
 import { freePort } from "../../support/free-port.ts";
-import { NatsServerProcess } from "../../support/nats-server.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
 import { apiAt, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
 import { waitUntil } from "../../support/wait-until.ts";
+
+const test = anyTest.skipIf(!findNatsServer());
 
 const PATIENCE_MS = 45_000;
 const [BUCKET, KEY] = ["weir-weir-policies", "default.orders.Access"];

@@ -1,13 +1,15 @@
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "nats";
-import { expect, onTestFinished, test } from "vitest";
+import { test as anyTest, expect, onTestFinished } from "vitest";
 import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/local-authority.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
 import { loadIdentity } from "../../../src/io/member/open-identity.ts";
-import { NatsServerProcess } from "../../support/nats-server.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
 import { apiAt, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
 import { waitUntil } from "../../support/wait-until.ts";
+
+const test = anyTest.skipIf(!findNatsServer());
 
 const PATIENCE_MS = 30_000;
 

@@ -22,6 +22,7 @@ export const CALLS: Record<string, { readonly verb: Verb; readonly request: obje
   "weir.v1.RegistryService/ListServices": { verb: "list", request: {} },
   "weir.v1.RegistryService/ListInstances": { verb: "list", request: { service: "orders" } },
   "weir.v1.DiscoveryService/Resolve": { verb: "watch", request: { service: "orders" } },
+  "weir.v1.DiscoveryService/WatchEndpoints": { verb: "watch", request: { service: "orders" } },
   "weir.v1.DiscoveryService/Explain": { verb: "watch", request: { service: "orders" } },
   "weir.v1.AdminService/ListAgents": { verb: "inspect", request: {} },
   "weir.v1.AdminService/Evict": { verb: "admin", request: { lease } },

@@ -95,7 +95,11 @@ test.each(Object.entries(CALLS))(
     const { client, method } = clientOf(path);
     const before = plane.discovery.version;
     const call = Reflect.get(client, method).bind(client);
-    const error = await new Promise<ServiceError>((resolve) => call(request, resolve));
+    const error = await new Promise<ServiceError>((resolve) =>
+      Reflect.get(client, method).responseStream
+        ? call(request).on("error", resolve).resume()
+        : call(request, resolve),
+    );
     expect(error.code).toBe(status.PERMISSION_DENIED);
     expect(asked).toEqual([verb]);
     expect(plane.discovery.version).toBe(before);

@@ -46,7 +46,16 @@ function methodOf(path: string) {
 }
 
 function call(client: Client, path: string, request: object): Promise<ServiceError | null> {
-  return new Promise((resolve) => client.makeUnaryRequest(...methodOf(path), request, resolve));
+  return new Promise((resolve) => {
+    if (!path.endsWith("/WatchEndpoints"))
+      return void client.makeUnaryRequest(...methodOf(path), request, resolve);
+    const stream = client.makeServerStreamRequest(...methodOf(path), request).on("error", resolve);
+    stream.on("data", ({ update }) => {
+      if (update === undefined) return;
+      resolve(null);
+      stream.cancel();
+    });
+  });
 }
 
 /** Sends the messages, and ends the stream. A refusal is its status, or is in a response. */

@@ -87,8 +87,8 @@ class GuardedWatch implements WatchSession {
     const allowed = requests.filter((request) => {
       const refusal = this.#decisions.refusal(serviceKey(request.namespace, request.service));
       if (refusal === undefined) return true;
-      if (this.#guard.rights.rules === undefined) throw refusal;
-      this.#sink.refuse?.([request], refusal.message);
+      if (this.#guard.rights.rules === undefined || !this.#sink.refuse) throw refusal;
+      this.#sink.refuse([request], refusal.message);
       return false;
     });
     return this.#session.subscribe(allowed);

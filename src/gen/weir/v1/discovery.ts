@@ -12,8 +12,10 @@ import {
   Client,
   type ClientDuplexStream,
   type ClientOptions,
+  type ClientReadableStream,
   type ClientUnaryCall,
   type handleBidiStreamingCall,
+  type handleServerStreamingCall,
   type handleUnaryCall,
   makeGenericClientConstructor,
   type Metadata,
@@ -529,6 +531,43 @@ export interface ExplainedEndpoint {
   weightSource: string;
   /** What its weight is made of, for people. */
   weightWhy: string;
+}
+
+/** The request of DiscoveryService.WatchEndpoints. It has the same fields as ResolveRequest. */
+export interface WatchEndpointsRequest {
+  /** The namespace of the service. An empty value means `default`. */
+  namespace: string;
+  /** The name of the service. */
+  service: string;
+  /**
+   * Limits the stream to endpoints whose metadata contains all of these pairs. Digests then describe only the matching endpoints.
+   * An endpoint that stops matching is removed with REMOVAL_REASON_FILTERED.
+   */
+  metadata: Map<string, string>;
+}
+
+export interface WatchEndpointsRequest_MetadataEntry {
+  key: string;
+  value: string;
+}
+
+/** One message of a WatchEndpoints stream. Its fields have the same numbers and meanings as in WatchResponse. */
+export interface WatchEndpointsResponse {
+  /** Exactly one field is set. */
+  message:
+    | //
+    /** The first message. It identifies the replica. */
+    { $case: "welcome"; value: WatchWelcome }
+    | //
+    /** The service's record, or a snapshot or delta of its endpoints. */
+    { $case: "update"; value: ResourceUpdate }
+    | //
+    /** Shows that the replica is still running. */
+    { $case: "heartbeat"; value: WatchHeartbeat }
+    | //
+    /** The last message before the replica closes the stream. It lists the replicas to try next. */
+    { $case: "drain"; value: StreamDrain }
+    | undefined;
 }
 
 function createBaseWatchRequest(): WatchRequest {
@@ -3095,6 +3134,215 @@ export const ExplainedEndpoint: MessageFns<ExplainedEndpoint> = {
   },
 };
 
+function createBaseWatchEndpointsRequest(): WatchEndpointsRequest {
+  return { namespace: "", service: "", metadata: new Map() };
+}
+
+export const WatchEndpointsRequest: MessageFns<WatchEndpointsRequest> = {
+  encode(message: WatchEndpointsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.service !== "") {
+      writer.uint32(18).string(message.service);
+    }
+    message.metadata.forEach((value, key) => {
+      WatchEndpointsRequest_MetadataEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).join();
+    });
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WatchEndpointsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWatchEndpointsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            const entry3 = WatchEndpointsRequest_MetadataEntry.decode(reader, reader.uint32());
+            if (entry3.value !== undefined) {
+              message.metadata.set(entry3.key, entry3.value);
+            }
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWatchEndpointsRequest_MetadataEntry(): WatchEndpointsRequest_MetadataEntry {
+  return { key: "", value: "" };
+}
+
+export const WatchEndpointsRequest_MetadataEntry: MessageFns<WatchEndpointsRequest_MetadataEntry> = {
+  encode(message: WatchEndpointsRequest_MetadataEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WatchEndpointsRequest_MetadataEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWatchEndpointsRequest_MetadataEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWatchEndpointsResponse(): WatchEndpointsResponse {
+  return { message: undefined };
+}
+
+export const WatchEndpointsResponse: MessageFns<WatchEndpointsResponse> = {
+  encode(message: WatchEndpointsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.message?.$case) {
+      case "welcome":
+        WatchWelcome.encode(message.message.value, writer.uint32(10).fork()).join();
+        break;
+      case "update":
+        ResourceUpdate.encode(message.message.value, writer.uint32(18).fork()).join();
+        break;
+      case "heartbeat":
+        WatchHeartbeat.encode(message.message.value, writer.uint32(26).fork()).join();
+        break;
+      case "drain":
+        StreamDrain.encode(message.message.value, writer.uint32(34).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WatchEndpointsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWatchEndpointsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.message = { $case: "welcome", value: WatchWelcome.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.message = { $case: "update", value: ResourceUpdate.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.message = { $case: "heartbeat", value: WatchHeartbeat.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.message = { $case: "drain", value: StreamDrain.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /** Where agents learn which endpoints a service has. */
 export type DiscoveryServiceService = typeof DiscoveryServiceService;
 export const DiscoveryServiceService = {
@@ -3107,6 +3355,24 @@ export const DiscoveryServiceService = {
     requestDeserialize: (value: Buffer): WatchRequest => WatchRequest.decode(value),
     responseSerialize: (value: WatchResponse): Buffer => Buffer.from(WatchResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): WatchResponse => WatchResponse.decode(value),
+  },
+  /**
+   * Streams the endpoints of one service: first the current set, then each change. The updates are the same as an observer receives
+   * from `Watch`, but the client sends only one request, so the method works with grpcurl. The service does not have to exist yet.
+   * Drains do not wait for this client. The stream never ends with OK.
+   * Errors: PERMISSION_DENIED without permission to watch the service; UNAVAILABLE/DRAINING when the replica shuts down or is
+   * partitioned from the other replicas, or when the caller's permission changes.
+   */
+  watchEndpoints: {
+    path: "/weir.v1.DiscoveryService/WatchEndpoints" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: WatchEndpointsRequest): Buffer =>
+      Buffer.from(WatchEndpointsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): WatchEndpointsRequest => WatchEndpointsRequest.decode(value),
+    responseSerialize: (value: WatchEndpointsResponse): Buffer =>
+      Buffer.from(WatchEndpointsResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): WatchEndpointsResponse => WatchEndpointsResponse.decode(value),
   },
   /**
    * One snapshot, for scripts.
@@ -3141,6 +3407,14 @@ export interface DiscoveryServiceServer extends UntypedServiceImplementation {
   /** Streams endpoints as deltas. The agent opens with hello, subscribes, and acknowledges what it applied. */
   watch: handleBidiStreamingCall<WatchRequest, WatchResponse>;
   /**
+   * Streams the endpoints of one service: first the current set, then each change. The updates are the same as an observer receives
+   * from `Watch`, but the client sends only one request, so the method works with grpcurl. The service does not have to exist yet.
+   * Drains do not wait for this client. The stream never ends with OK.
+   * Errors: PERMISSION_DENIED without permission to watch the service; UNAVAILABLE/DRAINING when the replica shuts down or is
+   * partitioned from the other replicas, or when the caller's permission changes.
+   */
+  watchEndpoints: handleServerStreamingCall<WatchEndpointsRequest, WatchEndpointsResponse>;
+  /**
    * One snapshot, for scripts.
    * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service.
    */
@@ -3158,6 +3432,22 @@ export interface DiscoveryServiceClient extends Client {
   watch(): ClientDuplexStream<WatchRequest, WatchResponse>;
   watch(options: Partial<CallOptions>): ClientDuplexStream<WatchRequest, WatchResponse>;
   watch(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<WatchRequest, WatchResponse>;
+  /**
+   * Streams the endpoints of one service: first the current set, then each change. The updates are the same as an observer receives
+   * from `Watch`, but the client sends only one request, so the method works with grpcurl. The service does not have to exist yet.
+   * Drains do not wait for this client. The stream never ends with OK.
+   * Errors: PERMISSION_DENIED without permission to watch the service; UNAVAILABLE/DRAINING when the replica shuts down or is
+   * partitioned from the other replicas, or when the caller's permission changes.
+   */
+  watchEndpoints(
+    request: WatchEndpointsRequest,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<WatchEndpointsResponse>;
+  watchEndpoints(
+    request: WatchEndpointsRequest,
+    metadata?: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<WatchEndpointsResponse>;
   /**
    * One snapshot, for scripts.
    * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service.

@@ -96,6 +96,8 @@ export const RemovalReason = {
   REMOVAL_REASON_SUPERSEDED: 3,
   /** REMOVAL_REASON_EVICTED - An operator removed it. */
   REMOVAL_REASON_EVICTED: 4,
+  /** REMOVAL_REASON_FILTERED - The endpoint no longer matches the metadata filter of a WatchEndpoints call. The instance is still registered. */
+  REMOVAL_REASON_FILTERED: 5,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -107,6 +109,7 @@ export namespace RemovalReason {
   export type REMOVAL_REASON_EXPIRED = typeof RemovalReason.REMOVAL_REASON_EXPIRED;
   export type REMOVAL_REASON_SUPERSEDED = typeof RemovalReason.REMOVAL_REASON_SUPERSEDED;
   export type REMOVAL_REASON_EVICTED = typeof RemovalReason.REMOVAL_REASON_EVICTED;
+  export type REMOVAL_REASON_FILTERED = typeof RemovalReason.REMOVAL_REASON_FILTERED;
   export type UNRECOGNIZED = typeof RemovalReason.UNRECOGNIZED;
 }
 

@@ -1,9 +1,12 @@
+import { Readable } from "node:stream";
 import {
   status as Code,
   type handleBidiStreamingCall,
+  type handleServerStreamingCall,
   type handleUnaryCall,
   type ServerDuplexStream,
   type ServerUnaryCall,
+  type ServerWritableStream,
 } from "@grpc/grpc-js";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
@@ -178,6 +181,23 @@ export function duplex<Request, Response>(
   };
 }
 
+/** A handler of one request and a stream of responses. The listener receives the request as its only message. */
+export function serverStream<Request, Response>(
+  open: (stream: OutgoingStream<Response>, context: CallContext) => StreamListener<Request>,
+  unexpected: UnexpectedError = warn,
+): handleServerStreamingCall<Request, Response> {
+  return (call, _respond?: unknown, finished: CountEnd = uncounted) => {
+    shareLargeMessages(call);
+    const stream = new SafeStream<Request, Response>(call, unexpected, finished);
+    stream.guard(() => stream.listen(open(stream, new Context(call))));
+    stream.received(call.request);
+  };
+}
+
+type StreamingCall<Request, Response> =
+  | ServerDuplexStream<Request, Response>
+  | ServerWritableStream<Request, Response>;
+
 /** Where a call keeps its stream: shared listeners instead of five closures for each idle watcher. */
 const STREAM = Symbol("stream");
 
@@ -206,7 +226,7 @@ function onClose(this: CallWithStream): void {
 }
 
 class SafeStream<Request, Response> implements OutgoingStream<Response> {
-  readonly #call: ServerDuplexStream<Request, Response>;
+  readonly #call: StreamingCall<Request, Response>;
   readonly #unexpected: UnexpectedError;
   readonly #finished: CountEnd;
   #listener: StreamListener<Request> | undefined;
@@ -216,7 +236,7 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
   #pendingCount = 0;
 
   constructor(
-    call: ServerDuplexStream<Request, Response>,
+    call: StreamingCall<Request, Response>,
     unexpected: UnexpectedError,
     finished: CountEnd,
   ) {
@@ -310,6 +330,7 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
 
   /** Stops reading while too much waits, and goes on afterwards. */
   #pace(): void {
+    if (!(this.#call instanceof Readable)) return;
     const mustWait =
       this.#pendingCount >= MAX_PENDING ||
       (this.#stopWatch !== undefined && this.#listener?.writable === undefined);

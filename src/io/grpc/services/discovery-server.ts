@@ -1,4 +1,8 @@
-import type { handleUnaryCall } from "@grpc/grpc-js";
+import type {
+  handleBidiStreamingCall,
+  handleServerStreamingCall,
+  handleUnaryCall,
+} from "@grpc/grpc-js";
 import { MAX_SUBSCRIPTIONS } from "../../../core/discovery/subscription.ts";
 import type { InFlightReport } from "../../../core/discovery/update.ts";
 import {
@@ -7,22 +11,21 @@ import {
   MAX_DEMANDS,
 } from "../../../core/limits/limit-spec.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
-import { announced, REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
+import { announced } from "../../../core/model/capabilities.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { DEFAULT_NAMESPACE, serviceKey } from "../../../core/model/names.ts";
 import type { TapQuestion } from "../../../core/tap/tap.ts";
 import {
-  type DiscoveryServiceServer,
   DiscoveryServiceService,
   type ExplainRequest,
   type InFlight,
   type ResolveRequest,
   ResolveResponse,
   type Subscribe,
+  type WatchEndpointsRequest,
   WatcherRole,
   type WatchHello,
   type WatchRequest,
-  WatchResponse,
 } from "../../../gen/weir/v1/discovery.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { RegistryService } from "../../../ports/registry-service.ts";
@@ -30,20 +33,27 @@ import type {
   SubscriptionRequest,
   WatchService,
   WatchSession,
-  WatchSink,
 } from "../../../ports/watch-service.ts";
-import { msToDuration } from "../../wire/duration.ts";
 import { encodeEndpoint } from "../../wire/endpoint.ts";
 import { defaultsToWire } from "../../wire/instance.ts";
 import { localityFromWire } from "../../wire/parts.ts";
 import { positionsFromWire } from "../../wire/positions.ts";
 import { answerFromWire, questionToWire } from "../../wire/tap.ts";
 import { trafficFromWire } from "../../wire/traffic.ts";
-import { ackFromWire, asBuffer, inFlightFromWire, resumeFromWire } from "../../wire/update.ts";
-import { duplex, type OutgoingStream, type StreamListener, unary } from "../server/handler.ts";
+import { ackFromWire, inFlightFromWire, resumeFromWire } from "../../wire/update.ts";
+import { hasMetadata } from "../../wire/update-filter.ts";
+import {
+  duplex,
+  type OutgoingStream,
+  type StreamListener,
+  serverStream,
+  unary,
+} from "../server/handler.ts";
 import { longResponse } from "../server/long-response.ts";
+import { EndpointsStream } from "./endpoints-stream.ts";
 import { explanationOf } from "./explanation.ts";
 import { serviceNameFromWire } from "./lease-keys.ts";
+import { WatchWriter } from "./watch-writer.ts";
 
 /**
  * The generated definition, but its serializers pass bytes through: Watch encodes them once for all watchers, and the
@@ -52,6 +62,7 @@ import { serviceNameFromWire } from "./lease-keys.ts";
 const responseSerialize = (bytes: unknown): Buffer => bytes as Buffer;
 export const discoveryDefinition = {
   watch: { ...DiscoveryServiceService.watch, responseSerialize },
+  watchEndpoints: { ...DiscoveryServiceService.watchEndpoints, responseSerialize },
   resolve: { ...DiscoveryServiceService.resolve, responseSerialize },
   explain: { ...DiscoveryServiceService.explain, responseSerialize },
 };
@@ -59,7 +70,9 @@ export const discoveryDefinition = {
 /** The number of that field in ResolveResponse. */
 const ENDPOINTS = 2;
 
-type DiscoveryHandlers = Pick<DiscoveryServiceServer, "watch"> & {
+type DiscoveryHandlers = {
+  readonly watch: handleBidiStreamingCall<WatchRequest, Uint8Array>;
+  readonly watchEndpoints: handleServerStreamingCall<WatchEndpointsRequest, Uint8Array>;
   readonly resolve: handleUnaryCall<ResolveRequest, Buffer>;
   readonly explain: handleUnaryCall<ExplainRequest, Buffer>;
 };
@@ -71,15 +84,16 @@ export function discoveryHandlers(
 ): DiscoveryHandlers {
   return {
     watch: duplex((stream, { principal }) => new WatchStream(stream, principal, watches)),
+    watchEndpoints: serverStream(
+      (stream, { principal }) => new EndpointsStream(stream, principal, watches),
+    ),
     resolve: unary((request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);
       const key = serviceKey(namespace, service);
       const { view, epoch, isComplete } = registry.resolve(principal, key);
       const endpoints = view
         .endpoints()
-        .filter(({ metadata }) =>
-          [...request.metadata].every(([name, value]) => metadata.get(name) === value),
-        );
+        .filter(({ metadata }) => hasMetadata(metadata, request.metadata));
       const head = ResolveResponse.encode({
         service: {
           namespace,
@@ -114,18 +128,14 @@ const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/;
 
 const LIMIT_KEY = /^[0-9a-z]{0,16}$/;
 
-class WatchStream implements WatchSink, StreamListener<WatchRequest> {
-  readonly #call: OutgoingStream<WatchResponse>;
-  readonly #watches: WatchService;
+class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
   readonly #caller: Principal;
   #session: WatchSession | undefined;
-  #heartbeats = 0;
   #isGoodbye = false;
 
-  constructor(call: OutgoingStream<WatchResponse>, caller: Principal, watches: WatchService) {
-    this.#call = call;
+  constructor(call: OutgoingStream<Uint8Array>, caller: Principal, watches: WatchService) {
+    super(call, watches);
     this.#caller = caller;
-    this.#watches = watches;
   }
 
   message({ message }: WatchRequest): void {
@@ -146,51 +156,31 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
   /** The agent ends its stream only when it sends no more requests. */
   halfClosed(): void {
     this.#isGoodbye = true;
-    this.#call.end();
+    this.end();
   }
 
   closed(): void {
     this.#session?.closed(this.#isGoodbye);
   }
 
-  send(frame: Uint8Array): boolean {
-    // The call's serializer passes bytes through: see `discoveryDefinition`.
-    return this.#call.write(frame as never);
-  }
-
-  heartbeat(): void {
-    this.#say({ $case: "heartbeat", value: { sequence: BigInt(++this.#heartbeats) } });
-  }
-
-  drain(retryAfterMs: number, reason: string, moveTo: string): void {
-    const replicas = [...this.#watches.peers()];
-    const retryAfter = msToDuration(retryAfterMs);
-    this.#say({ $case: "drain", value: { retryAfter, reason, replicas, moveTo } });
-  }
-
   limits({ shares, toWatch }: LimitShares): void {
-    this.#say({ $case: "limits", value: { shares: [...shares], toWatch: [...toWatch] } });
+    this.write({ $case: "limits", value: { shares: [...shares], toWatch: [...toWatch] } });
   }
 
   tap(question: TapQuestion): void {
-    this.#say({ $case: "tap", value: questionToWire(question) });
+    this.write({ $case: "tap", value: questionToWire(question) });
   }
 
   refuse(requests: readonly SubscriptionRequest[], reason: string): void {
     const subscriptions = requests.map((request) => ({ ...request, resume: undefined }));
-    this.#say({ $case: "refused", value: { subscriptions, reason } });
-  }
-
-  end(error?: MeshError): void {
-    if (error === undefined) this.#call.end();
-    else this.#call.fail(error);
+    this.write({ $case: "refused", value: { subscriptions, reason } });
   }
 
   #hello(hello: WatchHello): void {
     if (this.#session !== undefined) {
       throw new MeshError("PROTOCOL_VIOLATION", "`hello` came twice on one Watch stream");
     }
-    this.#session = this.#watches.open(
+    this.#session = this.watches.open(
       this.#caller,
       {
         agentId: hello.agentId,
@@ -207,17 +197,7 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
       },
       this,
     );
-    const { replicaId, epoch, heartbeatIntervalMs, peers } = this.#watches;
-    this.#say({
-      $case: "welcome",
-      value: {
-        replicaId,
-        epoch: BigInt(epoch),
-        heartbeatInterval: msToDuration(heartbeatIntervalMs),
-        replicas: [...peers()],
-        capabilities: [...REPLICA_CAPABILITIES],
-      },
-    });
+    this.welcome();
   }
 
   /** Heartbeats, and what a newer agent may say, need no answer. */
@@ -247,10 +227,6 @@ class WatchStream implements WatchSink, StreamListener<WatchRequest> {
       refused,
       `a stream may subscribe to ${MAX_SUBSCRIPTIONS} services; subscribe to all instead`,
     );
-  }
-
-  #say(message: NonNullable<WatchResponse["message"]>): void {
-    this.#call.write(asBuffer(WatchResponse.encode({ message }).finish()) as never);
   }
 }
 

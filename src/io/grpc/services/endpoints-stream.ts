@@ -1,0 +1,68 @@
+import { randomBytes } from "node:crypto";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { WatchEndpointsRequest } from "../../../gen/weir/v1/discovery.ts";
+import type { Principal } from "../../../ports/authorizer.ts";
+import type { WatchService, WatchSession } from "../../../ports/watch-service.ts";
+import { localityFromWire } from "../../wire/parts.ts";
+import { UpdateFilter } from "../../wire/update-filter.ts";
+import type { OutgoingStream, StreamListener } from "../server/handler.ts";
+import { serviceNameFromWire } from "./lease-keys.ts";
+import { WatchWriter } from "./watch-writer.ts";
+
+/** One call of `WatchEndpoints`: an observer's Watch session with a single subscription. */
+export class EndpointsStream extends WatchWriter implements StreamListener<WatchEndpointsRequest> {
+  /** Clients such as grpcurl do not reconnect, so rebalancing would only interrupt them. */
+  readonly isPinned = true;
+  readonly #caller: Principal;
+  #session: WatchSession | undefined;
+  #filter: UpdateFilter | undefined;
+
+  constructor(call: OutgoingStream<Uint8Array>, caller: Principal, watches: WatchService) {
+    super(call, watches);
+    this.#caller = caller;
+  }
+
+  message(request: WatchEndpointsRequest): void {
+    const name = serviceNameFromWire(request);
+    if (request.metadata.size > 0) this.#filter = new UpdateFilter(request.metadata);
+    const hello = {
+      agentId: `watch-endpoints-${randomBytes(4).toString("hex")}`,
+      isDataPlane: false,
+      locality: localityFromWire(undefined),
+      softwareVersion: "",
+    };
+    this.#session = this.watches.open(this.#caller, hello, this);
+    this.welcome();
+    this.#session.subscribe([{ ...name, resume: undefined }]);
+  }
+
+  writable(): void {
+    this.#session?.writable();
+  }
+
+  closed(): void {
+    this.#session?.closed(true);
+  }
+
+  override send(frame: Uint8Array): boolean {
+    if (this.#filter === undefined) return super.send(frame);
+    const value = this.#filter.apply(frame);
+    return value === undefined || this.write({ $case: "update", value });
+  }
+
+  /** The client has nothing to finish, so the replica does not wait for it to leave. */
+  override drain(retryAfterMs: number, reason: string, moveTo: string): void {
+    super.drain(retryAfterMs, reason, moveTo);
+    this.end(interrupted(reason, retryAfterMs));
+  }
+
+  /** The status is never OK, because a script would not notice that its watch has stopped. */
+  override end(error?: MeshError): void {
+    super.end(error ?? interrupted("the caller's permissions changed or the replica stopped", 0));
+  }
+}
+
+function interrupted(reason: string, retryAfterMs: number): MeshError {
+  const message = `${reason}; call WatchEndpoints again, on another replica if there is one`;
+  return new MeshError("DRAINING", message, { retryAfterMs });
+}

@@ -1,0 +1,57 @@
+import { REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
+import type { MeshError } from "../../../core/model/mesh-error.ts";
+import { WatchResponse } from "../../../gen/weir/v1/discovery.ts";
+import type { WatchService, WatchSink } from "../../../ports/watch-service.ts";
+import { msToDuration } from "../../wire/duration.ts";
+import { asBuffer } from "../../wire/update.ts";
+import type { OutgoingStream } from "../server/handler.ts";
+
+/** Writes the responses that `Watch` and `WatchEndpoints` have in common. Both encode them identically. */
+export class WatchWriter implements WatchSink {
+  protected readonly watches: WatchService;
+  readonly #call: OutgoingStream<Uint8Array>;
+  #heartbeats = 0;
+
+  constructor(call: OutgoingStream<Uint8Array>, watches: WatchService) {
+    this.#call = call;
+    this.watches = watches;
+  }
+
+  send(frame: Uint8Array): boolean {
+    return this.#call.write(frame);
+  }
+
+  heartbeat(): void {
+    this.write({ $case: "heartbeat", value: { sequence: BigInt(++this.#heartbeats) } });
+  }
+
+  drain(retryAfterMs: number, reason: string, moveTo: string): void {
+    const replicas = [...this.watches.peers()];
+    const retryAfter = msToDuration(retryAfterMs);
+    this.write({ $case: "drain", value: { retryAfter, reason, replicas, moveTo } });
+  }
+
+  end(error?: MeshError): void {
+    if (error === undefined) this.#call.end();
+    else this.#call.fail(error);
+  }
+
+  protected welcome(): void {
+    const { replicaId, epoch, heartbeatIntervalMs, peers } = this.watches;
+    this.write({
+      $case: "welcome",
+      value: {
+        replicaId,
+        epoch: BigInt(epoch),
+        heartbeatInterval: msToDuration(heartbeatIntervalMs),
+        replicas: [...peers()],
+        capabilities: [...REPLICA_CAPABILITIES],
+      },
+    });
+  }
+
+  /** @returns false on backpressure */
+  protected write(message: NonNullable<WatchResponse["message"]>): boolean {
+    return this.#call.write(asBuffer(WatchResponse.encode({ message }).finish()));
+  }
+}
