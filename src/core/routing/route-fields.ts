@@ -7,7 +7,7 @@ export const CALLERS = {
   libraryFetch: "library `fetch`",
   libraryGrpc: "library gRPC",
   pick: "library `pick`",
-  xdsGrpc: "gRPC by xDS",
+  xdsGrpc: "gRPC with xDS",
   envoy: "Envoy with `rules_of`",
 } as const;
 
@@ -62,8 +62,12 @@ export function guardsOf(spec: RuleSpec): FilterField[] {
   return GUARD_FIELDS.filter((field) => spec[field] !== undefined);
 }
 
-const XDS_BACKENDS = { but: "no `port`; of another service only its `backends` and rollout" };
-const XDS_WHEN_EMPTY = { but: "fails only when all are empty, or another service is" };
+const XDS_BACKENDS = {
+  but: "ignores `port`, and the rules of a destination service (its top-level `backends` and rollout apply)",
+};
+const XDS_WHEN_EMPTY = {
+  but: "requests fail only if all backends are empty, or if the empty backend is another service",
+};
 
 /** What each caller does with each field of a rule. A new field does not compile without its row, nor a new caller without its column. */
 export const ROUTE_FIELDS: Readonly<
@@ -71,32 +75,40 @@ export const ROUTE_FIELDS: Readonly<
 > = {
   matches: {
     ...ALL,
-    pick: { but: "only by its `request` option" },
-    xdsGrpc: { but: "not by `host` or `caller`" },
-    envoy: { but: "not by `caller` or an absent query parameter" },
+    pick: { but: "requires the `request` option" },
+    xdsGrpc: { but: "cannot match on `host` or `caller`" },
+    envoy: { but: "cannot match on `caller` or on an absent query parameter" },
   },
   backends: {
     ...ALL,
-    libraryGrpc: { but: "no `port`" },
+    libraryGrpc: { but: "ignores `port`" },
     xdsGrpc: XDS_BACKENDS,
     envoy: XDS_BACKENDS,
   },
   sticky: { ...ALL, xdsGrpc: "ignores", envoy: "ignores" },
   whenEmpty: { ...ALL, xdsGrpc: XDS_WHEN_EMPTY, envoy: XDS_WHEN_EMPTY },
-  timeout: { ...ALL, pick: "ignores", xdsGrpc: { but: "none below 5 s in Python and C++" } },
+  timeout: {
+    ...ALL,
+    pick: "ignores",
+    xdsGrpc: { but: "Python and C++ ignore timeouts below 5 s" },
+  },
   attemptTimeout: CHANGES_MESSAGES,
   retries: {
     ...ALL,
     libraryGrpc: { but: "at most 5 attempts" },
     pick: "ignores",
-    xdsGrpc: { but: "only on 429, 500, 503 and 504; not of injected faults" },
-    envoy: { but: "not of injected faults" },
+    xdsGrpc: { but: "retries only 429, 500, 503 and 504, and does not retry injected faults" },
+    envoy: { but: "does not retry injected faults" },
   },
   requestHeaders: CHANGES_MESSAGES,
   responseHeaders: CHANGES_MESSAGES,
   rewrite: CHANGES_MESSAGES,
-  redirect: { ...ALL, pick: "ignores", xdsGrpc: { but: "the whole rule is skipped" } },
-  mirror: { ...CHANGES_MESSAGES, libraryGrpc: "ignores", envoy: { but: "not to a subset" } },
+  redirect: { ...ALL, pick: "ignores", xdsGrpc: { but: "skips a rule that redirects" } },
+  mirror: {
+    ...CHANGES_MESSAGES,
+    libraryGrpc: "ignores",
+    envoy: { but: "cannot mirror to a subset" },
+  },
   fault: { ...ALL, pick: "ignores" },
   ...FILTERS,
 };

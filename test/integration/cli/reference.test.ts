@@ -18,7 +18,7 @@ Durations are written like \`250ms\`, \`5s\`, \`1m30s\`, \`2h\` or \`30d\`, and 
 <!-- Generated from the schemas: npx vitest run reference.test -u -->
 `;
 
-const WORDS = { applies: "yes", ignores: "no", closes: "fails the rule" };
+const WORDS = { applies: "yes", ignores: "no", closes: "rejects requests" };
 
 const FIELD_TABLE = /^\| field \| agent.*\n(\|.*\n)+/m;
 

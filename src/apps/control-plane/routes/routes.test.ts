@@ -165,7 +165,7 @@ test("agents also get a guarded Route in a form that an earlier release reads, a
   ]);
 });
 
-const EXAMPLES = ["routes", "gateway-rules"].flatMap((page) => [
+const EXAMPLES = ["routes", "timeouts", "gateway-rules"].flatMap((page) => [
   ...fencesIn(`docs/tasks/${page}.md`, "route"),
 ]);
 
