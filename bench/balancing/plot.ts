@@ -1,4 +1,4 @@
-/** The plot of docs/concepts/balancing.md: how much worse than the best possible p99 each policy is, in each scenario. */
+/** The plot of docs/reference/balancing.md: how much worse than the best possible p99 each policy is, in each scenario. */
 
 export interface PlotRow {
   readonly scenario: string;

@@ -51,7 +51,7 @@ const MAX_COST = 2 ** 30 - 1;
 
 /**
  * The newest reports of a service's endpoints. Each informs one decision, because the response to that request brings the
- * next one: so clients do not all follow the same report. All constants come from simulation; see docs/concepts/balancing.md.
+ * next one: so clients do not all follow the same report. All constants come from simulation; see docs/reference/balancing.md.
  */
 export class ReportPool {
   /** Oldest first, each endpoint once. */

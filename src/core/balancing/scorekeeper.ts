@@ -40,7 +40,7 @@ const MIN_SUCCESSES = 0.02;
  * Scores the endpoints of one service against each other: by their times to the first byte, and apart from that by their
  * errors. Only what chance does not explain counts. Evidence ages by requests rather than by time, so the same constants fit a
  * request a minute and thousands a second, and an endpoint that is avoided is tried again as its evidence thins out.
- * The constants come from simulation; see docs/concepts/balancing.md.
+ * The constants come from simulation; see docs/reference/balancing.md.
  */
 export class Scorekeeper {
   #candidates: readonly EndpointLoad[] = [];

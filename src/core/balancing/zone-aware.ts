@@ -30,7 +30,7 @@ const MIN_SUCCESSES = 0.3;
 /**
  * Keeps requests in the agent's own zone while its endpoints report no more load than those elsewhere; otherwise any endpoint
  * may be picked. Counts of endpoints play no part: how many clients each zone has is unknown. Without reports all zones are
- * equal. All constants come from simulation; see docs/concepts/balancing.md.
+ * equal. All constants come from simulation; see docs/reference/balancing.md.
  */
 export class ZoneAware implements Policy {
   readonly #locality: Locality;

@@ -36,7 +36,7 @@ export const speaksHttp = ({ calls }: Client): boolean => calls === "orders" || 
 /** `Cancel` always fails. Its error is an answer if it comes from an instance. */
 const ANSWER = /^(?:Get OK|Cancel INTERNAL|GET 200|query OK) (\S+) ([\d.]+)$/;
 
-/** `adaptive` may avoid an instance whose first responses were slow, for up to 150 of its turns (docs/concepts/balancing.md). */
+/** `adaptive` may avoid an instance whose first responses were slow, for up to 150 of its turns (docs/reference/balancing.md). */
 const BALANCE_CALLS = 300;
 
 /** The agent's proxy port, and the addresses of upstreams. */

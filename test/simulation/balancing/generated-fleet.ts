@@ -1,4 +1,4 @@
-/** Fleets of any shape, made from a seed, for the laws in docs/concepts/balancing.md. */
+/** Fleets of any shape, made from a seed, for the laws in docs/reference/balancing.md. */
 import { newFastRandom } from "../../../src/core/model/fast-random.ts";
 import type { Random } from "../../../src/core/model/random.ts";
 

@@ -1,4 +1,4 @@
-/** The laws of docs/concepts/balancing.md. Each returns how a generated fleet breaks it. */
+/** The laws of docs/reference/balancing.md. Each returns how a generated fleet breaks it. */
 import type { PolicyName } from "../../../src/core/balancing/policy.ts";
 import { newFastRandom } from "../../../src/core/model/fast-random.ts";
 import type { Timeline } from "../timeline.ts";

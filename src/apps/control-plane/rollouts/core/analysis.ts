@@ -11,7 +11,7 @@ import {
 
 /**
  * Compares a new version with the old one by its errors, its client errors, its median and its 90th percentile: in each
- * operation, and in all together. docs/tasks/rollouts.md states the hypotheses.
+ * operation, and in all together. docs/reference/rollout-analysis.md states the hypotheses.
  */
 
 export interface Tolerance {
