@@ -1,4 +1,4 @@
-/** `npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|three-machines|tutorial|xds|xds-deploy|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|application|outcomes|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api|edge [--json] [--small] [--seed N] [--own-nats] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`. */
+/** `npm run e2e -- NAME [FLAGS]` performs one end-to-end run. Without a name, it prints the usage. */
 
 import { parseArgs } from "node:util";
 import { differential } from "../conformance/differential/differential.ts";
@@ -19,6 +19,7 @@ import { deploy } from "./deploy/deploy.ts";
 import { drain } from "./deploy/drain.ts";
 import { headless } from "./deploy/headless.ts";
 import { kill } from "./deploy/kill.ts";
+import { grpcurl } from "./docs/grpcurl.ts";
 import { edge } from "./edge/edge.ts";
 import { grpc } from "./grpc/grpc.ts";
 import { haproxy } from "./haproxy/haproxy.ts";
@@ -50,6 +51,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     headless,
     library,
     grpc,
+    grpcurl: (_, say) => grpcurl(say),
     leave,
     programs,
     drain,
@@ -87,8 +89,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     edge: (_, say) => edge(say),
   };
 
-const USAGE =
-  "usage: npm run e2e -- deploy|kill|headless|library|grpc|tcp|leave|programs|drain|sessions|replicas|nats-outage|partition|nemesis|three-machines|tutorial|haproxy|dashboard|alarms|small-fleet|upgrade|weights|canary|rollout|identity-clients|rate-limit|application|outcomes|soak|kubernetes|differential|registry-failover|conformance|gateway-conformance|gateway-api|edge [--json] [--small] [--seed N] [--own-nats] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]";
+const USAGE = `usage: npm run e2e -- ${Object.keys(RUNS).join("|")} [--json] [--small] [--seed N] [--own-nats] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`;
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({

@@ -13,7 +13,10 @@ const TIMEOUT_MS = 2 * START_TIMEOUT_MS;
 test(
   "every command of the README works, one after another",
   async () => {
-    const [start = "", ...commands] = shellCommandsIn("README.md");
+    // grpcurl.full.test.ts runs the grpcurl commands.
+    const [start = "", ...commands] = shellCommandsIn("README.md").filter(
+      (code) => !code.includes("grpcurl"),
+    );
     const options = { cwd: freshClone(), env: terminalEnvironment(), detached: true };
     const mesh = new RunningProcess("bash", ["-c", start], options);
     try {

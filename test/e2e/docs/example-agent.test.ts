@@ -1,0 +1,74 @@
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { RunningProcess } from "../../support/running-process.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+test("the example agent delays a drain, resumes, and keeps its endpoints when a replica lost them", async () => {
+  const [address, port, cwd] = [`127.0.0.1:${await freePort()}`, await freePort(), scratchFolder()];
+  const startServer = async (...flags: string[]) => {
+    const server = new WeirProcess(
+      ["server", "--listen", address, "--admin=127.0.0.1:0", ...flags],
+      { cwd },
+    );
+    onTestFinished(async () => void (await server.end("SIGKILL")));
+    await server.line(new RegExp(address));
+    return server;
+  };
+  const weir = async (...args: string[]) => {
+    const command = new WeirProcess([...args, "--server", address], { cwd });
+    await command.exited;
+    return command.stdout + command.stderr;
+  };
+  const slow = Promise.withResolvers<ServerResponse>();
+  const register = async (id: string) => {
+    const backend = createServer(({ url }, response) =>
+      url === "/slow" ? slow.resolve(response) : response.end(id),
+    );
+    onTestFinished(() => backend.close().closeAllConnections());
+    await once(backend.listen(0, "127.0.0.1"), "listening");
+    await weir(
+      "register",
+      "orders",
+      `127.0.0.1:${(backend.address() as AddressInfo).port}`,
+      "--id",
+      id,
+      "--once",
+      "--lease=300s",
+    );
+  };
+  const get = async (path = "/") => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
+
+  const first = await startServer("--state-dir=state", "--settle-after=0s");
+  await register("a");
+  const agent = new RunningProcess(
+    process.execPath,
+    ["examples/agent/agent.mjs", "orders", `${port}`, address],
+    {},
+  );
+  onTestFinished(async () => void (await agent.end("SIGKILL")));
+  await agent.line(/SNAPSHOT a\n/);
+  const pending = get("/slow");
+  const response = await slow.promise;
+  await register("b");
+  await agent.line(/DELTA a,b\n/);
+  await expect
+    .poll(() => weir("drain", "orders", "a", "--deadline=200ms"))
+    .toContain("1 requests in flight");
+  expect(await Promise.all([get(), get(), get(), get()])).toEqual(["b", "b", "b", "b"]);
+  response.end("done");
+  expect(await pending).toBe("done");
+  expect(await weir("drain", "orders", "a")).toMatch(/^SAFE/m);
+
+  await first.end();
+  const second = await startServer("--state-dir=state", "--settle-after=0s");
+  await agent.line(/RESUMED a,b\n/);
+  await second.end("SIGKILL");
+  await startServer("--settle-after=5m");
+  await register("c");
+  await agent.line(/SNAPSHOT a,b,c\n/);
+  expect(await agent.end()).toBe(0);
+});

@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { findProgram, GRPCURL } from "../../../scripts/pinned-programs.ts";
+import { findNatsServer } from "../../support/nats-server.ts";
+import { grpcurl } from "./grpcurl.ts";
+import { shows } from "./grpcurl-shell.ts";
+
+test.skipIf(!findProgram(GRPCURL) || !findNatsServer())(
+  "the grpcurl commands print what the manual shows",
+  async () => {
+    expect((await grpcurl(() => undefined)).shortfalls).toEqual([]);
+  },
+);
+
+test.each([
+  ['{ "upserts": [{ "weight": 50 }] }', true],
+  ['{ "upserts": [{ "weight": 100 }] }', false],
+  ['{ "version": "1" }', false],
+  ["ERROR:", false],
+])("the comparison with %s gives %s", (documented, matches) => {
+  const printed = JSON.stringify({ upserts: [{ id: "a", weight: 50 }] }, undefined, 2);
+  expect(shows(printed, documented)).toBe(matches);
+});
