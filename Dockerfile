@@ -1,4 +1,4 @@
-# One image for control plane and agent: docker build -t weir .
+# One image for control plane and agent: docker build --build-arg WEIR_COMMIT=$(git rev-parse --short=12 HEAD) -t weir .
 #
 #   docker run --read-only -p 127.0.0.1:7400:7400 weir server --listen 0.0.0.0:7400 --insecure
 #
@@ -13,6 +13,8 @@ RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY scripts scripts
 COPY src src
+# Shown by `weir version`. The build context has no git history.
+ARG WEIR_COMMIT
 RUN node scripts/build.mjs && npm prune --omit=dev --ignore-scripts --no-audit --no-fund \
   && find dist node_modules -name '*.d.ts' -delete \
   && chmod +x dist/apps/cli/main.js && mkdir /state

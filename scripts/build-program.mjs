@@ -2,6 +2,7 @@
  * `node scripts/build-program.mjs [FOLDER]` bundles the command `weir` with its packages into a few files in
  * FOLDER (`dist`), because reading hundreds of small files takes longer than most verbs. Takes a second or two.
  */
+import { execFileSync } from "node:child_process";
 import {
   cpSync,
   mkdirSync,
@@ -69,6 +70,10 @@ async function build(target) {
     };
     const { output } = await bundle.write({ dir: fresh, format: "esm", comments: false, minify });
     writeFileSync(join(fresh, "LICENSES.txt"), `${licencesOf(output).join("\n\n")}\n`);
+    writeFileSync(
+      join(fresh, "COMMIT"),
+      execFileSync(process.execPath, [join(root, "scripts/commit.mjs")]),
+    );
     // Dated to the start, so that a source saved during the build is newer.
     utimesSync(join(fresh, "main.js"), startedAt, startedAt);
     for (const asset of ASSETS) {

@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  # The release workflow tests a tag with these jobs.
+  workflow_call:
 
 permissions:
   contents: read
@@ -15,21 +17,64 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     # As root in Debian, the set-up installs the servers that tests need. The partition test makes network
     # namespaces, and the tests of a full disk mount one.
     container:
       image: node:20-bookworm
       options: --init --privileged
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         # The upgrade test builds earlier releases from the history.
         with:
           fetch-depth: 0
+      # The set-up builds the NATS version of packaging/versions.json with Go.
+      - uses: actions/setup-go@v7
+        with:
+          go-version: "1.26"
+          cache: false
       - name: Install the programs that the set-up does not
         run: |
           apt-get -qq update
-          apt-get -qq install -y --no-install-recommends chromium iproute2
+          apt-get -qq install -y --no-install-recommends chromium iproute2 nftables maven default-jdk-headless
       - name: Let git read a checkout of another owner
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
+
+  # The README's two commands, run by a user without root.
+  non-root:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, macos-15]
+    runs-on: ${{ matrix.os }}
+    # macOS has not been tested, so a failure there does not block a release.
+    continue-on-error: ${{ startsWith(matrix.os, 'macos') }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 20
+      - name: npm start
+        run: |
+          test "$(id -u)" -ne 0
+          npm start &
+          curl -fsS --retry 150 --retry-delay 2 --retry-all-errors http://127.0.0.1:7401/readyz
+          kill $!
+          wait
+      # With CI=true, a missing system tool would be a failure instead of a skipped test.
+      # GOPROXY=off makes the set-up download the release archive, as it does on a machine without Go.
+      - run: CI=false GOPROXY=off npm test
+      - name: Verify that the tests had a NATS server
+        run: node_modules/.cache/weir-tools/nats-server-*/nats-server -v
+
+  compose:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 24
+      - run: npm run compose:test

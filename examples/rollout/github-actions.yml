@@ -15,7 +15,7 @@ jobs:
   rollout:
     runs-on: self-hosted
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       # Before the deploy, so that the new instances never get more than their share.
       - id: start
         run: weir rollout start "$SERVICE" --to "version=$VERSION" --steps "$STEPS" --step-time "$STEP_TIME"

@@ -102,6 +102,7 @@ export class FakeCli {
     return {
       env: this.env,
       clock: this.clock,
+      commit: async () => "0123456789ab",
       version: "1.2.3",
       newId: () => "process-1",
       terminal: {

@@ -23,6 +23,8 @@ export interface CliContext {
   readonly signals: Signals;
   /** The version of this program. */
   readonly version: string;
+  /** The commit that this program was built from, or `unknown`. */
+  readonly commit: () => Promise<string>;
   /** @param address `host:port` of a control plane. */
   connect(address: string, access: ControlPlaneAccessSettings): Promise<ControlPlaneApi>;
   /** For streams, which fail over by themselves. @param addresses `host:port` of replicas */

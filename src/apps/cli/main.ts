@@ -154,6 +154,7 @@ const context: CliContext = {
   env: { HOSTNAME: hostname(), ...originalEnvironment(process.env) },
   clock: systemClock,
   version: readVersion(),
+  commit: async () => (await import("../../io/build-commit.ts")).buildCommit(),
   newId: () => crypto.randomUUID(),
   terminal: {
     hasColours: hasColours(),

@@ -10,9 +10,10 @@ export function defineVersion(command: Command, context: CliContext): void {
         .choices(["table", "json"])
         .default("table"),
     )
-    .action(({ output }: { readonly output: string }) => {
+    .action(async ({ output }: { readonly output: string }) => {
       const { version, terminal } = context;
-      if (output === "json") printJson(context, { version, node: process.version });
-      else terminal.out(`weir ${version} (Node ${process.version})\n`);
+      const commit = await context.commit();
+      if (output === "json") printJson(context, { version, commit, node: process.version });
+      else terminal.out(`weir ${version} (Node ${process.version}) commit ${commit}\n`);
     });
 }

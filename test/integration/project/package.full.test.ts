@@ -108,7 +108,7 @@ test("it holds what it runs, declarations and maps, and nothing of tests", () =>
 
 test("npx weir runs", async () => {
   expect(await runIn(folder, "npx", ["--no-install", "weir", "version"])).toMatch(
-    /^weir \d+\.\d+\.\d+ \(Node v\d+/,
+    /^weir \d+\.\d+\.\d+ \(Node v[\d.]+\) commit \S+\n$/,
   );
 });
 

@@ -1,0 +1,21 @@
+import { execFileSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { expect, test } from "vitest";
+import { VERSION } from "../../support/version.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+test.skipIf(!existsSync(".git"))(
+  "weir version names the commit of the sources or the build",
+  async () => {
+    const head = String(execFileSync("git", ["rev-parse", "--short=12", "HEAD"])).trim();
+    const sources = new WeirProcess(["version", "-o", "json"], { script: "src/apps/cli/main.ts" });
+    const built = new WeirProcess(["version"]);
+    await Promise.all([sources.exited, built.exited]);
+    expect(JSON.parse(sources.stdout)).toMatchObject({
+      version: VERSION,
+      commit: expect.stringContaining(head),
+    });
+    // The tests reuse the build of an earlier commit that has the same sources.
+    expect(built.stdout).toMatch(/^weir \S+ \(Node \S+\) commit [0-9a-f]{12,}(-dirty)?\n$/);
+  },
+);
