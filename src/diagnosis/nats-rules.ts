@@ -1,6 +1,7 @@
 import type { BusSummary, ClusterSummary } from "../api/cluster.ts";
 import { counted } from "../core/model/counted.ts";
 import { formatDuration } from "../core/model/duration-text.ts";
+import { natsDefectsOf, RECOMMENDED_NATS } from "../core/model/nats-versions.ts";
 import type { MeshFacts } from "./facts.ts";
 import { type Found, onlyIf, type Rule, sentence, someOf, thisServer } from "./rule.ts";
 
@@ -53,6 +54,24 @@ function lostBy(
 function hostAndPort({ server }: BusSummary): string {
   const url = URL.parse(server);
   return url === null ? "HOST 4222" : `${url.hostname} ${url.port || "4222"}`;
+}
+
+/** One finding per version, because a server can be known by both its client port and its monitoring port. */
+function outdatedServers({ cluster, natsServers = [] }: MeshFacts): Found[] | undefined {
+  if (cluster?.bus === undefined) return cluster && [];
+  const { server, serverVersion } = cluster.bus;
+  const servers = [{ address: server, version: serverVersion }, ...natsServers].filter(
+    ({ version }) => version !== "",
+  );
+  if (servers.length === 0) return undefined;
+  return [...Map.groupBy(servers, ({ version }) => version)].flatMap(([version, group]) => {
+    const defects = natsDefectsOf(version);
+    return onlyIf(defects.length > 0, () => ({
+      subject: `NATS ${someOf(group.map(({ address }) => address))}`,
+      what: `Version ${version} has known defects. ${defects.join(" ")}`,
+      fix: `nats-server -v    # upgrade the servers to ${RECOMMENDED_NATS} or newer, one at a time; see docs/reference/nats-versions.md`,
+    }));
+  });
 }
 
 export const NATS_RULES: readonly Rule[] = [
@@ -134,6 +153,13 @@ export const NATS_RULES: readonly Rule[] = [
         fix: "max_payload: 1MB    # in nats-server.conf of each server; then: nats-server --signal reload",
       })),
     ),
+  },
+  {
+    id: "nats-version",
+    severity: "warning",
+    title: "A NATS server runs a version with known defects",
+    why: "Depending on the version, NATS can lose acknowledged changes or fail to recover after a fault.",
+    find: outdatedServers,
   },
   {
     id: "nats-slow",

@@ -103,6 +103,8 @@ export interface BusState {
   readonly server: string;
   /** The server's own name. */
   readonly serverName: string;
+  /** For example `2.15.3`; `""` before the first connection. */
+  readonly serverVersion: string;
   /** Monotonic time of the last connect or disconnect, or of the start. */
   readonly sinceMs: number;
   /** The server's limit; larger messages are refused. 0 before the first connection. */

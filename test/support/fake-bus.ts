@@ -71,6 +71,7 @@ export class FakeBus implements Bus {
       server: this.#connectCount === 0 ? "" : "fake://network",
       serverName: this.#connectCount === 0 ? "" : "fake",
       sinceMs: this.#sinceMs,
+      serverVersion: "2.15.3",
       maxPayloadBytes: this.#connectCount === 0 ? 0 : this.#network.maxPayloadBytes,
       rttMs: this.#isConnected ? 0 : undefined,
       reconnectCount: Math.max(0, this.#connectCount - 1),

@@ -1,5 +1,6 @@
 import { ErrorCode, type NatsConnection, NatsError } from "nats";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import { natsDefectsOf, RECOMMENDED_NATS } from "../../core/model/nats-versions.ts";
 import { BusRequestError } from "../../core/replication/bus-request-error.ts";
 import { isSubjectPattern, matchesSubject } from "../../core/replication/subjects.ts";
 import type {
@@ -46,6 +47,7 @@ export class NatsBus implements Bus {
   readonly #listeners = new Set<(change: BusChange) => void>();
   #server = "";
   #serverName = "";
+  #serverVersion = "";
   #sinceMs: number;
   #connectCount = 0;
   #droppedCount = 0;
@@ -91,6 +93,7 @@ export class NatsBus implements Bus {
       isConnected: this.#outbox.isOpen,
       server: this.#server,
       serverName: this.#serverName,
+      serverVersion: this.#serverVersion,
       sinceMs: this.#sinceMs,
       maxPayloadBytes: this.#outbox.maxPayloadBytes,
       rttMs: this.#outbox.rttMs,
@@ -171,6 +174,7 @@ export class NatsBus implements Bus {
     this.#outbox.open(connection);
     this.#server = server.url;
     this.#serverName = connection.info?.server_name ?? "";
+    this.#noteVersion(connection.info?.version ?? "");
     this.#sinceMs = clock.nowMs();
     this.#connectCount++;
     const isFirst = this.#connectCount === 1;
@@ -232,6 +236,18 @@ export class NatsBus implements Bus {
     // The requester chooses the reply subject, and must not make this process publish anywhere else.
     const isInbox = subject.startsWith(`${this.#options.inboxPrefix}.`);
     return isInbox ? this.publish(subject, payload) : this.#drop();
+  }
+
+  /** Warns once per version, so that reconnects do not repeat the warning. */
+  #noteVersion(version: string): void {
+    if (version === this.#serverVersion) return;
+    this.#serverVersion = version;
+    const defects = natsDefectsOf(version);
+    if (defects.length === 0) return;
+    this.#options.log.warn(
+      { server: this.#server, version, defects },
+      `this NATS version has known defects; upgrade to ${RECOMMENDED_NATS} or newer`,
+    );
   }
 
   #drop(): false {

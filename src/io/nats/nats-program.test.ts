@@ -22,3 +22,9 @@ test.each([
 ])("a program that says %s is refused", async (output, message) => {
   await expect(findNatsProgram(aProgram(output).path)).rejects.toThrow(message);
 });
+
+test("a new cluster accepts only a version without known defects", async () => {
+  const [old, current] = [aProgram("nats-server: v2.14.5"), aProgram("nats-server: v2.15.3")];
+  await expect(findNatsProgram(old.path, "", true)).rejects.toThrow("2.14.5, which has known");
+  expect(await findNatsProgram(current.path, "", true)).toBe(current.path);
+});

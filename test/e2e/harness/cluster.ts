@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { credentials, Metadata } from "@grpc/grpc-js";
+import { NATS_SERVER, type PinnedProgram } from "../../../scripts/pinned-programs.ts";
 import { AdminServiceClient, type GetStatusResponse } from "../../../src/gen/weir/v1/admin.ts";
 import { RegistryServiceClient } from "../../../src/gen/weir/v1/registry.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -58,6 +59,8 @@ export interface ClusterOptions {
   readonly replicas?: number;
   /** More than one form a NATS cluster; replica N connects to server N modulo their count. */
   readonly natsServers?: number;
+  /** The shipped NATS version by default. */
+  readonly natsProgram?: PinnedProgram;
   /** `--settle-after`; the default when left out. */
   readonly settleAfter?: string | undefined;
   /** More arguments of `weir server`, for example `["--policy-copies", "1"]`. */
@@ -66,7 +69,7 @@ export interface ClusterOptions {
 
 /** Starts NATS and the replicas, each behind a relay of its own, and waits until all of them serve. */
 export async function startCluster(stage: Stage, options: ClusterOptions = {}): Promise<Cluster> {
-  const nats = await startNats(stage, options.natsServers ?? 1);
+  const nats = await startNats(stage, options.natsServers ?? 1, options.natsProgram);
   const replicas = await Promise.all(
     Array.from({ length: options.replicas ?? 3 }, (_, index) => {
       const server = nats[index % nats.length];
@@ -77,11 +80,16 @@ export async function startCluster(stage: Stage, options: ClusterOptions = {}): 
   return { nats, replicas, addresses: replicas.map(({ address }) => address) };
 }
 
-async function startNats(stage: Stage, count: number): Promise<NatsServerProcess[]> {
+async function startNats(
+  stage: Stage,
+  count: number,
+  program = NATS_SERVER,
+): Promise<NatsServerProcess[]> {
   const routes = await Promise.all(Array.from({ length: count }, () => freePort()));
   const urls = routes.map((port) => `"nats://127.0.0.1:${port}"`).join(", ");
   const starting = routes.map((port, index) =>
     NatsServerProcess.start({
+      program,
       hasJetStream: true,
       // Without advertising, a client knows the one server that it was told, and can be cut off.
       config:

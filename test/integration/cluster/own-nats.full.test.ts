@@ -10,7 +10,12 @@ import {
 import { dirname, join } from "node:path";
 import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { installProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
+import {
+  findProgram,
+  installProgram,
+  NATS_SERVER,
+  OLD_NATS_SERVER,
+} from "../../../scripts/pinned-programs.ts";
 import { freePorts } from "../../support/free-port.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
@@ -77,6 +82,28 @@ function admits(address: string, { folder, password }: ReturnType<typeof seatOf>
 }
 
 describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
+  test.skipIf(!findProgram(OLD_NATS_SERVER))(
+    "rejects NATS 2.10 only when it is new, and upgrades data of 2.10",
+    async () => {
+      const { cwd, weir, start, found, apply, resources } = await aSite();
+      const oldNats = `--nats-program=${findProgram(OLD_NATS_SERVER)}`;
+      await found();
+      await expect(weir("server", "--state-dir=a", oldNats)).rejects.toThrow(
+        /a new cluster needs .* is 2\.10\.27, which has known defects/,
+      );
+      // An earlier release created this directory at its first start.
+      mkdirSync(join(cwd, "a/nats"));
+      const old = start("a", oldNats);
+      await old.line(/this NATS version has known defects/);
+      await apply("a", "orders", "1s");
+      const before = await resources("a");
+      await old.end();
+      await start("a").line(/connected to NATS/);
+      expect(await resources("a")).toEqual(before);
+      await apply("a", "orders", "2s");
+    },
+  );
+
   test(
     "starts as one replica, which says that it would not survive a loss",
     async () => {

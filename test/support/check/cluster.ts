@@ -33,6 +33,7 @@ export function aBus(of: Partial<BusSummary> = {}): BusSummary {
     server: "nats://10.0.0.9:4222",
     serverName: "n1",
     forMs: 180_000,
+    serverVersion: "2.15.3",
     maxPayloadBytes: 1_048_576,
     rttMs: 0.4,
     reconnectCount: 0,

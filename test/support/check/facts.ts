@@ -93,7 +93,7 @@ export function policiesInNats(of: Partial<PolicyStoreState> = {}): PolicyStoreS
 export function aNatsServer(of: Partial<NatsServerFacts> = {}): NatsServerFacts {
   return {
     address: "10.0.0.9:8222",
-    version: "2.10.7",
+    version: "2.15.3",
     hasJetStream: true,
     syncsAlways: true,
     syncIntervalMs: 120_000,

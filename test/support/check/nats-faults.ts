@@ -54,6 +54,12 @@ export const NATS_FAULTS: readonly Fault[] = [
     says: /4096 bytes/,
     mends: /max_payload: 1MB/,
   },
+  {
+    id: "nats-version",
+    change: bus({ serverVersion: "2.10.27" }),
+    says: /2\.10\.27 .*loses acknowledged writes.*start-up race/,
+    mends: /2\.15\.3 or newer/,
+  },
   { id: "nats-slow", change: bus({ rttMs: 80 }), says: /80ms/, mends: /NEARBY/ },
   {
     id: "nats-slow",
@@ -153,7 +159,7 @@ export const NATS_FAULTS: readonly Fault[] = [
   {
     id: "nats-sync-interval",
     change: natsServers({ syncsAlways: false }),
-    says: /2\.10\.7 writes to disk every 2m/,
+    says: /2\.15\.3 writes to disk every 2m/,
     mends: /sync_interval: always/,
   },
   {

@@ -90,14 +90,14 @@ describe("in a cluster", () => {
     await cli.run("check -o json");
     expect(json().summary.notChecked).toContain("nats-sync-interval");
     cli.out = "";
-    cli.probe.pages.set(VARZ, varz({ version: "2.10.1", jetstream: { config: {} } }));
+    cli.probe.pages.set(VARZ, varz({ version: "2.15.3", jetstream: { config: {} } }));
     await cli.run("check -o json");
     expect(ids()).toContain("nats-sync-interval");
   });
 
   test("pages are read where --nats-monitor points, and those of another program are ignored", async () => {
     const always = { jetstream: { config: { sync_always: true, sync_interval: 120e9 } } };
-    cli.probe.pages.set("n1:8222/varz", varz({ version: "2.10.1", ...always }));
+    cli.probe.pages.set("n1:8222/varz", varz({ version: "2.15.3", ...always }));
     cli.probe.pages.set("n2:8222/varz", { status: 200, body: "<html>" });
     await cli.run("check -o json --nats-monitor n1:8222,n2:8222");
     expect(ids()).not.toContain("nats-sync-interval");

@@ -63,6 +63,7 @@ test("every rule has a fault that it finds", () => {
 describe("a fault triggers no other rule", () => {
   /** Faults that are more than one thing. */
   const SEVERAL: Readonly<Record<string, readonly string[]>> = {
+    "nats-sync-interval": ["nats-version"],
     "xds-no-session-filter": ["xds-policy-unsupported"],
     "expiry-frozen": ["lease-overdue"],
     // The agent on another machine cannot reach the instances either.

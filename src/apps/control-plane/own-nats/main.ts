@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parseJoinToken } from "../../../core/identity/token-text.ts";
 import { hostOf, isWildcard } from "../../../core/model/host-port.ts";
@@ -15,7 +16,11 @@ import type { ServerConfig } from "../config.ts";
 import type { ClusterCa } from "../identity/io/cluster-ca.ts";
 import { isInitialised, ownSeatIn } from "../identity/io/signed-authority.ts";
 import { ThreadSigner } from "../identity/io/thread-signer.ts";
-import { foundingResources, refuseOwnResources } from "../resources/io/open-store.ts";
+import {
+  foundingResources,
+  hasClusterResources,
+  refuseOwnResources,
+} from "../resources/io/open-store.ts";
 import { credentialsOf } from "./io/credentials.ts";
 import { noteAddress, ownAddress } from "./io/own-address.ts";
 import { OwnNatsServer } from "./io/own-nats-server.ts";
@@ -38,7 +43,10 @@ export async function planOwnNats(
   const seat = ownSeatIn(stateDir);
   if (seat === undefined && (token === undefined || isInitialised(stateDir))) return undefined;
   if (seat === undefined) refuseOwnResources(stateDir);
-  const program = await findNatsProgram(natsProgram, env["PATH"]);
+  // A restored replica has no NATS data, but it has the cluster's resources.
+  const hasRun = existsSync(join(stateDir, "nats")) || hasClusterResources(stateDir);
+  const isNewCluster = seat?.others.length === 0 && !hasRun;
+  const program = await findNatsProgram(natsProgram, env["PATH"], isNewCluster);
   const advertise =
     config.advertise ?? (await ownAddress({ stateDir, listen, token, seat }, systemNetwork));
   return { stateDir, program, settings: { advertise } };

@@ -515,6 +515,8 @@ export interface BusStatus {
   lastProblemKind: BusProblem;
   /** Subjects that the server forbids now. */
   denied: DeniedSubject[];
+  /** The version of the NATS server, such as `2.15.3`. It is empty before the first connection, and from replicas older than 0.3. */
+  serverVersion: string;
 }
 
 /** See AdminService.ListMembers. */
@@ -2557,6 +2559,7 @@ function createBaseBusStatus(): BusStatus {
     lastProblem: "",
     lastProblemKind: 0,
     denied: [],
+    serverVersion: "",
   };
 }
 
@@ -2597,6 +2600,9 @@ export const BusStatus: MessageFns<BusStatus> = {
     }
     for (const v of message.denied) {
       DeniedSubject.encode(v!, writer.uint32(90).fork()).join();
+    }
+    if (message.serverVersion !== "") {
+      writer.uint32(98).string(message.serverVersion);
     }
     return writer;
   },
@@ -2700,6 +2706,14 @@ export const BusStatus: MessageFns<BusStatus> = {
             }
 
             message.denied.push(DeniedSubject.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.serverVersion = reader.string();
             continue;
           }
         }

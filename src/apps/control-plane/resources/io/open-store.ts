@@ -83,6 +83,11 @@ export async function foundingResources(
   return copy.load();
 }
 
+/** Whether the state directory holds a copy of a cluster's resources. */
+export function hasClusterResources(stateDir: string): boolean {
+  return existsSync(join(stateDir, COPY_FILE));
+}
+
 /** For a replica that is to use a cluster's resources. @throws MeshError INVALID_ARGUMENT when it has some of its own */
 export function refuseOwnResources(stateDir: string): void {
   const own = join(stateDir, OWN_FILE);

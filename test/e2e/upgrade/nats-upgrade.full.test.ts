@@ -1,0 +1,78 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "nats";
+import { expect, test } from "vitest";
+import { findProgram, NATS_SERVER, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { startCluster } from "../harness/cluster.ts";
+import { runOf } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+
+const LIMIT_MS = 120_000;
+const STREAM = "KV_weir-weir-policies";
+
+/** Reads JetStream itself, because a replica's local copy could hide a loss. Rejects until all copies are current. */
+async function storedMessages(servers: string) {
+  const connection = await connect({ servers });
+  try {
+    const { streams } = await connection.jetstreamManager();
+    const { state, cluster } = await streams.info(STREAM, { subjects_filter: ">" });
+    expect(cluster?.replicas?.map(({ current }) => current)).toEqual([true, true]);
+    const subjects = Object.keys(state.subjects ?? {}).filter((name) => name.includes("service-"));
+    const messages = await Promise.all(
+      subjects.map((name) => streams.getMessage(STREAM, { last_by_subj: name })),
+    );
+    return messages.sort((a, b) => a.seq - b.seq).map((one) => `${one.seq} ${one.string()}`);
+  } finally {
+    await connection.close();
+  }
+}
+
+test
+  .skipIf(![NATS_SERVER, OLD_NATS_SERVER].every((program) => findProgram(program)))
+  .each(["one at a time", "all at once"])(
+  "resources survive an upgrade of NATS 2.10, %s",
+  async (order) => {
+    await Stage.run(
+      () => undefined,
+      async (stage) => {
+        const { nats, addresses } = await startCluster(stage, {
+          natsServers: 3,
+          natsProgram: OLD_NATS_SERVER,
+          settleAfter: "1s",
+        });
+        const weir = (...args: string[]) => stage.command([...args, "--server", `${addresses}`]);
+        let stored: string[] = [];
+        const addResource = async () => {
+          const route = `kind: Route\nname: service-${stored.length}\nspec: { rules: [{ timeout: 3s }] }\n`;
+          writeFileSync(join(stage.directory, "route.yaml"), route);
+          await waitUntil(
+            "a change is accepted",
+            LIMIT_MS,
+            async () => (await weir("apply", "-f", "route.yaml")).exit === 0,
+          );
+          const now = await waitUntil("all copies are current", LIMIT_MS, () =>
+            storedMessages(`${nats[0]?.url}`),
+          );
+          expect(now).toEqual([...stored, expect.any(String)]);
+          stored = now;
+        };
+        const findings = async () => (await weir("check")).stdout;
+        await addResource();
+        expect(await findings()).toContain("Version 2.10.27 has known defects");
+        for (const group of order === "all at once" ? [nats] : nats.map((server) => [server])) {
+          await Promise.all(group.map((server) => server.kill()));
+          await Promise.all(group.map((server) => server.start(NATS_SERVER)));
+          await addResource();
+        }
+        await expect.poll(findings, { timeout: LIMIT_MS }).not.toContain("has known defects");
+        for (const address of addresses) {
+          const listed = async () =>
+            (await stage.command(["get", "--server", address])).stdout.match(/service-\d/g);
+          await expect.poll(listed, { timeout: LIMIT_MS }).toHaveLength(stored.length);
+        }
+        return runOf("nats-upgrade", {}, []);
+      },
+    );
+  },
+);
