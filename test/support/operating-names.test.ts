@@ -6,9 +6,17 @@ import { PROGRAM_SCHEMAS } from "../../src/apps/cli/programs/program-flags.ts";
 import { settingsOf } from "../../src/config/setting.ts";
 import { repositoryFile } from "./text-fences.ts";
 
-/** Metrics, findings and flags in docs/tasks/operating.md and nats.md, and metrics in the alerts, must exist under their names. */
+/** Metrics, findings and flags in the pages on running a cluster, and metrics in the alerts, must exist under their names. */
 
-const text = ["docs/tasks/operating.md", "docs/tasks/nats.md", "packaging/prometheus/alerts.yml"]
+const text = [
+  "docs/concepts/cluster.md",
+  "docs/tasks/operating.md",
+  "docs/tasks/monitoring.md",
+  "docs/tasks/backup.md",
+  "docs/tasks/recovery.md",
+  "docs/tasks/nats.md",
+  "packaging/prometheus/alerts.yml",
+]
   .map((path) => readFileSync(repositoryFile(path), "utf8"))
   .join("\n");
 
