@@ -1,12 +1,12 @@
-# Alerts for Prometheus. They expect the replicas in a job that is named `weir`, as in prometheus.yml. If one Prometheus
-# watches several clusters, give the targets of each a label `cluster`.
-# An outage that explains others keeps their alerts quiet: one fault, one message.
+# Prometheus alerting rules. The rules expect the replicas in a job named `weir`, as in prometheus.yml. If one Prometheus
+# monitors several clusters, add a `cluster` label to every target.
+# The rules suppress alerts that are only symptoms of another alert, so that one fault causes one notification.
 #
-# critical: requests fail, or soon will. warning: look at it within a day.
-# "operating.md" in a description is docs/tasks/operating.md, which has a section for each of these situations.
+# Severity "critical" means that requests are failing or will fail soon. Investigate a "warning" within a day.
+# Paths that start with docs/ refer to the manual in Weir's repository.
 groups:
-  # What callers see of each service, for alerts, long histories and dashboards of your own. A request counts once,
-  # whatever its retries. What follows `or` counts attempts, and applies until the replicas are upgraded to 0.2.
+  # Per-service metrics as callers see them, for alerts, long-term storage and your own dashboards. A request counts once,
+  # regardless of retries. The expressions after `or` count attempts, and are a fallback for replicas older than 0.2.
   - name: weir-recorded
     rules:
       - record: service:weir_requests:rate5m
@@ -23,7 +23,7 @@ groups:
         expr: sum by (cluster, service) (rate(weir_requests_total{outcome="refused"}[5m])) / service:weir_requests:rate5m
       - record: service:weir_request_abandons:ratio_rate5m
         expr: sum by (cluster, service) (rate(weir_requests_total{outcome="abandoned"}[5m])) / service:weir_requests:rate5m
-      # Of attempts, also those that failed.
+      # Latency of all attempts, including failed attempts.
       - record: service:weir_request_duration_seconds:p99_rate5m
         expr: |
           histogram_quantile(0.99, sum by (cluster, service, le) (rate(weir_service_request_duration_seconds_bucket[5m])))
@@ -43,12 +43,12 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.service }} fail"
           description: >-
-            Their callers got a server error or no response, after all retries. `weir stat SERVICE` shows which operations
-            fail, and `weir top` whether single instances do: drain them. If all do, look at the last deployment, and at what
-            the service itself calls.
+            Callers got a server error or no response, after all retries. `weir stat SERVICE` shows which operations fail. If
+            `weir top` shows that only some instances fail, drain those instances. If all instances fail, check the last
+            deployment and the service's dependencies.
 
       - alert: WeirRequestsRefused
-        # One alert for each rule that takes part.
+        # Fires once for each cause of rejections.
         expr: |
           sum by (cluster, service, by) (rate(weir_requests_refused_total[5m]))
             / on (cluster, service) group_left () service:weir_requests:rate5m > 0
@@ -57,24 +57,24 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The mesh refuses {{ $value | humanizePercentage }} of the requests to {{ $labels.service }} ({{ $labels.by }})"
+          summary: "The mesh rejects {{ $value | humanizePercentage }} of the requests to {{ $labels.service }} ({{ $labels.by }})"
           description: >-
-            access: `weir access callers SERVICE` names the callers that no rule allows. limit: raise that rate in the
-            service's Limits, or slow its callers down. overload: start more instances. rule: that rule of its Route answers
-            in place of the service.
+            The `by` label gives the cause. For "access", run `weir access callers SERVICE` to list the rejected callers. For
+            "limit", raise the rate in the service's Limits resource or slow the callers down. For "overload", start more
+            instances. For "rule", check the named Route rule, which responds instead of the service.
 
       - alert: WeirRequestsAbandoned
         expr: service:weir_request_abandons:ratio_rate5m > 0.1 and service:weir_requests:rate5m > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Callers give up {{ $value | humanizePercentage }} of their requests to {{ $labels.service }}"
+          summary: "Callers cancel {{ $value | humanizePercentage }} of their requests to {{ $labels.service }}"
           description: >-
-            They left before the response ended, usually because it hangs. `weir stat SERVICE` shows which operations, and
-            `weir top` which instances.
+            Callers disconnected before the response was complete, usually because the service hangs. `weir stat SERVICE` shows
+            the affected operations, and `weir top` shows the affected instances.
 
       - alert: WeirServiceSlow
-        # One second is a guess: set what your users accept.
+        # Replace the threshold of one second with the latency that your users accept.
         expr: |
           (service:weir_request_success_duration_seconds:p99_rate5m or service:weir_request_duration_seconds:p99_rate5m) > 1
         for: 10m
@@ -82,8 +82,8 @@ groups:
         annotations:
           summary: "1 % of the successful requests to {{ $labels.service }} take longer than {{ $value | humanizeDuration }}"
           description: >-
-            `weir top` shows whether single instances are slow. If all are, start more of them, or look at what the service
-            itself calls.
+            `weir top` shows whether only some instances are slow. If all instances are slow, start more instances or check the
+            service's dependencies.
 
       - alert: WeirServiceEmpty
         expr: |
@@ -92,10 +92,10 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.service }} has no healthy instance, but clients"
+          summary: "{{ $labels.service }} receives requests but has no healthy instance"
           description: >-
-            Every request to it fails. `weir endpoints SERVICE` shows what is registered and why it is unhealthy. Start
-            instances, or repair their health check.
+            Every request to the service fails. `weir endpoints SERVICE` shows the registered instances and why they are
+            unhealthy. Start instances, or fix their health check.
 
   - name: weir-rollouts
     rules:
@@ -104,14 +104,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} rollouts were rolled back"
-          description: "The old version has all requests again. `weir rollout status` names the service, and the test that failed."
+          description: >-
+            The old version receives all requests again. `weir rollout status` shows the service and the test that failed.
 
       - alert: WeirRolloutStalled
         expr: max by (cluster) (weir_alarms{rule="rollout-stalled"}) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} rollouts have no verdict after the timeout of their step"
-          description: "`weir rollout status` says what each waits for. Send it more requests, or promote or abort it."
+          summary: "{{ $value }} rollouts could not evaluate the new version before the step timed out"
+          description: >-
+            `weir rollout status` shows what each rollout is waiting for. Send more requests to the service, or promote or abort
+            the rollout.
 
   - name: weir-identities
     rules:
@@ -119,55 +122,62 @@ groups:
         expr: max by (cluster) (weir_alarms{rule="ca-expires-soon"}) > 0
         labels: { severity: critical }
         annotations:
-          summary: "The root of the CA{{ with $labels.cluster }} of {{ . }}{{ end }} expires soon"
-          description: "Every certificate ends with it. `weir ca status` shows when; replace it with `weir ca rotate`."
+          summary: "The root CA certificate{{ with $labels.cluster }} of {{ . }}{{ end }} expires soon"
+          description: >-
+            All mesh certificates become invalid when the root expires. `weir ca status` shows the expiry date. Replace the root
+            with `weir ca rotate`.
 
       - alert: WeirCertificateNotRenewed
         expr: max by (cluster) (weir_alarms{rule="certificate-not-renewed"}) > 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} agents or replicas cannot renew or save their certificate"
-          description: "When it ends, they can neither call nor be called. `weir check` names them, and says why."
+          description: >-
+            A process with an expired certificate can neither make nor receive calls. `weir check` lists the affected processes
+            and the cause.
 
       - alert: WeirAgentCertificateExpires
-        # An agent that reaches no replica cannot report that. Six hours are a quarter of a certificate's default life.
+        # A disconnected agent cannot report a failed renewal. Six hours is a quarter of the default certificate lifetime.
         expr: |
           min by (cluster, instance, agent) (weir_agent_certificate_expiry_timestamp_seconds{id!~"(file|acme):.*"}) - time() < 6 * 3600
           and on (cluster, instance) weir_agent_control_plane_connected == 0
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The agent at {{ $labels.instance }} reaches no replica, and its certificate ends in {{ $value | humanizeDuration }}"
-          description: "From then on it can neither call nor be called. `weir check` on its machine says why it has no connection."
+          summary: "The agent at {{ $labels.instance }} cannot reach any replica, and its certificate expires in {{ $value | humanizeDuration }}"
+          description: >-
+            After the certificate expires, the agent can neither make nor receive calls. Run `weir check` on the agent's machine
+            to see why it cannot connect.
 
       - alert: WeirGatewayCertificateExpires
         expr: max by (cluster) (weir_alarms{rule="gateway-certificate-expires"}) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} certificates of gateways expire soon"
-          description: "`weir check` names them, and says why they are not renewed."
+          summary: "{{ $value }} gateway certificates expire soon"
+          description: "`weir check` lists the certificates and explains why they have not been renewed."
 
       - alert: WeirGatewayCertificateUnusable
         expr: max by (cluster) (weir_alarms{rule="gateway-certificate-unusable"}) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} certificates of gateways have expired or are missing"
-          description: "Their sites cannot be reached by HTTPS. `weir check` names them, and says why."
+          summary: "{{ $value }} gateway certificates have expired or are missing"
+          description: "The affected sites are unreachable over HTTPS. `weir check` lists the certificates and the cause."
 
       - alert: WeirTokenExpires
         expr: max by (cluster) (weir_alarms{rule="token-expires-soon"}) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} bearer tokens expire soon, or have expired"
-          description: "`weir token list` shows which. Give their clients new ones, and delete the former."
+          description: >-
+            `weir token list` shows the expiry dates. Give the affected clients new tokens, then delete the old tokens.
 
       - alert: WeirCallsRefused
         expr: sum by (cluster) (rate(weir_rights_refused_total[5m])) > 0.1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "The control plane keeps refusing calls for lack of a right, or over a quota"
-          description: The lines of the replicas' logs with the field `audit` name the identity and the rule.
+          summary: "The control plane keeps rejecting calls that lack a permission or exceed a quota"
+          description: "Search the replicas' logs for lines with the field `audit`, which name the identity and the rule."
 
   - name: weir-replicas
     rules:
@@ -176,19 +186,20 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "No replica{{ with $labels.cluster }} of {{ . }}{{ end }} answers"
+          summary: "No replica{{ with $labels.cluster }} of {{ . }}{{ end }} responds"
           description: >-
-            Agents keep sending requests to the instances that they know, but learn of no change: do not deploy. Start the
-            replicas; their logs say why they ended.
+            Agents keep using their known endpoints but receive no updates, so do not deploy. Start the replicas, and check
+            their logs to see why they stopped.
 
       - alert: WeirReplicaDown
         expr: up{job="weir"} == 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "The replica {{ $labels.instance }} does not answer"
+          summary: "The replica {{ $labels.instance }} does not respond"
           description: >-
-            Its agents have moved to the others. Start it again, with an empty --state-dir if the disk is lost.
+            The replica's agents have moved to other replicas. Restart the replica. See
+            docs/tasks/recovery.md#a-replica-is-down-or-lost-its-disk.
 
       - alert: WeirReplicaSilent
         expr: |
@@ -198,78 +209,79 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not hear {{ $value }} of the other replicas"
+          summary: "{{ $labels.instance }} receives no heartbeats from {{ $value }} other replicas"
           description: >-
-            `weir members` names them. Start them; if they run, check their connection to NATS. One that was removed on
-            purpose without SIGTERM is forgotten after a day.
+            `weir members` lists the missing replicas. Start them, or check their NATS connections if they are running. A
+            replica that was retired without SIGTERM is forgotten after a day.
 
       - alert: WeirReplicaBehind
         expr: weir_cluster_synced == 0 unless on (cluster, instance) weir_bus_connected == 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} lacks records of a live replica and cannot fetch them"
-          description: >-
-            See LAG and DIGEST in `weir members`, and look for slow consumers in the logs of NATS.
+          summary: "{{ $labels.instance }} cannot fetch missing registrations from a running replica"
+          description: "Check the LAG and DIGEST columns of `weir members`, and look for slow consumers in the NATS logs."
 
       - alert: WeirReplicaIsolated
         expr: weir_cluster_isolated == 1 unless on (cluster, instance) weir_bus_connected == 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} hears too few of the other replicas to declare any of them dead"
-          description: Check its network, and theirs.
+          summary: "{{ $labels.instance }} is partitioned from the other replicas"
+          description: "Check the network between the replicas and NATS. See docs/tasks/recovery.md#the-network-is-partitioned."
 
       - alert: WeirReplicasDisagree
         expr: weir_cluster_peer_agrees == 0 unless on (cluster, instance) weir_bus_connected == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} misses changes of {{ $labels.peer }}"
+          summary: "{{ $labels.instance }} is missing changes from {{ $labels.peer }}"
           description: >-
-            Differences are repaired within a minute. If this lasts although NATS works, see "Replicas disagree" in
-            operating.md.
+            Replicas normally fix differences within a minute. If the alert persists while NATS is healthy, see
+            docs/tasks/recovery.md#replicas-disagree.
 
       - alert: WeirNotSettled
         expr: weir_settled == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} cannot catch up"
+          summary: "{{ $labels.instance }} cannot catch up with the other replicas"
           description: >-
-            Its agents remove no endpoints that it does not list, and no drain is SAFE. See LAG and DIGEST in `weir members`.
+            The replica's instance list may be incomplete, so its agents keep stale endpoints and drains cannot complete. Check
+            the LAG and DIGEST columns of `weir members`.
 
       - alert: WeirReplicaDegraded
         expr: weir_degraded > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "A part of {{ $labels.instance }} does not work"
-          description: "`/readyz?verbose` of the replica says which one; often the disk is full."
+          summary: "The replica {{ $labels.instance }} is degraded"
+          description: "The replica's `/readyz?verbose` page shows which component has failed. A common cause is a full disk."
 
       - alert: WeirReplicaOverloaded
         expr: nodejs_eventloop_lag_seconds{job="weir"} > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} answers up to {{ $value | humanizeDuration }} late"
-          description: Connect fewer agents to it, or use a faster core.
+          summary: "The event loop of {{ $labels.instance }} lags by up to {{ $value | humanizeDuration }}"
+          description: "Connect fewer agents to the replica, or give the replica a faster CPU."
 
       - alert: WeirCertificateExpires
         expr: weir_cert_expiry_timestamp_seconds - time() < 7 * 86400
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          description: Renew it. New files are loaded without a restart, and the log reports invalid ones.
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: >-
+            Renew the certificate. Weir loads the new files without a restart, and logs the problem if they are invalid.
 
       - alert: WeirInternalErrors
         expr: sum by (cluster, instance, method) (rate(weir_grpc_server_handled_total{code="INTERNAL"}[5m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Calls of {{ $labels.method }} fail at {{ $labels.instance }}"
-          description: The log of the replica has the cause. Please report it.
+          summary: "Calls to {{ $labels.method }} fail with internal errors at {{ $labels.instance }}"
+          description: "The replica's log shows the cause. Please report the error as a bug."
 
   - name: weir-nats
     rules:
@@ -280,43 +292,42 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no connection to NATS"
           description: >-
-            Requests and registrations continue, but the replicas miss each other's changes. `weir members` shows the reason;
-            see "NATS is down" in operating.md.
+            Requests and registrations continue, but the replicas do not receive each other's changes. `weir members` shows the
+            cause. See docs/tasks/recovery.md#nats-is-down-or-has-no-quorum.
 
       - alert: WeirNatsPermissionMissing
         expr: weir_bus_denied_subjects > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "NATS denies {{ $labels.instance }} {{ $value }} subjects"
-          description: "`weir check` shows the lines to add to the permissions in NATS."
+          summary: "NATS denies {{ $labels.instance }} access to {{ $value }} subjects"
+          description: "`weir check` shows the lines to add to the NATS permissions."
 
       - alert: WeirNatsForeignMessages
         expr: rate(weir_bus_unreadable_total[5m]) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} cannot read messages on the subjects of its cluster"
+          summary: "{{ $labels.instance }} receives unreadable messages on the cluster's NATS subjects"
           description: >-
-            Another program or an incompatible version sends them. `weir members` shows the versions; otherwise restrict the
-            subjects in NATS to the replicas.
+            The sender is another program or an incompatible Weir version. Check the versions in `weir members`. If the versions
+            are compatible, allow only the replicas to publish on the cluster's subjects.
 
       - alert: WeirNatsLosesMessages
         expr: sum by (cluster, instance) (rate(weir_bus_gap_total[5m])) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} keeps missing messages and has to fetch them again"
-          description: "Check load and network of NATS: `nats server report connections`."
+          summary: "{{ $labels.instance }} keeps missing NATS messages and has to fetch them again"
+          description: "Check the load and the network of the NATS servers with `nats server report connections`."
 
       - alert: WeirPoliciesReadOnly
         expr: weir_policies_writable == 0 unless on (cluster, instance) weir_bus_connected == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Policies cannot be changed at {{ $labels.instance }}"
-          description: >-
-            There is no majority of the NATS servers, or their store has lost policies. `weir check` says which.
+          summary: "Resources cannot be changed at {{ $labels.instance }}"
+          description: "NATS has no quorum, or JetStream has lost resources. `weir check` shows the cause."
 
       - alert: WeirNoLeader
         expr: |
@@ -325,10 +336,10 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} replicas lead{{ with $labels.cluster }} {{ . }}{{ end }} instead of one"
+          summary: "The cluster{{ with $labels.cluster }} {{ . }}{{ end }} has {{ $value }} leaders instead of one"
           description: >-
-            Without a leader, rollouts neither advance nor roll back. The log of a replica has the reason: no majority of
-            the NATS servers, or a missing permission.
+            Without a leader, rollouts neither advance nor roll back. Check a replica's log for a lost NATS quorum or a missing
+            NATS permission.
 
   - name: weir-instances
     rules:
@@ -337,36 +348,40 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "Many instances of {{ $labels.scope }} went silent at once, so none is removed"
+          summary: "Lease expiry is suspended because many instances of {{ $labels.scope }} stopped sending heartbeats"
           description: >-
-            Are their agents cut off from all replicas? See "Many instances went silent" in operating.md.
+            Check whether the agents of these instances can reach a replica. See
+            docs/tasks/recovery.md#many-instances-went-silent.
 
       - alert: WeirInstancesWithoutOwner
         expr: weir_orphans > 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} instances of a dead replica get requests, but their clients have not come back"
+          summary: "{{ $value }} instances of a failed replica still receive requests, but their clients have not reconnected"
           description: >-
-            They may be dead, too. `weir check` lists them; `weir evict SERVICE INSTANCE` removes a dead one.
+            The instances may have failed too. `weir check` lists them. Remove a dead instance with `weir evict SERVICE
+            INSTANCE`.
 
       - alert: WeirInstancesExpire
         expr: rate(weir_leases_expired_total[5m]) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Instances keep ending without a goodbye ({{ $labels.reason }})"
+          summary: "Instances keep disappearing without deregistering ({{ $labels.reason }})"
           description: >-
-            silent: the lease was not renewed. refused: nothing listens at the address. replaced: another process has
-            registered it. Find out whether they crash, or are killed before they can deregister.
+            The reason "silent" means that the lease was not renewed. "refused" means that nothing listens at the instance's
+            address. "replaced" means that another process registered the address. Check whether the instances crash, or are
+            killed before they can deregister.
 
       - alert: WeirLimitReached
         expr: rate(weir_admission_rejected_total{reason="LIMIT_REACHED"}[5m]) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} refuses registrations because a limit is reached"
-          description: "`weir services` shows which service has grown; operating.md lists the limits under \"Sizing\"."
+          summary: "{{ $labels.instance }} rejects registrations because it has reached a limit"
+          description: >-
+            `weir services` shows which service has grown. The limits are listed in docs/reference/configuration.md#limits.
 
       - alert: WeirClockWrong
         expr: abs(weir_clock_offset_seconds) > 1
@@ -374,39 +389,40 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}"
-          description: Run NTP on both.
+          description: "Run NTP on both machines."
 
       - alert: WeirRecordsQuarantined
         expr: increase(weir_quarantined_records_total[5m]) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "Records of {{ $labels.peer }} are dated more than 5 s in the future"
-          description: Run NTP there, then restart it.
+          summary: "Registrations from {{ $labels.peer }} have timestamps more than 5 s in the future"
+          description: "Run NTP on the named replica's machine, then restart the replica."
 
   - name: weir-agents
     rules:
       - alert: WeirAgentsBehind
-        # For a minute already, and at every replica: one that lost an agent asks the others.
+        # Needs no `for`: the alarm already waits a minute, and checks whether the agent has moved to another replica.
         expr: max by (cluster) (weir_alarms{rule="agent-stale"}) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} agents get no updates"
+          summary: "{{ $value }} agents are not receiving updates"
           description: >-
-            They are gone, hang, or reject updates. `/alarms` of a replica names them, and says why; read their logs.
+            The agents have stopped, are hanging, or reject updates. A replica's `/alarms` page lists the agents and the cause.
+            Check the agents' logs.
 
       - alert: WeirChangesArriveLate
         expr: histogram_quantile(0.99, sum by (cluster, instance, le) (rate(weir_watch_ack_seconds_bucket[5m]))) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Agents of {{ $labels.instance }} learn of changes after {{ $value | humanizeDuration }}"
-          description: Check the CPU usage of the replica and of its agents.
+          summary: "Changes take {{ $value | humanizeDuration }} to reach the agents of {{ $labels.instance }}"
+          description: "Check the CPU usage of the replica and of its agents."
 
       - alert: WeirAgentsDisconnected
         expr: rate(weir_watch_slow_closed_total[5m]) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} keeps disconnecting agents that acknowledge nothing for 30 s"
-          description: "`weir agents` names them; check their logs and packet loss."
+          summary: "{{ $labels.instance }} keeps disconnecting agents that send no acknowledgement for 30 s"
+          description: "`weir agents` lists the affected agents. Check their logs, and check the network for packet loss."
