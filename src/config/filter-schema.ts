@@ -140,9 +140,16 @@ const response = z
 
 /** Those that a document sets for all its rules. */
 export const commonFilterShape = {
-  requestId: z.boolean().meta({ description: "Request and response get an X-Request-Id." }),
-  cors: cors.meta({ description: "Which web pages may read the responses." }),
-  maxBody: size.meta({ description: "A request with a longer body gets 413." }),
+  requestId: z
+    .boolean()
+    .meta({ description: "Adds an X-Request-Id header to the request and the response." }),
+  cors: cors.meta({
+    description: "CORS settings that define which web origins may read the responses.",
+  }),
+  maxBody: size.meta({
+    description:
+      "The maximum size of a request body. Larger requests are rejected with status 413.",
+  }),
 };
 
 export const filterShape = { ...commonFilterShape, networks, jwt, externalAuth, response };

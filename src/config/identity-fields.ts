@@ -16,18 +16,25 @@ export const pinField = z.string().regex(/^[\w-]{43}$/, {
 export const identityShape = {
   join: setting(
     joinToken.optional(),
-    "<token> trade this token for an identity; needed once (WEIR_JOIN)",
+    "<token> join a secured cluster with this token from `weir token create`; needed only at the first start (env: WEIR_JOIN)",
   ),
   /** In place of `join`: the token of a Kubernetes service account. It is read again for each renewal. */
   joinTokenFile: setting(
     z.string().min(1).optional(),
-    "<file> or join with the token of a Kubernetes service account",
+    "<file> join with the Kubernetes service account token in this file, instead of a join token",
   ),
   /** That token is sent only to a replica of this CA. */
-  joinPin: setting(pinField.optional(), "<pin> the pin of the cluster's CA, for --join-token-file"),
-  identity: setting(z.string().min(1).optional(), "<folder> where the identity is kept", {
-    default: "in --state-dir",
-  }),
+  joinPin: setting(
+    pinField.optional(),
+    "<pin> fingerprint (pin) of the cluster's CA, which verifies the control plane when --join-token-file is used",
+  ),
+  identity: setting(
+    z.string().min(1).optional(),
+    "<dir> directory for the credentials that are obtained by joining the cluster",
+    {
+      default: "inside --state-dir",
+    },
+  ),
 };
 
 /** How a program that has not joined reaches the control plane. */
@@ -37,19 +44,22 @@ export const controlPlaneAccessShape = {
     .strictObject({
       ca: setting(
         filePath.optional(),
-        "<file> use TLS to the control plane and trust this CA, or `system`",
+        "<file> connect to the control plane with TLS and trust this CA certificate; `system` trusts the system's CAs",
       ),
-      cert: setting(filePath.optional(), "<file> client certificate for the control plane"),
-      key: setting(filePath.optional(), "<file> private key of that certificate"),
+      cert: setting(
+        filePath.optional(),
+        "<file> client certificate for connections to the control plane",
+      ),
+      key: setting(filePath.optional(), "<file> private key for --control-plane-tls-cert"),
       serverName: setting(
         z.string().min(1).optional(),
-        "<name> name in the control plane's certificate, if it differs from its address",
+        "<name> name to expect in the control plane's certificate, if different from the control plane's address",
       ),
     })
     .prefault({}),
   controlPlaneTokenFile: setting(
     filePath.optional(),
-    "<file> token for the control plane (or WEIR_TOKEN)",
+    "<file> file with the bearer token to send to the control plane (or set the token in WEIR_TOKEN)",
   ),
 };
 

@@ -26,11 +26,17 @@ const rate = z
         error: "must be caller, ip, path, header:NAME, cookie:NAME or claim:NAME",
       })
       .optional()
-      .meta({ description: "Each value of this has the rate for itself." }),
+      .meta({
+        description:
+          "The request attribute by which requests are counted. Each distinct value has its own rate limit.",
+      }),
     shared: z
       .boolean()
       .optional()
-      .meta({ description: "The rate holds for all agents together, and not for each." }),
+      .meta({
+        description:
+          "If true, the rate limit applies to all agents combined instead of to each agent separately.",
+      }),
     at: z.enum(["callers", "instances"]).optional(),
   })
   .refine((one) => one.at !== "instances" || claimOf(one) === undefined, {
@@ -45,7 +51,10 @@ export const limitsSchema: z.ZodType<LimitsSpec> = z.strictObject({
       error: "has two rates with the same name",
     })
     .optional()
-    .meta({ description: "A request must pass every rate that matches it." }),
+    .meta({
+      description:
+        "Rate limits for the service. A request must stay within every rate limit that matches the request.",
+    }),
   concurrency: z
     .strictObject({
       max: wholeNumber(1, 10_000),
@@ -54,6 +63,7 @@ export const limitsSchema: z.ZodType<LimitsSpec> = z.strictObject({
     })
     .optional()
     .meta({
-      description: "The requests that each instance gets at once, at its inbound listener.",
+      description:
+        "The limit on concurrent requests to each instance, enforced at the instance's inbound listener.",
     }),
 });

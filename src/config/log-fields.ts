@@ -5,6 +5,6 @@ import { oneOf } from "./word-fields.ts";
 export const logShape = {
   logFormat: setting(
     oneOf(["auto", "text", "json", "ecs"]).default("auto"),
-    "<auto|text|json|ecs> text for people, json for programs, ecs for Elastic; auto is text in a terminal, else json",
+    "<auto|text|json|ecs> log format; `ecs` is the Elastic Common Schema, and `auto` selects text in a terminal and JSON otherwise",
   ),
 };

@@ -20,30 +20,39 @@ const natsUrl = z
 export const natsShape = {
   nats: setting(
     words.pipe(z.array(natsUrl)).optional(),
-    "<urls> share records with other replicas over these servers, nats://HOST:PORT,...",
+    "<urls> NATS servers through which the replicas share their state, as nats://HOST:PORT,...",
   ),
   cluster: setting(
     nameField.default("weir"),
-    "<name> name of the cluster; several clusters can share NATS servers",
+    "<name> name of the Weir cluster; clusters with different names can share NATS servers",
   ),
-  natsCreds: setting(filePath.optional(), "<file> log in to NATS with a .creds file"),
-  natsNkey: setting(filePath.optional(), "<file> or with the seed of an nkey"),
-  natsUser: setting(z.string().min(1).optional(), "<name> or as a user, with --nats-password-file"),
-  natsPasswordFile: setting(filePath.optional(), "<file> password of that user"),
-  natsTokenFile: setting(filePath.optional(), "<file> or with a token"),
+  natsCreds: setting(filePath.optional(), "<file> authenticate to NATS with this .creds file"),
+  natsNkey: setting(
+    filePath.optional(),
+    "<file> authenticate to NATS with the NKey seed in this file",
+  ),
+  natsUser: setting(
+    z.string().min(1).optional(),
+    "<name> authenticate to NATS as this user; requires --nats-password-file",
+  ),
+  natsPasswordFile: setting(filePath.optional(), "<file> file with the password for --nats-user"),
+  natsTokenFile: setting(
+    filePath.optional(),
+    "<file> authenticate to NATS with the token in this file",
+  ),
   natsCa: setting(
     filePath.optional(),
-    "<file> use TLS to NATS and trust this CA (PEM), or `system`",
+    "<file> connect to NATS with TLS and trust this CA certificate (PEM); `system` trusts the system's CAs",
   ),
   natsCert: setting(filePath.optional(), "<file> client certificate for NATS"),
-  natsKey: setting(filePath.optional(), "<file> private key of that certificate"),
+  natsKey: setting(filePath.optional(), "<file> private key for --nats-cert"),
   policyCopies: setting(
     z.coerce
       .number()
       .pipe(z.literal([1, 3]))
       .optional(),
-    "<1|3> number of NATS servers that store each resource",
-    { default: "3 with three or more servers in --nats, else 1" },
+    "<1|3> number of NATS servers that store a copy of each resource, such as a policy or route",
+    { default: "3 if --nats lists three or more servers, otherwise 1" },
   ),
 };
 

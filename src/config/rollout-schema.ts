@@ -30,7 +30,10 @@ const label = z.string().superRefine((key, context) => {
 /** The `rollout` of a Policy. */
 export const rolloutPolicyField = z
   .strictObject({
-    label: label.meta({ description: "The key of the label.", examples: ["version"] }),
+    label: label.meta({
+      description: "The key of the metadata label that holds an instance's version.",
+      examples: ["version"],
+    }),
     steps: stepsField.optional(),
     stepTime: duration(STEP_TIME).transform(durationText).optional(),
     stepTimeout: duration(STEP_TIMEOUT).transform(durationText).optional(),

@@ -47,7 +47,10 @@ export const labelsField = z.record(z.string(), text).superRefine((pairs, contex
 export const stickyField = z
   .string()
   .refine(isHashOn, { error: "must be ip, path, header:NAME or cookie:NAME" })
-  .meta({ description: "Requests with the same value of this go to the same backend." });
+  .meta({
+    description:
+      "The request attribute for sticky routing. Requests with the same attribute value go to the same backend.",
+  });
 
 const regex = text.max(MAX_REGEX_LENGTH).superRefine((source, context) => {
   try {
@@ -136,7 +139,7 @@ function backends<Backend extends z.ZodType<{ weight?: number | undefined }>>(on
 }
 
 const whenEmpty = z.enum(["redistribute", "fail"]).meta({
-  description: "What happens to the share of a backend without healthy instances.",
+  description: "How to handle requests that are assigned to a backend with no healthy instances.",
 });
 
 const rule = z
@@ -228,24 +231,39 @@ export const rulesField = z.array(rule).superRefine((rules, context) => {
 export const routeSchema: z.ZodType<RouteSpec> = z
   .strictObject({
     backends: backends(ownBackend).meta({
-      description: "Divides the service's requests between subsets, unless a rule names backends.",
+      description:
+        "Splits the service's traffic between subsets of instances, unless the matching rule has its own backends.",
     }),
     sticky: stickyField,
     whenEmpty,
-    rules: rulesField.meta({ description: "The most specific rule that matches counts." }),
-    requestHeaders: headers.meta({ description: "For all rules." }),
-    responseHeaders: headers.meta({ description: "For all rules, and the caller's own errors." }),
+    rules: rulesField.meta({
+      description: "Routing rules. The most specific rule that matches a request applies.",
+    }),
+    requestHeaders: headers.meta({
+      description: "Request header changes that apply to all routing rules.",
+    }),
+    responseHeaders: headers.meta({
+      description:
+        "Response header changes that apply to all routing rules, and to error responses that the calling proxy generates.",
+    }),
     ...commonFilterShape,
     mergeSlashes: z
       .boolean()
-      .meta({ description: "Services behind a gateway get no repeated slashes in a path." }),
-    managedBy: text.max(253).meta({ description: "The program that writes this document." }),
+      .meta({
+        description:
+          "If true, a gateway merges repeated slashes in the path before forwarding a request.",
+      }),
+    managedBy: text
+      .max(253)
+      .meta({ description: "The name of the tool or controller that manages this resource." }),
   })
   .partial();
 
 /** The fields of a `Rollout` that route requests. */
 export const rolloutTrafficShape = {
-  to: labelsField.meta({ description: "The labels of the new version." }),
+  to: labelsField.meta({
+    description: "The metadata labels that identify instances of the new version.",
+  }),
   percent: percentField.optional(),
   retired: z.array(labelsField).optional(),
   sticky: stickyField.optional(),

@@ -13,9 +13,9 @@ export const securityShape = {
     .strictObject({
       cert: setting(
         filePath.optional(),
-        "<file> use TLS on every port but a gateway's public ones, with this certificate (PEM)",
+        "<file> serve TLS with this certificate (PEM) on all listeners except a gateway's public listeners",
       ),
-      key: setting(filePath.optional(), "<file> private key of that certificate"),
+      key: setting(filePath.optional(), "<file> private key for --tls-cert"),
       clientCa: setting(
         filePath.optional(),
         "<file> require client certificates signed by this CA",
@@ -24,7 +24,7 @@ export const securityShape = {
     .prefault({}),
   tokenFile: setting(
     filePath.optional(),
-    "<file> require one of these tokens; each line is NAME:TOKEN or TOKEN",
+    "<file> require clients to send a bearer token listed in this file; each line is NAME:TOKEN or TOKEN",
   ),
   insecure: setting(flag.default(false), "allow plaintext connections from other machines"),
 };

@@ -88,12 +88,15 @@ export const instanceSchema = z.strictObject({
 export type InstanceSettings = z.infer<typeof instanceSchema>;
 
 const locality = z.strictObject({
-  region: setting(z.string().default(""), "<name> where this agent and its instances run"),
+  region: setting(
+    z.string().default(""),
+    "<name> region in which this proxy and its local instances run",
+  ),
   zone: setting(
     z.string().default(""),
-    "<name> the same within a region; `adaptive` prefers its own zone",
+    "<name> zone within the region; the `adaptive` balancing policy prefers instances in the same zone",
   ),
-  subZone: setting(z.string().default(""), "<name> the same within a zone"),
+  subZone: setting(z.string().default(""), "<name> sub-zone within the zone, for example a rack"),
 });
 
 /**
@@ -103,72 +106,87 @@ const locality = z.strictObject({
 export const dataPlaneShape = {
   controlPlane: setting(
     addresses.default(["127.0.0.1:7400"]),
-    "<host:port,...> control planes, tried in turn; also --server",
+    "<host:port,...> addresses of the control plane replicas, which are tried in turn (alias: --server)",
   ),
-  namespace: setting(nameField.default("default"), "<name> of services that are named without one"),
+  namespace: setting(
+    nameField.default("default"),
+    "<name> namespace to use for service names that do not include a namespace",
+  ),
   locality: locality.prefault({}),
   subscribe: setting(
     words.pipe(z.array(z.union([z.literal("*"), serviceField]))).default([]),
-    "<services> watched from the start, or * for all; others are looked up at their first request",
+    "<services> services whose endpoints are watched from startup, or * for all services. Other services are looked up on their first request",
     LIVE,
   ),
   // The less busy of two random endpoints: close to optimal for all kinds of services.
   policy: setting(
     policy.default(DEFAULT_POLICY),
-    "<policy> balances services that have none of their own",
+    "<policy> load balancing policy for services that do not set their own policy",
     LIVE,
   ),
   hashOn: setting(
     hashOn.default("ip"),
-    "<ip|path|header:NAME|cookie:NAME> the input of `source_hash`",
+    "<ip|path|header:NAME|cookie:NAME> request attribute that the `source_hash` balancing policy hashes",
     LIVE,
   ),
   operations: setting(
     flag.default(true),
-    "report requests by gRPC method or HTTP path, with ids folded",
+    "report request statistics per gRPC method or HTTP path, with IDs in paths replaced by a placeholder",
     LIVE,
   ),
   retries: setting(
     z
       .strictObject({
-        attempts: setting(wholeNumber(0, 10).default(2), "<n> retries of one request; 0 for none"),
+        attempts: setting(
+          wholeNumber(0, 10).default(2),
+          "<n> maximum number of retries per request; 0 disables retries",
+        ),
         budgetPercent: setting(
           wholeNumber(0, 1_000).default(20),
-          "<n> retries as a share of all requests, at most",
+          "<n> retry budget: maximum number of retries as a percentage of all requests",
         ),
         minPerSecond: setting(
           wholeNumber(0, 100_000).default(10),
-          "<n> retries that are allowed beside that share",
+          "<n> number of retries per second that are allowed in addition to --retries-budget-percent",
         ),
       })
       .prefault({}),
-    "limits of retries",
+    "retry limits",
     LIVE,
   ),
   timeouts: setting(
     z
       .strictObject({
         // Connecting within a data centre takes a millisecond. A lost SYN is sent again after 1 s.
-        connect: setting(timeout.default(1_000), "<duration> for a connection to an instance"),
+        connect: setting(
+          timeout.default(1_000),
+          "<duration> timeout for connecting to an instance",
+        ),
         // Source: Envoy's default route timeout.
-        request: setting(timeout.default(15_000), "<duration> until the head of the response"),
+        request: setting(
+          timeout.default(15_000),
+          "<duration> timeout for receiving the response headers of a request",
+        ),
         // Source: Envoy's default stream idle timeout.
-        idle: setting(timeout.default(300_000), "<duration> for a request without any data"),
+        idle: setting(
+          timeout.default(300_000),
+          "<duration> abort a request that has transferred no data for this time",
+        ),
       })
       .prefault({}),
-    "limits of time",
+    "timeouts for connections and requests",
     LIVE,
   ),
   pool: z
     .strictObject({
       maxConnectionsPerEndpoint: setting(
         wholeNumber(1, 65_535).default(256),
-        "<n> connections to one instance, at most",
+        "<n> maximum number of connections to each instance",
       ),
       // Of each priority. Default: all. With fewer than 12 one failure would matter. Source: Finagle, minimum aperture.
       maxEndpoints: setting(
         wholeNumber(12, 65_535).optional(),
-        "<n> instances of a large service that are used",
+        "<n> maximum number of instances per service to which this proxy connects",
         { default: "no limit" },
       ),
     })
@@ -176,13 +194,13 @@ export const dataPlaneShape = {
   // None, because an instance that fails one check may serve its open connections well.
   closeConnectionsOn: setting(
     closeOccasions.default([]),
-    "<unhealthy,failback> when open connections to an instance end",
+    "<unhealthy,failback> events that close the open connections to an instance: `unhealthy` (the instance fails its health check or is deregistered), `failback` (traffic returns from a backup to a preferred instance)",
     LIVE,
   ),
   // None but those of its own instances, because registrations also come from other machines.
   unixSockets: setting(
     words.pipe(z.array(socketPath)).default([]),
-    "<paths> local sockets that endpoints may use; a folder ends in a slash",
+    "<paths> Unix socket paths that endpoints are allowed to use; a trailing slash allows a whole directory",
   ),
   services: setting(
     z
@@ -198,7 +216,7 @@ export const dataPlaneShape = {
         }),
       )
       .default([]),
-    "settings for single services; several entries for one add up",
+    "per-service overrides of the proxy settings; multiple entries for the same service are merged",
     LIVE,
   ),
 };

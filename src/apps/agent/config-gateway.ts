@@ -32,41 +32,61 @@ const directory = z.string().refine(
 
 export const gatewaySchema = z.strictObject({
   ...proxyShape,
-  admin: setting(address.default("127.0.0.1:15002"), "<host:port> metrics and readiness"),
+  admin: setting(
+    address.default("127.0.0.1:15002"),
+    "<host:port> listen address for the admin port, which serves metrics and readiness checks",
+  ),
   stateDir: setting(
     z.string().min(1).default(".weir/gateway"),
-    "<folder> folder that keeps the last known routes and endpoints",
+    "<dir> directory in which the gateway caches the last known routes and endpoints",
   ),
   // Nothing, because clients of a public port may claim any address.
   trustForwardedFor: setting(
     proxyShape.trustForwardedFor.unwrap().default([]),
-    "<networks> load balancers whose X-Forwarded headers count",
+    "<networks> networks of the load balancers whose X-Forwarded-* headers are trusted",
     LIVE,
   ),
-  route: setting(serviceField.optional(), "<name> expose the rules of this Route"),
-  http: setting(address.optional(), "<host:port> public port for HTTP"),
-  https: setting(address.optional(), "<host:port> public port for HTTPS, for example 0.0.0.0:443"),
-  httpsCert: setting(filePath.optional(), "<file> its certificate (PEM)", LIVE),
-  httpsKey: setting(filePath.optional(), "<file> private key of that certificate", LIVE),
+  route: setting(
+    serviceField.optional(),
+    "<name> name of the Route resource that the gateway serves",
+  ),
+  http: setting(
+    address.optional(),
+    "<host:port> public listen address for HTTP, for example 0.0.0.0:80",
+  ),
+  https: setting(
+    address.optional(),
+    "<host:port> public listen address for HTTPS, for example 0.0.0.0:443",
+  ),
+  httpsCert: setting(
+    filePath.optional(),
+    "<file> certificate for the --https listener (PEM)",
+    LIVE,
+  ),
+  httpsKey: setting(filePath.optional(), "<file> private key for --https-cert", LIVE),
   certificates: setting(
     certificateList,
-    "more certificates, chosen by the name that a client asks for",
+    "additional HTTPS certificates, selected by the host name that the client requests (SNI)",
     LIVE,
   ),
   acme: setting(
     directory.optional(),
-    "<url> get certificates for the Route's hosts from this ACME directory, or from letsencrypt; accepts its terms",
+    "<url> obtain HTTPS certificates automatically from this ACME directory URL, or from `letsencrypt`. Setting this flag accepts the CA's terms of service",
   ),
   acmeEmail: setting(
     z.email("is not an e-mail address").optional(),
-    "<address> where that authority reaches you",
+    "<address> contact email address for the ACME account",
   ),
-  acmeCa: setting(filePath.optional(), "<file> the CA of that directory's server (PEM)", {
-    default: "those of the system",
-  }),
+  acmeCa: setting(
+    filePath.optional(),
+    "<file> CA certificate for verifying the ACME server (PEM)",
+    {
+      default: "the system's CAs",
+    },
+  ),
   proxyProtocol: setting(
     proxyShape.trustForwardedFor.unwrap().default([]),
-    "<networks> load balancers whose connections begin with a PROXY header",
+    "<networks> networks of the load balancers that send a PROXY protocol header",
   ),
   listeners: setting(
     z
@@ -74,31 +94,31 @@ export const gatewaySchema = z.strictObject({
         z.strictObject({ listen: address, route: serviceField, certificates: certificateList }),
       )
       .default([]),
-    "further ports, each with a Route of its own",
+    "additional public listeners, each with its own Route resource",
   ),
-  redirect: setting(flag.optional(), "redirect HTTP to HTTPS", {
-    default: "when there is a port for HTTPS",
+  redirect: setting(flag.optional(), "redirect HTTP requests to HTTPS", {
+    default: "on if the gateway has an HTTPS listener",
   }),
   redirectPort: setting(
     wholeNumber(1, 65_535).optional(),
-    "<n> where clients reach the port for HTTPS",
-    { default: "its own number" },
+    "<n> port number to use in redirects to HTTPS",
+    { default: "the port of the HTTPS listener" },
   ),
   probes: setting(
     address.optional(),
-    "<host:port> serves only /ready and /metrics, in plaintext, while --admin stays private",
+    "<host:port> additional plaintext listen address that serves only /ready and /metrics, so that the admin port can stay private",
   ),
   maxConnections: setting(
     wholeNumber(1, 1_000_000).default(10_000),
-    "<n> connections of clients, at most",
+    "<n> maximum number of open client connections",
   ),
   headTimeout: setting(
     duration({ minMs: 100, maxMs: 600_000 }).default(10_000),
-    "<duration> for a client to send the head of a request",
+    "<duration> maximum time for a client to send the request headers",
   ),
   idleTimeout: setting(
     duration({ minMs: 100, maxMs: 86_400_000 }).default(75_000),
-    "<duration> for a client's connection without a request",
+    "<duration> close a client connection after this time without a request",
   ),
 });
 

@@ -10,33 +10,37 @@ import { type AgentSettings, agentInstanceSchema, defaultId } from "./config-sch
 export const joinSchema = z.strictObject({
   service: setting(
     serviceField.optional(),
-    "<name> register an instance of this service, which listens on --port",
+    "<name> register the application as an instance of this service; requires --port",
   ),
-  port: setting(wholeNumber(1, 65_535).optional(), "<n> port of that instance"),
+  port: setting(wholeNumber(1, 65_535).optional(), "<n> port on which the application listens"),
   protocol: setting(
     oneOf(["http1", "http2", "grpc", "tcp"] as const).optional(),
-    "<http1|http2|grpc|tcp> what it speaks there",
+    "<http1|http2|grpc|tcp> protocol that the application serves on --port",
     { default: "http1" },
   ),
   health: setting(
     z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
-    "<path> its HTTP health check",
-    { default: "whether the port accepts" },
+    "<path> HTTP path of the application's health check",
+    { default: "a TCP connection check" },
   ),
   address: setting(
     z.string().min(1).optional(),
-    "<host> its address for other agents, or auto: the interface that reaches the control plane",
-    { default: "127.0.0.1 if that runs here, else auto" },
+    "<host> address at which other agents reach the application; `auto` uses the network interface that reaches the control plane",
+    { default: "127.0.0.1 if the control plane is local, otherwise auto" },
   ),
   inbound: setting(
     inboundField.optional(),
-    "<auto|host:port> take the requests for it here, and tell clients how busy it is; auto picks address and port",
-    { default: "auto once joined, else none" },
+    "<auto|host:port> listen address at which the agent proxies incoming requests to the application and reports the application's load to callers; `auto` chooses the address and port",
+    { default: "auto if the agent has joined a secured cluster, otherwise off" },
   ),
-  instance: setting(idField.optional(), "<id> its id", { default: "host name and port" }),
+  instance: setting(
+    idField.optional(),
+    "<id> instance ID under which the application is registered",
+    { default: "derived from the host name and port" },
+  ),
   metadata: setting(
     z.array(z.string()).transform(labelsOf).optional(),
-    "<key=value> a label, as for routes and rollouts; repeatable",
+    "<key=value> label for the registered instance, which routes and rollouts can select; repeatable",
     { isRepeatable: true },
   ),
 });

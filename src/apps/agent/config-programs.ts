@@ -38,7 +38,7 @@ export const machineSchema = agentSchema.extend({
       .array(programSchema)
       .max(MAX_PROGRAMS, { error: `an agent serves at most ${MAX_PROGRAMS} programs` })
       .optional(),
-    "the services of this machine, each with its own port, upstreams and identity",
+    "applications that share this agent, each with its own port, upstreams and identity",
     LIVE,
   ),
 });

@@ -43,31 +43,38 @@ export const agentInstanceSchema = z.preprocess((entry) => {
 export const proxyShape = {
   ...dataPlaneShape,
   // Empty means host name and port of the listener: unique, and the same after a restart.
-  id: setting(z.union([z.literal(""), idField]).default(""), "<id> unique name of this agent", {
-    default: "host name and port",
-  }),
-  admin: setting(address.default("127.0.0.1:15000"), "<host:port> metrics and readiness"),
+  id: setting(
+    z.union([z.literal(""), idField]).default(""),
+    "<id> unique ID of this agent or gateway",
+    {
+      default: "derived from the host name and port",
+    },
+  ),
+  admin: setting(
+    address.default("127.0.0.1:15000"),
+    "<host:port> listen address for the admin port, which serves metrics and readiness checks",
+  ),
   metrics: setting(
     inboundField.default("auto"),
-    "<auto|none|host:port> where it serves metrics by mutual TLS, once it has joined",
+    "<auto|none|host:port> listen address for serving metrics over mutual TLS, after joining a secured cluster",
   ),
   stateDir: setting(
     z.string().min(1).default(".weir/agent"),
-    "<folder> folder that keeps the last known endpoints",
+    "<dir> directory in which the agent caches the last known endpoints",
   ),
   // Proxies on this machine are trusted, because other machines cannot use a loopback address.
   trustForwardedFor: setting(
     networks.default(["127.0.0.0/8", "::1/128"]),
-    "<networks> proxies whose X-Forwarded-For counts",
+    "<networks> networks of the proxies whose X-Forwarded-For header is trusted",
     LIVE,
   ),
   sessionKeyFile: setting(
     filePath.optional(),
-    "<file> a secret that all agents share, so that no client can choose its instance",
+    "<file> file with a secret that protects sticky-session cookies, so that clients cannot choose an instance. Give all agents the same secret",
   ),
   accessLog: setting(
     oneOf(ACCESS_LOG_MODES).default("off"),
-    "<off|errors|all> the requests that are logged",
+    "<off|errors|all> which requests to write to the access log",
     LIVE,
   ),
   ...tracesShape,
@@ -75,7 +82,10 @@ export const proxyShape = {
   ...securityShape,
   ...identityShape,
   ...controlPlaneAccessShape,
-  takeOver: setting(flag.default(false), "share the ports with a running one, to replace it"),
+  takeOver: setting(
+    flag.default(false),
+    "share the listening ports with a running agent or gateway, in order to replace the old process",
+  ),
   // Processes that take requests. One is enough for a sidecar, and each costs as much memory as the first.
   workers: setting(
     z
@@ -88,7 +98,7 @@ export const proxyShape = {
         error: "more than one needs Linux",
       })
       .default(1),
-    "<n|auto> processes that take requests; auto is one for each core",
+    "<n|auto> number of worker processes that handle requests; `auto` starts one worker per CPU core",
   ),
 };
 
@@ -97,21 +107,21 @@ export const commandShape = {
   // With the drain before it and the agent's own requests after it, a stop takes at most 85 s; systemd allows 90 s.
   stopTimeout: setting(
     duration({ minMs: 100, maxMs: 86_400_000 }).default(45_000),
-    "<duration> time for the command to end before SIGKILL",
+    "<duration> time that the application has to exit before the agent sends SIGKILL",
   ),
   stopSignals: setting(
     words.pipe(z.array(oneOf([...STOP_SIGNALS, ...OPTIONAL_STOP_SIGNALS]))).default([]),
-    "<names> further signals that drain and stop it, like SIGWINCH",
+    "<names> additional signals that make the agent drain and stop the application, for example SIGWINCH",
   ),
   // Off, because SIGHUP ends a program that does not handle it.
   forwardSighup: setting(
     flag.default(false),
-    "pass SIGHUP on to the command, besides reloading the agent",
+    "forward SIGHUP to the application, in addition to reloading the agent's settings",
   ),
   shareTerminal: setting(
     flag.optional(),
-    "give the command /dev/tty and Ctrl-C, without a drain before it",
-    { default: "in a terminal's foreground, without instances" },
+    "give the application access to the terminal (/dev/tty). Ctrl-C then reaches the application directly, without draining requests first",
+    { default: "on if the agent runs in the foreground of a terminal and registers no instances" },
   ),
 };
 
@@ -119,44 +129,53 @@ export const commandShape = {
 export const agentSchema = z.strictObject({
   listen: setting(
     address.default("127.0.0.1:15001"),
-    "<host:port> port for requests of applications",
+    "<host:port> listen address of the proxy to which applications send their outgoing requests",
   ),
   ...proxyShape,
   ...commandShape,
   // Longer than a usual request, shorter than the time that supervisors allow for a stop.
   drainDeadline: setting(
     duration({ minMs: 0, maxMs: 600_000 }).default(20_000),
-    "<duration> how long a stop waits for other agents",
+    "<duration> at shutdown, maximum time to wait for other agents to stop sending requests to the application",
     LIVE,
   ),
   closeTimeout: setting(
     duration({ minMs: 0, maxMs: 86_400_000 }).default(20_000),
-    "<duration> how long a stop then waits for open requests and TCP connections",
+    "<duration> at shutdown, maximum time to wait for open requests and TCP connections after draining",
     LIVE,
   ),
   workloadDir: setting(
     z.string().min(1).optional(),
-    "<folder> keep certificates there for Envoy, gRPC and SPIFFE clients",
+    "<dir> directory in which the agent provides certificates for Envoy, gRPC and SPIFFE clients",
   ),
   // Set by `weir inject`: the port for the kubelet's probes and hooks, and the file whose creation starts the drain.
   sidecar: z
     .strictObject({
-      host: setting(z.string().min(1), "<host> set by `weir inject`: the pod's address"),
-      port: setting(wholeNumber(1, 65_535), "<n> the port for the kubelet's probes and hooks"),
-      leaveFile: setting(filePath, "<file> its creation starts the drain"),
+      host: setting(z.string().min(1), "<host> IP address of the pod"),
+      port: setting(
+        wholeNumber(1, 65_535),
+        "<n> port on which the agent serves the kubelet's probes and lifecycle hooks",
+      ),
+      leaveFile: setting(
+        filePath,
+        "<file> the agent starts draining the pod when this file is created",
+      ),
       uid: setting(
         z.string().optional(),
-        "<uid> of the pod; without it, an empty label says nothing",
+        "<uid> UID of the pod; an empty --sidecar-label is ignored unless the UID is set",
       ),
       label: setting(
         z.string().optional(),
-        "<value> of the pod's label; a copy for debugging lacks it, and registers nothing",
+        "<value> value of the label that marks an injected pod. A debugging copy of the pod lacks the label and is not registered",
       ),
       probes: setting(
         z.array(podProbe).optional(),
-        "those of the pod, which decide while the kubelet's verdict is not known",
+        "readiness probes of the pod, which the agent runs itself while the kubelet's result is unknown",
       ),
-      needsKubelet: setting(flag.optional(), "the pod has a probe or a gate that those lack"),
+      needsKubelet: setting(
+        flag.optional(),
+        "indicates that the pod has a readiness check that only the kubelet can evaluate",
+      ),
     })
     .optional(),
   routes: setting(
@@ -169,7 +188,7 @@ export const agentSchema = z.strictObject({
         }),
       )
       .default([]),
-    "services by the prefix of a path",
+    "rules that map URL path prefixes to services",
     LIVE,
   ),
   // Names of this agent for its routes. Others are refused, because a web page could point its own domain here.
@@ -183,21 +202,21 @@ export const agentSchema = z.strictObject({
         ),
       )
       .default([]),
-    "<names> host names that `routes` accept beside IP addresses, localhost and *.weir",
+    "<names> host names for which the `routes` setting applies, in addition to IP addresses, localhost and *.weir",
     LIVE,
   ),
   upstream: setting(
     z.preprocess((given) => (Array.isArray(given) ? given.join() : given), words).default([]),
-    "<name:port> an address that the program calls and the mesh serves, or SERVICE=HOST:PORT; repeatable",
+    "<name:port> route the application's connections to NAME:PORT through the mesh. Write SERVICE=HOST:PORT if the host name differs from the service name; repeatable",
     { isRepeatable: true },
   ),
   capture: setting(
     flag.default(false),
-    "take connections to upstreams by nftables, and close the program's own ports; needs NET_ADMIN",
+    "use nftables to redirect connections to --upstream addresses into the agent, and to block direct access to the application's ports; requires NET_ADMIN",
   ),
   captureAllow: setting(
     networks.default([]),
-    "<networks> may still connect to those ports, as for probes",
+    "<networks> networks that may connect directly to the application's ports despite --capture, for example for health checks",
   ),
   tcp: setting(
     z
@@ -210,11 +229,11 @@ export const agentSchema = z.strictObject({
         }),
       )
       .default([]),
-    "ports that forward whole connections, also for other machines and with the PROXY protocol",
+    "TCP listeners that each forward connections to a service; the listeners can accept remote clients and use the PROXY protocol",
   ),
   instances: setting(
     z.array(agentInstanceSchema).default([]),
-    "local instances, which it registers and probes",
+    "local service instances that the agent registers and health-checks",
     LIVE,
   ),
 });

@@ -13,7 +13,7 @@ export const tracesShape = {
           `${String(input).includes("@") ? "it" : input} is not the URL of a collector; write http://HOST:PORT, for example http://127.0.0.1:4318`,
       })
       .optional(),
-    "<url> send spans of traced requests to this collector (OTLP over HTTP)",
+    "<url> export trace spans to this OpenTelemetry collector (OTLP over HTTP)",
     { default: "OTEL_EXPORTER_OTLP_ENDPOINT" },
   ),
   // None, because only callers know which of their requests belong together.
@@ -23,7 +23,7 @@ export const tracesShape = {
       .min(0, { error: "must be a number from 0 to 1" })
       .max(1, { error: "must be a number from 0 to 1" })
       .default(0),
-    "<0..1> share of the requests without a trace for which one is started",
+    "<0..1> fraction of untraced requests for which a new trace is started",
   ),
 };
 

@@ -48,7 +48,7 @@ export function defineAgents(command: Command, context: CliContext, verdict: Ver
   withConnection(command)
     .option(
       "--all-replicas",
-      "also list the agents of the other replicas, which are asked at their advertised addresses",
+      "also query the other control plane replicas at their advertised addresses, and list their agents",
     )
     .action(async (options: AgentsOptions) => {
       const { cluster, own } = await withApi(context, options, ask);

@@ -9,8 +9,8 @@ import type { Verdict } from "./verdict.ts";
 export function defineAlarms(command: Command, context: CliContext, verdict: Verdict): void {
   command
     .command("test")
-    .description("send a test message over each channel of an alarms file")
-    .argument("<file>", "the file of `weir server --alarms`")
+    .description("send a test message to each notification channel in an alarms file")
+    .argument("<file>", "alarms file, as passed to `weir server --alarms`")
     .action(async (path: string) => {
       const results = await context.testAlarms(path);
       if (results.size === 0) {

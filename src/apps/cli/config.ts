@@ -20,7 +20,9 @@ export async function defineConfig() {
   const all = await Promise.all(NAMES.map(async (name) => [name, await flagsOf(name)] as const));
   return (config: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
     for (const [name, withFlags] of all) {
-      const command = withFlags(config.command(name).description(`of \`weir ${name}\``));
+      const command = withFlags(
+        config.command(name).description(`print the effective settings of \`weir ${name}\``),
+      );
       withOutput(command).action(async ({ output, ...flags }: Flags) => {
         const configured = await readSettings(context, verdict, () => programs[name](flags, []));
         if (configured === undefined) return;

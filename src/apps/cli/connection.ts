@@ -36,7 +36,7 @@ export function withConnection(command: Command): Command {
 
 export function withOutput(command: Command): Command {
   return command.addOption(
-    new Option("-o, --output <format>", "table for people, json for programs")
+    new Option("-o, --output <format>", "output format")
       .choices(["table", "json"])
       .default("table"),
   );
@@ -47,20 +47,29 @@ export function withControlPlane(command: Command): Command {
   return command
     .option(
       "--server <host:port,...>",
-      "replicas of the control plane; repeatable; also --control-plane (WEIR_SERVER)",
+      "addresses of the control plane replicas; repeatable (alias: --control-plane, env: WEIR_SERVER)",
       (text: string, former: readonly string[] = []) => [...former, ...parseServers(text)],
     )
-    .option("--identity <folder>", "act as the identity kept there, or `none` (WEIR_IDENTITY)")
-    .option("--ca <file>", "use TLS and trust this CA (PEM), or `system` (WEIR_CA)")
-    .option("--cert <file>", "client certificate (WEIR_CERT)")
-    .option("--key <file>", "private key of the client certificate (WEIR_KEY)")
+    .option(
+      "--identity <dir>",
+      "directory with the credentials from `weir init` or `weir join`, or `none` to use no identity (env: WEIR_IDENTITY)",
+    )
+    .option(
+      "--ca <file>",
+      "connect with TLS and trust this CA certificate (PEM); `system` trusts the system's CAs (env: WEIR_CA)",
+    )
+    .option("--cert <file>", "client certificate for mutual TLS (env: WEIR_CERT)")
+    .option("--key <file>", "private key for --cert (env: WEIR_KEY)")
     .option(
       "--server-name <name>",
-      "name in the server's certificate, if it differs from its address",
+      "name to expect in the server's certificate, if different from the server's address",
     )
-    .option("--token-file <file>", "file with the token to send (WEIR_TOKEN_FILE, or WEIR_TOKEN)")
-    .option("--insecure", "allow sending the token in plaintext to other machines")
-    .option("-n, --namespace <name>", "namespace of the service (WEIR_NAMESPACE)");
+    .option(
+      "--token-file <file>",
+      "file with the bearer token to send (env: WEIR_TOKEN_FILE, or the token itself in WEIR_TOKEN)",
+    )
+    .option("--insecure", "allow sending the bearer token to another machine without TLS")
+    .option("-n, --namespace <name>", "namespace of the service (env: WEIR_NAMESPACE)");
 }
 
 /** Accepts `host:port` with a port from 1 to 65535. @throws InvalidArgumentError */

@@ -33,7 +33,7 @@ export function defineDrain(command: Command, context: CliContext, verdict: Verd
     .addOption(
       new Option(
         "--deadline <duration>",
-        "how long to wait for agents, at most 10m; 0 does not wait",
+        "maximum time to wait for agents to confirm the drain, up to 10m; 0 returns immediately",
       )
         .argParser(parseDeadline)
         .default(DEFAULT_DEADLINE_MS, durationText(DEFAULT_DEADLINE_MS)),
@@ -77,9 +77,12 @@ export function defineEvict(command: Command, context: CliContext): void {
 /** Adds the arguments and options of every verb about one instance. */
 function withInstance(command: Command): Command {
   return withConnection(command)
-    .argument("<service>", "its name, or NAMESPACE/NAME")
-    .argument("<instance>", "the instance's id")
-    .option("--registration-id <id>", "only if this process still holds the instance's id");
+    .argument("<service>", "service name, or NAMESPACE/NAME")
+    .argument("<instance>", "instance ID, as listed by `weir endpoints`")
+    .option(
+      "--registration-id <id>",
+      "act only if the instance still has this registration ID, so that a restarted instance is not affected",
+    );
 }
 
 /** The lease of the instance that the arguments name. */

@@ -33,9 +33,17 @@ const COLUMNS: readonly Column<InstanceListing>[] = [
 /** `weir endpoints SERVICE`: the instances to which agents send a service's requests. */
 export function defineEndpoints(command: Command, context: CliContext): void {
   withConnection(command)
-    .argument("<service>", "its name, or NAMESPACE/NAME")
-    .option("-l, --label <key=value>", "only instances with this metadata; repeatable", collectPair)
-    .option("--wait <count>", "wait until this many are healthy, for up to a minute", countOf)
+    .argument("<service>", "service name, or NAMESPACE/NAME")
+    .option(
+      "-l, --label <key=value>",
+      "show only instances with this metadata label; repeatable",
+      collectPair,
+    )
+    .option(
+      "--wait <count>",
+      "wait up to a minute until this number of instances is healthy",
+      countOf,
+    )
     .action(async (text: string, options: EndpointsOptions) => {
       const { namespace, service } = serviceOf(context, options, text);
       const label = options.label ?? NO_METADATA;

@@ -75,10 +75,13 @@ const PAGE: z.ZodType<ServiceExplanation> = z.object({
 export function defineExplain(command: Command, context: CliContext): void {
   withAgent(
     withRequest(withConnection(command)),
-    "ask this running agent's admin port, for its live figures",
+    "query the agent at this admin address, to include the agent's live statistics",
   )
-    .argument("<service>", "its name, or NAMESPACE/NAME")
-    .option("--client <key>", "a client's address, or its header or cookie that source_hash uses")
+    .argument("<service>", "service name, or NAMESPACE/NAME")
+    .option(
+      "--client <key>",
+      "value that the source_hash balancing policy hashes: a client address, header value or cookie value",
+    )
     .action(async (text: string, options: ExplainOptions) => {
       if (options.client === "") {
         throw new UsageError("--client is empty: write what source_hash uses, such as an address");

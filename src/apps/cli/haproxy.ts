@@ -35,19 +35,22 @@ export function defineHaproxy(
   withLogFlags(
     withControlPlane(
       command
-        .argument("<service...>", "SERVICE=BACKEND, or SERVICE for the backend of the same name")
+        .argument(
+          "<service...>",
+          "services to sync, each as SERVICE=BACKEND, or as SERVICE if the HAProxy backend has the same name",
+        )
         .requiredOption(
           "--socket <path|host:port>",
-          "a `stats socket` of HAProxy, level admin; repeatable",
+          "HAProxy `stats socket` with level admin; repeatable",
           parseSocket,
         )
         .option(
           "--server-options <text>",
-          'what each server gets, as on a `server` line: "ssl verify none"',
+          'options for each HAProxy server, as on a `server` line, for example "ssl verify none"',
           parseOptions,
           "",
         )
-        .option("--port <name>", "port of the instances to use, if they have several"),
+        .option("--port <name>", "name of the port to use, for instances that have several ports"),
     ),
   ).action((services: readonly string[], flags: HaproxyFlags) => {
     const settings: HaproxySettings = {

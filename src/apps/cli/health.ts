@@ -18,15 +18,16 @@ interface HealthOptions extends ConnectionOptions {
  * NATS do not count, because restarting the server would not repair them.
  */
 export function defineHealth(command: Command, context: CliContext, verdict: Verdict): void {
-  withAgent(withConnection(command), "ask this agent's admin port instead").action(
-    async (options: HealthOptions) => {
-      const isWell =
-        options.agent === undefined
-          ? await serverHealth(context, options)
-          : await agentHealth(context, options, options.agent);
-      if (!isWell) verdict.exitCode = EXIT.failed;
-    },
-  );
+  withAgent(
+    withConnection(command),
+    "check the agent at this admin address instead of the control plane",
+  ).action(async (options: HealthOptions) => {
+    const isWell =
+      options.agent === undefined
+        ? await serverHealth(context, options)
+        : await agentHealth(context, options, options.agent);
+    if (!isWell) verdict.exitCode = EXIT.failed;
+  });
 }
 
 async function agentHealth(

@@ -58,12 +58,18 @@ export function defineMigrate(
     else printPlan(context, kind, options, await programs.planMigration(config));
   };
   withMigrationFlags(migrate.command("consul"), "consul")
-    .description("from Consul: lists what would move; changes nothing without --run")
-    .option("--from-token-file <file>", "file with Consul's token (CONSUL_HTTP_TOKEN)")
+    .description("preview a migration from Consul, or start the migration with --run")
+    .option(
+      "--from-token-file <file>",
+      "file with the Consul ACL token (or set the token in CONSUL_HTTP_TOKEN)",
+    )
     .action(action("consul"));
   withMigrationFlags(migrate.command("eureka"), "eureka")
-    .description("from Eureka: lists what would move; changes nothing without --run")
-    .option("--from-password-file <file>", "password of the user in --from (EUREKA_PASSWORD)")
+    .description("preview a migration from Eureka, or start the migration with --run")
+    .option(
+      "--from-password-file <file>",
+      "file with the password of the user in the --from URL (or set the password in EUREKA_PASSWORD)",
+    )
     .action(action("eureka"));
 }
 
@@ -72,16 +78,18 @@ function withMigrationFlags(command: Command, kind: Kind): Command {
   return withLogFlags(withConnection(command))
     .argument(
       "[service...]",
-      "only these, by either name; default: all, also those that come later",
+      "services to migrate, by their name in either registry (default: all services, including services added later)",
     )
     .addOption(
-      new Option("--from <url>", "the registry that you leave").argParser(parseUrl).default(url),
+      new Option("--from <url>", "URL of the registry to migrate from")
+        .argParser(parseUrl)
+        .default(url),
     )
-    .option("--run", "keep the services of both registries alike until Ctrl-C")
-    .option("--remove", "take back what was copied, on both sides, and end")
-    .option("--from-ca <file>", "CA of that registry's certificate (PEM)")
-    .option("--from-cert <file>", "client certificate for it")
-    .option("--from-key <file>", "private key of that certificate");
+    .option("--run", "sync services between the two registries in both directions until Ctrl-C")
+    .option("--remove", "remove the copied instances from both registries, then exit")
+    .option("--from-ca <file>", "CA certificate for verifying the registry at --from (PEM)")
+    .option("--from-cert <file>", "client certificate for the registry at --from")
+    .option("--from-key <file>", "private key for --from-cert");
 }
 
 function configOf(

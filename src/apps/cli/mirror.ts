@@ -48,20 +48,37 @@ export function defineMirror(
       programs.mirror(configOf(context, kind, pairs, options)),
     );
   withMirrorFlags(mirror.command("etcd"), "127.0.0.1:2379")
-    .description("with the keys that grpc-go's resolver for etcd reads")
-    .argument("<service=prefix...>", "orders=shop: the keys shop/... are instances of orders")
-    .option("--to-ca <file>", "CA of etcd's certificate (PEM), or `system`")
+    .description("sync services with etcd, in the key format of the etcd resolver for grpc-go")
+    .argument(
+      "<service=prefix...>",
+      "service and its etcd key prefix; orders=shop maps the keys under shop/ to instances of the service orders",
+    )
+    .option(
+      "--to-ca <file>",
+      "CA certificate for verifying etcd (PEM), or `system` for the system's CAs",
+    )
     .option("--to-cert <file>", "client certificate for etcd")
-    .option("--to-key <file>", "private key of that certificate")
-    .option("--to-server-name <name>", "name in etcd's certificate, if it differs from its address")
-    .option("--to-user <name>", "log in to etcd as this user, with --to-password-file")
-    .option("--to-password-file <file>", "password of that user")
+    .option("--to-key <file>", "private key for --to-cert")
+    .option(
+      "--to-server-name <name>",
+      "name to expect in etcd's certificate, if different from etcd's address",
+    )
+    .option("--to-user <name>", "etcd user name; requires --to-password-file")
+    .option("--to-password-file <file>", "file with the password for --to-user")
     .action(run("etcd"));
   withMirrorFlags(mirror.command("zookeeper"), "127.0.0.1:2181")
-    .description("with the nodes of Apache Curator's discovery, or of Finagle's serversets")
-    .argument("<service=path...>", "orders=/services/shop: its nodes are instances of orders")
+    .description(
+      "sync services with ZooKeeper, in the format of Apache Curator or Finagle serversets",
+    )
+    .argument(
+      "<service=path...>",
+      "service and its ZooKeeper path; orders=/services/shop maps the nodes under /services/shop to instances of the service orders",
+    )
     .addOption(
-      new Option("--format <name>", "curator, or serverset for Finagle")
+      new Option(
+        "--format <name>",
+        "format of the ZooKeeper nodes: curator for Apache Curator, serverset for Finagle",
+      )
         .choices(["curator", "serverset"])
         .default("curator"),
     )
@@ -71,21 +88,22 @@ export function defineMirror(
 function withMirrorFlags(command: Command, address: string): Command {
   return withLogFlags(withControlPlane(command))
     .addOption(
-      new Option("--to <urls>", "the other registry's servers, separated by commas")
+      new Option("--to <urls>", "comma-separated server addresses of the external registry")
         .argParser(parseServers)
         .default(parseServers(address), address),
     )
     .addOption(
-      new Option("--only <direction>", "write only to the other registry, or only from it").choices(
-        ["to", "from"],
-      ),
+      new Option(
+        "--only <direction>",
+        "sync in one direction only: `to` or `from` the external registry",
+      ).choices(["to", "from"]),
     )
     .option(
       "--name <name>",
-      "tells this mirror from those of other meshes or registries",
+      "name that distinguishes this mirror from the mirrors of other meshes or registries",
       parseName,
     )
-    .option("--remove", "remove what mirrors wrote on both sides, and end");
+    .option("--remove", "remove the mirrored entries from both registries, then exit");
 }
 
 function configOf(

@@ -46,29 +46,50 @@ interface RegisterOptions extends ConnectionOptions {
 /** `weir register SERVICE ADDRESS`: registers an instance and renews its lease, for laptops and scripts without an agent. */
 export function defineRegister(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
-    .argument("<service>", "its name, or NAMESPACE/NAME")
+    .argument("<service>", "service name, or NAMESPACE/NAME")
     .argument(
       "<address>",
-      "HOST:PORT, [IPV6]:PORT, unix:/path/of.sock, or auto:PORT for the interface that reaches the control plane",
+      "address of the instance: HOST:PORT, [IPV6]:PORT, unix:/path/of.sock, or auto:PORT to use the network interface that reaches the control plane",
     )
-    .option("--id <id>", "id of the instance (default: made from the address)")
-    .option("--weight <n>", "share of requests, 0..10000", parseCount, DEFAULT_WEIGHT)
-    .option("--priority <n>", "0 serves first, higher numbers are backups", parseCount, 0)
-    .option("--metadata <key=value>", "a label; repeatable", collectPair)
+    .option("--id <id>", "instance ID (default: derived from the address)")
+    .option(
+      "--weight <n>",
+      "relative share of requests that the instance receives, from 0 to 10000",
+      parseCount,
+      DEFAULT_WEIGHT,
+    )
+    .option(
+      "--priority <n>",
+      "failover priority: instances with priority 0 are used first, and higher numbers are backups",
+      parseCount,
+      0,
+    )
+    .option("--metadata <key=value>", "metadata label for the instance; repeatable", collectPair)
     .addOption(
-      new Option("--policy <name>", "balancing policy, with parameters as in a policy file")
+      new Option(
+        "--policy <name>",
+        "load balancing policy to request for the service; accepts the same parameters as a policy file",
+      )
         .choices(POLICY_NAMES)
         .argParser(parsePolicy),
     )
     .addOption(
-      new Option("--protocol <name>", "protocol of the port").choices(PROTOCOLS).default("http1"),
+      new Option("--protocol <name>", "protocol that the instance serves")
+        .choices(PROTOCOLS)
+        .default("http1"),
     )
     .addOption(
-      new Option("--lease <duration>", "removed after this silence")
+      new Option(
+        "--lease <duration>",
+        "time after which the registration expires unless it is renewed",
+      )
         .argParser(parseLease)
         .default(DEFAULT_LEASE_MS, durationText(DEFAULT_LEASE_MS)),
     )
-    .option("--once", "register and exit; the lease ends unless something renews it")
+    .option(
+      "--once",
+      "register the instance and exit; the registration expires after --lease unless another client renews it",
+    )
     .action(async (text: string, address: string, options: RegisterOptions) => {
       const where = await withOwnAddress(context, options, address);
       const registration = registrationOf(context, options, text, where);

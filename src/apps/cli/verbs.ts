@@ -27,12 +27,12 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
   Run: [
     {
       name: "dev",
-      description: "run control plane and agent in one process",
+      description: "run a control plane and an agent in one process, for local development",
       load: async () => (await import("./programs/programs.ts")).defineProgram("dev"),
     },
     {
       name: "demo",
-      description: "watch load, a crash and a deploy in one minute",
+      description: "run a one-minute demo of load balancing, an instance crash and a deployment",
       load: async () => (await import("./programs/programs.ts")).defineDemo,
     },
     {
@@ -42,27 +42,29 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     },
     {
       name: "agent",
-      description: "run the data plane beside an application",
+      description: "run the proxy that connects an application to the mesh",
       load: async () => (await import("./programs/programs.ts")).defineProgram("agent"),
     },
     {
       name: "capture",
-      description: "set the nftables rules for an agent that runs without privileges",
+      description:
+        "install the nftables rules for `weir agent --capture`, so that the agent can run unprivileged",
       load: async () => (await import("./programs/programs.ts")).defineCapture(),
     },
     {
       name: "gateway",
-      description: "expose the rules of a Route to clients outside the mesh",
+      description: "run an ingress gateway that exposes services to clients outside the mesh",
       load: async () => (await import("./programs/programs.ts")).defineProgram("gateway"),
     },
     {
       name: "kubernetes",
-      description: "join the Services, pods and Gateways of a Kubernetes cluster to the mesh",
+      description:
+        "run the controller that connects Kubernetes Services, pods and Gateways to the mesh",
       load: async () => (await import("./programs/programs.ts")).defineProgram("kubernetes"),
     },
     {
       name: "config",
-      description: "print the effective settings of a program and their sources",
+      description: "print the effective settings of a Weir component and the source of each value",
       load: async () => (await import("./config.ts")).defineConfig(),
     },
   ],
@@ -70,7 +72,7 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     {
       name: "services",
       findsServer: true,
-      description: "list the services of all namespaces, or of one",
+      description: "list the registered services",
       load: async () => (await import("./services.ts")).defineServices,
     },
     {
@@ -88,19 +90,19 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     {
       name: "stat",
       findsServer: true,
-      description: "show how requests go in the whole mesh, by service, instance and caller",
+      description: "show request statistics for the mesh by service, instance and caller",
       load: async () => (await import("./traffic/stat.ts")).defineStat,
     },
     {
       name: "top",
       findsServer: true,
-      description: "show the requests to each endpoint as the agents send them, every second",
+      description: "show live request statistics for each endpoint",
       load: async () => (await import("./traffic/top.ts")).defineTop,
     },
     {
       name: "tap",
       findsServer: true,
-      description: "print the requests to a service as they pass the agents",
+      description: "print a live log of the requests to a service",
       load: async () => (await import("./traffic/tap.ts")).defineTap,
     },
     {
@@ -111,13 +113,14 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     },
     {
       name: "call",
-      description: "call a gRPC method of a service, balanced like any other call",
+      description: "call a gRPC method of a service through the mesh's load balancing",
       load: async () => (await import("./call/call.ts")).defineCall,
     },
     {
       name: "agents",
       findsServer: true,
-      description: "list connected and just disconnected agents, and how up to date they are",
+      description:
+        "list connected and recently disconnected agents, and whether they are up to date",
       load: async () => (await import("./agents.ts")).defineAgents,
     },
   ],
@@ -129,40 +132,43 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     },
     {
       name: "drain",
-      description: "stop new requests to an instance; SAFE means that it may be killed",
+      description:
+        "stop sending new requests to an instance, and print SAFE when the instance may be killed",
       load: async () => (await import("./drain.ts")).defineDrain,
     },
     {
       name: "undrain",
-      description: "cancel a drain, so that the instance gets new requests again",
+      description: "cancel a drain, so that the instance receives requests again",
       load: async () => (await import("./drain.ts")).defineUndrain,
     },
     {
       name: "evict",
-      description: "remove an instance at once: its process cannot return under this registration",
+      description:
+        "remove an instance immediately, and prevent its registration from being renewed",
       load: async () => (await import("./drain.ts")).defineEvict,
     },
     {
       name: "weight",
       description:
-        "set the weight of an instance, or of all with a label, whatever they registered",
+        "override the load balancing weight of an instance, or of all instances with a label",
       load: async () => (await import("./weight.ts")).defineWeight,
     },
     {
       name: "rollout",
-      description: "move a service's requests to a new version in steps, and back if it is worse",
+      description: "shift traffic to a new version of a service in steps, with automatic rollback",
       load: async () => (await import("./routes/rollout.ts")).defineRollout,
     },
     {
       name: "policy",
-      description: "set how agents balance a service, whatever its instances ask for",
+      description:
+        "manage load balancing policies, which override the policy that instances register",
       load: async () => (await import("./policy/policy.ts")).definePolicy,
     },
   ],
   Resources: [
     {
       name: "apply",
-      description: "create or replace the resources of files or folders",
+      description: "create or replace resources from YAML or JSON files",
       load: async () => (await import("./resources/apply.ts")).defineApply,
     },
     {
@@ -174,12 +180,12 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     {
       name: "get",
       findsServer: true,
-      description: "list resources, or show one or its history",
+      description: "list resources, or show a single resource or its history",
       load: async () => (await import("./resources/get.ts")).defineGet,
     },
     {
       name: "delete",
-      description: "delete resources",
+      description: "delete resources, such as routes and policies",
       load: async () => (await import("./resources/apply.ts")).defineDelete,
     },
     {
@@ -196,126 +202,133 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
   Security: [
     {
       name: "init",
-      description: "make the certificate authority of a secure cluster",
+      description: "create the certificate authority (CA) for a secured cluster",
       load: async () => (await import("./identity/init.ts")).defineInit,
     },
     {
       name: "token",
-      description: "make, list and revoke the tokens by which machines and people join",
+      description:
+        "create, list and revoke the tokens that machines and people use to join the cluster",
       load: async () => (await import("./identity/token.ts")).defineToken,
     },
     {
       name: "join",
-      description: "trade a token for an identity that commands use",
+      description: "exchange a join token for credentials that later commands use",
       load: async () => (await import("./identity/init.ts")).defineJoin,
     },
     {
       name: "holders",
       findsServer: true,
-      description: "list the people and machines with an identity, since when, and by which token",
+      description:
+        "list the people and machines that hold credentials, with their join time and token",
       load: async () => (await import("./identity/holders.ts")).defineHolders,
     },
     {
       name: "ca",
-      description: "show or replace the root of the certificate authority",
+      description: "show or rotate the root certificate of the cluster's CA",
       load: async () => (await import("./identity/ca.ts")).defineCa,
     },
     {
       name: "security",
-      description: "show or set whether callers without an identity are refused",
+      description: "show or set whether the mesh rejects unauthenticated callers",
       load: async () => (await import("./identity/security.ts")).defineSecurity,
     },
     {
       name: "whoami",
       findsServer: true,
-      description: "show your identity on the control plane, and its rights",
+      description: "show your identity and your permissions on the control plane",
       load: async () => (await import("./rights/whoami.ts")).defineWhoami,
     },
     {
       name: "can",
       findsServer: true,
-      description: "ask whether an identity has a right on the control plane, and why",
+      description:
+        "check whether an identity has a permission on the control plane, and show the reason",
       load: async () => (await import("./rights/can.ts")).defineCan,
     },
     {
       name: "access",
       findsServer: true,
-      description: "list the callers of services, and suggest access rules from them",
+      description:
+        "list the callers of services, and suggest access rules based on observed traffic",
       load: async () => (await import("./access/access.ts")).defineAccess,
     },
   ],
   Integrate: [
     {
       name: "xds",
-      description: "let gRPC programs and Envoy balance by themselves, without an agent",
+      description:
+        "generate xDS configuration, so that gRPC applications and Envoy can use the mesh without an agent",
       load: async () => (await import("./xds/xds.ts")).defineXds,
     },
     {
       name: "haproxy",
-      description: "keep the servers of a HAProxy equal to the instances of services",
+      description: "keep HAProxy backends in sync with the instances of services",
       load: async () => (await import("./haproxy.ts")).defineHaproxy,
     },
     {
       name: "migrate",
-      description: "move from Consul or Eureka to Weir, one program at a time, and back",
+      description: "migrate from Consul or Eureka to Weir, one application at a time",
       load: async () => (await import("./migrate.ts")).defineMigrate,
     },
     {
       name: "mirror",
-      description: "keep a service and its list in etcd or ZooKeeper alike, while programs move",
+      description: "sync service instances between Weir and etcd or ZooKeeper during a migration",
       load: async () => (await import("./mirror.ts")).defineMirror,
     },
     {
       name: "inject",
-      description: "add the agent to the pods of Kubernetes manifests",
+      description: "add the agent as a sidecar to the pods in Kubernetes manifests",
       load: async () => (await import("./inject/inject.ts")).defineInject,
     },
     {
       name: "kubernetes-secret",
-      description: "make a Secret of the Helm chart, unless it exists",
+      description: "create a Secret with credentials for the Helm chart, unless the Secret exists",
       load: async () => (await import("./inject/secrets.ts")).defineSecret,
     },
   ],
   Operate: [
     {
       name: "check",
-      description: "find out what is wrong with the mesh, why it matters, and how to fix it",
+      description: "diagnose problems in the mesh and suggest fixes",
       load: async () => (await import("./check/check.ts")).defineCheck,
     },
     {
       name: "health",
-      description: "show the health of the control plane or an agent; fails if unhealthy",
+      description:
+        "show the health of the control plane or an agent, and exit with an error if unhealthy",
       load: async () => (await import("./health.ts")).defineHealth,
     },
     {
       name: "members",
       findsServer: true,
-      description: "list the replicas of the cluster, and the state of NATS",
+      description: "list the control plane replicas and show the state of NATS",
       load: async () => (await import("./members.ts")).defineMembers,
     },
     {
       name: "alarms",
-      description: "try out the channels of an alarms file",
+      description: "test the notification channels for alarms",
       load: async () => (await import("./alarms.ts")).defineAlarms,
     },
     {
       name: "backup",
-      description: "save the durable state of every replica in a folder",
+      description: "back up the persistent state of every control plane replica to a directory",
       load: async () => (await import("./backup/backup.ts")).defineBackup,
     },
     {
       name: "restore",
-      description: "fill a state directory from a backup, or JetStream from a replica",
+      description:
+        "restore a state directory from a backup, or restore NATS JetStream from a running replica",
       load: async () => (await import("./backup/backup.ts")).defineRestore,
     },
     {
       name: "version",
-      description: "print the version of this program",
+      description: "print the Weir version",
       load: async () => (await import("./version.ts")).defineVersion,
     },
     {
       name: "completion",
-      description: "print a shell script that completes commands, options and names",
+      description: "print a completion script for bash, zsh or fish",
       load: async () => (await import("./completion/completion.ts")).defineCompletion,
     },
     {

@@ -6,7 +6,7 @@ import { printJson } from "./output.ts";
 export function defineVersion(command: Command, context: CliContext): void {
   command
     .addOption(
-      new Option("-o, --output <format>", "table for people, json for programs")
+      new Option("-o, --output <format>", "output format")
         .choices(["table", "json"])
         .default("table"),
     )

@@ -35,9 +35,13 @@ const COLOURS = { added: "green", changed: "yellow", removed: "red" } as const;
 /** `weir watch SERVICE`: prints the updates that agents receive, as they happen. Drains never wait for it. */
 export function defineWatch(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
-    .argument("[service]", "its name, or NAMESPACE/NAME")
-    .option("--all", "watch every service, or those of one --namespace")
-    .option("-l, --label <key=value>", "only instances with this metadata; repeatable", collectPair)
+    .argument("[service]", "service name, or NAMESPACE/NAME")
+    .option("--all", "watch all services, or all services in the namespace given by --namespace")
+    .option(
+      "-l, --label <key=value>",
+      "show only instances with this metadata label; repeatable",
+      collectPair,
+    )
     .action(async (service: string | undefined, options: WatchOptions) => {
       if ((service === undefined) === (options.all !== true)) {
         throw new UsageError("name a service to watch, or --all");

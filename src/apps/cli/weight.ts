@@ -22,15 +22,18 @@ interface WeightOptions extends ConnectionOptions {
 /** `weir weight SERVICE INSTANCE|--label KEY=VALUE WEIGHT|--reset`. */
 export function defineWeight(command: Command, context: CliContext): void {
   withConnection(command)
-    .argument("<service>", "its name, or NAMESPACE/NAME")
-    .argument("[instance]", "the instance's id; left out with --label")
-    .argument("[weight]", `its share of requests, 0..${MAX_WEIGHT}; left out with --reset`)
+    .argument("<service>", "service name, or NAMESPACE/NAME")
+    .argument("[instance]", "instance ID; omit when using --label")
+    .argument(
+      "[weight]",
+      `relative share of requests, from 0 to ${MAX_WEIGHT}; omit when using --reset`,
+    )
     .option(
       "--label <key=value>",
-      "all instances with this metadata, also later ones; repeatable",
+      "select all current and future instances with this metadata label; repeatable",
       collectPair,
     )
-    .option("--reset", "remove the weight that was set for this id or these labels")
+    .option("--reset", "remove the weight override for the given instance or labels")
     .action(async (text: string, first: Word, second: Word, options: WeightOptions) => {
       const words = [first, second].filter((word) => word !== undefined);
       const change = { ...serviceOf(context, options, text), ...selectionOf(words, options) };

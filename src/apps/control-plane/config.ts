@@ -31,71 +31,74 @@ import { whyNoSeatAddress, whyNotAdvertised } from "./identity/core/seats.ts";
 import { kubernetesShape, kubernetesViolations } from "./identity/settings.ts";
 
 const DEFAULT_PORT = 7400;
-const LISTEN = "<host:port> gRPC API";
-const STATE_DIR = "<folder> folder that keeps registrations across restarts";
+const LISTEN = "<host:port> listen address for the gRPC API";
+const STATE_DIR = "<dir> directory in which registrations and other state persist across restarts";
 
 export const schema = z.object({
   listen: setting(address.default(`127.0.0.1:${DEFAULT_PORT}`), LISTEN),
   admin: setting(
     address.default("127.0.0.1:7401"),
-    "<host:port> dashboard, health, metrics, JSON pages",
+    "<host:port> listen address for the admin port, which serves the dashboard, health checks, metrics and JSON status pages",
   ),
   stateDir: setting(z.string().min(1).optional(), STATE_DIR),
   join: setting(
     joinToken.optional(),
-    "<token> get the cluster's CA from another replica; needed once (WEIR_JOIN)",
+    "<token> join an existing cluster with this replica token and obtain the cluster's CA; needed only at the first start (env: WEIR_JOIN)",
   ),
   requireCa: setting(
     flag.default(false),
-    "do not start without a CA in --state-dir, as after a lost disk",
+    "refuse to start if --state-dir contains no CA, for example after a disk was lost",
   ),
-  dns: setting(address.optional(), "<host:port> answer DNS here, by UDP and TCP"),
+  dns: setting(
+    address.optional(),
+    "<host:port> listen address for DNS service discovery (UDP and TCP)",
+  ),
   consul: setting(
     address.optional(),
-    "<host:port> Consul's HTTP API, for programs that use it (usually port 8500)",
+    "<host:port> listen address for the Consul-compatible HTTP API (usually port 8500)",
   ),
   replicaId: setting(
     idField.default(() => hostPartOfId(hostname(), "replica")),
-    "<id> unique name of this replica",
+    "<id> unique ID of this control plane replica",
     { default: "the host name" },
   ),
   advertise: setting(
     address.optional(),
-    "<host:port> address of this replica for agents and clients; without it, other replicas send none here",
+    "<host:port> address at which agents and clients reach this replica. Other replicas refer clients only to replicas with an advertised address",
   ),
   settleAfter: setting(
     duration({ minMs: 0, maxMs: 3_600_000 }).default(DEFAULT_SETTLE_AFTER_MS),
-    "<duration> time to let instances return after a start; until then, a missing one does not count as gone",
+    "<duration> grace period after startup for instances to register again. Missing instances are not treated as removed during the grace period",
   ),
   retention: setting(
     duration({ minMs: 5_000, maxMs: 86_400_000 }).default(DEFAULT_RETENTION_MS),
-    "<duration> time to remember what has ended; the same at all replicas",
+    "<duration> how long to remember removed instances and empty services. Use the same value on all replicas",
   ),
   eureka: setting(
     address.optional(),
-    "<host:port> serve clients of Eureka, for example on 127.0.0.1:8761",
+    "<host:port> listen address for the Eureka-compatible API (usually port 8761)",
   ),
   nacos: setting(
     address.optional(),
-    "<host:port> serve clients of Nacos, for example on 127.0.0.1:9848; they add 1000 to the port that they are given",
+    "<host:port> listen address for the Nacos-compatible gRPC API (usually port 9848). Nacos clients connect to their configured port plus 1000",
   ),
   nacosHttp: setting(
     address.optional(),
-    "<host:port> serve those that use its HTTP API (usually port 8848)",
+    "<host:port> listen address for the Nacos-compatible HTTP API (usually port 8848)",
   ),
   registryHosts: setting(
     words.pipe(z.array(z.string().toLowerCase())).default([]),
-    "<names> public DNS names of the HTTP ports for Consul, Eureka and Nacos",
+    "<names> public DNS names that the Consul, Eureka and Nacos HTTP listeners accept in the Host header",
   ),
   alarms: setting(
     filePath.optional(),
-    "<file> tell people of faults, as this file says (YAML)",
+    "<file> YAML file that configures alarm notifications about faults in the mesh",
     LIVE,
   ),
   natsProgram: setting(
     filePath.optional(),
-    "<file> the nats-server that a replica of `weir init --cluster` runs",
-    { default: "that of Weir's package, or on PATH" },
+    "<file> nats-server executable that the replica runs in a cluster created by `weir init --cluster`",
+    { default: "the bundled nats-server, or nats-server on PATH" },
   ),
   ...kubernetesShape,
   ...logShape,

@@ -48,18 +48,31 @@ const { shape: ofAgent } = SCHEMAS.agent[1];
 
 /** Only for the flags of `weir dev`: the two programs check the values. */
 export const devSchema = z.object({
-  stateDir: setting(ofServer.stateDir, "<folder> folder for the state of both", {
-    default: DEFAULT_STATE_DIR,
-  }),
-  serverListen: setting(ofServer.listen, "<host:port> gRPC API of the control plane"),
-  serverAdmin: setting(ofServer.admin, "<host:port> its health and metrics"),
+  stateDir: setting(
+    ofServer.stateDir,
+    "<dir> directory for the state of the control plane and the agent",
+    {
+      default: DEFAULT_STATE_DIR,
+    },
+  ),
+  serverListen: setting(
+    ofServer.listen,
+    "<host:port> listen address for the control plane's gRPC API",
+  ),
+  serverAdmin: setting(
+    ofServer.admin,
+    "<host:port> listen address for the control plane's dashboard, health checks and metrics",
+  ),
   ...serverSchema.pick({ dns: true, consul: true, eureka: true, nacos: true, nacosHttp: true })
     .shape,
   listen: ofAgent.listen,
-  admin: setting(ofAgent.admin, "<host:port> the agent's metrics and readiness"),
+  admin: setting(
+    ofAgent.admin,
+    "<host:port> listen address for the agent's metrics and readiness checks",
+  ),
   settleAfter: setting(
     ofServer.settleAfter,
-    "<duration> time to let instances return after a start",
+    "<duration> grace period after startup for instances to register again",
     { default: SETTLE_AFTER },
   ),
   ...serverSchema.pick({ tokenFile: true, insecure: true, logFormat: true }).shape,

@@ -22,18 +22,25 @@ import { servicesShape } from "./services/settings.ts";
 export const controllerSchema = z.strictObject({
   controlPlane: setting(
     addresses.default(["127.0.0.1:7400"]),
-    "<host:port,...> control planes, tried in turn; also --server",
+    "<host:port,...> addresses of the control plane replicas, which are tried in turn (alias: --server)",
   ),
-  kubeconfig: setting(filePath.optional(), "<file> the cluster", {
-    default: "KUBECONFIG, this pod's, or ~/.kube/config",
+  kubeconfig: setting(
+    filePath.optional(),
+    "<file> kubeconfig file for connecting to the Kubernetes API",
+    {
+      default: "KUBECONFIG, the pod's service account, or ~/.kube/config",
+    },
+  ),
+  context: setting(z.string().min(1).optional(), "<name> kubeconfig context to use", {
+    default: "the current context",
   }),
-  context: setting(z.string().min(1).optional(), "<name> context of that file", {
-    default: "its current one",
-  }),
-  admin: setting(address.default("127.0.0.1:15003"), "<host:port> metrics and readiness"),
+  admin: setting(
+    address.default("127.0.0.1:15003"),
+    "<host:port> listen address for the admin port, which serves metrics and readiness checks",
+  ),
   stateDir: setting(
     z.string().min(1).default(".weir/kubernetes"),
-    "<folder> folder that keeps its identity",
+    "<dir> directory in which the controller stores its credentials",
   ),
   ...servicesShape,
   ...injectionShape,

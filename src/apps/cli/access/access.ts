@@ -15,7 +15,10 @@ import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { type Column, table } from "../table.ts";
 
-const SERVICE_ARGUMENT = ["[service]", "its name, or NAMESPACE/NAME (default: all)"] as const;
+const SERVICE_ARGUMENT = [
+  "[service]",
+  "service name, or NAMESPACE/NAME (default: all services)",
+] as const;
 
 const NO_CALLERS =
   "no callers were seen; they are counted by the inbound ports of agents that have joined";
@@ -35,7 +38,9 @@ const COLUMNS: readonly Column<Row>[] = [
 export function defineAccess(access: Command, context: CliContext): void {
   const { terminal } = context;
   withConnection(access.command("callers"))
-    .description("list the callers of services, with what was allowed, refused and audited")
+    .description(
+      "list the callers of each service, with counts of allowed, refused and audited requests",
+    )
     .argument(...SERVICE_ARGUMENT)
     .action(async (text: string | undefined, options: ConnectionOptions) => {
       const found = await read(context, options, text);
@@ -47,7 +52,9 @@ export function defineAccess(access: Command, context: CliContext): void {
       else terminal.out(table(COLUMNS, rows, terminal.hasColours));
     });
   withConnection(access.command("suggest"))
-    .description("write Access resources in audit mode that allow the callers seen so far")
+    .description(
+      "print Access resources that allow the callers seen so far, in audit (log-only) mode",
+    )
     .argument(...SERVICE_ARGUMENT)
     .action(async (text: string | undefined, options: ConnectionOptions) => {
       const { services, observedMs } = await read(context, options, text);

@@ -34,7 +34,7 @@ interface Outcome {
 /** `weir backup FOLDER`: the state files of every replica, each in a folder of its own. */
 export function defineBackup(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
-    .argument("<folder>", "a new or empty folder")
+    .argument("<dir>", "new or empty directory in which to write the backup")
     .action(async (folder: string, options: ConnectionOptions) => {
       (await context.backupFolder(folder)).checkEmpty();
       const { saved, missing } = await backUpAll(context, options, folder);
@@ -52,13 +52,19 @@ export function defineBackup(command: Command, context: CliContext, verdict: Ver
 /** `weir restore FOLDER --state-dir DIR`, and `weir restore --to-nats`. */
 export function defineRestore(command: Command, context: CliContext): void {
   withConnection(command)
-    .argument("[folder]", "of `weir backup`")
+    .argument("[dir]", "backup directory that `weir backup` created")
     .option(
-      "--state-dir <folder>",
-      "new or empty state directory to fill, before its server starts",
+      "--state-dir <dir>",
+      "new or empty state directory to restore into, before the server is started",
     )
-    .option("--replica-id <id>", "the replica to restore, if the backup has several")
-    .option("--to-nats", "write the resources of the running replica at --server into JetStream")
+    .option(
+      "--replica-id <id>",
+      "ID of the replica to restore, if the backup contains several replicas",
+    )
+    .option(
+      "--to-nats",
+      "copy the resources of the running replica at --server into NATS JetStream",
+    )
     .action(async (folder: string | undefined, options: RestoreOptions) => {
       const { stateDir, replicaId, toNats } = options;
       if (toNats && (folder ?? stateDir ?? replicaId) === undefined)

@@ -42,10 +42,21 @@ const EXITS: Readonly<Record<string, number>> = {
 /** `weir call SERVICE METHOD [JSON]`: calls a service as its clients do. */
 export function defineCall(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
-    .argument("<service>", "its name, or NAMESPACE/NAME")
-    .argument("<method>", "Get, OrderService/Get or orders.v1.OrderService/Get")
-    .argument("[json]", "the request; use - to read it from standard input", "{}")
-    .option("-H, --header <name:value>", "metadata to send; repeatable", collectHeader)
+    .argument("<service>", "service name, or NAMESPACE/NAME")
+    .argument(
+      "<method>",
+      "gRPC method to call, for example Get, OrderService/Get or orders.v1.OrderService/Get",
+    )
+    .argument(
+      "[json]",
+      "request message as JSON, or - to read the message from standard input",
+      "{}",
+    )
+    .option(
+      "-H, --header <name:value>",
+      "gRPC metadata to send with the call; repeatable",
+      collectHeader,
+    )
     .option("--timeout <duration>", "deadline of the call (default: none)", parseTimeout)
     .option(
       "--proto <file>",

@@ -64,36 +64,40 @@ export function defineCheck(command: Command, context: CliContext, verdict: Verd
     .addOption(
       new Option(
         "--agent <host:port>",
-        `an agent's admin port (default ${DEFAULT_AGENT}, if an agent answers there)`,
+        `admin address of the agent to check (default: ${DEFAULT_AGENT}, if an agent is listening there)`,
       ).argParser(parseHostPort),
     )
     .addOption(
       new Option(
         "--admin <host:port>",
-        "the control plane's admin port (default: the one that it reports)",
+        "admin address of the control plane (default: the address that the control plane reports)",
       ).argParser(parseHostPort),
     )
     .addOption(
       new Option(
         "--nats-monitor <host:port,...>",
-        "monitoring ports of NATS servers (default: port 8222 of the one in use)",
+        "monitoring addresses of the NATS servers (default: port 8222 of the connected NATS server)",
       ).argParser((text: string) => text.split(",").map(parseHostPort)),
     )
-    .option("--kubernetes", "also check a Kubernetes cluster: rights, and pods without an agent")
-    .addOption(
-      new Option("--kubeconfig <file>", "that cluster (default: as kubectl)").implies(
-        IN_KUBERNETES,
-      ),
+    .option(
+      "--kubernetes",
+      "also check a Kubernetes cluster for missing permissions and for pods without an agent",
     )
-    .addOption(new Option("--context <name>", "context of that file").implies(IN_KUBERNETES))
+    .addOption(
+      new Option(
+        "--kubeconfig <file>",
+        "kubeconfig file of the cluster to check (default: the file that kubectl uses)",
+      ).implies(IN_KUBERNETES),
+    )
+    .addOption(new Option("--context <name>", "kubeconfig context to use").implies(IN_KUBERNETES))
     .addOption(
       new Option(
         "--wait [duration]",
-        "repeat until no check fails, at most for this long (default 60s)",
+        "repeat the checks until none fails or this time has passed (default: 60s)",
       ).argParser(parseWait),
     )
     .addOption(
-      new Option("--fail-on <severity>", "lowest severity that counts as a failure")
+      new Option("--fail-on <severity>", "lowest severity of a finding that makes the command fail")
         .choices(SEVERITIES.filter((severity) => severity !== "info"))
         .default("error"),
     )

@@ -18,7 +18,11 @@ const ONE_WORD = /^[A-Za-z0-9._:@/-]+$/;
 /** `weir completion bash|zsh|fish`: prints a completion script, generated from the definitions of the verbs. */
 export function defineCompletion(command: Command, { terminal }: CliContext): void {
   command
-    .addArgument(new Argument("<shell>", "which shell").choices(Object.keys(SHELLS)))
+    .addArgument(
+      new Argument("<shell>", "shell for which to print the completion script").choices(
+        Object.keys(SHELLS),
+      ),
+    )
     .action((shell: Shell) => {
       const generate: (verbs: readonly VerbModel[]) => string = SHELLS[shell];
       terminal.out(generate(completionModel(programOf(command))));

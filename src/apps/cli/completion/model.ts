@@ -54,7 +54,7 @@ function valueKind({ required, flags, argChoices }: Option): ValueKind {
   if (!required) return "none";
   if (argChoices !== undefined) return "choices";
   if (flags.includes("<file>")) return "file";
-  return flags.includes("<folder>") ? "folder" : "other";
+  return flags.includes("<dir>") ? "folder" : "other";
 }
 
 function operandOf(argument: Argument): VerbModel["operands"][number] {

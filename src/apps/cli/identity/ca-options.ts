@@ -13,9 +13,16 @@ export interface CaOptions {
 /** Adds the options that `weir init` and `weir ca rotate` share. */
 export function withCaOptions(command: Command): Command {
   return command
-    .option("--ca-cert <file>", "a CA of your own as the root, followed by its chain (PEM)")
-    .option("--ca-key <file>", "private key of that CA")
-    .option("--certificate-ttl <duration>", "life of certificates (at first 24h)", parseLife);
+    .option(
+      "--ca-cert <file>",
+      "use your own CA as the root: a PEM file with the CA certificate, followed by its chain",
+    )
+    .option("--ca-key <file>", "private key for --ca-cert")
+    .option(
+      "--certificate-ttl <duration>",
+      "lifetime of the certificates that the CA issues (24h in a new cluster)",
+      parseLife,
+    );
 }
 
 /** @throws InvalidArgumentError */

@@ -25,7 +25,9 @@ const DONE: Readonly<Record<string, string>> = {
 /** `weir ca status|rotate`. */
 export function defineCa(command: Command, context: CliContext): void {
   withConnection(
-    command.command("status").description("show the roots, and the replicas that hold them"),
+    command
+      .command("status")
+      .description("show the root certificates and which replicas have them"),
   ).action(async (options: ConnectionOptions) => {
     const status = await withApi(context, options, (api) => api.identity.getAuthority({}));
     if (options.output === "json") printJson(context, asJson(status));
@@ -40,13 +42,30 @@ export function defineCa(command: Command, context: CliContext): void {
     new Option(`--${step}`, text).conflicts(STEPS.filter((other) => other !== step));
   withConnection(
     withCaOptions(
-      command.command("rotate").description("replace the root without a failed request"),
+      command
+        .command("rotate")
+        .description("replace the root certificate without interrupting traffic"),
     ),
   )
-    .addOption(only("issuers", "keep the root; replace issuers and certificates"))
-    .addOption(only("finish", "stop trusting the former root now"))
-    .addOption(only("compromised", "void the former root at once; all agents must join again"))
-    .option("--state-dir <folder>", "work on a stopped replica's files, after the root has expired")
+    .addOption(
+      only(
+        "issuers",
+        "replace the intermediate CAs and the certificates that they issued, but keep the root certificate",
+      ),
+    )
+    .addOption(
+      only("finish", "finish a rotation now, and stop trusting the previous root certificate"),
+    )
+    .addOption(
+      only(
+        "compromised",
+        "revoke the previous root certificate immediately; all agents must join again",
+      ),
+    )
+    .option(
+      "--state-dir <dir>",
+      "rotate offline in the state directory of a stopped replica, after the root certificate has expired",
+    )
     .action((options: RotateOptions) => rotate(context, options));
 }
 

@@ -36,8 +36,11 @@ interface InitOptions extends CaOptions, FolderOptions {
 
 function withFolder(command: Command): Command {
   return command
-    .option("--identity <folder>", `where to keep it (WEIR_IDENTITY, default ${DEFAULT_IDENTITY})`)
-    .option("--replace", "replace an identity that is already there");
+    .option(
+      "--identity <dir>",
+      `directory in which to store your new credentials (env: WEIR_IDENTITY, default: ${DEFAULT_IDENTITY})`,
+    )
+    .option("--replace", "overwrite existing credentials in the --identity directory");
 }
 
 function folderOf({ env }: CliContext, options: FolderOptions): string {
@@ -56,14 +59,30 @@ function freeFolder(context: CliContext, local: LocalIdentity, options: FolderOp
 /** `weir init`. */
 export function defineInit(command: Command, context: CliContext): void {
   withFolder(withCaOptions(command))
-    .requiredOption("--state-dir <folder>", "that of the first replica")
+    .requiredOption("--state-dir <dir>", "state directory of the first control plane replica")
     .addOption(clusterOption(context))
-    .option("--advertise <host[:port]>", "with --cluster: where the others reach this replica")
-    .option("--alone", "with --cluster: revoke all other replicas, and go on with this one's data")
-    .option("--trust-domain <name>", "the host part of all identities (default weir)")
-    .option("--permissive", "keep accepting callers without an identity, for a mesh that runs")
-    .option("--name <name>", "of the first operator", "admin")
-    .addOption(new Option("-o, --output <format>").choices(["table", "json"]).default("table"))
+    .option(
+      "--advertise <host[:port]>",
+      "address at which other replicas reach this replica; requires --cluster",
+    )
+    .option(
+      "--alone",
+      "recover a cluster from this replica's data, and revoke all other replicas; requires --cluster",
+    )
+    .option(
+      "--trust-domain <name>",
+      "SPIFFE trust domain, which is the host part of every identity (default: weir)",
+    )
+    .option(
+      "--permissive",
+      "keep accepting unauthenticated callers, so that a running mesh can be secured gradually",
+    )
+    .option("--name <name>", "name of the first operator (administrator) identity", "admin")
+    .addOption(
+      new Option("-o, --output <format>", "output format")
+        .choices(["table", "json"])
+        .default("table"),
+    )
     .action(async (options: InitOptions) => {
       const { stateDir, trustDomain = "weir", name } = options;
       const local = await context.localIdentity();
@@ -107,7 +126,7 @@ function clusterOf({ cluster, advertise, alone }: InitOptions): ClusterWish | un
 
 function clusterOption({ env }: CliContext): Option {
   const stateDir = env["WEIR_STATE_DIR"] || DEFAULT_CLUSTER_STATE;
-  const help = `let the replicas run NATS themselves; --state-dir is then WEIR_STATE_DIR or ${DEFAULT_CLUSTER_STATE}`;
+  const help = `create a cluster whose replicas run their own NATS servers; --state-dir then defaults to WEIR_STATE_DIR or ${DEFAULT_CLUSTER_STATE}`;
   return new Option("--cluster [name]", help).implies({ stateDir });
 }
 
@@ -168,14 +187,20 @@ function initLines(made: Initialised, stateDir: string, folder: string): string[
 /** `weir join TOKEN`. */
 export function defineJoin(command: Command, context: CliContext): void {
   withFolder(command)
-    .argument("[token]", "of `weir token create` (WEIR_JOIN)")
+    .argument("[token]", "join token from `weir token create` (env: WEIR_JOIN)")
     .option(
       "--server <host:port,...>",
-      "the control plane (default: as the token says)",
+      "addresses of the control plane (default: the addresses in the join token)",
       parseServers,
     )
-    .option("--join-token-file <file>", "or by the token of a Kubernetes service account")
-    .option("--join-pin <pin>", "the pin of the CA, for that")
+    .option(
+      "--join-token-file <file>",
+      "join with the Kubernetes service account token in this file, instead of a join token",
+    )
+    .option(
+      "--join-pin <pin>",
+      "fingerprint (pin) of the cluster's CA, which verifies the control plane when --join-token-file is used",
+    )
     .action(
       async (given: string | undefined, options: FolderOptions & AccessOptions & JoinOptions) => {
         const { joinTokenFile, joinPin } = options;

@@ -13,16 +13,20 @@ interface RevokeOptions extends ConnectionOptions {
 
 /** `weir token revoke NAME`. */
 export function defineRevoke(command: Command, context: CliContext): void {
-  withConnection(command.description("shut out a holder, a token's holders, a person or a machine"))
+  withConnection(
+    command.description(
+      "revoke the credentials of a person, service or machine, or all credentials obtained with a token",
+    ),
+  )
     .argument(
       "<name>",
-      "a holder, a token's id, operator/NAME, reader/NAME, replica/ID, service/NAMESPACE/NAME or machine/HOST",
+      "what to revoke: an ID from `weir holders`, a token ID, operator/NAME, reader/NAME, replica/ID, service/NAMESPACE/NAME or machine/HOST",
     )
     .option(
       "--all",
-      "also end the tokens that it joined with or made, and the holders of the latter",
+      "also revoke the tokens that the revoked identity joined with or created, and all credentials obtained with the created tokens",
     )
-    .option("--dry-run", "show what would end, and change nothing")
+    .option("--dry-run", "show what would be revoked, without changing anything")
     .action((name: string, options: RevokeOptions) => revoke(context, name, options));
 }
 

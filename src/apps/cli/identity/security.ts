@@ -16,9 +16,17 @@ type SecurityOptions = ConnectionOptions & { readonly force?: boolean; readonly 
 /** `weir security [permissive|strict]`. */
 export function defineSecurity(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
-    .addArgument(new Argument("[mode]", "left out, it shows the mode").choices(SECURITY_MODES))
-    .option("--since <duration>", "how far back to look for such callers (default 10m)", parseLife)
-    .option("--force", "turn strict although callers without an identity were seen")
+    .addArgument(
+      new Argument("[mode]", "security mode to set; omit to show the current mode").choices(
+        SECURITY_MODES,
+      ),
+    )
+    .option(
+      "--since <duration>",
+      "how far back to look for unauthenticated callers (default: 10m)",
+      parseLife,
+    )
+    .option("--force", "switch to strict mode even if unauthenticated callers were seen recently")
     .action(async (wanted: SecurityMode | undefined, options: SecurityOptions) => {
       const { trust } = await withApi(context, options, (api) => api.identity.getAuthority({}));
       const isAsked = trust?.mode === "permissive" && wanted !== "permissive";

@@ -29,19 +29,33 @@ interface CreateOptions extends ConnectionOptions {
 
 /** `weir token create|list|delete|revoke`. */
 export function defineToken(command: Command, context: CliContext): void {
-  withConnection(command.command("create").description("make a token, and print it once"))
+  withConnection(
+    command
+      .command("create")
+      .description("create a token and print it; the token cannot be shown again"),
+  )
     .option(
       "--service <name>",
-      "the service that it stands for, or NAMESPACE/NAME; repeatable",
+      "service whose identity the token grants, as NAME or NAMESPACE/NAME; repeatable",
       (text: string, former: readonly string[] = []) => [...former, text],
     )
-    .addOption(new Option("--role <role>", "what it may do").choices(ROLES).default("service"))
-    .option("--name <name>", "of a reader or an operator")
-    .option("--uses <n>", "how many may join with it (default 1)", parseUses)
-    .option("--ttl <duration>", "how long it is valid (default 1h; 30d with --bearer)", parseLife)
+    .addOption(
+      new Option("--role <role>", "role that the token grants").choices(ROLES).default("service"),
+    )
+    .option("--name <name>", "name of the identity, for tokens with the role reader or operator")
+    .option(
+      "--uses <n>",
+      "number of times that the token can be used to join (default: 1)",
+      parseUses,
+    )
+    .option(
+      "--ttl <duration>",
+      "time until the token expires (default: 1h, or 30d with --bearer)",
+      parseLife,
+    )
     .option(
       "--bearer",
-      "to be sent with each request, by browsers, Prometheus and other registries' clients",
+      "create a bearer token, which browsers, Prometheus and clients of other registries send with each request",
     )
     .action((options: CreateOptions) => create(context, options));
   withConnection(
@@ -54,9 +68,13 @@ export function defineToken(command: Command, context: CliContext): void {
     else context.terminal.out(table(columns(context), tokens, context.terminal.hasColours));
   });
   withConnection(
-    command.command("delete").description("end a token; machines that joined with it stay"),
+    command
+      .command("delete")
+      .description(
+        "delete a token; machines that already joined with the token keep their credentials",
+      ),
   )
-    .argument("<id>", "as `weir token list` shows it")
+    .argument("<id>", "token ID, as listed by `weir token list`")
     .action(async (id: string, options: ConnectionOptions) => {
       await withApi(context, options, (api) => api.identity.deleteToken({ id }));
       if (options.output === "json") printJson(context, { deleted: id });

@@ -27,23 +27,26 @@ export function defineInject(command: Command, context: CliContext): void {
   command
     .option(
       "-f, --file <path>",
-      "manifests, or a folder of them; repeatable (default: standard input)",
+      "Kubernetes manifest file, or a directory of manifests; repeatable (default: standard input)",
       (path, former: readonly string[] = []) => [...former, path],
     )
-    .requiredOption("--image <name>", "Weir's image")
-    .requiredOption("--pin <pin|none>", "of the cluster's CA; none for one without identities")
+    .requiredOption("--image <name>", "Weir container image for the injected agent")
+    .requiredOption(
+      "--pin <pin|none>",
+      "fingerprint (pin) of the Weir cluster's CA, or `none` for an unsecured cluster",
+    )
     .option(
       "--control-plane <host:port,...>",
-      `as pods reach it (default ${CONTROL_PLANE})`,
+      `addresses at which pods reach the control plane (default: ${CONTROL_PLANE})`,
       parseServers,
     )
     .option(
       "--agent-resources <yaml>",
-      "requests and limits of the agents (default: by those of the pod)",
+      "resource requests and limits of the injected agents (default: derived from the pod's resources)",
     )
     .option(
       "--agent-volume <disk|none>",
-      "keep their state in an emptyDir, or in the container (default disk)",
+      "where injected agents store their state: `disk` uses an emptyDir volume, `none` uses the container's file system (default: disk)",
     )
     .action(async (options: InjectOptions) => {
       const { file = ["-"], image, pin, controlPlane = [CONTROL_PLANE], ...flags } = options;

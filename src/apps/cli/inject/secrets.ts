@@ -12,10 +12,13 @@ interface SecretOptions {
 /** `weir kubernetes-secret`, which the chart runs as a Job, so that its manifests hold nothing random. */
 export function defineSecret(command: Command, context: CliContext): void {
   command
-    .argument("<name>", "of the Secret")
-    .requiredOption("--namespace <name>", "of the Secret")
-    .requiredOption("--host <name>", "the DNS name of its certificate")
-    .option("--kubeconfig <file>", "the cluster (default: this pod's)")
+    .argument("<name>", "name of the Secret to create")
+    .requiredOption("--namespace <name>", "Kubernetes namespace of the Secret")
+    .requiredOption("--host <name>", "DNS name for the certificate in the Secret")
+    .option(
+      "--kubeconfig <file>",
+      "kubeconfig file of the cluster (default: the pod's service account)",
+    )
     .action(async (name: string, { namespace, host, ...choice }: SecretOptions) => {
       const api = await context.kubernetes(choice);
       const metadata = { namespace, name };

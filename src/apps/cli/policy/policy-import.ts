@@ -27,8 +27,8 @@ interface Imported {
 export function addPolicyImport(policy: Command, context: CliContext): void {
   withConnection(policy.command("import"))
     .description("copy the policies and other resources from another server's state directory")
-    .argument("<path>", "the file `policies` in that directory")
-    .option("--dry-run", "let the server validate them, but change nothing")
+    .argument("<path>", "path of the `policies` file in the other server's state directory")
+    .option("--dry-run", "validate the resources on the server without importing them")
     .action(async (path: string, options: ImportOptions) => {
       const kept = await context.readPolicies(path);
       const results = await withApi(context, options, async (api) => {

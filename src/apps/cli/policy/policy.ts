@@ -33,8 +33,11 @@ export function definePolicy(policy: Command, context: CliContext): void {
 
 function addApply(policy: Command, context: CliContext): void {
   withChange(policy.command("apply"))
-    .description("create or replace the policies of a YAML or JSON file")
-    .requiredOption("-f, --file <file>", 'for example "service: orders", "balancing: peak_ewma"')
+    .description("create or replace policies from a YAML or JSON file")
+    .requiredOption(
+      "-f, --file <file>",
+      'YAML or JSON policy file, with fields such as "service: orders" and "balancing: peak_ewma"',
+    )
     .action(async (options: ApplyOptions) => {
       const { file } = options;
       const namespace = namespaceOf(context, options) ?? DEFAULT_NAMESPACE;
@@ -59,7 +62,7 @@ function addApply(policy: Command, context: CliContext): void {
 
 function addReading(policy: Command, context: CliContext): void {
   withConnection(policy.command("list"))
-    .description("list the policies of all namespaces, or of one")
+    .description("list the policies in all namespaces, or in the namespace given by --namespace")
     .action(async (options: ConnectionOptions) => {
       const namespace = namespaceOf(context, options) ?? "";
       const listed = await withApi(context, options, ({ policies }) =>
@@ -87,7 +90,9 @@ function addReading(policy: Command, context: CliContext): void {
 
 function addDelete(policy: Command, context: CliContext): void {
   withChange(withService(policy.command("delete"), false))
-    .description("remove the policy of a service, so that its instances decide again")
+    .description(
+      "delete the policy of a service, so that the policy registered by its instances applies again",
+    )
     .action(async (text: string, options: ChangeOptions) => {
       const name = serviceOf(context, options, text);
       const change = changeOf(context, options, "");
@@ -102,7 +107,7 @@ function addDelete(policy: Command, context: CliContext): void {
 function addRollback(policy: Command, context: CliContext): void {
   withChange(withService(policy.command("rollback"), false))
     .description("restore an earlier revision of a service's policy")
-    .argument("<revision>", "its number in the history", parseRevision)
+    .argument("<revision>", "revision number, as listed by `weir policy history`", parseRevision)
     .action(async (text: string, revision: number, options: ChangeOptions) => {
       const name = serviceOf(context, options, text);
       const change = changeOf(context, options, "");
@@ -114,14 +119,17 @@ function addRollback(policy: Command, context: CliContext): void {
 }
 
 function withService(command: Command, hasConnection = true): Command {
-  const named = command.argument("<service>", "its name, or NAMESPACE/NAME");
+  const named = command.argument("<service>", "service name, or NAMESPACE/NAME");
   return hasConnection ? withConnection(named) : named;
 }
 
 function withChange(command: Command): Command {
   return withConnection(command)
-    .option("--etag <etag>", "only if the policy has not changed since; `none` only creates")
-    .option("--dry-run", "let the server validate it, but change nothing");
+    .option(
+      "--etag <etag>",
+      "make the change only if the policy still has this etag (version tag); `none` requires that no policy exists yet",
+    )
+    .option("--dry-run", "validate the change on the server without applying it");
 }
 
 function changeOf(context: CliContext, options: ChangeOptions, etag: string) {

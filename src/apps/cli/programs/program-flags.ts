@@ -20,10 +20,13 @@ export async function flagsOf(name: ProgramName): Promise<(command: Command) => 
   return (command) => {
     command.option(
       "--config <file>",
-      `settings file${name === "dev" ? " of the agent" : ""} (YAML)`,
+      `read ${name === "dev" ? "the agent's " : ""}settings from this YAML file`,
     );
     if (name === "agent" || name === "gateway")
-      command.option("--config-text <yaml>", "what that file would hold, for containers");
+      command.option(
+        "--config-text <yaml>",
+        "settings as inline YAML instead of a --config file, for example in a container",
+      );
     return schemas.reduce(withFlags, command);
   };
 }

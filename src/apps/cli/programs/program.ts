@@ -65,7 +65,7 @@ async function adviseServer(context: CliContext, command: Command, error: unknow
 /** The program with the names of all verbs; their options are defined only when they are needed. */
 function newProgram({ version, terminal }: CliContext): Command {
   const program = new Command("weir")
-    .description("a service mesh that one person can run and read")
+    .description("Weir is a service mesh: service discovery, load balancing and mutual TLS.")
     .configureOutput({
       writeOut: (text) => terminal.out(text),
       writeErr: (text) => terminal.say(text.trimEnd()),

@@ -71,7 +71,10 @@ export async function defineProgram(name: ProgramName) {
   const withFlags = await flagsOf(name);
   return (command: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
     if (name === "agent")
-      command.argument("[command...]", "program to start once the agent is ready");
+      command.argument(
+        "[command...]",
+        "application command to start when the agent is ready; put -- before the command",
+      );
     withFlags(command).action(() =>
       runProgram(context, verdict, () => programs[name](command.opts<Flags>(), programOf(command))),
     );

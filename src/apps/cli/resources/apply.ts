@@ -28,8 +28,9 @@ const BATCH = { count: 1_000, characters: 1024 * 1024 };
 const BATCH_TIMEOUT_MS = 60_000;
 
 const FILE_FLAG = "-f, --file <path>";
-const FILE_HELP = "a YAML or JSON file, a folder of them, or - for standard input; repeatable";
-const ETAG_HELP = "only if the resource has not changed since";
+const FILE_HELP =
+  "YAML or JSON resource file, a directory of resource files, or - for standard input; repeatable";
+const ETAG_HELP = "make the change only if the resource still has this etag (version tag)";
 const collect = (path: string, former: readonly string[] = []): string[] => [...former, path];
 
 interface FileOptions {
@@ -87,9 +88,13 @@ export function defineDiff(command: Command, context: CliContext, verdict: Verdi
 export function defineDelete(command: Command, context: CliContext, verdict: Verdict): void {
   type Options = ChangeOptions & Partial<FileOptions> & { readonly etag?: string };
   withChange(command)
-    .argument("[kind]", "for example Policy")
-    .argument("[service]", "its name, or NAMESPACE/NAME")
-    .option(FILE_FLAG, "delete the resources of these files, where they exist; repeatable", collect)
+    .argument("[kind]", "resource kind, for example Policy")
+    .argument("[service]", "service name, or NAMESPACE/NAME")
+    .option(
+      FILE_FLAG,
+      "delete the resources defined in this file or directory, skipping resources that do not exist; repeatable",
+      collect,
+    )
     .option("--etag <etag>", ETAG_HELP)
     .action((kind: string | undefined, service: string | undefined, options: Options) => {
       const { file, etag, dryRun: validateOnly = false } = options;
@@ -121,9 +126,9 @@ export function defineDelete(command: Command, context: CliContext, verdict: Ver
 /** `weir rollback KIND NAME REVISION`. */
 export function defineRollback(command: Command, context: CliContext, verdict: Verdict): void {
   withChange(command)
-    .argument("<kind>", "for example Policy")
-    .argument("<service>", "its name, or NAMESPACE/NAME")
-    .argument("<revision>", "its number in `weir get --history`", parseRevision)
+    .argument("<kind>", "resource kind, for example Policy")
+    .argument("<service>", "service name, or NAMESPACE/NAME")
+    .argument("<revision>", "revision number, as listed by `weir get --history`", parseRevision)
     .option("--etag <etag>", ETAG_HELP)
     .action(
       (

@@ -43,11 +43,13 @@ const PENDING_COLUMNS: readonly Column<Pending>[] = [
 export function withChange(command: Command): Command {
   const deadline = new Option(
     "--deadline <duration>",
-    "how long --wait waits, at most 10m; implies it",
+    "maximum time to wait for the agents, up to 10m; implies --wait",
   );
   return withConnection(command)
-    .option("--dry-run", "let the server validate it, but change nothing")
-    .addOption(new Option("--wait", "return when every agent has the change").conflicts("dryRun"))
+    .option("--dry-run", "validate the change on the server without applying it")
+    .addOption(
+      new Option("--wait", "wait until every agent has received the change").conflicts("dryRun"),
+    )
     .addOption(
       deadline
         .argParser(parseDeadline)

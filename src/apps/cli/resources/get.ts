@@ -41,10 +41,10 @@ type GetOptions = ConnectionOptions & { readonly history?: boolean };
 /** `weir get [KIND [NAME]]`. */
 export function defineGet(command: Command, context: CliContext): void {
   withConnection(command)
-    .argument("[kind]", "for example Policy; all kinds when left out")
+    .argument("[kind]", "resource kind, for example Policy (default: all kinds)")
     .argument(
       "[service]",
-      "its name, or NAMESPACE/NAME; prints a document that `weir apply` accepts",
+      "service name, or NAMESPACE/NAME; prints the service's resource in the format that `weir apply` accepts",
     )
     .option("--history", "list the latest revisions of one resource, newest first")
     .action((kind: string | undefined, service: string | undefined, options: GetOptions) => {

@@ -15,10 +15,16 @@ export function defineCan(command: Command, context: CliContext, verdict: Verdic
   withConnection(command)
     .argument(
       "<verb>",
-      "watch, list, inspect, tap, register, deregister, drain, policy, admin or identity",
+      "action to check: watch, list, inspect, tap, register, deregister, drain, policy, admin or identity",
     )
-    .argument("[target]", "a service, NAMESPACE/SERVICE or NAMESPACE/*; all when left out")
-    .option("--as <identity>", "ask for another identity, such as service/shop/orders or reader/ci")
+    .argument(
+      "[target]",
+      "target of the action: SERVICE, NAMESPACE/SERVICE or NAMESPACE/* (default: all services)",
+    )
+    .option(
+      "--as <identity>",
+      "check the permissions of another identity, such as service/shop/orders or reader/ci",
+    )
     .action(async (verb: string, text: string | undefined, options: CanOptions) => {
       const { namespace, service } = serviceOf(context, options, text ?? "*");
       const isAll = (text ?? "*") === "*" && options.namespace === undefined;

@@ -17,12 +17,18 @@ export function withRequest(command: Command): Command {
   return command
     .option(
       "--path <path>",
-      "the request's path and query, or /SERVICE/METHOD of a gRPC call",
+      "path and query of the request, or /SERVICE/METHOD for a gRPC call",
       parsePath,
     )
-    .option("--method <method>", "its method (default: GET)", (text) => text.toUpperCase())
-    .option("-H, --header <name:value>", "one of its headers, also host; repeatable", collectHeader)
-    .option("--from <service>", "the service that sends it");
+    .option("--method <method>", "HTTP method of the request (default: GET)", (text) =>
+      text.toUpperCase(),
+    )
+    .option(
+      "-H, --header <name:value>",
+      "header of the request, which may be the Host header; repeatable",
+      collectHeader,
+    )
+    .option("--from <service>", "name of the service that sends the request");
 }
 
 export function hasRequest({ method, path, header, from }: RequestOptions): boolean {

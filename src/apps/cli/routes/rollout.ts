@@ -49,15 +49,22 @@ interface Run {
 
 /** With the states in which `--wait` succeeds. */
 const ACTIONS = {
-  pause: ["keep the present share; a failing version is still rolled back", "paused"],
-  resume: ["go on after a pause", "promoted"],
+  pause: [
+    "pause a rollout at the current traffic percentage; a failing version is still rolled back",
+    "paused",
+  ],
+  resume: ["resume a paused rollout", "promoted"],
   promote: [
-    "skip the remaining steps, and give the new version all requests",
+    "skip the remaining rollout steps and send all requests to the new version",
     "promoted",
     "adopted",
   ],
-  abort: ["take all requests away from the new version", "aborted", "rolled-back"],
-  undo: ["go back to the old version, also after a promotion", "aborted", "rolled-back"],
+  abort: ["abort a rollout and stop sending requests to the new version", "aborted", "rolled-back"],
+  undo: [
+    "send traffic back to the old version, even after the rollout has completed",
+    "aborted",
+    "rolled-back",
+  ],
 } as const;
 
 /** `weir rollout ...`. */
@@ -65,8 +72,8 @@ export function defineRollout(rollout: Command, context: CliContext, verdict: Ve
   const run = { context, verdict };
   defineStart(withWait(rollout.command("start")), run);
   withWait(rollout.command("status"))
-    .description("show the rollout of a service, or list those of all")
-    .argument("[service]", "its name, or NAMESPACE/NAME")
+    .description("show the rollout status of a service, or list all rollouts")
+    .argument("[service]", "service name, or NAMESPACE/NAME")
     .action((text: string | undefined, options: WaitOptions) =>
       withApi(context, options, async (api) => {
         if (text === undefined) return list(context, api, options);
@@ -77,7 +84,7 @@ export function defineRollout(rollout: Command, context: CliContext, verdict: Ve
   for (const [action, [description, ...wanted]] of Object.entries(ACTIONS)) {
     withWait(rollout.command(action))
       .description(description)
-      .argument("<service>", "its name, or NAMESPACE/NAME")
+      .argument("<service>", "service name, or NAMESPACE/NAME")
       .action((text: string, options: WaitOptions) =>
         withApi(context, options, async (api) => {
           const request = {
@@ -100,23 +107,44 @@ export function defineRollout(rollout: Command, context: CliContext, verdict: Ve
 function defineStart(command: Command, run: Run): void {
   const { context } = run;
   command
-    .description("move requests to a new version in steps, and back if it is worse")
-    .argument("<service>", "its name, or NAMESPACE/NAME")
-    .requiredOption("--to <key=value>", "the label of the new version; repeatable", collectPair)
-    .option("--steps <percents>", "its shares (default: 1,10,50,100)", parseSteps)
-    .option("--step-time <duration>", "the least time of a step (default: 1m)", parseTime)
+    .description(
+      "start shifting traffic to a new version in steps, with automatic rollback if errors or latency increase",
+    )
+    .argument("<service>", "service name, or NAMESPACE/NAME")
+    .requiredOption(
+      "--to <key=value>",
+      "metadata label that identifies instances of the new version; repeatable",
+      collectPair,
+    )
+    .option(
+      "--steps <percents>",
+      "percentage of requests that the new version receives at each step (default: 1,10,50,100)",
+      parseSteps,
+    )
+    .option(
+      "--step-time <duration>",
+      "minimum duration of each rollout step (default: 1m)",
+      parseTime,
+    )
     .option(
       "--step-timeout <duration>",
-      "a step without a verdict is then stalled (default: 10m)",
+      "mark a rollout step as stalled if it has neither passed nor failed after this time (default: 10m)",
       parseTime,
     )
     .option(
       "--error-increase <points>",
-      "a rise of the error rate that must not pass (default: 3)",
+      "increase in the error rate, in percentage points, that must cause a rollback (default: 3)",
       parseNumber,
     )
-    .option("--latency-ratio <factor>", "how much slower it may be (default: 1.5)", parseNumber)
-    .option("--sticky <key>", "keep users on their version by header:NAME, cookie:NAME, path or ip")
+    .option(
+      "--latency-ratio <factor>",
+      "highest allowed ratio of the new version's latency to the old version's latency (default: 1.5)",
+      parseNumber,
+    )
+    .option(
+      "--sticky <key>",
+      "keep each user on the same version, identifying users by header:NAME, cookie:NAME, path or ip",
+    )
     .action((text: string, options: StartOptions) =>
       withApi(context, options, async (api) => {
         const { to, steps = [], errorIncrease, latencyRatio, sticky = "" } = options;
@@ -135,12 +163,12 @@ function defineStart(command: Command, run: Run): void {
 function withWait(command: Command): Command {
   const deadline = new Option(
     "--deadline <duration>",
-    "how long --wait waits (default: no limit); implies it",
+    "maximum time to wait for the rollout; implies --wait (default: no limit)",
   );
   return withConnection(command)
     .option(
       "--wait",
-      "show progress until the end; exits with 1 after a rollback, with 7 at a stalled step",
+      "show progress until the rollout finishes; the exit code is 1 after a rollback and 7 if a step stalls",
     )
     .addOption(deadline.argParser(parseTime).implies({ wait: true }));
 }

@@ -22,10 +22,13 @@ export type NextLook = () => Promise<Look>;
 
 /** Adds the flags that choose the agents. */
 export function withAgentChoice(command: Command): Command {
-  const id = new Option("--agent-id <id>", "only this agent, as `weir agents` lists it");
+  const id = new Option(
+    "--agent-id <id>",
+    "show only traffic from the agent with this ID, as listed by `weir agents`",
+  );
   return withAgent(
     withConnection(command),
-    "ask this agent's admin port instead of the control plane",
+    "query the agent at this admin address instead of the control plane",
   ).addOption(id.conflicts("agent"));
 }
 

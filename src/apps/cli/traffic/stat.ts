@@ -38,8 +38,11 @@ type Stat = { readonly services: readonly ServiceMeshRates[] } | ServiceMeshDeta
 /** `weir stat [SERVICE]`: the traffic of the whole mesh, as the control plane knows it. */
 export function defineStat(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
-    .argument("[service]", "its name, or NAMESPACE/NAME: by instance, operation and caller")
-    .option("-w, --watch", "refresh the figures every second, until Ctrl-C")
+    .argument(
+      "[service]",
+      "service to break down by instance, operation and caller, as NAME or NAMESPACE/NAME",
+    )
+    .option("-w, --watch", "refresh the statistics every second until Ctrl-C")
     .action(async (text: string | undefined, options: StatOptions) => {
       const { terminal } = context;
       const isLive = options.watch === true;

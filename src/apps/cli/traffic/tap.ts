@@ -21,10 +21,10 @@ interface TapOptions extends LookOptions {
 /** `weir tap SERVICE`: prints requests as they pass the agents. */
 export function defineTap(command: Command, context: CliContext, verdict: Verdict): void {
   withAgentChoice(command)
-    .argument("<service>", "its name, or NAMESPACE/NAME")
+    .argument("<service>", "service name, or NAMESPACE/NAME")
     .option(
       "--failed",
-      "only requests that failed: a 5xx status, a refusal by the mesh, no response, or abandoned",
+      "show only failed requests: 5xx responses, and requests that the mesh rejected, that got no response or that the client cancelled",
     )
     .action(async (text: string, options: TapOptions) => {
       const { namespace, service } = serviceOf(context, options, text);

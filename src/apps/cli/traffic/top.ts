@@ -24,8 +24,11 @@ interface TopOptions extends LookOptions {
 /** `weir top [SERVICE]`: what the agents send to each endpoint, and how that goes. */
 export function defineTop(command: Command, context: CliContext, verdict: Verdict): void {
   withAgentChoice(command)
-    .argument("[service]", "its name, or NAMESPACE/NAME; all that the agents know when left out")
-    .option("--once", "print one table, of the next second, and end")
+    .argument(
+      "[service]",
+      "service name, or NAMESPACE/NAME (default: all services known to the agents)",
+    )
+    .option("--once", "measure for one second, print one table and exit")
     .action(async (text: string | undefined, options: TopOptions) => {
       const name =
         text === undefined

@@ -31,13 +31,18 @@ interface BootstrapOptions extends ConnectionOptions {
 /** `weir xds ...`: for programs that reach the mesh by xDS. */
 export function defineXds(xds: Command, context: CliContext): void {
   withConnection(xds.command("bootstrap"))
-    .description("print the file that tells gRPC programs (GRPC_XDS_BOOTSTRAP) where the mesh is")
-    .option("--envoy", "print one for Envoy instead (envoy -c FILE)")
-    .option("--listeners <file>", "where Envoy finds what `weir xds listeners` printed")
-    .option("--workload <dir>", "use mutual TLS: an identity's folder in an agent's --workload-dir")
+    .description(
+      "print the xDS bootstrap file (GRPC_XDS_BOOTSTRAP) that connects a gRPC application to the control plane",
+    )
+    .option("--envoy", "print a bootstrap file for Envoy (envoy -c FILE) instead of gRPC")
+    .option("--listeners <file>", "file from which Envoy loads the output of `weir xds listeners`")
+    .option(
+      "--workload <dir>",
+      "use mutual TLS with the certificates in this directory, which is a service's subdirectory of an agent's --workload-dir",
+    )
     .option(
       "--id <name>",
-      "names the program in lists and drains",
+      "name that identifies the xDS client in agent lists and drain reports",
       context.env["HOSTNAME"] || "app",
     )
     .action(async (options: BootstrapOptions) => {
@@ -65,8 +70,10 @@ export function defineXds(xds: Command, context: CliContext): void {
     });
   xds
     .command("listeners")
-    .description("turn `gateway:` documents into the listeners of an Envoy front proxy")
-    .argument("<file>", "YAML or JSON with hosts, routes and certificates")
+    .description(
+      "convert `gateway:` documents into listener configuration for an Envoy front proxy",
+    )
+    .argument("<file>", "YAML or JSON file that defines hosts, routes and certificates")
     .action(async (file: string) => {
       // Loaded here, because only this verb needs YAML.
       const { parseGateways } = await import("../../../config/gateway-document.ts");

@@ -13,33 +13,40 @@ const roleRule = z.string().regex(ROLE_RULE, {
 
 /** How a replica uses the service accounts of a Kubernetes cluster. */
 export const kubernetesShape = {
-  kubernetesAccounts: setting(flag.default(false), "let pods join by their service account"),
-  kubeconfig: setting(filePath.optional(), "<file> how to reach Kubernetes", {
-    default: "as this pod",
-  }),
+  kubernetesAccounts: setting(
+    flag.default(false),
+    "allow pods to join the mesh with their Kubernetes service account token",
+  ),
+  kubeconfig: setting(
+    filePath.optional(),
+    "<file> kubeconfig file for connecting to the Kubernetes API",
+    {
+      default: "the pod's service account",
+    },
+  ),
   kubernetesRoles: setting(
     words.pipe(z.array(roleRule)).optional(),
-    "<rules> accounts that are no services: NAMESPACE/ACCOUNT=ROLE,...",
+    "<rules> assign Weir roles other than `service` to Kubernetes service accounts, as NAMESPACE/ACCOUNT=ROLE,...",
   ),
   kubernetesPinMap: setting(
     z
       .string()
       .regex(/^[a-z0-9-]+\/[a-z0-9.-]+$/, { error: "must be NAMESPACE/NAME of a ConfigMap" })
       .optional(),
-    "<namespace/name> publish the CA's pin in this ConfigMap",
+    "<namespace/name> publish the fingerprint (pin) of the cluster's CA in this ConfigMap",
   ),
   /** Only one replica may make the CA, so that two that start together do not make two. */
   kubernetesFounder: setting(
     idField.optional(),
-    "<id> the replica that makes the CA while that has no pin",
+    "<id> ID of the replica that creates the CA if the --kubernetes-pin-map ConfigMap has no CA fingerprint yet",
   ),
   kubernetesPeers: setting(
     addresses.optional(),
-    "<host:port,...> where the other replicas get the CA",
+    "<host:port,...> addresses of the replicas from which a new replica obtains the cluster's CA",
   ),
   joinTokenFile: setting(
     filePath.optional(),
-    "<file> the token of their service account, for that",
+    "<file> file with the Kubernetes service account token with which this replica authenticates to --kubernetes-peers",
   ),
 };
 

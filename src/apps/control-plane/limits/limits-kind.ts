@@ -4,7 +4,7 @@ import type { ResourceKind } from "../resources/kind.ts";
 
 export const LIMITS: ResourceKind<LimitsSpec> = {
   name: LIMITS_KIND,
-  description: "How many requests a service gets, each second and at once.",
+  description: "Rate limits and concurrency limits for the requests to a service.",
   schema: limitsSchema,
   isForAgents: true,
   capability: "limits",

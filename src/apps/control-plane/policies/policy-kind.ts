@@ -20,7 +20,10 @@ const balancing = z
     context.addIssue({ code: "custom", path, message: read.description });
     return z.NEVER;
   })
-  .meta({ description: "How agents balance requests.", examples: [...POLICY_NAMES] });
+  .meta({
+    description: "The load balancing algorithm that agents use for the service.",
+    examples: [...POLICY_NAMES],
+  });
 
 const weights = z
   .enum(["static", "auto"])
@@ -35,7 +38,7 @@ const schema = z
     slowStart: slowStart
       .transform(durationText)
       .meta({
-        description: "How long a new instance takes to reach its weight.",
+        description: "The time over which a new instance ramps up to its full weight.",
         examples: ["30s"],
       })
       .optional(),
@@ -61,7 +64,8 @@ export type PolicySpec = z.output<typeof schema>;
 
 export const POLICY: ResourceKind<PolicySpec> = {
   name: POLICY_KIND,
-  description: "How a service is balanced, whatever its instances ask for.",
+  description:
+    "The load balancing policy of a service. Overrides the policy that the service's instances register.",
   schema,
   isForAgents: true,
   capabilityOf: (spec) => (JSON.parse(spec).rollout ? "automatic-rollouts" : undefined),

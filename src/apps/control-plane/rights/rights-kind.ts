@@ -52,10 +52,13 @@ const portIdentity = z
   .optional();
 
 const schema = z.strictObject({
-  grants: rules(grant, "Rights beyond those of the roles."),
+  grants: rules(
+    grant,
+    "Permissions granted to identities in addition to the permissions of their roles.",
+  ),
   addresses: rules(
     z.strictObject({ for: some(identity), allow: some(address) }),
-    "The hosts that identities may register or have probed, in place of the default.",
+    "The hosts that identities may use as instance addresses or health check targets. Replaces the default restriction.",
   ),
   quotas: rules(
     z.strictObject({
@@ -64,21 +67,28 @@ const schema = z.strictObject({
       streams: z.int().min(0).optional(),
       requestsPerSecond: z.int().min(1).optional(),
     }),
-    "Limits for each of these identities, in place of the defaults.",
+    "Quotas that replace the default quotas for each listed identity.",
   ),
   ports: z
     .strictObject({ dns: portIdentity, nacos: portIdentity })
     .optional()
-    .meta({ description: "The identities that callers without one act as on these ports." }),
+    .meta({
+      description:
+        "The identities assigned to unauthenticated clients of the DNS and Nacos listeners.",
+    }),
   discovery: z
     .enum(["mesh", "namespace"])
     .optional()
-    .meta({ description: "What the role service may watch. Default: mesh." }),
+    .meta({
+      description:
+        "Whether identities with the role `service` may watch the whole mesh or only their own namespace. Default: mesh.",
+    }),
 });
 
 export const RIGHTS: ResourceKind<RightsSpec> = {
   name: "Rights",
-  description: "What identities may do on the control plane, beyond their roles.",
+  description:
+    "Control plane permissions that identities have in addition to the permissions of their roles.",
   schema,
   capabilityOf(spec) {
     const { grants = [] } = JSON.parse(spec) as RightsSpec;

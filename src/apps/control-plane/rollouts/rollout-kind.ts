@@ -35,7 +35,8 @@ const schema = z.strictObject({
 
 export const ROLLOUT: ResourceKind<RolloutSpec> = {
   name: ROLLOUT_KIND,
-  description: "The state of a service's last rollout. `weir rollout` and the leader write it.",
+  description:
+    "The state of a service's latest rollout. Written by `weir rollout` and by the control plane's leader.",
   schema,
   isForAgents: true,
   capability: "routes",

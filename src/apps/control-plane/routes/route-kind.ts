@@ -10,7 +10,8 @@ import type { ResourceKind } from "../resources/kind.ts";
 
 export const ROUTE: ResourceKind<RouteSpec> = {
   name: ROUTE_KIND,
-  description: "Which instances take which requests to a service, and how these are sent.",
+  description:
+    "Routing rules that select the instances for each request to a service, and control how the request is sent.",
   schema: routeSchema,
   isForAgents: true,
   capability: "routes",

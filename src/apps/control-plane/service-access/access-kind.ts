@@ -39,34 +39,55 @@ const path = z.string().superRefine((pattern, context) => {
 
 const rule = z
   .strictObject({
-    callers: listOf(caller, "Services as `web` or `shop/cart`, `shop/*`, `*`, or SPIFFE IDs."),
+    callers: listOf(
+      caller,
+      "The callers that the rule allows: service names (`web`, `shop/cart`), wildcards (`shop/*`, `*`) or SPIFFE IDs.",
+    ),
     anonymous: z
       .boolean()
-      .meta({ description: "Also matches callers without an identity, unless the mode is strict." })
+      .meta({
+        description:
+          "If true, the rule also matches unauthenticated callers, unless the security mode is strict.",
+      })
       .optional(),
-    methods: listOf(method, "Default: all. gRPC calls are POST."),
-    paths: listOf(path, "Exact, or a prefix that ends in `*`. Default: all."),
+    methods: listOf(
+      method,
+      "The HTTP methods that the rule allows. gRPC calls use POST. Default: all methods.",
+    ),
+    paths: listOf(
+      path,
+      "The paths that the rule allows, each an exact path or a prefix that ends in `*`. Default: all paths.",
+    ),
   })
   .refine(({ callers, anonymous }) => callers !== undefined || anonymous === true, {
     error: 'names no caller: add callers: [NAME], callers: ["*"] or anonymous: true',
   });
 
 const schema = z.strictObject({
-  mode: z.enum(SECURITY_MODES).meta({ description: "Overrides the mode of the mesh." }).optional(),
+  mode: z
+    .enum(SECURITY_MODES)
+    .meta({ description: "Overrides the mesh-wide security mode for this service." })
+    .optional(),
   audit: z
     .boolean()
-    .meta({ description: "Counts and logs what `allow` would refuse, and lets it pass." })
+    .meta({
+      description:
+        "If true, requests that the `allow` rules would reject are counted and logged, but still allowed.",
+    })
     .optional(),
   allow: z
     .array(rule)
     .max(MAX_ENTRIES, { error: `has more than the limit of ${MAX_ENTRIES} rules` })
-    .meta({ description: "A request must match one rule. Without the list, all are allowed." })
+    .meta({
+      description:
+        "A request is allowed if it matches at least one of these rules. If `allow` is omitted, all requests are allowed.",
+    })
     .optional(),
 });
 
 export const ACCESS: ResourceKind<AccessSpec> = {
   name: ACCESS_KIND,
-  description: "The callers that a service accepts.",
+  description: "Access rules that define which callers may send requests to a service.",
   schema,
   isForAgents: true,
 };

@@ -20,19 +20,22 @@ const schema = z.strictObject({
     .regex(/^[A-Za-z0-9_:][-A-Za-z0-9_.:]{0,252}$/, {
       error: "is not a host name, like api.example.com",
     })
-    .meta({ description: "The name in the endpoints' certificates. Default: their address." })
+    .meta({
+      description:
+        "The name to expect in an endpoint's certificate. Default: the endpoint's address.",
+    })
     .optional(),
   ca: z
     .string()
     .refine(isCertificates, { error: "must be the text of PEM certificates, not a file's name" })
     .refine((text) => !text.includes("PRIVATE KEY"), { error: "contains a private key: remove it" })
-    .meta({ description: "PEM certificates of the CAs to trust. Default: those of the system." })
+    .meta({ description: "PEM certificates of the CAs to trust. Default: the system's CAs." })
     .optional(),
 });
 
 export const BACKEND_TLS: ResourceKind<BackendTlsSpec> = {
   name: BACKEND_TLS_KIND,
-  description: "Plain TLS to those endpoints of a service that are outside the mesh.",
+  description: "TLS settings for connections to a service's endpoints outside the mesh.",
   schema,
   isForAgents: true,
 };

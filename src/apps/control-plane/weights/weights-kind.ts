@@ -17,7 +17,10 @@ const instances = z
     for (const id of Object.keys(weights).filter((one) => !isInstanceId(one)))
       context.addIssue({ code: "custom", path: [id], message: "is not an instance id" });
   })
-  .meta({ description: "Weights by instance id. They take precedence over labels." });
+  .meta({
+    description:
+      "Weights by instance ID. A weight set by ID takes precedence over a weight set by label.",
+  });
 
 const match = z
   .record(z.string(), z.string({ error: "must be text: put it in quotes" }))
@@ -33,7 +36,7 @@ const labels = z
   .max(MAX_LABEL_RULES, { error: `has more than the limit of ${MAX_LABEL_RULES} rules` })
   .meta({
     description:
-      "Weights of the instances with all labels of `match`. The last rule that matches counts.",
+      "Rules that set the weight of the instances that have all labels in `match`. The last matching rule applies.",
   });
 
 const schema = z.strictObject({ instances: instances.optional(), labels: labels.optional() });
@@ -42,7 +45,8 @@ export type WeightsSpec = z.output<typeof schema>;
 
 export const WEIGHTS: ResourceKind<WeightsSpec> = {
   name: "Weights",
-  description: "The weights of a service's instances, whatever they registered.",
+  description:
+    "Load balancing weights that override the weights that a service's instances register.",
   schema,
   isForAgents: false,
 };

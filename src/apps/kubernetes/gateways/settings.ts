@@ -7,16 +7,22 @@ import { wholeNumber } from "../../../config/word-fields.ts";
 /** The controller's settings for the Gateway API. */
 export const gatewayApiShape = {
   // Off, because it needs far more rights than the rest.
-  gatewayApi: setting(flag.default(false), "serve Gateways, HTTPRoutes and GRPCRoutes"),
+  gatewayApi: setting(
+    flag.default(false),
+    "enable the Kubernetes Gateway API: Gateways, HTTPRoutes and GRPCRoutes",
+  ),
   gatewayController: setting(
     z
       .string()
       .max(128)
       .regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?\/[\w./-]+$/, { error: "must be DOMAIN/PATH" })
       .default("weir.mesh/gateway"),
-    "<name> controllerName of its classes",
+    "<name> controllerName of the GatewayClasses that this controller manages",
   ),
-  gatewayReplicas: setting(wholeNumber(1, 100).default(2), "<n> pods of a new Gateway"),
+  gatewayReplicas: setting(
+    wholeNumber(1, 100).default(2),
+    "<n> number of pods to create for a new Gateway",
+  ),
 };
 
 /** Finds settings that would have no effect. */

@@ -26,12 +26,12 @@ const resources = z
 export const agentShape = {
   agentResources: setting(
     resources.optional(),
-    "<yaml> requests and limits of the agents that are added",
-    { default: "by those of the pod" },
+    "<yaml> resource requests and limits of the injected agents",
+    { default: "derived from the pod's resources" },
   ),
   agentVolume: setting(
     oneOf(["disk", "none"] as const).optional(),
-    "<disk|none> keep their state in an emptyDir, or in the container, which `kubectl drain` does not mind",
+    "<disk|none> where injected agents store their state: `disk` uses an emptyDir volume; `none` uses the container's file system, which does not block `kubectl drain`",
     { default: "disk" },
   ),
 };
@@ -40,26 +40,33 @@ export const agentShape = {
 export const injectionShape = {
   image: setting(
     z.string().regex(/^\S+$/, { error: "must name an image" }).optional(),
-    "<name> Weir's image, for the pods that the controller makes or changes",
+    "<name> Weir container image for injected agents and gateway pods",
   ),
-  podControlPlane: setting(addresses.optional(), "<host:port,...> as those reach it", {
-    default: "--control-plane",
-  }),
+  podControlPlane: setting(
+    addresses.optional(),
+    "<host:port,...> addresses at which injected agents and gateway pods reach the control plane",
+    {
+      default: "the value of --control-plane",
+    },
+  ),
   webhook: setting(
     address.optional(),
-    "<host:port> add the agent to new pods that the API server sends here",
+    "<host:port> listen address for the admission webhook that injects the agent into new pods",
   ),
   // Replaced files take effect without a restart.
   webhookCert: setting(
     filePath.optional(),
-    "<file> its certificate (PEM), for the DNS name of its Service",
+    "<file> certificate for the --webhook listener (PEM), issued for the DNS name of the webhook's Service",
   ),
-  webhookKey: setting(filePath.optional(), "<file> private key of that certificate"),
+  webhookKey: setting(filePath.optional(), "<file> private key for --webhook-cert"),
   webhookConfiguration: setting(
     z.string().min(1).optional(),
-    "<name> the MutatingWebhookConfiguration in which to keep --webhook-ca",
+    "<name> MutatingWebhookConfiguration whose CA bundle the controller keeps in sync with --webhook-ca",
   ),
-  webhookCa: setting(filePath.optional(), "<file> the CA of that certificate"),
+  webhookCa: setting(
+    filePath.optional(),
+    "<file> certificate of the CA that issued --webhook-cert",
+  ),
   ...agentShape,
 };
 

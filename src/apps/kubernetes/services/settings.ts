@@ -16,7 +16,7 @@ const pattern = z.string().refine(isPattern, {
 export const servicesShape = {
   exportServices: setting(
     words.pipe(z.array(pattern)).default([]),
-    "<namespace/service,...> create Services for these; NAMESPACE/* for all",
+    "<namespace/service,...> Weir services for which to create Kubernetes Services; NAMESPACE/* exports a whole namespace",
   ),
   clusterName: setting(
     z
@@ -25,7 +25,7 @@ export const servicesShape = {
         error: ({ input }) => `${input} is no name; use at most 63 of a-z, 0-9 and -`,
       })
       .optional(),
-    "<name> marks the instances of this cluster",
-    { default: "from the uid of the Service `kubernetes`" },
+    "<name> name that identifies this Kubernetes cluster on the instances that the controller registers",
+    { default: "derived from the UID of the Service `kubernetes`" },
   ),
 };
