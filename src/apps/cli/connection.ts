@@ -7,6 +7,7 @@ import type { ControlPlaneAccessSettings } from "../../ports/control-plane-acces
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
+import { CONNECTION_OPTIONS, GENERAL_OPTIONS } from "./help/help.ts";
 
 /** The default address of `weir server` and `weir dev`. */
 export const DEFAULT_SERVER = "127.0.0.1:7400";
@@ -38,13 +39,15 @@ export function withOutput(command: Command): Command {
   return command.addOption(
     new Option("-o, --output <format>", "output format")
       .choices(["table", "json"])
-      .default("table"),
+      .default("table")
+      .helpGroup(GENERAL_OPTIONS),
   );
 }
 
 /** The same without `--output`, for a program that runs until it is stopped. */
 export function withControlPlane(command: Command): Command {
   return command
+    .optionsGroup(CONNECTION_OPTIONS)
     .option(
       "--server <host:port,...>",
       "addresses of the control plane replicas; repeatable (alias: --control-plane, env: WEIR_SERVER)",
@@ -69,7 +72,9 @@ export function withControlPlane(command: Command): Command {
       "file with the bearer token to send (env: WEIR_TOKEN_FILE, or the token itself in WEIR_TOKEN)",
     )
     .option("--insecure", "allow sending the bearer token to another machine without TLS")
-    .option("-n, --namespace <name>", "namespace of the service (env: WEIR_NAMESPACE)");
+    .optionsGroup(GENERAL_OPTIONS)
+    .option("-n, --namespace <name>", "namespace of the service (env: WEIR_NAMESPACE)")
+    .optionsGroup("Options:");
 }
 
 /** Accepts `host:port` with a port from 1 to 65535. @throws InvalidArgumentError */

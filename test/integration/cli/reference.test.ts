@@ -1,22 +1,35 @@
 import { readFileSync } from "node:fs";
-import { Command } from "commander";
-import { expect, test, vi } from "vitest";
+import type { Command, Option } from "commander";
+import { expect, test } from "vitest";
+import { CONNECTION_OPTIONS, commandPath, examplesText } from "../../../src/apps/cli/help/help.ts";
+import { groupSettings, INTERNAL } from "../../../src/apps/cli/help/setting-groups.ts";
 import { PROGRAM_SCHEMAS } from "../../../src/apps/cli/programs/program-flags.ts";
 import { VERB_GROUPS } from "../../../src/apps/cli/verbs.ts";
 import { type DeclaredSetting, settingsOf } from "../../../src/config/setting.ts";
 import { CALLERS, type Caller, ROUTE_FIELDS } from "../../../src/core/routing/route-fields.ts";
 import { recorded } from "../../compat/snapshot.ts";
+import { commandTree, wholeProgram } from "../../support/command-tree.ts";
 import { declaredMetrics } from "../../support/declared-metrics.ts";
-import { FakeCli } from "../../support/fake-cli.ts";
 
 const HEAD = `# Settings
 
-Every setting of \`weir server\`, \`agent\`, \`gateway\` and \`kubernetes\`. [configuration.md](configuration.md) explains files, reloading and limits.
-A setting with a flag is also a variable: \`--state-dir\` is \`WEIR_STATE_DIR\`. One without a flag can be set only in the file.
-Durations are written like \`250ms\`, \`5s\`, \`1m30s\`, \`2h\` or \`30d\`, and lists with commas.
+This page lists every setting of [\`weir server\`](#weir-server), [\`weir agent\`](#weir-agent), [\`weir gateway\`](#weir-gateway) and
+[\`weir kubernetes\`](#weir-kubernetes). [Configuration](configuration.md) explains settings files, reloading and limits.
+
+- Most settings have a key in the settings file, a flag and an environment variable, for example \`stateDir\`, \`--state-dir\` and \`WEIR_STATE_DIR\`.
+- A setting without a flag can be set only in the settings file.
+- A setting without a key describes the instance that the agent registers, and can be set only with its flag.
+- To turn off a switch that is on by default, prefix the flag with \`no-\`, as in \`--no-operations\`.
+- Write durations like \`250ms\`, \`5s\`, \`1m30s\`, \`2h\` or \`30d\`. In flags and environment variables, separate list items with commas.
+- Settings marked as reloadable take effect on SIGHUP. All other settings require a restart.
 
 <!-- Generated from the schemas: npx vitest run reference.test -u -->
 `;
+
+const PROGRAMS = ["server", "agent", "gateway", "kubernetes"] as const;
+
+const INTERNAL_NOTE =
+  "Sidecar injection sets the `sidecar` settings for agents in Kubernetes pods. `weir agent --help` does not list their flags.\n\n";
 
 const WORDS = { applies: "yes", ignores: "no", closes: "rejects requests" };
 
@@ -34,21 +47,23 @@ function row(
     code(`${flag} ${value}`.trim()),
     cell(shown),
     cell(help),
+    isLive ? "yes" : "",
   ];
-  return `| ${cells.join(" | ")}${isLive ? ". A reload applies it" : ""} |\n`;
+  return `| ${cells.join(" | ")} |\n`;
 }
 
 test("docs/reference/settings.md lists every setting", async () => {
   let page = HEAD;
-  for (const name of ["server", "agent", "gateway", "kubernetes"] as const) {
-    const schemas = await PROGRAM_SCHEMAS[name]();
-    // All but the last are flags only.
-    const rows = schemas.flatMap((schema) =>
-      settingsOf(schema).map((one) => row(one, schema === schemas.at(-1))),
-    );
-    const note =
-      schemas.length > 1 ? "The first flags describe one instance, and are no variables.\n\n" : "";
-    page += `\n## weir ${name}\n\n${note}| key | flag | default | meaning |\n|---|---|---|---|\n${rows.join("")}`;
+  for (const name of PROGRAMS) {
+    const bySchema = (await PROGRAM_SCHEMAS[name]()).map(settingsOf);
+    // Only the last schema describes the settings file.
+    const inFile = new Set(bySchema.at(-1));
+    page += `\n## weir ${name}\n`;
+    for (const [title, settings] of groupSettings(name, bySchema.flat())) {
+      page += `\n### ${title} settings\n\n${title === INTERNAL ? INTERNAL_NOTE : ""}`;
+      page += "| key | flag | default | meaning | reloadable |\n|---|---|---|---|---|\n";
+      page += settings.map((one) => row(one, inFile.has(one))).join("");
+    }
   }
   await expect(page).toMatchFileSnapshot("../../../docs/reference/settings.md");
 });
@@ -70,21 +85,11 @@ test("docs/tasks/routes.md says what each caller does with each field", async ()
 
 const COMMANDS_HEAD = `# Commands
 
-Every command with its arguments and flags, as \`weir help COMMAND\` prints them. [command-line.md](../tasks/command-line.md) explains output, exit codes and failover.
+This page lists every command with its examples, arguments and flags. \`weir COMMAND --help\` prints the same information.
+The [command line guide](../tasks/command-line.md) explains output formats, exit codes and failover between replicas.
 
 <!-- Generated from the parser: npx vitest run reference.test -u -->
 `;
-
-/** `weir completion` defines every command. */
-async function wholeProgram(): Promise<Command> {
-  const parse = vi.spyOn(Command.prototype, "parseAsync").mockReturnThis();
-  try {
-    await new FakeCli().run("completion bash");
-    return parse.mock.contexts[0] as Command;
-  } finally {
-    parse.mockRestore();
-  }
-}
 
 /** Outside code, Markdown takes `<name>` for a tag. */
 const prose = (text: string) => cell(text).replaceAll("<", "\\<").replaceAll("\n", " ");
@@ -92,51 +97,61 @@ const prose = (text: string) => cell(text).replaceAll("<", "\\<").replaceAll("\n
 const table = (rows: readonly string[]) =>
   rows.length === 0 ? "" : `\n| argument or flag | meaning |\n|---|---|\n${rows.join("")}`;
 
-function flagRows(command: Command): string[] {
+const shell = (text: string) => `\n\`\`\`sh\n${text}\n\`\`\`\n`;
+
+const isConnection = (option: Option) => option.helpGroupHeading === CONNECTION_OPTIONS;
+
+/** The rows of the selected flags, in the order of the help. */
+function flagRows(command: Command, isSelected: (option: Option) => boolean): string[] {
   const help = command.createHelp();
-  return command.options
-    .filter(({ hidden }) => !hidden)
-    .map((option) => {
-      const need = option.mandatory ? " (required)" : "";
-      return `| ${code(option.flags)} | ${prose(help.optionDescription(option))}${need} |\n`;
-    });
+  const options = help
+    .visibleOptions(command)
+    .filter((one) => one.long !== "--help" && isSelected(one));
+  const groups = help.groupItems(options, options, (one) => one.helpGroupHeading ?? "Options:");
+  return [...groups.values()]
+    .flat()
+    .map((one) => `| ${code(one.flags)} | ${prose(help.optionDescription(one))} |\n`);
 }
 
-/** @param shared the rows of the connection flags */
-function section(command: Command, path: string, shared: readonly string[]): string {
+function section(command: Command): string {
   const help = command.createHelp();
-  const children = command.commands.filter((child) => !child.name().startsWith("__"));
-  const flags = flagRows(command);
-  const connects = shared.every((one) => flags.includes(one));
-  const hasSettings = ["server", "agent", "gateway", "kubernetes"].some(
+  const path = commandPath(command);
+  const hasSettings = PROGRAMS.some(
     (name) => path === `weir ${name}` || path === `weir config ${name}`,
   );
-  const described = command.registeredArguments.filter(({ description }) => description !== "");
+  const isOwn = (option: Option) =>
+    hasSettings ? /^(config|output)/.test(option.name()) : !isConnection(option);
   const rows = [
-    ...described.map(
-      (one) => `| ${code(one.name())} | ${prose(help.argumentDescription(one))} |\n`,
-    ),
-    ...flags.filter((one) => !hasSettings && !(connects && shared.includes(one))),
+    ...help
+      .visibleArguments(command)
+      .map((one) => `| ${code(one.name())} | ${prose(help.argumentDescription(one))} |\n`),
+    ...flagRows(command, isOwn),
   ];
-  const sentences = [
-    `${code(`${path} ${command.usage()}`.trim())}: ${prose(command.description())}.`,
-    connects && "It takes the [connection flags](#connection-flags).",
-    hasSettings && `Its flags are [settings](settings.md#weir-${command.name()}).`,
-  ];
-  const own = `\n### ${path}\n\n${sentences.filter(Boolean).join(" ")}\n${table(rows)}`;
-  return own + children.map((child) => section(child, `${path} ${child.name()}`, shared)).join("");
+  return [
+    `\n### ${path}\n\n${code(`${path} ${command.usage()}`.trim())}: ${prose(command.description())}.\n`,
+    shell(examplesText(command)),
+    table(rows),
+    command.options.some(isConnection) &&
+      `\n${code(path)} also accepts the [connection flags](#connection-flags).\n`,
+    hasSettings &&
+      `\nThe [settings reference](settings.md#weir-${command.name()}) lists the other flags of ${code(path)}.\n`,
+  ]
+    .filter(Boolean)
+    .join("");
 }
 
-test("docs/reference/commands.md lists every command with its flags", async () => {
-  const { commands } = await wholeProgram();
-  const named = (name: string) => commands.find((one) => one.name() === name) as Command;
-  const ofMembers = flagRows(named("members"));
-  const shared = flagRows(named("register")).filter((one) => ofMembers.includes(one));
-  let page = `${COMMANDS_HEAD}\n## Connection flags\n${table(shared)}`;
+test("docs/reference/commands.md lists every command with its examples and flags", async () => {
+  const program = await wholeProgram();
+  const named = (name: string) => program.commands.find((one) => one.name() === name) as Command;
+  let index = "\n| task | commands |\n|---|---|\n";
+  let sections = "";
   for (const [task, verbs] of Object.entries(VERB_GROUPS)) {
-    const shown = verbs.filter(({ description }) => description !== "");
-    page += `\n## ${task}\n${shown.map(({ name }) => section(named(name), `weir ${name}`, shared)).join("")}`;
+    const names = verbs.filter(({ description }) => description !== "").map(({ name }) => name);
+    index += `| ${task} | ${names.map((name) => `[${name}](#weir-${name})`).join(", ")} |\n`;
+    sections += `\n## ${task}\n${names.map(named).flatMap(commandTree).map(section).join("")}`;
   }
+  const connection = `\n## Connection flags\n${table(flagRows(named("members"), isConnection))}`;
+  const page = COMMANDS_HEAD + shell(examplesText(program)) + index + sections + connection;
   await expect(page).toMatchFileSnapshot("../../../docs/reference/commands.md");
 });
 

@@ -5,7 +5,7 @@ import { DEFAULT_CLUSTER_STATE, DEFAULT_IDENTITY } from "../../../core/identity/
 import { isName } from "../../../core/model/names.ts";
 import { echo } from "../../../core/model/text.ts";
 import { asInstalled } from "../as-installed.ts";
-import { type AccessOptions, parseServers, serversOf } from "../connection.ts";
+import { type AccessOptions, parseServers, serversOf, withOutput } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
@@ -58,7 +58,7 @@ function freeFolder(context: CliContext, local: LocalIdentity, options: FolderOp
 
 /** `weir init`. */
 export function defineInit(command: Command, context: CliContext): void {
-  withFolder(withCaOptions(command))
+  command
     .requiredOption("--state-dir <dir>", "state directory of the first control plane replica")
     .addOption(clusterOption(context))
     .option(
@@ -66,51 +66,50 @@ export function defineInit(command: Command, context: CliContext): void {
       "address at which other replicas reach this replica; requires --cluster",
     )
     .option(
-      "--alone",
-      "recover a cluster from this replica's data, and revoke all other replicas; requires --cluster",
-    )
-    .option(
-      "--trust-domain <name>",
-      "SPIFFE trust domain, which is the host part of every identity (default: weir)",
-    )
-    .option(
       "--permissive",
       "keep accepting unauthenticated callers, so that a running mesh can be secured gradually",
     )
-    .option("--name <name>", "name of the first operator (administrator) identity", "admin")
-    .addOption(
-      new Option("-o, --output <format>", "output format")
-        .choices(["table", "json"])
-        .default("table"),
-    )
-    .action(async (options: InitOptions) => {
-      const { stateDir, trustDomain = "weir", name } = options;
-      const local = await context.localIdentity();
-      const cluster = clusterOf(options);
-      const isInitialised = local.isInitialised(stateDir);
-      checkInit(options, isInitialised);
-      const folder = folderOf(context, options);
-      // A server that has run secured has its operator already.
-      const keepsOperator =
-        cluster !== undefined && isInitialised && !options.replace && local.hasIdentity(folder);
-      const operator = keepsOperator
-        ? undefined
-        : { name, folder: freeFolder(context, local, options) };
-      const mode = options.permissive === true ? "permissive" : "strict";
-      const wish = { ...(await caFilesOf(context, options)), trustDomain, mode } as const;
-      const made = await local.init(stateDir, wish, operator, cluster);
-      if (options.output === "json") printJson(context, { ...made, identity: folder });
-      else
-        context.terminal.out(
-          initLines(made, stateDir, folder)
-            .map((line) => `${printable(asInstalled(line, context))}\n`)
-            .join(""),
-        );
-      if (options.alone)
-        context.terminal.say(
-          "all other replicas are revoked; they join with empty state directories",
-        );
-    });
+    .option(
+      "--alone",
+      "recover a cluster from this replica's data, and revoke all other replicas; requires --cluster",
+    );
+  withFolder(command.optionsGroup("Operator identity options:")).option(
+    "--name <name>",
+    "name of the first operator (administrator) identity",
+    "admin",
+  );
+  withCaOptions(command.optionsGroup("Certificate authority options:")).option(
+    "--trust-domain <name>",
+    "SPIFFE trust domain, which is the host part of every identity (default: weir)",
+  );
+  withOutput(command).action(async (options: InitOptions) => {
+    const { stateDir, trustDomain = "weir", name } = options;
+    const local = await context.localIdentity();
+    const cluster = clusterOf(options);
+    const isInitialised = local.isInitialised(stateDir);
+    checkInit(options, isInitialised);
+    const folder = folderOf(context, options);
+    // A server that has run secured has its operator already.
+    const keepsOperator =
+      cluster !== undefined && isInitialised && !options.replace && local.hasIdentity(folder);
+    const operator = keepsOperator
+      ? undefined
+      : { name, folder: freeFolder(context, local, options) };
+    const mode = options.permissive === true ? "permissive" : "strict";
+    const wish = { ...(await caFilesOf(context, options)), trustDomain, mode } as const;
+    const made = await local.init(stateDir, wish, operator, cluster);
+    if (options.output === "json") printJson(context, { ...made, identity: folder });
+    else
+      context.terminal.out(
+        initLines(made, stateDir, folder)
+          .map((line) => `${printable(asInstalled(line, context))}\n`)
+          .join(""),
+      );
+    if (options.alone)
+      context.terminal.say(
+        "all other replicas are revoked; they join with empty state directories",
+      );
+  });
 }
 
 function clusterOf({ cluster, advertise, alone }: InitOptions): ClusterWish | undefined {

@@ -1,7 +1,9 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { z } from "zod";
 import { logShape } from "../../../config/log-fields.ts";
-import { settingsOf } from "../../../config/setting.ts";
+import { type DeclaredSetting, settingsOf } from "../../../config/setting.ts";
+import { GENERAL_OPTIONS } from "../help/help.ts";
+import { COMMON, groupSettings, INTERNAL } from "../help/setting-groups.ts";
 
 /** The schemas of each program that has settings. They are loaded on demand, as the programs are. */
 export const PROGRAM_SCHEMAS = {
@@ -18,36 +20,45 @@ export type ProgramName = keyof typeof PROGRAM_SCHEMAS;
 export async function flagsOf(name: ProgramName): Promise<(command: Command) => Command> {
   const schemas = await PROGRAM_SCHEMAS[name]();
   return (command) => {
-    command.option(
-      "--config <file>",
-      `read ${name === "dev" ? "the agent's " : ""}settings from this YAML file`,
-    );
-    if (name === "agent" || name === "gateway")
-      command.option(
-        "--config-text <yaml>",
-        "settings as inline YAML instead of a --config file, for example in a container",
-      );
-    return schemas.reduce(withFlags, command);
+    for (const [title, settings] of groupSettings(name, schemas.flatMap(settingsOf))) {
+      const options = settings.flatMap(optionsOf);
+      if (title === COMMON) options.push(...configOptions(name));
+      for (const option of options)
+        command.addOption(option.helpGroup(`${title} options:`).hideHelp(title === INTERNAL));
+    }
+    return command;
   };
 }
 
 /** Adds the flags of every program that runs until it is stopped. */
 export function withLogFlags(command: Command): Command {
-  return withFlags(command, z.object(logShape));
+  for (const option of settingsOf(z.object(logShape)).flatMap(optionsOf))
+    command.addOption(option.helpGroup(GENERAL_OPTIONS));
+  return command;
 }
 
-function withFlags(command: Command, schema: z.ZodType): Command {
-  for (const { flag, value, help, default: shown, kind, isRepeatable } of settingsOf(schema)) {
-    if (flag === "") continue;
-    const text = shown === "" ? help : `${help} (default: ${shown})`;
-    if (isRepeatable)
-      command.option(`${flag} ${value}`, text, (one, former: string[] = []) => [...former, one]);
-    else if (kind === "list")
-      command.option(`${flag} ${value}`, text, (one, former?: string) =>
-        former ? `${former},${one}` : one,
-      );
-    else command.option(`${flag} ${value}`.trim(), text);
-    if (value === "" && shown !== "") command.option(`--no-${flag.slice(2)}`, "the opposite");
-  }
-  return command;
+function configOptions(name: ProgramName): Option[] {
+  const file = new Option(
+    "--config <file>",
+    `read ${name === "dev" ? "the agent's " : ""}settings from this YAML file`,
+  );
+  const text = new Option(
+    "--config-text <yaml>",
+    "settings as inline YAML instead of a --config file, for example in a container",
+  );
+  return name === "agent" || name === "gateway" ? [file, text] : [file];
+}
+
+function optionsOf(setting: DeclaredSetting): Option[] {
+  const { flag, value, help, default: shown, kind, isRepeatable } = setting;
+  if (flag === "") return [];
+  const text = shown === "" ? help : `${help} (default: ${shown})`;
+  const option = new Option(`${flag} ${value}`.trim(), text);
+  if (isRepeatable) option.argParser((one, former: string[] = []) => [...former, one]);
+  else if (kind === "list")
+    option.argParser((one, former?: string) => (former ? `${former},${one}` : one));
+  if (value !== "" || shown === "") return [option];
+  // The help of a switch begins with a verb, so its first clause can be negated.
+  const [action] = help.split(/[.,;] /);
+  return [option, new Option(`--no-${flag.slice(2)}`, `do not ${action}`)];
 }

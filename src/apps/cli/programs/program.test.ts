@@ -68,7 +68,7 @@ describe("words", () => {
     expect(await cli.run("--version")).toBe(0);
     expect(cli.out).toBe("1.2.3\n");
     expect(await cli.run("drain --help")).toBe(0);
-    expect(cli.out).toContain("may be killed");
+    expect(cli.out).toContain("stop sending new requests");
     expect(cli.said).toBe("");
   });
 });

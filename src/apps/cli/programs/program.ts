@@ -5,6 +5,7 @@ import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import { DEFAULT_SERVER } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf } from "../exit-code.ts";
+import { GENERAL_OPTIONS, HELP_LAYOUT } from "../help/help.ts";
 import { printable } from "../table.ts";
 import { VERB_GROUPS, verbsFor } from "../verbs.ts";
 import type { Verdict } from "../verdict.ts";
@@ -66,6 +67,10 @@ async function adviseServer(context: CliContext, command: Command, error: unknow
 function newProgram({ version, terminal }: CliContext): Command {
   const program = new Command("weir")
     .description("Weir is a service mesh: service discovery, load balancing and mutual TLS.")
+    .configureHelp(HELP_LAYOUT)
+    .addHelpOption(
+      new Option("-h, --help", "show the help for this command").helpGroup(GENERAL_OPTIONS),
+    )
     .configureOutput({
       writeOut: (text) => terminal.out(text),
       writeErr: (text) => terminal.say(text.trimEnd()),
@@ -82,7 +87,7 @@ function newProgram({ version, terminal }: CliContext): Command {
       program.command(name, { hidden: description === "" }).description(description);
   }
   program.helpCommand(true);
-  program.option("-V, --version", "print the version");
+  program.optionsGroup(GENERAL_OPTIONS).option("-V, --version", "print the version");
   program.on("option:version", () => {
     terminal.out(`${version}\n`);
     throw new CommanderError(EXIT.ok, "commander.version", version);

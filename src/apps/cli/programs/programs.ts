@@ -98,12 +98,20 @@ function programOf({ args, parent }: Command): string[] {
   );
 }
 
+/** The agent flags that the help of `weir capture` lists. */
+const CAPTURE_FLAGS = ["config", "config-text", "service", "port", "upstream", "capture-allow"];
+
 /** `weir capture`, which takes the settings of an agent. */
 export async function defineCapture() {
   const withFlags = await flagsOf("agent");
   return (command: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
     withFlags(command).action(() =>
       runProgram(context, verdict, () => programs.capture(command.opts<Flags>())),
+    );
+    for (const option of command.options)
+      option.helpGroup("Options:").hideHelp(!CAPTURE_FLAGS.includes(option.name()));
+    command.description(
+      `${command.description()}. This command accepts every flag of \`weir agent\`: pass the same settings to both commands`,
     );
   };
 }

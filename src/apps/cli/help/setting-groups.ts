@@ -1,0 +1,141 @@
+import type { DeclaredSetting } from "../../../config/setting.ts";
+
+/** Setting names by group, both in display order. A name that ends in `*` is a prefix. */
+type Groups = Readonly<Record<string, readonly string[]>>;
+
+/** The first group of every program. */
+export const COMMON = "Common";
+
+/** Settings that only Weir itself passes. They work, but help and completion omit them. */
+export const INTERNAL = "Internal";
+
+const SECURITY: Groups = {
+  "Control plane authentication": [
+    "joinTokenFile",
+    "joinPin",
+    "identity",
+    "controlPlaneTls.*",
+    "controlPlaneTokenFile",
+  ],
+  "Listener security": ["tls.*", "tokenFile", "insecure"],
+};
+
+const PROXY: Groups = {
+  "Timeout and retry": ["timeouts.*", "retries.*"],
+  "Load balancing": [
+    "policy",
+    "hashOn",
+    "sessionKeyFile",
+    "locality.*",
+    "subscribe",
+    "pool.*",
+    "closeConnectionsOn",
+    "unixSockets",
+    "services",
+  ],
+  Observability: [
+    "admin",
+    "metrics",
+    "accessLog",
+    "logFormat",
+    "operations",
+    "traces",
+    "traceRate",
+  ],
+  ...SECURITY,
+  Process: ["id", "workers", "takeOver"],
+};
+
+const REGISTRIES: Groups = {
+  "DNS and registry compatibility": ["dns", "consul", "eureka", "nacos*", "registryHosts"],
+};
+
+const GROUPS = {
+  server: {
+    [COMMON]: ["listen", "admin", "stateDir", "join", "alarms", "logFormat"],
+    Cluster: ["replicaId", "advertise", "cluster", "settleAfter", "retention"],
+    NATS: ["nats", "natsProgram", "policyCopies", "nats*"],
+    Security: ["requireCa", "tls.*", "tokenFile", "insecure"],
+    ...REGISTRIES,
+    Kubernetes: ["kube*", "joinTokenFile"],
+  },
+  agent: {
+    [COMMON]: [
+      "service",
+      "port",
+      "health",
+      "upstream",
+      "controlPlane",
+      "join",
+      "namespace",
+      "listen",
+      "stateDir",
+    ],
+    Registration: [
+      "protocol",
+      "metadata",
+      "instance",
+      "address",
+      "inbound",
+      "instances",
+      "programs",
+    ],
+    Application: [
+      "drainDeadline",
+      "closeTimeout",
+      "stop*",
+      "forwardSighup",
+      "shareTerminal",
+      "workloadDir",
+    ],
+    Routing: ["capture*", "routes", "routeHosts", "tcp", "trustForwardedFor"],
+    ...PROXY,
+    [INTERNAL]: ["sidecar.*"],
+  },
+  gateway: {
+    [COMMON]: ["route", "http", "https", "controlPlane", "join", "namespace", "stateDir"],
+    HTTPS: ["httpsCert", "httpsKey", "certificates", "acme*", "redirect*"],
+    Listener: [
+      "listeners",
+      "maxConnections",
+      "headTimeout",
+      "idleTimeout",
+      "trustForwardedFor",
+      "proxyProtocol",
+      "probes",
+    ],
+    ...PROXY,
+  },
+  kubernetes: {
+    [COMMON]: ["controlPlane", "join", "kubeconfig", "context", "admin", "stateDir", "logFormat"],
+    "Service sync": ["exportServices", "clusterName"],
+    "Sidecar injection": ["image", "podControlPlane", "webhook*", "agent*"],
+    "Gateway API": ["gateway*"],
+    ...SECURITY,
+  },
+  dev: {
+    [COMMON]: ["listen", "admin", "server*", "stateDir", "settleAfter", "logFormat"],
+    ...REGISTRIES,
+    Security: ["tokenFile", "insecure"],
+  },
+} satisfies Record<string, Groups>;
+
+/** Groups a program's settings for its help and its reference page. Unlisted settings come last, under "Other". */
+export function groupSettings(
+  program: keyof typeof GROUPS,
+  settings: readonly DeclaredSetting[],
+): Map<string, DeclaredSetting[]> {
+  const groups: Groups = { ...GROUPS[program], Other: ["*"] };
+  const titles = new Map<DeclaredSetting, string>();
+  for (const [title, patterns] of Object.entries(groups)) {
+    const members = patterns.flatMap((pattern) =>
+      settings.filter(({ name }) => matches(pattern, name)),
+    );
+    for (const member of members) if (!titles.has(member)) titles.set(member, title);
+  }
+  return Map.groupBy(titles.keys(), (member) => titles.get(member) ?? "");
+}
+
+function matches(pattern: string, name: string): boolean {
+  return pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
+}

@@ -1,0 +1,157 @@
+import type { Command } from "commander";
+import { describe, expect, test } from "vitest";
+import { agentConfigFrom, gatewayConfigFrom } from "../../../src/apps/agent/config.ts";
+import { EXAMPLES } from "../../../src/apps/cli/help/examples.ts";
+import { commandPath } from "../../../src/apps/cli/help/help.ts";
+import type { Flags } from "../../../src/apps/cli/programs/programs.ts";
+import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
+import { devConfigFrom } from "../../../src/apps/dev/config.ts";
+import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
+import { joinTokenText } from "../../../src/core/identity/token-text.ts";
+import { commandTree, wholeProgram } from "../../support/command-tree.ts";
+import { FakeCli } from "../../support/fake-cli.ts";
+
+const PIN = "p".repeat(43);
+const TOKEN_ID = "0123456789";
+
+/** The shell variables that examples may use. */
+const VARIABLES: Record<string, string> = {
+  PIN,
+  TOKEN_ID,
+  TOKEN: joinTokenText({
+    id: TOKEN_ID,
+    secret: "s".repeat(32),
+    pin: PIN,
+    addresses: ["127.0.0.1:7400"],
+  }),
+  IMAGE: "weir:latest",
+};
+
+/** The parser passes setting values through as text. These functions validate them. */
+const SETTINGS: Record<string, (input: { flags: Flags; env: Record<string, string> }) => unknown> =
+  {
+    server: serverConfigFrom,
+    agent: agentConfigFrom,
+    capture: agentConfigFrom,
+    gateway: gatewayConfigFrom,
+    kubernetes: controllerConfigFrom,
+    dev: devConfigFrom,
+  };
+
+/** Splits a line as a shell does, without a trailing output redirection. */
+function wordsOf(line: string): string[] {
+  const words = line.replace(/ > \S+$/, "").match(/'[^']*'|\S+/g) ?? [];
+  return words.map((word) => {
+    const value = /^'(.*)'$/.exec(word)?.[1] ?? VARIABLES[/^"\$(\w+)"$/.exec(word)?.[1] ?? ""];
+    if (value === undefined && /[^\w./:=,-]/.test(word))
+      throw new Error(`unsupported shell syntax: ${word}`);
+    return value ?? word;
+  });
+}
+
+/** Parses a line with the real parser, and validates its settings instead of running the command. */
+async function parse(line: string): Promise<void> {
+  const program = await wholeProgram();
+  for (const command of commandTree(program).filter(({ commands }) => commands.length === 0)) {
+    command.action(() => {
+      const { config: _file, output: _format, ...flags } = command.opts<Flags>();
+      SETTINGS[command.name()]?.({ flags, env: {} });
+    });
+  }
+  await program.parseAsync(wordsOf(line).slice(1), { from: "user" }).catch((error) => {
+    // The parser also throws after printing the requested help.
+    if (error.exitCode !== 0) throw error;
+  });
+}
+
+async function helpOf(path: string): Promise<string> {
+  const cli = new FakeCli();
+  expect(await cli.run(`${path} --help`.slice("weir ".length))).toBe(0);
+  return cli.out;
+}
+
+const headingsOf = (help: string) => help.match(/^[A-Z][\w ]+(?=:$)/gm);
+
+const COMMANDS: readonly Command[] = commandTree(await wholeProgram());
+
+describe("examples", () => {
+  test("exist for exactly the visible commands", () => {
+    expect(Object.keys(EXAMPLES).sort()).toEqual(COMMANDS.map(commandPath).sort());
+  });
+
+  test.each(Object.entries(EXAMPLES))(
+    "of %s appear in the help and parse",
+    async (path, examples) => {
+      const help = await helpOf(path);
+      expect([1, 2, 3]).toContain(examples.length);
+      for (const [comment, line] of examples) {
+        expect(`${line} `).toMatch(new RegExp(`^${path} `));
+        expect(comment).toMatch(/^[A-Z]/);
+        expect(help).toContain(`  # ${comment}\n  ${line}\n`);
+        await parse(line);
+      }
+    },
+  );
+
+  test.each([
+    ["weir token make", /unknown command/],
+    ["weir services --all", /unknown option/],
+    ["weir drain orders", /missing required argument/],
+    ["weir members orders", /too many arguments/],
+    ["weir rollout start orders", /required option/],
+    ["weir drain orders orders-1 --deadline soon", /--deadline/],
+    ["weir agent --timeouts-request soon", /timeouts.request/],
+    ["weir config server --listen nowhere", /listen/],
+    ["weir can policy shop/*", /shell syntax/],
+  ])("a wrong example is rejected: %s", async (line, message) => {
+    await expect(parse(line)).rejects.toThrow(message);
+  });
+});
+
+describe("flags", () => {
+  test("every argument and flag has a description", () => {
+    const missing = COMMANDS.flatMap((command) =>
+      [...command.registeredArguments, ...command.createHelp().visibleOptions(command)]
+        .filter(({ description }) => description === "")
+        .map((one) => `${commandPath(command)} ${one.name()}`),
+    );
+    expect(missing).toEqual([]);
+  });
+
+  test.each(["server", "agent", "gateway", "kubernetes", "dev"])(
+    "weir %s groups all its flags, with the common flags first",
+    async (name) => {
+      const groups = headingsOf(await helpOf(`weir ${name}`))?.filter((one) =>
+        /options/i.test(one),
+      );
+      expect(groups?.[0]).toBe("Common options");
+      expect(groups, "add the new setting to setting-groups.ts").not.toContain("Other options");
+    },
+  );
+
+  test("a command's own flags precede the connection flags", async () => {
+    const help = await helpOf("weir rollout start");
+    expect(headingsOf(help)).toEqual([
+      "Examples",
+      "Arguments",
+      "Options",
+      "General options",
+      "Connection options",
+    ]);
+    expect(help).toContain("Options:\n  --to ");
+  });
+
+  test.each(["agent", "capture", "config agent"])(
+    "weir %s accepts internal flags without listing them",
+    async (name) => {
+      expect(await helpOf(`weir ${name}`)).not.toMatch(/--sidecar|Internal/);
+      const cli = new FakeCli();
+      await cli.run(`${name} --sidecar-port 15003`);
+      expect(cli.started[0]?.flags).toEqual({ sidecarPort: "15003" });
+    },
+  );
+
+  test("a negated switch describes what it turns off", async () => {
+    expect(await helpOf("weir gateway")).toMatch(/--no-redirect +do not redirect HTTP requests/);
+  });
+});
