@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { skipWithout } from "./requirements.ts";
 
 /** Certificates for tests, made by OpenSSL on demand, so that no stored one can expire. */
 
@@ -27,6 +28,7 @@ export class TestCa {
   #issued = 0;
 
   constructor(folder: string, name = "test-ca") {
+    skipWithout("openssl");
     this.#folder = folder;
     this.#name = name;
     newKey(this.#keyPath);

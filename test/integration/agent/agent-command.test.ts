@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { listedProcesses } from "../../../src/apps/cli/programs/process-tree.ts";
 import { freePort } from "../../support/free-port.ts";
+import { hasTool } from "../../support/requirements.ts";
 import { RunningProcess } from "../../support/running-process.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -136,7 +137,7 @@ test.skipIf(!hasPython)(
   },
 );
 
-test("where there is no /proc, processes are those that ps lists", () => {
+test.runIf(hasTool("ps"))("where there is no /proc, processes are those that ps lists", () => {
   const own = listedProcesses().find(({ pid }) => pid === process.pid);
   expect(own).toMatchObject({ parent: process.ppid, isMarked: false });
 });

@@ -10,6 +10,7 @@ import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
 import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
 import { TestCa } from "../../support/certificates.ts";
+import { skipWithout } from "../../support/requirements.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -60,6 +61,7 @@ async function trustEachOther(one: MeshIdentity, other: MeshIdentity): Promise<b
 
 /** An intermediate CA of OpenSSL below a root, with its chain. */
 function ownCa(constraints = "CA:TRUE,pathlen:1", more = "") {
+  skipWithout("openssl");
   const folder = scratchFolder();
   const run = (line: string) =>
     execFileSync("openssl", line.split(" "), { cwd: folder, stdio: "pipe" });

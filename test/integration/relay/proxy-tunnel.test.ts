@@ -15,6 +15,7 @@ import {
   type TestProxy,
   type TestProxyOptions,
 } from "../../support/proxy.ts";
+import { hasTool } from "../../support/requirements.ts";
 import { RunningProcess } from "../../support/running-process.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { echo, tcpService, textOf } from "../../support/tcp-service.ts";
@@ -33,24 +34,27 @@ test("Node's own fetch is balanced by request", async () => {
   await nothingIsLeft(proxy);
 });
 
-test("curl reaches a service by --proxytunnel, also one that speaks TLS", async () => {
-  const { cert, key } = new TestCa(scratchFolder()).issue({ names: "DNS:orders.weir" });
-  const pair = { cert: readFileSync(cert), key: readFileSync(key) };
-  const server = createTlsServer(pair, (_request, response) => response.end("secret"));
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => void server.close());
-  const plain = await proxyTo([await named("plain")]);
-  const secure = await proxyTo([(server.address() as AddressInfo).port]);
-  const curl = (proxy: TestProxy, url: string) =>
-    output("curl", ["-sS", "--insecure", "--proxytunnel", "--proxy", proxy.url, url]);
-  expect(await curl(plain, "http://orders.weir/")).toBe("plain");
-  expect(await curl(secure, "https://orders.weir/")).toBe("secret");
-  await nothingIsLeft(secure);
-  // curl does not wait for the server's last bytes, so that its end may look like a broken connection.
-  expect(secure.accessLines).toContainEqual(
-    expect.objectContaining({ method: "CONNECT", endpoint: "orders-0" }),
-  );
-});
+test.runIf(hasTool("curl"))(
+  "curl reaches a service by --proxytunnel, also one that speaks TLS",
+  async () => {
+    const { cert, key } = new TestCa(scratchFolder()).issue({ names: "DNS:orders.weir" });
+    const pair = { cert: readFileSync(cert), key: readFileSync(key) };
+    const server = createTlsServer(pair, (_request, response) => response.end("secret"));
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    onTestFinished(() => void server.close());
+    const plain = await proxyTo([await named("plain")]);
+    const secure = await proxyTo([(server.address() as AddressInfo).port]);
+    const curl = (proxy: TestProxy, url: string) =>
+      output("curl", ["-sS", "--insecure", "--proxytunnel", "--proxy", proxy.url, url]);
+    expect(await curl(plain, "http://orders.weir/")).toBe("plain");
+    expect(await curl(secure, "https://orders.weir/")).toBe("secret");
+    await nothingIsLeft(secure);
+    // curl does not wait for the server's last bytes, so that its end may look like a broken connection.
+    expect(secure.accessLines).toContainEqual(
+      expect.objectContaining({ method: "CONNECT", endpoint: "orders-0" }),
+    );
+  },
+);
 
 test("a WebSocket goes through a tunnel", async () => {
   const { server, port, stop } = await startServer((_request, response) => response.end());

@@ -3,13 +3,24 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import {
+  afterAll,
+  afterEach,
+  test as anyTest,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+} from "vitest";
 import { TestCa } from "../../support/certificates.ts";
 import { echo } from "../../support/http-client.ts";
 import { startServer } from "../../support/proxy.ts";
+import { hasTool } from "../../support/requirements.ts";
 import { writeTokens } from "../../support/secure-server.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
+
+const test = anyTest.runIf(hasTool("openssl"));
 
 /** Server, agent and command line as processes, with everything on: mutual TLS and tokens. */
 

@@ -1,0 +1,16 @@
+/** What a test needs of the machine. A test that cannot run is skipped, and the run lists it. */
+import { spawnSync } from "node:child_process";
+import { TestRunner } from "vitest";
+
+/** Only Linux lets processes share a port, and has /proc and loopback addresses other than 127.0.0.1. */
+export const IS_LINUX = process.platform === "linux";
+
+/** Whether a program is on PATH. */
+export function hasTool(name: string): boolean {
+  return spawnSync("/bin/sh", ["-c", 'command -v "$0"', name]).status === 0;
+}
+
+/** Skips the running test if a program is missing. Shared helpers call this, so that no test can forget the guard. */
+export function skipWithout(name: string): void {
+  if (!hasTool(name)) TestRunner.getCurrentTest()?.context.skip(`${name} is not installed`);
+}
