@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path";
  * initdb: PostgreSQL, whose protocol is not HTTP. prometheus: its alerts and dashboards. dig: a client of
  * DNS. haproxy: what `weir haproxy` controls. etcd: a registry that `weir mirror` follows. faketime: a wrong clock.
  */
-const TOOLS = ["nginx", "wrk", "openssl", "python3", "dig", "haproxy", "etcd"];
+const TOOLS = ["nginx", "wrk", "openssl", "python3", "dig", "haproxy", "etcd", "curl", "ps"];
 
 /** Partitions between network namespaces, which only root on Linux can make. */
 const NETWORK_TOOLS =
@@ -24,6 +24,7 @@ const PACKAGES = {
   faketime: process.platform === "darwin" ? "libfaketime" : "faketime",
   initdb: "postgresql",
   ip: "iproute2",
+  ps: "procps",
   pip3: process.platform === "darwin" ? "python3" : "python3-pip",
 };
 
