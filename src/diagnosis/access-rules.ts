@@ -6,8 +6,8 @@ export const ACCESS_RULES: readonly Rule[] = [
   {
     id: "program-port-open",
     severity: "warning",
-    title: "A program's own port is reachable around its agent",
-    why: "Callers that connect to it pass neither mutual TLS nor access rules, and can claim any identity.",
+    title: "An application's port can be reached without going through its agent",
+    why: "Callers that connect directly to the application bypass mutual TLS and access rules, and can claim any identity.",
     find: ({ callers, services }) =>
       callers?.flatMap(({ namespace, service, openPorts, hasRules }) => {
         const listed = services?.find((one) => one.namespace === namespace && one.name === service);
@@ -16,39 +16,39 @@ export const ACCESS_RULES: readonly Rule[] = [
         const open = [...ofMachines, ...(hasRules ? ofPods : [])];
         return onlyIf(open.length > 0, () => ({
           subject: `${namespace}/${service}`,
-          what: `Other machines can connect to ${someOf(open)}, unless a firewall stops them.`,
+          what: `Other machines can connect to ${someOf(open)}, unless a firewall blocks the connection.`,
           fix:
             ofMachines.length > 0
-              ? "weir agent --capture ...    # or let the program listen on 127.0.0.1 only"
-              : 'weir.mesh/capture: "true"    # an annotation of the pods; or a NetworkPolicy that admits only the ports 32768 to 60999',
+              ? "weir agent --capture ...    # or make the application listen on 127.0.0.1 only"
+              : 'weir.mesh/capture: "true"    # add this annotation to the pods, or add a NetworkPolicy that allows only ports 32768 to 60999',
         }));
       }),
   },
   {
     id: "access-not-enforced",
     severity: "warning",
-    title: "A service has access rules, and instances that do not enforce them",
-    why: "Rules are enforced by the inbound port of an agent or library that has joined, so these instances accept every caller.",
+    title: "Some instances of a service do not enforce its access rules",
+    why: "Instances without mutual TLS accept every caller, because only an agent or library that has joined the cluster enforces access rules.",
     find: ({ callers }) =>
       callers?.flatMap(({ namespace, service, hasRules, mode, unguardedCount }) =>
         onlyIf((hasRules || mode === "strict") && unguardedCount > 0, () => ({
           subject: `${namespace}/${service}`,
-          what: `It has ${counted(unguardedCount, "instance")} without mutual TLS.`,
-          fix: `weir token create --service ${namespace}/${service}    # then register them by weir agent --join TOKEN`,
+          what: `The service has ${counted(unguardedCount, "instance")} without mutual TLS.`,
+          fix: `weir token create --service ${namespace}/${service}    # then register the instances with weir agent --join TOKEN`,
         })),
       ),
   },
   {
     id: "plaintext-in-strict",
     severity: "error",
-    title: "A strict service has instances that take no mutual TLS",
-    why: "Agents and gateways send them no requests, and respond with 503 if there are no others.",
+    title: "A service requires mutual TLS (strict mode), but some instances do not support it",
+    why: "Agents and gateways skip the plaintext instances, and respond with 503 if the service has no other instances.",
     find: ({ callers }) =>
       callers?.flatMap(({ namespace, service, isStrict, plaintextCount, plaintextInstances }) =>
         onlyIf(isStrict && plaintextCount > 0, () => ({
           subject: `${namespace}/${service}`,
-          what: `It has ${counted(plaintextCount, "instance")} in plaintext: ${someOf(plaintextInstances)}.`,
-          fix: `weir apply -f FILE    # with an Access ${namespace}/${service} of mode: permissive; or give them an agent, by weir agent --join or weir inject`,
+          what: `The service has ${counted(plaintextCount, "instance")} in plaintext: ${someOf(plaintextInstances)}.`,
+          fix: `weir apply -f FILE    # set mode: permissive in the Access resource ${namespace}/${service}, or add an agent to the instances with weir agent --join or weir inject`,
         })),
       ),
   },

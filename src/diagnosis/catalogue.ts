@@ -31,14 +31,14 @@ const OF_SHARED_FACTS: readonly Rule[] = [
   {
     id: "alarms-not-delivered",
     severity: "warning",
-    title: "A channel does not accept notifications",
-    why: "Alarms do not reach the people behind it.",
+    title: "Alarm notifications cannot be delivered to a channel",
+    why: "The channel's recipients are not notified of alarms.",
     find: ({ alarms }) =>
       alarms?.channels
         .filter(({ problem }) => problem !== "" && alarms.isSending)
         .map(({ name, problem }) => ({
           subject: `channel ${name}`,
-          what: sentence(`the last attempt failed: ${problem}`),
+          what: sentence(`the last delivery attempt failed: ${problem}`),
           fix: "weir alarms test ALARMS_FILE    # on the machine of this replica",
         })),
   },

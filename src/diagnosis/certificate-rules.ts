@@ -11,10 +11,10 @@ export const day = (ms: number): string =>
 
 /** Operators issue and install certificates with tools of their own; Weir only has to load them. */
 const RENEW =
-  "systemctl reload weir-server    # or kill -HUP its process, after replacing the files of --tls-cert and --tls-key; no restart is needed";
+  "systemctl reload weir-server    # or send SIGHUP. First replace the --tls-cert and --tls-key files. No restart is needed";
 
 const COMPARE_CLOCKS =
-  "date -u    # here and on the replica, which renews its certificate by itself: most likely one of the two clocks is wrong";
+  "date -u    # compare the clocks of this machine and the replica. Replicas renew their certificates automatically, so a clock is probably wrong";
 
 /** A client that refuses the certificate does not learn the replica's id. */
 function subjectOf(facts: MeshFacts): string {
@@ -26,7 +26,7 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
     id: "certificate-expired",
     severity: "error",
     title: "The control plane's certificate has expired",
-    why: "Agents and clients that verify it cannot reconnect once their connection breaks.",
+    why: "Agents and clients that verify the certificate cannot reconnect after they lose their connection.",
     raises: "certificate-expires-soon",
     find: (facts) => {
       if (facts.target.certificate === undefined) return undefined;
@@ -42,7 +42,7 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
     id: "certificate-expires-soon",
     severity: "warning",
     title: "The control plane's certificate expires within 14 days",
-    why: "From then on, agents and clients that verify it cannot reconnect.",
+    why: "After the certificate expires, agents and clients that verify it cannot reconnect.",
     // Two weeks: longer than most holidays, shorter than the margin of renewal tools.
     alarm: { forMs: 0, isOwn: true, limit: 14, limitName: "days" },
     find: (facts, days) => {

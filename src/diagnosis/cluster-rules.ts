@@ -41,12 +41,12 @@ export const CLUSTER_RULES: readonly Rule[] = [
     id: "replica-id-twice",
     severity: "error",
     title: "Two processes run with the same replica id",
-    why: "Each mistakes the other's changes for its own; the older process stops, and the newer one keeps the id.",
+    why: "Each process mistakes the other's changes for its own. The older process stops, and the newer process keeps the id.",
     find: ofCluster(({ identity, members }) => {
       const id = members.find(({ isSelf }) => isSelf)?.id ?? "";
       return onlyIf(identity !== "sole", () => ({
         subject: `replica ${id}`,
-        what: `Another process calls itself ${id} and is ${identity === "fenced" ? "newer" : "older"}.`,
+        what: `Another process uses the replica id ${id} and is ${identity === "fenced" ? "newer" : "older"}.`,
         fix: `weir server --replica-id ${id}-2    # give each process its own id; the default is the host name`,
       }));
     }),
@@ -54,53 +54,53 @@ export const CLUSTER_RULES: readonly Rule[] = [
   {
     id: "replica-cloned",
     severity: "error",
-    title: "A replica runs on a copy of another one's state directory",
-    why: "The two share one key, so neither can be revoked without the other.",
+    title: "A replica runs on a copy of another replica's state directory",
+    why: "Both replicas use the same private key, so revoking either replica also revokes the other.",
     find: ({ cluster, clonedReplicaIds = [] }) =>
       cluster &&
       clonedReplicaIds.map((id) => ({
         subject: `replica ${id}`,
-        what: "It runs in a strict cluster, and the CA has no key of its own for it: it is a copy, or was just revoked.",
-        fix: "weir token create --role replica    # then stop it, empty its state directory, and start it with --join TOKEN",
+        what: "The cluster is in strict mode, and the CA has no key on record for this replica. The replica is a copy, or was just revoked.",
+        fix: "weir token create --role replica    # then stop the replica, empty its state directory, and start it with --join TOKEN",
       })),
   },
   {
     id: "identity-copied",
     severity: "warning",
-    title: "One holder is connected to this replica from two hosts",
-    why: "A machine was copied with its identity, or that was stolen. Neither can be revoked without the other.",
+    title: "Two hosts connect to this replica with the same identity key",
+    why: "The private key was copied with a machine, or was stolen. Revoking the key locks out both hosts.",
     find: ({ sharedHolders = [] }) =>
       sharedHolders.map((holder) => ({
         subject: `holder ${holder}`,
-        what: "It calls from two hosts in turn.",
-        fix: "weir holders    # then join each machine with a token of its own, and revoke this holder",
+        what: "Calls with this identity key come alternately from two hosts.",
+        fix: "weir holders    # then join each machine with its own token, and revoke the shared key",
       })),
   },
   {
     id: "cluster-isolated",
     severity: "error",
-    title: "A replica hears too few of the others to declare any of them dead",
-    why: "It keeps all instances, including those that are gone, and its agents miss changes made at other replicas.",
+    title: "A replica is partitioned from the majority of replicas",
+    why: "A partitioned replica keeps listing instances that have stopped, and its agents miss changes made at other replicas.",
     find: ofCluster(({ members, bus }) =>
       members
         .filter(({ isSelf, isIsolated }) => isIsolated && (!isSelf || bus?.isConnected === true))
         .filter(isLive)
         .map(({ id, address }) => ({
           subject: `replica ${id}`,
-          what: "It is isolated: it does not hear more than half of the replicas that it knows.",
-          fix: `weir members --server ${address || "HOST:PORT"}    # shows which replicas it misses; check that all NATS servers are connected: nats server list`,
+          what: "The replica is isolated: it cannot reach a majority of the known replicas.",
+          fix: `weir members --server ${address || "HOST:PORT"}    # shows the unreachable replicas. To check that all NATS servers are connected, run: nats server list`,
         })),
     ),
   },
   {
     id: "cluster-alone",
     severity: "warning",
-    title: "The control plane uses NATS, but has no other replica",
-    why: "If it fails, no instance can register, drain or deregister until it is back.",
+    title: "The control plane uses NATS, but has only one replica",
+    why: "If the only replica fails, no instance can register, drain or deregister until the replica is back.",
     find: ofCluster(({ members, name, bus }) =>
       onlyIf(bus?.isConnected === true && members.filter(isLive).length === 1, () => ({
         subject: `cluster ${name}`,
-        what: "No other replica is running, or none can be heard.",
+        what: "No other replica is running or reachable.",
         fix: `weir server --cluster ${name} --nats ${bus?.server ?? ""} --replica-id ID --advertise HOST:PORT    # on two more machines; with the Helm chart, set server.replicas=3`,
       })),
     ),
@@ -108,8 +108,8 @@ export const CLUSTER_RULES: readonly Rule[] = [
   {
     id: "member-dead",
     severity: "error",
-    title: "A replica disappeared without shutting down",
-    why: "Its agents and clients have to move to the other replicas, and one more failure may be too much.",
+    title: "A replica stopped responding without a clean shutdown",
+    why: "The replica's agents and clients must fail over to other replicas, and the cluster may not survive another failure.",
     // Without NATS all others seem dead.
     alarm: { forMs: 30_000, isPaused: isWithoutNats },
     find: ofCluster(({ members }) =>
@@ -117,37 +117,37 @@ export const CLUSTER_RULES: readonly Rule[] = [
         .filter(({ state }) => state === "dead")
         .map(({ id, silentMs, address }) => ({
           subject: `server ${id}`,
-          what: `It was last heard ${formatDuration(silentMs)} ago.`,
-          fix: `systemctl restart weir-server    # on the machine of ${address || "that replica"}; a replica that is gone for good is forgotten after a day`,
+          what: `The replica's last heartbeat arrived ${formatDuration(silentMs)} ago.`,
+          fix: `systemctl restart weir-server    # on the machine of ${address || "that replica"}. A dead replica is removed from the member list after a day`,
         })),
     ),
   },
   {
     id: "member-suspect",
     severity: "warning",
-    title: "A replica has been silent for more than 5 s",
-    why: "After 15 s the others take over its records; its agents may miss changes made at other replicas.",
+    title: "A replica has sent no heartbeat for more than 5 s",
+    why: "Agents of the unresponsive replica may miss changes. After 15 s without a heartbeat, the other replicas take over its registrations.",
     find: ofOthers(({ state, silentMs, address }, facts) =>
       // Without the bus every replica seems silent; the NATS rules report that.
       state !== "suspect" || facts.cluster?.bus?.isConnected !== true
         ? undefined
         : {
-            what: `It was last heard ${formatDuration(silentMs)} ago.`,
-            fix: `${weir(facts, "check --wait 60s")}    # a short pause ends by itself; otherwise check the replica: weir check --server ${address || "HOST:PORT"}`,
+            what: `The replica's last heartbeat arrived ${formatDuration(silentMs)} ago.`,
+            fix: `${weir(facts, "check --wait 60s")}    # waits for a short pause to pass. If the problem persists, run: weir check --server ${address || "HOST:PORT"}`,
           },
     ),
   },
   {
     id: "member-behind",
     severity: "warning",
-    title: "The control plane is far behind another replica",
-    why: "Its agents learn late about instances that register or leave there.",
+    title: "This replica lags far behind another replica",
+    why: "Agents of the lagging replica receive registrations and removals late.",
     find: ofOthers((member, facts) =>
       !isLive(member) || member.lag < FAR_BEHIND
         ? undefined
         : {
-            what: `${member.lag} of its changes are missing here.`,
-            fix: `${weir(facts, "members")}    # LAG should shrink; if not, look for nats-slow, nats-overload and event-loop-lag`,
+            what: `The checked replica is missing ${member.lag} changes from this peer.`,
+            fix: `${weir(facts, "members")}    # the LAG column should decrease. Otherwise look for the findings nats-slow, nats-overload and event-loop-lag`,
           },
     ),
   },
@@ -155,7 +155,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     id: "member-clock",
     severity: "warning",
     title: "The clocks of two replicas differ by more than 1 s (error: 5 s)",
-    why: "Logs show events in the wrong order, and records of a replica whose clock is more than 5 s ahead are held back for 10 s.",
+    why: "Logs show events in the wrong order. If a replica's clock is more than 5 s ahead, the other replicas delay its changes by 10 s.",
     alarm: { forMs: 300_000 },
     find: ofCluster(({ members }) => {
       const clocks = members.filter(isLive).sort((a, b) => a.clockOffsetMs - b.clockOffsetMs);
@@ -170,21 +170,22 @@ export const CLUSTER_RULES: readonly Rule[] = [
       return onlyIf(apartMs > CLOCK_WARNING_MS, () => ({
         subject: "clocks",
         severity: apartMs > CLOCK_ERROR_MS ? "error" : "warning",
-        what: `The clock of server ${odd.id} is ${formatDuration(apartMs)} ${side} that of ${other.id}.`,
-        fix: "timedatectl set-ntp true    # on both machines; `chronyc tracking` shows which one is wrong",
+        what: `The clock of server ${odd.id} is ${formatDuration(apartMs)} ${side} the clock of ${other.id}.`,
+        fix: "timedatectl set-ntp true    # on both machines. `chronyc tracking` shows which clock is wrong",
       }));
     }),
   },
   {
     id: "member-refused",
     severity: "error",
-    title: "Records of a replica are refused because they are dated in the future",
-    why: "This replica and its agents do not know the instances in these records.",
+    title:
+      "Registry records from a replica are rejected because their timestamps are in the future",
+    why: "The instances in the rejected records are unknown to this replica and its agents.",
     find: ofOthers(({ quarantinedCount, address }) =>
       quarantinedCount === 0
         ? undefined
         : {
-            what: `${quarantinedCount} of its records were refused here.`,
+            what: `The checked replica rejected ${quarantinedCount} records from this peer.`,
             fix: `timedatectl set-ntp true    # on the machine of ${address || "that replica"}; then restart the server there`,
           },
     ),
@@ -193,13 +194,13 @@ export const CLUSTER_RULES: readonly Rule[] = [
     id: "member-version-skew",
     severity: "warning",
     title: "Replicas run different versions",
-    why: "Versions one minor release apart work together during an upgrade: features that need all replicas wait until the last one is upgraded.",
+    why: "Replicas that are one minor release apart work together during an upgrade. Some new features are unavailable until every replica is upgraded.",
     find: ofOthers((member, { server }) =>
       !isLive(member) || server === undefined || member.softwareVersion === server.softwareVersion
         ? undefined
         : {
-            what: `It runs ${member.softwareVersion}; the control plane that was asked runs ${server.softwareVersion}.`,
-            fix: `npm install -g ./weir-mesh-${newerOf(member.softwareVersion, server.softwareVersion)}.tgz    # made by npm pack in a clone; on the machine with the older version; then restart it`,
+            what: `This peer runs ${member.softwareVersion}, but the checked replica runs ${server.softwareVersion}.`,
+            fix: `npm install -g ./weir-mesh-${newerOf(member.softwareVersion, server.softwareVersion)}.tgz    # on the machine with the older version, then restart the replica. Build the file with npm pack in a clone of the repository`,
           },
     ),
   },
@@ -207,13 +208,13 @@ export const CLUSTER_RULES: readonly Rule[] = [
     id: "advertise-missing",
     severity: "warning",
     title: "A replica does not advertise an address",
-    why: "Agents and clients do not learn about it, so none of them moves there when another replica fails.",
+    why: "Agents and clients cannot discover a replica without an address, so they cannot fail over to it.",
     find: ofCluster(({ members }) =>
       members
         .filter((member) => isLive(member) && member.address === "")
         .map(({ id }) => ({
           subject: `replica ${id}`,
-          what: "It was started without --advertise.",
+          what: "The replica was started without --advertise.",
           fix: "weir server --advertise HOST:7400    # an address that agents can reach",
         })),
     ),
@@ -223,7 +224,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     severity: "error",
     title:
       "A replica advertises a loopback address, but other replicas or agents run on other machines",
-    why: "Agents that follow this address connect to their own machine, so they have one replica less to fail over to.",
+    why: "Remote agents that use the loopback address connect to their own machine, so they cannot fail over to this replica.",
     find: ofCluster(({ members }, { agents = [] }) => {
       const live = members.filter((member) => isLive(member) && member.address !== "");
       const [local, far] = [live.filter(isLocal), live.filter((member) => !isLocal(member))];
@@ -232,7 +233,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
       if (elsewhere === undefined) return [];
       return local.map(({ id, address }) => ({
         subject: `replica ${id}`,
-        what: `It advertises ${address}, but ${far[0] === undefined ? `agent ${agent?.id} connects from` : `replica ${far[0].id} is at`} ${elsewhere}.`,
+        what: `The replica advertises ${address}, but ${far[0] === undefined ? `agent ${agent?.id} connects from` : `replica ${far[0].id} is at`} ${elsewhere}.`,
         fix: "weir server --advertise ADDRESS-OF-ITS-MACHINE:7400",
       }));
     }),
@@ -241,7 +242,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     id: "advertise-twice",
     severity: "error",
     title: "Two replicas advertise the same address",
-    why: "Agents that leave one of them may come back to the same one, and never find the other.",
+    why: "An agent that tries to fail over may reconnect to the same replica and never reach the second replica.",
     find: ofCluster(({ members }) => {
       const byAddress = new Map<string, string[]>();
       for (const { id, address } of members.filter(isLive)) {
@@ -252,7 +253,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
         .map(([address, ids]) => ({
           subject: address,
           what: `Replicas ${someOf(ids)} advertise the same address, ${address}.`,
-          fix: "weir server --advertise HOST:PORT    # a different one for each replica",
+          fix: "weir server --advertise HOST:PORT    # use a different address for each replica",
         }));
     }),
   },

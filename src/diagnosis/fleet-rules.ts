@@ -17,8 +17,8 @@ const nameOf = ({ id }: Pick<AgentFacts, "id">): string => `agent ${id}`;
 function lost({ id, peer, lagMs }: Pick<AgentFacts, "id" | "peer" | "lagMs">): Found {
   return {
     subject: nameOf({ id }),
-    what: `Its stream from ${peer} broke ${formatDuration(lagMs)} ago, and it has not reconnected to this replica.`,
-    fix: "weir check --agent 127.0.0.1:15000    # on its machine; if the agent is gone for good, drains stop waiting for it after 30 s",
+    what: `The agent's connection from ${peer} was lost ${formatDuration(lagMs)} ago, and the agent has not reconnected to this replica.`,
+    fix: "weir check --agent 127.0.0.1:15000    # on the agent's machine. Drains stop waiting for a disconnected agent after 30 s",
   };
 }
 
@@ -31,7 +31,7 @@ function stale(agents: readonly AgentFacts[], facts: MeshFacts): Found[] {
   const pods = instancesOfPods(facts);
   return late.map((agent) => ({
     subject: nameOf(agent),
-    what: `It is ${formatDuration(agent.lagMs)} behind; after 30 s the control plane closes its stream.`,
+    what: `The agent is ${formatDuration(agent.lagMs)} behind on updates. After 30 s, the control plane closes the agent's stream.`,
     fix:
       kubectlFor(pods.get(agent.id), "logs -c weir-agent") ??
       `top -H    # on ${agent.peer}; if the agent hangs, restart it: systemctl restart weir-agent`,
@@ -46,15 +46,15 @@ export const FLEET_RULES: readonly Rule[] = [
     id: "agent-rejects",
     severity: "error",
     title: "An agent rejects updates (NACK)",
-    why: "It keeps its old version of these endpoints and may send requests to instances that are gone.",
+    why: "The agent keeps a stale endpoint list and may send requests to instances that no longer exist.",
     raises: "agent-stale",
     find: ofAgents((agents, facts) =>
       agents
         .filter(({ state }) => state === "nacked")
         .map((agent) => ({
           subject: nameOf(agent),
-          what: `It rejected an update: ${agent.lastRejection}.`,
-          fix: `${weir(facts, "evict SERVICE INSTANCE")}    # the instance that the message names, if its registration is wrong; otherwise update the agent on ${agent.peer}`,
+          what: `The agent rejected an update: ${agent.lastRejection}.`,
+          fix: `${weir(facts, "evict SERVICE INSTANCE")}    # if the message names an instance with an invalid registration. Otherwise upgrade the agent on ${agent.peer}`,
         })),
     ),
   },
@@ -62,8 +62,8 @@ export const FLEET_RULES: readonly Rule[] = [
     id: "agent-stale",
     severity: "warning",
     title:
-      "An agent has not acknowledged an update for more than 5 s, or no replica has it any more",
-    why: "It may send requests to instances that have left, and drains wait for it.",
+      "An agent has not acknowledged an update for more than 5 s, or is no longer connected to any replica",
+    why: "The agent may send requests to removed instances, and drains must wait for the agent.",
     // An agent that is lost here may be at another replica, which cannot be asked without NATS.
     alarm: { forMs: 60_000, isOwn: true, isPaused: isWithoutNats },
     find: ofAgents((agents, facts) => [
@@ -74,8 +74,8 @@ export const FLEET_RULES: readonly Rule[] = [
   {
     id: "agent-holds",
     severity: "warning",
-    title: "An agent holds endpoints that the control plane does not list, although it has settled",
-    why: "The agent never received a removal for them; endpoints that are gone cost failed attempts until the agent drops them.",
+    title: "An agent still uses endpoints that the fully synchronized control plane does not list",
+    why: "The agent never received a removal for the unlisted endpoints. If their instances have stopped, attempts to reach them fail until the agent drops the endpoints.",
     find: (facts) => {
       if (facts.agents === undefined || facts.server === undefined) return undefined;
       if (!facts.server.isSettled) return [];
@@ -83,8 +83,8 @@ export const FLEET_RULES: readonly Rule[] = [
         .filter(({ state }) => state === "held")
         .map((agent) => ({
           subject: nameOf(agent),
-          what: "It holds endpoints that the control plane does not list.",
-          fix: `curl -s http://127.0.0.1:15000/endpoints    # on ${agent.peer}; heldEndpoints shows the services; restart the agent if the endpoints are gone`,
+          what: "The agent holds endpoints that the control plane does not list.",
+          fix: `curl -s http://127.0.0.1:15000/endpoints    # on ${agent.peer}, and look at heldEndpoints. Restart the agent if the listed endpoints no longer exist`,
         }));
     },
   },
@@ -92,14 +92,14 @@ export const FLEET_RULES: readonly Rule[] = [
     id: "agent-disconnected",
     severity: "warning",
     title: "An agent lost its connection less than 30 s ago",
-    why: "Unless it has reached another replica, it keeps the endpoints it last knew, gets no updates, and drains wait for it.",
+    why: "Unless the agent has failed over to another replica, it uses its last known endpoints and delays drains.",
     find: ofAgents((agents) => agents.filter(({ state }) => state === "disconnected").map(lost)),
   },
   {
     id: "agent-id-twice",
     severity: "error",
     title: "Two agents have the same id",
-    why: "The control plane confuses their acknowledgements: a drain may end SAFE while one of them still sends requests.",
+    why: "The control plane cannot tell the two agents apart, so a drain may report SAFE while one agent still sends requests to the instance.",
     find: ofAgents((agents) => {
       const peers = new Map<string, string[]>();
       for (const { id, peer, isDataPlane, state, xdsClusters } of agents) {
@@ -110,16 +110,16 @@ export const FLEET_RULES: readonly Rule[] = [
         .filter(([, those]) => those.length > 1)
         .map(([id, those]) => ({
           subject: `agent ${id}`,
-          what: `${those.length} agents call themselves ${id}: from ${someOf(those)}.`,
-          fix: `weir agent --id ${id}-2    # give each agent its own id; the default is made of host name and port`,
+          what: `${those.length} agents use the id ${id}, connecting from ${someOf(those)}.`,
+          fix: `weir agent --id ${id}-2    # give each agent a unique id. The default id consists of the host name and port`,
         }));
     }),
   },
   {
     id: "version-skew",
     severity: "warning",
-    title: "Agents or this program run another version than the control plane",
-    why: "Versions of the same minor release work together; with others, calls may be missing and unknown fields are ignored.",
+    title: "An agent or the weir command runs a different version than the control plane",
+    why: "Versions within one minor release are compatible. Across minor releases, API methods may be missing and unknown fields are ignored.",
     find: (facts) => {
       const { server, agents, cliVersion } = facts;
       if (server === undefined) return undefined;
@@ -133,8 +133,8 @@ export const FLEET_RULES: readonly Rule[] = [
       for (const { id, softwareVersion } of agents ?? []) note(softwareVersion, `agent ${id}`);
       return [...others].map(([version, programs]) => ({
         subject: someOf(programs),
-        what: `Version ${version}; the control plane has ${mine}.`,
-        fix: `npm install -g ./weir-mesh-${mine}.tgz    # made by npm pack in a clone; on their machines; then restart them, control planes before agents`,
+        what: `Version ${version} is in use, but the control plane runs ${mine}.`,
+        fix: `npm install -g ./weir-mesh-${mine}.tgz    # on the affected machines, then restart replicas before agents. Build the file with npm pack in a clone of the repository`,
       }));
     },
   },
@@ -142,7 +142,7 @@ export const FLEET_RULES: readonly Rule[] = [
     id: "no-agents",
     severity: "info",
     title: "No agent or library is connected",
-    why: "Registered instances get no requests through the mesh.",
+    why: "Registered instances receive no requests through the mesh.",
     find: ofAgents((agents, facts) =>
       onlyIf(
         // Agents of other replicas are not listed here.

@@ -12,8 +12,8 @@ const isOrdered = ({ name }: GatewayCertificateFacts): boolean => name.startsWit
 
 /** @param expiresAtMs 0 for a certificate that is missing */
 export function endOf(expiresAtMs: number, wallMs: number): string {
-  if (expiresAtMs === 0) return "It is missing, or cannot be used.";
-  return `It ${expiresAtMs > wallMs ? "expires" : "expired"} at ${day(expiresAtMs)} UTC.`;
+  if (expiresAtMs === 0) return "The certificate is missing or unusable.";
+  return `The certificate ${expiresAtMs > wallMs ? "expires" : "expired"} at ${day(expiresAtMs)} UTC.`;
 }
 
 /** One finding for all gateways of a name, of the one that is worst off. */
@@ -30,8 +30,8 @@ function worstOf(all: readonly GatewayCertificateFacts[], wallMs: number): Found
       subject,
       what: problem === "" ? state : `${state} ${sentence(problem)}`,
       fix: isOrdered(one)
-        ? "kill -HUP PID    # of a gateway, to order again at once; the host must lead to the gateways' port 80"
-        : "certbot renew    # or replace the file and its key in another way; the gateway reads them by itself",
+        ? "kill -HUP PID    # makes a gateway order the certificate again immediately. The host name must point to the gateways, and port 80 must be reachable"
+        : "certbot renew    # or replace the certificate and key files with another tool. The gateway reloads the files automatically",
     };
   });
 }
@@ -41,7 +41,7 @@ export const GATEWAY_RULES: readonly Rule[] = [
     id: "gateway-certificate-expires",
     severity: "warning",
     title: "A gateway's certificate expires within 14 days, or has expired",
-    why: "Clients refuse an expired certificate, so all requests to its site fail.",
+    why: "Clients reject an expired certificate, so all HTTPS requests to the site fail.",
     alarm: { forMs: 0, limit: 14, limitName: "days" },
     find: ({ gatewayCertificates = [], wallMs }, days) =>
       worstOf(
@@ -56,7 +56,7 @@ export const GATEWAY_RULES: readonly Rule[] = [
     id: "gateway-certificate-unusable",
     severity: "error",
     title: "A gateway's certificate has expired, cannot be read, or was not issued",
-    why: "Clients cannot reach its site by HTTPS.",
+    why: "Clients cannot reach the site over HTTPS.",
     alarm: { forMs: MISSING_FOR_MS },
     find: ({ gatewayCertificates = [], wallMs }) =>
       worstOf(

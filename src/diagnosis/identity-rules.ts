@@ -13,20 +13,26 @@ export const IDENTITY_RULES: readonly Rule[] = [
   {
     id: "ca-expires-soon",
     severity: "error",
-    title: "The root of the cluster's CA expires soon, or has expired",
-    why: "Every certificate ends with it, and so does every request between services.",
+    title: "The cluster's root CA certificate expires soon or has expired",
+    why: "When the root certificate expires, all certificates in the mesh become invalid and requests between services fail.",
     alarm: { forMs: 0, limit: 60, limitName: "days" },
     find: ({ ca, wallMs }, days) => {
       if (ca === undefined || ca.rootExpiresAtMs - wallMs >= days * DAY_MS) return [];
       const fix = `weir ca rotate${ca.isOwnRoot ? " --ca-cert FILE --ca-key FILE" : ""}`;
-      return [{ subject: "root", what: `It ${left(ca.rootExpiresAtMs - wallMs)}.`, fix }];
+      return [
+        {
+          subject: "root",
+          what: `The root certificate ${left(ca.rootExpiresAtMs - wallMs)}.`,
+          fix,
+        },
+      ];
     },
   },
   {
     id: "token-expires-soon",
     severity: "warning",
-    title: "A bearer token that was made to last expires soon, or has expired",
-    why: "Its client, such as Prometheus, is refused from then on.",
+    title: "A long-lived bearer token expires soon or has expired",
+    why: "After the token expires, the control plane rejects the client that uses it, such as Prometheus.",
     alarm: { forMs: 0, limit: 7, limitName: "days" },
     find: ({ ca, wallMs }, days) =>
       (ca?.bearerTokens ?? [])
@@ -37,20 +43,20 @@ export const IDENTITY_RULES: readonly Rule[] = [
         .map(({ id, name, expiresAtMs }) => ({
           subject: `token ${id}`,
           what: `The token of ${name} ${left(expiresAtMs - wallMs)}.`,
-          fix: `weir token delete ${id}    # after giving its client one of weir token create --bearer`,
+          fix: `weir token delete ${id}    # first give the client a new token from weir token create --bearer`,
         })),
   },
   {
     id: "certificate-not-renewed",
     severity: "error",
     title: "An agent or a replica cannot renew or save its certificate",
-    why: "Half of a certificate's life is left at the first attempt; after that it can neither call nor be called.",
+    why: "Renewal starts halfway through a certificate's lifetime. If the certificate expires, its owner can neither send nor receive requests.",
     alarm: { forMs: 60_000, isOwn: true },
     find: ({ ca }) =>
       (ca?.unrenewed ?? []).map(({ name: subject, problem }) => ({
         subject,
-        what: `It says: ${problem}.`,
-        fix: "weir ca status    # and read its log",
+        what: `Certificate renewal reported an error: ${problem}.`,
+        fix: "weir ca status    # also read the log of the affected agent or replica",
       })),
   },
 ];

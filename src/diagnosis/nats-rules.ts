@@ -43,7 +43,7 @@ function lostBy(
     onlyIf(!bus.isConnected && kinds.includes(bus.lastProblemKind), () => ({
       subject: thisServer(facts),
       what: sentence(
-        `not connected to ${bus.server || "NATS"} for ${formatDuration(bus.forMs)}: ${bus.lastProblem || "it has not answered yet"}`,
+        `the replica has not been connected to ${bus.server || "NATS"} for ${formatDuration(bus.forMs)}: ${bus.lastProblem || "NATS has not responded yet"}`,
       ),
       fix: fix(bus),
     })),
@@ -78,20 +78,20 @@ export const NATS_RULES: readonly Rule[] = [
   {
     id: "nats-unreachable",
     severity: "error",
-    title: "NATS does not answer",
-    why: "Replicas cannot exchange changes: an instance that registers at one replica stays unknown to the agents of the others until NATS is back.",
+    title: "NATS is unreachable",
+    why: "Replicas cannot exchange changes. Until NATS is back, a new instance is visible only to agents of the replica where it registered.",
     alarm: { forMs: 30_000, isOwn: true },
     find: lostBy(
       ["unreachable", "overload", "permission", "unknown", undefined],
       (bus) =>
-        `nc -vz ${hostAndPort(bus)}    # run this on the control plane's machine; start nats-server, or use another one: weir server --nats nats://HOST:4222`,
+        `nc -vz ${hostAndPort(bus)}    # run this on the replica's machine. Start nats-server, or use another NATS server: weir server --nats nats://HOST:4222`,
     ),
   },
   {
     id: "nats-tls",
     severity: "error",
     title: "NATS and the control plane have incompatible TLS settings",
-    why: "The connection fails during the handshake, so replicas cannot exchange changes.",
+    why: "The TLS handshake with NATS fails, so replicas cannot exchange changes.",
     raises: "nats-unreachable",
     find: lostBy(
       ["tls"],
@@ -102,8 +102,8 @@ export const NATS_RULES: readonly Rule[] = [
   {
     id: "nats-auth",
     severity: "error",
-    title: "NATS does not accept the control plane's credentials",
-    why: "Every connection attempt is refused, so replicas cannot exchange changes.",
+    title: "NATS rejects the control plane's credentials",
+    why: "NATS rejects every connection attempt, so replicas cannot exchange changes.",
     raises: "nats-unreachable",
     find: lostBy(
       ["auth"],
@@ -120,21 +120,21 @@ export const NATS_RULES: readonly Rule[] = [
     find: lostBy(
       ["protocol"],
       () =>
-        "weir server --nats nats://HOST:4222    # the client port, not the one for monitoring (8222) or routes (6222)",
+        "weir server --nats nats://HOST:4222    # use the NATS client port, not the monitoring port (8222) or the cluster port (6222)",
     ),
   },
   {
     id: "nats-permission",
     severity: "error",
     title: "NATS denies access to a subject that replicas need",
-    why: "A replica cannot send its changes, receive those of others, or request what it missed.",
+    why: "The replica cannot publish its changes, receive changes from other replicas, or fetch changes that it missed.",
     alarm: { forMs: 60_000, isOwn: true },
     find: ofBus(({ denied }, { name }, facts) =>
       (["publish", "subscribe"] as const).flatMap((operation) => {
         const subjects = denied.filter((one) => one.operation === operation);
         return onlyIf(subjects.length > 0, () => ({
           subject: thisServer(facts),
-          what: `It may not ${operation} ${counted(subjects.length, "subject")}: ${someOf(subjects.map(({ subject }) => subject))}.`,
+          what: `The replica lacks the ${operation} permission for ${counted(subjects.length, "subject")}: ${someOf(subjects.map(({ subject }) => subject))}.`,
           fix: `permissions { publish: { allow: ["weir.${name}.>"] }, subscribe: { allow: ["weir.${name}.>"] } }    # for this user in nats-server.conf; then: nats-server --signal reload`,
         }));
       }),
@@ -143,13 +143,13 @@ export const NATS_RULES: readonly Rule[] = [
   {
     id: "nats-max-payload",
     severity: "warning",
-    title: "NATS accepts only small messages (below 64 KiB; error: below 16 KiB)",
-    why: "Updates are split into many small messages; a record that does not fit into one never reaches the other replicas.",
+    title: "The NATS message size limit is below 64 KiB (error: below 16 KiB)",
+    why: "Updates are split into many small messages. A registration that exceeds the message size limit never reaches the other replicas.",
     find: ofBus(({ maxPayloadBytes, server }) =>
       onlyIf(maxPayloadBytes > 0 && maxPayloadBytes < SMALL_PAYLOAD_BYTES, () => ({
         subject: `NATS ${server}`,
         severity: maxPayloadBytes < TINY_PAYLOAD_BYTES ? "error" : "warning",
-        what: `Its max_payload is ${maxPayloadBytes} bytes.`,
+        what: `The NATS server's max_payload is ${maxPayloadBytes} bytes.`,
         fix: "max_payload: 1MB    # in nats-server.conf of each server; then: nats-server --signal reload",
       })),
     ),
@@ -165,15 +165,15 @@ export const NATS_RULES: readonly Rule[] = [
     id: "nats-slow",
     severity: "warning",
     title: "A round trip to NATS takes more than 50 ms (error: 1 s)",
-    why: "Each change reaches the other replicas that much later, and live replicas are suspected of being dead sooner.",
+    why: "NATS latency delays replication, and can make healthy replicas appear to have failed.",
     find: ofBus(({ rttMs, server }) => {
       if (rttMs === undefined || rttMs <= RTT_WARNING_MS) return [];
       return [
         {
           subject: `NATS ${server}`,
           severity: rttMs > RTT_ERROR_MS ? "error" : "warning",
-          what: `The last round trip took ${formatDuration(rttMs)}.`,
-          fix: "weir server --nats nats://NEARBY:4222    # run a NATS server beside each replica, in one NATS cluster; `top` shows whether it has a core of its own",
+          what: `The last round trip to NATS took ${formatDuration(rttMs)}.`,
+          fix: "weir server --nats nats://NEARBY:4222    # run one server of the NATS cluster next to each replica. Check with `top` that NATS has enough CPU",
         },
       ];
     }),
@@ -181,41 +181,43 @@ export const NATS_RULES: readonly Rule[] = [
   {
     id: "nats-flapping",
     severity: "warning",
-    title: "The connection to NATS keeps breaking",
-    why: "Messages sent during each break are lost, and replicas have to compare all their records afterwards.",
+    title: "The connection to NATS drops repeatedly",
+    why: "Messages sent during a disconnection are lost, so the replicas must resynchronize each time.",
     find: ofBus(({ isConnected, reconnectCount, forMs, lastProblem, server }) =>
       onlyIf(isConnected && reconnectCount >= FLAPS && forMs < A_MOMENT_MS, () => ({
         subject: `NATS ${server}`,
         what: sentence(
-          `it reconnected ${reconnectCount} times, last ${formatDuration(forMs)} ago: ${lastProblem}`,
+          `the replica reconnected ${reconnectCount} times, most recently ${formatDuration(forMs)} ago: ${lastProblem}`,
         ),
-        fix: "journalctl -u nats-server --since -1h | grep -iE 'slow consumer|stale|closed'    # what NATS logged about it",
+        fix: "journalctl -u nats-server --since -1h | grep -iE 'slow consumer|stale|closed'    # shows why NATS closed the connections",
       })),
     ),
   },
   {
     id: "nats-overload",
     severity: "warning",
-    title: "NATS disconnected the control plane because it read too slowly",
+    title: "NATS disconnected the control plane as a slow consumer",
     why: "Messages in transit are lost and have to be fetched again, which adds to the load.",
     find: ofBus(({ isConnected, lastProblemKind, lastProblem, forMs, server }) =>
       onlyIf(isConnected && lastProblemKind === "overload" && forMs < OVERLOAD_KEPT_MS, () => ({
         subject: `NATS ${server}`,
-        what: sentence(`${formatDuration(forMs)} ago: ${lastProblem}`),
-        fix: 'write_deadline: "10s"    # in nats-server.conf; and give the control plane a core of its own',
+        what: sentence(
+          `NATS disconnected the replica ${formatDuration(forMs)} ago: ${lastProblem}`,
+        ),
+        fix: 'write_deadline: "10s"    # set this in nats-server.conf, and give the control plane a dedicated CPU core',
       })),
     ),
   },
   {
     id: "nats-garbage",
     severity: "warning",
-    title: "Replicas receive messages on the cluster's subjects that they cannot read",
-    why: "Another program uses these subjects, or a replica runs an incompatible version.",
+    title: "Replicas receive unreadable messages on the cluster's NATS subjects",
+    why: "Another program publishes on Weir's NATS subjects, or a replica runs an incompatible version.",
     find: ofBus((_bus, { garbageCount, name }) =>
       onlyIf(garbageCount > 0, () => ({
         subject: `cluster ${name}`,
-        what: `${counted(garbageCount, "message")} could not be read since the start.`,
-        fix: `nats sub 'weir.${name}.>' --headers-only    # shows the messages; clusters that share a NATS need different names: weir server --cluster NAME`,
+        what: `${counted(garbageCount, "message")} could not be read since the replica started.`,
+        fix: `nats sub 'weir.${name}.>' --headers-only    # shows the messages. Weir clusters that share NATS servers need different names: weir server --cluster NAME`,
       })),
     ),
   },

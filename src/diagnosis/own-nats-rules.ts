@@ -17,9 +17,9 @@ function ownFix(id: string, facts: MeshFacts): string | undefined {
   if (id === "cluster-alone")
     return `${weir(facts, "token create --role replica --uses 2")}    # then, on two more machines: weir server --join TOKEN`;
   if (id === "jetstream-storage-full")
-    return "df -h STATE_DIR    # at each replica; its NATS server needs up to 512 MB there";
+    return "df -h STATE_DIR    # on each replica's machine. NATS needs up to 512 MB in the state directory";
   if (!ABOUT_NATS.has(id)) return undefined;
-  return `${weir(facts, "members")}    # each replica logs the errors of its NATS server. They must reach each other at the second and third port after --listen; one that was revoked while it was stopped must join again`;
+  return `${weir(facts, "members")}    # also look for NATS errors in each replica's log. Replicas must reach each other on the second and third port after the --listen port. A replica that was revoked while stopped must join again`;
 }
 
 /** The same rule, with advice that fits where replicas run NATS themselves. */
@@ -39,7 +39,7 @@ export const OWN_NATS_RULES: readonly Rule[] = [
     id: "cluster-not-redundant",
     severity: "warning",
     title: "A cluster that runs its own NATS would not survive the loss of a machine",
-    why: "After that loss, no resource can be changed and nothing can join.",
+    why: "If NATS loses its quorum, resources cannot be changed and new agents or replicas cannot join.",
     find: (facts) => {
       if (facts.cluster === undefined) return undefined;
       const { name, members, redundancy } = facts.cluster;
@@ -47,7 +47,7 @@ export const OWN_NATS_RULES: readonly Rule[] = [
       return onlyIf(members.length > 1 && redundancy?.survivesLoss === false, () => ({
         subject: `cluster ${name}`,
         what: sentence(redundancy?.reason ?? ""),
-        fix: `${weir(facts, "members")}    # says when it would`,
+        fix: `${weir(facts, "members")}    # reports whether the cluster would survive the loss of a machine`,
       }));
     },
   },

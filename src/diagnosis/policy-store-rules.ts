@@ -10,7 +10,7 @@ const COPIES = 3;
 const MUCH_STORAGE = 0.8;
 
 const MORE_STORAGE =
-  "nats server report jetstream    # shows what uses the storage; delete streams that are not needed, or raise max_file_store in nats-server.conf, or the account's limit";
+  "nats server report jetstream    # shows what uses the storage. Delete unused streams, or raise the account's limit or max_file_store in nats-server.conf";
 
 /** A rule about policies in NATS; it finds nothing for other stores. */
 function ofStore(
@@ -48,30 +48,30 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
   {
     id: "jetstream-off",
     severity: "error",
-    title: "JetStream is disabled, but policies are stored in it",
-    why: "Requests continue with the policies that each replica knows, but no policy can be changed, and a new replica starts without any.",
+    title: "JetStream is disabled, but the policy store needs it",
+    why: "Policies cannot be changed, and a new replica starts without policies. Traffic continues under the last known policies.",
     raises: "policies-read-only",
     find: troubledBy(
       "no-jetstream",
-      'jetstream { store_dir: "/var/lib/nats", sync_interval: always }    # in nats-server.conf of each server; then restart them one by one',
+      'jetstream { store_dir: "/var/lib/nats", sync_interval: always }    # in nats-server.conf of each NATS server, then restart the servers one at a time',
     ),
   },
   {
     id: "jetstream-no-quorum",
     severity: "error",
-    title: "JetStream has no majority of its servers, or a full disk",
-    why: "Requests continue with the policies that each replica knows, but no policy can be changed.",
+    title: "JetStream has lost its quorum, or its disk is full",
+    why: "Policies cannot be changed. Traffic continues under the last known policies.",
     raises: "policies-read-only",
     find: troubledBy(
       "no-quorum",
-      "nats server report jetstream    # needs a system account; start the missing servers: two of three must be up, and their disks must have room",
+      "nats server report jetstream    # needs a system account. Start the stopped NATS servers: two of three must be running and have free disk space",
     ),
   },
   {
     id: "jetstream-storage-full",
     severity: "error",
-    title: "JetStream's storage is used up (warning: more than 80 % of it)",
-    why: "Without storage, no policy can be changed, and no replica leads.",
+    title: "JetStream's storage is full (warning: more than 80 % used)",
+    why: "While JetStream's storage is full, policies cannot be changed and the replicas cannot elect a leader.",
     raises: "policies-read-only",
     find: (facts, limit) => {
       const refused = troubledBy("storage-full", MORE_STORAGE)(facts, limit);
@@ -89,27 +89,27 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
   {
     id: "policies-replaced",
     severity: "error",
-    title: "The policy store was recreated, or lacks policies that replicas know",
-    why: "Replicas keep the policies that they know, and refuse changes until an operator decides which ones are right.",
+    title: "The policy store was recreated, or lacks policies that the replicas still have",
+    why: "Replicas keep their last known policies and reject changes until an operator chooses which policies to restore.",
     raises: "policies-read-only",
     find: troubledBy(
       "replaced",
-      "weir restore --to-nats --server ADDRESS    # the address of the replica whose `weir get` is right",
+      "weir restore --to-nats --server ADDRESS    # use the address of the replica for which `weir get` shows the correct resources",
     ),
   },
   {
     id: "policies-forbidden",
     severity: "error",
     title: "NATS denies permissions that the policy store needs",
-    why: "No policy can be changed, and a new replica starts without any.",
+    why: "Policies cannot be changed, and a new replica starts without policies.",
     raises: "policies-read-only",
     find: ofStore((store) => troubled(store, ["forbidden"], permissionsFor(store.where))),
   },
   {
     id: "policies-read-only",
     severity: "warning",
-    title: "Policies cannot be changed, although NATS answers (fails a check)",
-    why: "Requests continue with the policies that each replica knows, but no policy or other resource can be changed.",
+    title: "Policies cannot be changed although NATS is reachable (`weir check` reports an error)",
+    why: "Policies and other resources cannot be changed. Traffic continues under the last known policies.",
     alarm: { forMs: 300_000, isPaused: isWithoutNats },
     find: ofStore((store, facts) => {
       // The NATS rules report a lost connection.
@@ -124,14 +124,14 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
   {
     id: "policy-copies-few",
     severity: "warning",
-    title: "Policies have fewer than three copies, although there are three NATS servers",
-    why: "If the server that stores them is lost, their history is lost too, and no policy can be changed.",
+    title: "The policy store has fewer than three copies, although there are three NATS servers",
+    why: "If the NATS server that stores the policies is lost, the policy history is lost and policies cannot be changed.",
     find: ofStore(({ copies, where }) => {
       if (copies === undefined) return undefined;
       const { wanted, serverCount } = copies;
       return onlyIf(wanted < COPIES && serverCount >= COPIES, () => ({
         subject: `policies in ${where}`,
-        what: `${wanted} of ${serverCount} NATS servers ${wanted === 1 ? "keeps" : "keep"} them.`,
+        what: `${wanted} of ${serverCount} NATS servers ${wanted === 1 ? "keeps" : "keep"} a copy of the policies.`,
         fix: `nats stream edit KV_${where} --replicas=3    # and remove --policy-copies 1 from the control plane's flags`,
       }));
     }),
@@ -140,14 +140,14 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     id: "policy-copies-behind",
     severity: "warning",
     title: "A NATS server that stores policies is down or out of date",
-    why: "After one more failure, policies cannot be changed.",
+    why: "If another NATS server fails, policies can no longer be changed.",
     find: ofStore(({ copies, where, problem }) => {
       if (copies === undefined) return undefined;
       const { wanted, current } = copies;
       return onlyIf(problem === "" && current < wanted, () => ({
         subject: `policies in ${where}`,
-        what: `${current} of ${wanted} copies are up to date.`,
-        fix: `nats stream info KV_${where}    # shows which server it is; start it, or read its log`,
+        what: `${current} of ${wanted} copies of the policy store are up to date.`,
+        fix: `nats stream info KV_${where}    # shows which NATS server is behind. Start that server or read its log`,
       }));
     }),
   },
@@ -155,7 +155,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     id: "nats-sync-interval",
     severity: "warning",
     title: "NATS does not write policies to disk immediately",
-    why: "If all machines lose power together, confirmed changes are lost: by default, NATS writes to disk every two minutes.",
+    why: "By default, NATS flushes to disk every two minutes, so acknowledged changes can be lost if all machines lose power at the same time.",
     find: ({ natsServers, server }) => {
       if (server?.policyStore !== undefined && server.policyStore.kind !== "nats") return [];
       const asked = natsServers?.filter(({ hasJetStream }) => hasJetStream);
@@ -165,7 +165,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
         .map(({ address, version, syncIntervalMs }) => ({
           subject: `NATS ${address}`,
           what: syncsNever(version, syncIntervalMs),
-          fix: "jetstream { sync_interval: always }    # in nats-server.conf of each server (2.10 or newer); then restart them one by one",
+          fix: "jetstream { sync_interval: always }    # in nats-server.conf of each NATS server (2.10 or newer), then restart the servers one at a time",
         }));
     },
   },
@@ -173,6 +173,6 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
 
 function syncsNever(version: string, syncIntervalMs: number | undefined): string {
   return syncIntervalMs === undefined
-    ? `nats-server ${version} does not say how often it writes to disk.`
+    ? `nats-server ${version} does not report how often it writes to disk.`
     : `nats-server ${version} writes to disk every ${formatDuration(syncIntervalMs)}.`;
 }

@@ -13,21 +13,21 @@ export const REGISTRY_RULES: readonly Rule[] = [
   {
     id: "expiry-frozen",
     severity: "error",
-    title: "Many instances went silent at once, so none of them is removed",
-    why: "A network failure is more likely than the death of all of them, but instances that are really gone still get requests.",
+    title: "Lease expiry is frozen because many instances stopped sending heartbeats at once",
+    why: "The control plane assumes a network failure and keeps the instances registered, so instances that really stopped still receive requests.",
     alarm: { forMs: 60_000, isOwn: true },
     find: (facts) =>
       facts.server?.frozen.map(({ scope, reason, frozenForMs }) => ({
         subject: scope,
         what: `Expiry has been frozen for ${formatDuration(frozenForMs)}: ${reason}.`,
-        fix: `${evictions(facts, scope)}    # only instances that are really gone; expiry resumes once the others are heard again`,
+        fix: `${evictions(facts, scope)}    # evict only instances that have really stopped. Expiry resumes when the remaining instances send heartbeats again`,
       })),
   },
   {
     id: "loopback-address",
     severity: "warning",
     title: "An instance is registered with a loopback address, but agents run on other machines",
-    why: "On each agent's machine, this address leads to that machine itself, where nothing or another program answers.",
+    why: "A remote agent that uses the loopback address connects to its own machine instead of the instance.",
     find: (facts) => {
       if (facts.services === undefined || facts.agents === undefined) return undefined;
       const elsewhere = facts.agents.filter(
@@ -38,7 +38,7 @@ export const REGISTRY_RULES: readonly Rule[] = [
         const local = (service.instances ?? []).filter(isOnLoopback);
         return onlyIf(local.length > 0, () => ({
           subject: nameOf(service),
-          what: `${someOf(idsOf(local))} at ${local[0]?.instance.address.value}, but agent ${elsewhere[0]?.id} connects from ${elsewhere[0]?.peer}.`,
+          what: `The service lists ${someOf(idsOf(local))} at ${local[0]?.instance.address.value}, but agent ${elsewhere[0]?.id} connects from ${elsewhere[0]?.peer}.`,
           fix: weir(facts, `register ${nameOf(service)} ADDRESS-OF-ITS-MACHINE:PORT`),
         }));
       });
@@ -48,7 +48,7 @@ export const REGISTRY_RULES: readonly Rule[] = [
     id: "nothing-registered",
     severity: "info",
     title: "No service is registered",
-    why: "Agents answer every request with 503 or 404.",
+    why: "Agents respond to every request with 503 or 404.",
     find: (facts) =>
       facts.services &&
       onlyIf(facts.services.length === 0, () => ({

@@ -8,7 +8,7 @@ export const ROLLOUT_RULES: readonly Rule[] = [
     id: "rollout-rolled-back",
     severity: "error",
     title: "A rollout was rolled back",
-    why: "The new version gets no more requests, and its instances can be removed.",
+    why: "The new version no longer receives requests, and its instances can be removed.",
     alarm: { forMs: 0 },
     find: ({ rollouts = [], wallMs }) =>
       rollouts
@@ -17,23 +17,23 @@ export const ROLLOUT_RULES: readonly Rule[] = [
         )
         .map(({ name, to, detail }) => ({
           subject: name,
-          what: `Its rollout to ${to} was rolled back: ${detail}.`,
+          what: `The rollout to ${to} was rolled back: ${detail}.`,
           fix: `weir rollout status ${name}`,
         })),
   },
   {
     id: "rollout-stalled",
     severity: "warning",
-    title: "A step of a rollout has no verdict after its timeout",
-    why: "The new version keeps its share, and is neither promoted nor rolled back.",
+    title: "A rollout step has neither passed nor failed within its timeout",
+    why: "The new version keeps its share of the traffic, and is neither promoted nor rolled back.",
     alarm: { forMs: 0 },
     find: ({ rollouts = [] }) =>
       rollouts
         .filter(({ isStalled }) => isStalled)
         .map(({ name, to, detail }) => ({
           subject: name,
-          what: `Its rollout to ${to} is stalled: ${detail}.`,
-          fix: `weir rollout status ${name}    # promote or abort ends it`,
+          what: `The rollout to ${to} is stalled: ${detail}.`,
+          fix: `weir rollout status ${name}    # then finish the rollout with weir rollout promote or weir rollout abort`,
         })),
   },
 ];

@@ -47,14 +47,14 @@ export const SERVER_RULES: readonly Rule[] = [
   {
     id: "server-unsettled",
     severity: "warning",
-    title: "The control plane has not heard from all instances and replicas since its start",
-    why: "Until it has settled, agents remove only endpoints with a known cause, and no drain is SAFE.",
+    title: "A replica is still waiting for instances and other replicas to report after its start",
+    why: "Until the replica has settled (has a complete registry), agents drop only explicitly removed endpoints, and drains cannot report SAFE.",
     alarm: { forMs: 300_000, isOwn: true },
     find: ofServer(({ isSettled, uptimeMs, replicaId }, facts) =>
       onlyIf(!isSettled, () => ({
         subject: `server ${replicaId}`,
-        what: `It has been up for ${formatDuration(uptimeMs)} and has not settled yet.`,
-        fix: `${weir(facts, "check --wait 60s")}    # it settles by itself, after --settle-after or its longest restored lease; if not, weir members shows which replica's records are missing`,
+        what: `The replica has been up for ${formatDuration(uptimeMs)} and has not settled yet, so its registry may be incomplete.`,
+        fix: `${weir(facts, "check --wait 60s")}    # a replica settles automatically after --settle-after or its longest restored lease. Otherwise weir members shows which replica's records are missing`,
       })),
     ),
   },
@@ -62,20 +62,20 @@ export const SERVER_RULES: readonly Rule[] = [
     id: "server-draining",
     severity: "error",
     title: "The control plane is shutting down",
-    why: "It disconnects its agents and clients and refuses new ones; without another replica, no instance can register.",
+    why: "The replica disconnects its agents and clients and refuses new connections. Without another replica, no instance can register.",
     find: ofServer(({ isDraining, replicaId }, { target }) =>
       onlyIf(isDraining, () => ({
         subject: `server ${replicaId}`,
-        what: "It is shutting down.",
-        fix: `weir server --listen ${target.address}    # start it again once it has stopped`,
+        what: "The replica is shutting down.",
+        fix: `weir server --listen ${target.address}    # start the replica again after it has stopped`,
       })),
     ),
   },
   {
     id: "server-degraded",
     severity: "error",
-    title: "A part of the control plane does not work, for example its journal or snapshot",
-    why: "It keeps serving, but without the data of a damaged file. Data that it cannot write is lost at the next restart, and drains and deregistrations then take effect but return an error.",
+    title: "A component of the control plane has failed, such as its journal or snapshot",
+    why: "The replica keeps serving, but data in a damaged file is missing, and unsaved data is lost at the next restart. While writes fail, drains and deregistrations take effect but return an error.",
     alarm: { forMs: 60_000, isOwn: true },
     find: ofServer((server) =>
       server.degraded
@@ -85,16 +85,16 @@ export const SERVER_RULES: readonly Rule[] = [
           what: `Degraded: ${what}.`,
           fix:
             /set aside/.test(what) || what === server.policyStore?.problem
-              ? "weir apply -f FILES    # or weir restore, for what is missing (docs/tasks/operating.md); a restart then ends this finding"
-              : `ls -ld ${server.stateDirectory?.path || "STATE_DIR"} && df -h ${server.stateDirectory?.path || "STATE_DIR"}    # make it writable for the server's user, or free disk space`,
+              ? "weir apply -f FILES    # or use weir restore to recover the missing data (docs/tasks/operating.md). Then restart the replica to clear this finding"
+              : `ls -ld ${server.stateDirectory?.path || "STATE_DIR"} && df -h ${server.stateDirectory?.path || "STATE_DIR"}    # make the directory writable for the server's user, or free disk space`,
         })),
     ),
   },
   {
     id: "limit-near",
     severity: "warning",
-    title: "More than 80 % of a limit is used (error: all of it)",
-    why: "At the limit, the next registration or connection is refused; during a deploy, that is the new version.",
+    title: "The control plane has used more than 80 % of a capacity limit (error: 100 %)",
+    why: "At the limit, the control plane rejects new registrations or connections, which can block a deployment.",
     find: ofServer(({ usage }, facts) => {
       if (usage.length === 0) return undefined;
       return usage
@@ -112,12 +112,12 @@ export const SERVER_RULES: readonly Rule[] = [
     id: "no-state-directory",
     severity: "warning",
     title: "Registrations do not survive a restart of the control plane",
-    why: "After a restart it starts empty until the instances have registered again, and drains and evictions are forgotten.",
+    why: "After a restart, the registry is empty until the instances register again, and drains and evictions are lost.",
     find: ofServer(({ stateDirectory, replicaId }) => {
       if (stateDirectory === undefined) return undefined;
       return onlyIf(stateDirectory.path === "", () => ({
         subject: `server ${replicaId}`,
-        what: "It runs without a state directory.",
+        what: "The replica runs without a state directory.",
         fix: "weir server --state-dir /var/lib/weir",
       }));
     }),
@@ -126,14 +126,14 @@ export const SERVER_RULES: readonly Rule[] = [
     id: "state-directory-unusable",
     severity: "error",
     title: "The state directory is missing or not writable",
-    why: "Drains and deregistrations take effect but return an error, because they cannot be saved; a restart would load an outdated state.",
+    why: "Drains and deregistrations take effect but return an error, because they cannot be saved. A restart would load stale state.",
     find: ofServer(({ stateDirectory }) => {
       if (stateDirectory === undefined || stateDirectory.path === "") return undefined;
       const { path, problem } = stateDirectory;
       return onlyIf(problem !== "", () => ({
         subject: path,
         what: `The state directory ${path} cannot be used: ${problem}.`,
-        fix: `mkdir -p ${path} && chmod 700 ${path}    # owned by the user that the server runs as; then restart the server`,
+        fix: `mkdir -p ${path} && chmod 700 ${path}    # make the server's user the owner of the directory, then restart the server`,
       }));
     }),
   },
@@ -141,7 +141,7 @@ export const SERVER_RULES: readonly Rule[] = [
     id: "disk-nearly-full",
     severity: "warning",
     title: "The state directory's disk is nearly full",
-    why: "A new snapshot needs space beside the old one; on a full disk, drains and deregistrations take effect but return an error, and a restart can undo them.",
+    why: "The replica needs disk space for two snapshots. On a full disk, drains and deregistrations take effect but return an error, and a restart can undo them.",
     find: ofServer(({ stateDirectory }) => {
       if (stateDirectory === undefined || stateDirectory.totalBytes === 0) return undefined;
       const { path, freeBytes, totalBytes } = stateDirectory;
@@ -150,15 +150,15 @@ export const SERVER_RULES: readonly Rule[] = [
         subject: path,
         severity: freeBytes < DISK_ERROR_BYTES ? "error" : "warning",
         what: `${inMib(freeBytes)} of ${inMib(totalBytes)} are free on the disk of ${path}.`,
-        fix: `du -xh ${path} | sort -h | tail    # free space, or use another disk: weir server --state-dir FOLDER`,
+        fix: `du -xh ${path} | sort -h | tail    # free disk space, or use another disk: weir server --state-dir DIRECTORY`,
       }));
     }),
   },
   {
     id: "open-files-low",
     severity: "warning",
-    title: "The control plane's limit of open files is low, or nearly reached",
-    why: "Each agent and each client needs a socket; beyond the limit, connections are refused, typically when all agents reconnect after a restart.",
+    title: "The control plane's open file limit is low or nearly reached",
+    why: "Each agent and client needs a socket. At the open file limit, connections are refused, typically when all agents reconnect after a restart.",
     find: ofProcess(({ openFiles, openFilesLimit }) => {
       const isNear = openFiles > openFilesLimit * NEAR_LIMIT;
       return onlyIf(openFilesLimit > 0 && (isNear || openFilesLimit < LOW_OPEN_FILES), () => ({
@@ -173,13 +173,13 @@ export const SERVER_RULES: readonly Rule[] = [
     id: "event-loop-lag",
     severity: "warning",
     title: "The control plane's event loop was blocked for more than 200 ms (error: 1 s)",
-    why: "Everything is delayed by that time: updates to agents, and the heartbeats that renew leases.",
+    why: "A blocked event loop delays updates to agents and the heartbeats that renew leases.",
     find: ofProcess(({ eventLoopLagMs }, { replicaId }) =>
       onlyIf(eventLoopLagMs > LAG_WARNING_MS, () => ({
         subject: `server ${replicaId}`,
         severity: eventLoopLagMs > LAG_ERROR_MS ? "error" : "warning",
-        what: `Within the last 20 s, its event loop was blocked for ${formatDuration(eventLoopLagMs)}.`,
-        fix: "top -H    # on its machine: make sure that it has a core of its own and does not swap",
+        what: `Within the last 20 s, the replica's event loop was blocked for ${formatDuration(eventLoopLagMs)}.`,
+        fix: "top -H    # on the replica's machine. Check that the replica has a dedicated CPU core and is not swapping",
       })),
     ),
   },
@@ -187,12 +187,12 @@ export const SERVER_RULES: readonly Rule[] = [
     id: "heap-near-limit",
     severity: "warning",
     title: "The control plane's heap is nearly full (80 %, error: 95 %)",
-    why: "At the limit the process crashes, and all its agents and clients reconnect at once.",
+    why: "When the heap is full, the replica crashes, and all its agents and clients reconnect at once.",
     find: ofProcess(({ heapUsedBytes, heapLimitBytes }, { replicaId }) =>
       onlyIf(heapLimitBytes > 0 && heapUsedBytes > heapLimitBytes * NEAR_LIMIT, () => ({
         subject: `server ${replicaId}`,
         severity: heapUsedBytes > heapLimitBytes * HEAP_ERROR ? "error" : "warning",
-        what: `${inMib(heapUsedBytes)} of ${inMib(heapLimitBytes)} of its heap are in use.`,
+        what: `The replica uses ${inMib(heapUsedBytes)} of ${inMib(heapLimitBytes)} of heap memory.`,
         fix: `NODE_OPTIONS=--max-old-space-size=${Math.ceil((2 * heapLimitBytes) / MIB)} weir server`,
       })),
     ),
@@ -200,7 +200,7 @@ export const SERVER_RULES: readonly Rule[] = [
   {
     id: "plaintext-beyond-loopback",
     severity: "warning",
-    title: "A port of the control plane speaks plaintext and is open to other machines",
+    title: "A control plane port is open to other machines without TLS",
     why: "Anyone with access to the network can read and change where requests go.",
     find: ofServer(({ listeners }) => {
       if (listeners.length === 0) return undefined;
@@ -208,7 +208,7 @@ export const SERVER_RULES: readonly Rule[] = [
         .filter(({ address, isTls }) => !isTls && !isThisMachine(withoutPort(address)))
         .map(({ name, address }) => ({
           subject: address,
-          what: `The ${name} port ${address} speaks plaintext and is not on loopback.`,
+          what: `The ${name} port ${address} uses plaintext and is not restricted to loopback.`,
           fix:
             name === "admin"
               ? "weir server --admin 127.0.0.1:7401    # or with --tls-cert server.pem --tls-key server.key"
@@ -230,9 +230,10 @@ function isOfNats(what: string, store: ServerState["policyStore"]): boolean {
 const LIMIT_FIXES: Readonly<Record<string, string>> = {
   instances:
     "services    # find the services with the most instances, and evict instances that are dead",
-  services: "services    # a service is forgotten an hour after its last instance has left",
-  watches: "agents    # stop the ones that are not needed",
+  services: "services    # a service is removed an hour after its last instance has left",
+  watches: "agents    # stop the agents and watches that are not needed",
   sessions:
-    "health    # one agent can register many instances in one session: see instances in its settings",
-  fences: "services    # an instance registers and leaves very often: look for a crash loop",
+    "health    # one agent can register many instances in one session: see the agent's instances setting",
+  fences:
+    "services    # fences record recently removed instances, so look for an instance in a crash loop",
 };

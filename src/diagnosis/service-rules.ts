@@ -57,16 +57,18 @@ export const SERVICE_RULES: readonly Rule[] = [
   {
     id: "service-without-endpoints",
     severity: "error",
-    title: "No instance of a service can take a request",
-    why: "Every request to it fails immediately with 503.",
+    title: "A service has no usable instance",
+    why: "Every request to the service fails immediately with 503.",
     alarm: { forMs: 30_000, isPaused: ({ server }) => server?.isSettled === false },
     find: ofServices((service, facts) => {
       if (!isDown(service)) return [];
       const { instances = [] } = service;
       const list = weir(facts, `endpoints ${nameOf(service)}`);
       if (instances.length === 0)
-        return [{ what: "It has no instance left, but clients still send requests.", fix: list }];
-      const what = `${counted(instances.length, "instance")} and none healthy: ${someOf(idsOf(instances))}.`;
+        return [
+          { what: "The service has no instance left, but clients still send requests.", fix: list },
+        ];
+      const what = `The service has ${counted(instances.length, "instance")} and none is healthy: ${someOf(idsOf(instances))}.`;
       return [
         {
           what,
@@ -79,12 +81,12 @@ export const SERVICE_RULES: readonly Rule[] = [
     id: "instance-unhealthy",
     severity: "warning",
     title: "Some instances of a service are unhealthy",
-    why: "Agents send them no requests: the others carry their load, and one more failure may be too much.",
+    why: "Agents skip unhealthy instances, so the remaining instances carry more load and may not absorb another failure.",
     find: ofInstances((service, facts) => {
       const { instances } = service;
       const sick = instances.filter((instance) => !isUsable(instance));
       return when(sick.length > 0 && sick.length < instances.length, () => ({
-        what: `${sick.length} of ${instances.length} unhealthy: ${someOf(idsOf(sick))}.`,
+        what: `The service has unhealthy instances (${sick.length} of ${instances.length}): ${someOf(idsOf(sick))}.`,
         fix: probeAdvice(weir(facts, `endpoints ${nameOf(service)}`), sick[0]),
       }));
     }),
@@ -93,10 +95,10 @@ export const SERVICE_RULES: readonly Rule[] = [
     id: "service-empty",
     severity: "warning",
     title: "A service has no instances left",
-    why: "Requests to it fail with 503; its name is kept for a while in case an instance comes back.",
+    why: "Requests to the service fail with 503. The service stays listed for a while in case an instance returns.",
     find: ofServices((service, facts) =>
       when(service.instanceCount === 0, () => ({
-        what: "All of its instances left or expired.",
+        what: "All instances of the service have deregistered or expired.",
         fix: weir(facts, `register ${nameOf(service)} HOST:PORT`),
       })),
     ),
@@ -104,14 +106,15 @@ export const SERVICE_RULES: readonly Rule[] = [
   {
     id: "all-suspect",
     severity: "error",
-    title: "All instances of a service are silent, and kept only because expiry is frozen",
-    why: "They still get requests, although all of them may be gone.",
+    title:
+      "All instances of a service have stopped sending heartbeats, and remain listed only because lease expiry is frozen",
+    why: "The instances still receive requests, although they may all have stopped.",
     find: ofInstances((service, facts) => {
       const usable = service.instances.filter(isUsable);
       const isWrong = usable.length > 0 && usable.every(({ state }) => state === "suspect");
       return when(isWrong, () => ({
-        what: `${counted(usable.length, "instance")}, all silent: ${someOf(idsOf(usable))}.`,
-        fix: `${weir(facts, `evict ${nameOf(service)} ${usable[0]?.instance.id}`)}    # each instance that is really gone; otherwise repair the network between it and the control plane`,
+        what: `The service has ${counted(usable.length, "instance")} and none is sending heartbeats: ${someOf(idsOf(usable))}.`,
+        fix: `${weir(facts, `evict ${nameOf(service)} ${usable[0]?.instance.id}`)}    # for each instance that has really stopped. Otherwise fix the network between the instances and the control plane`,
       }));
     }),
   },
@@ -119,12 +122,12 @@ export const SERVICE_RULES: readonly Rule[] = [
     id: "last-endpoint-draining",
     severity: "warning",
     title: "All usable instances of a service are draining",
-    why: "They still get all requests, because no other instance can take them: no drain of them ends SAFE.",
+    why: "The draining instances still receive all requests because the service has no other instance, so their drains cannot complete.",
     find: ofInstances((service, facts) => {
       const usable = service.instances.filter(isUsable);
       const isWrong = usable.length > 0 && usable.every(({ isDraining }) => isDraining);
       return when(isWrong, () => ({
-        what: `Draining: ${someOf(idsOf(usable))}; no other instance is usable.`,
+        what: `Every usable instance is draining: ${someOf(idsOf(usable))}.`,
         fix: `${weir(facts, `undrain ${nameOf(service)} ${usable[0]?.instance.id}`)}    # or start another instance first`,
       }));
     }),
@@ -132,36 +135,36 @@ export const SERVICE_RULES: readonly Rule[] = [
   {
     id: "lease-overdue",
     severity: "warning",
-    title: "Instances are silent: less than a third of their lease is left",
-    why: "The process that renews the lease is dead, hangs or cannot reach the control plane; when the lease ends, the instance is removed.",
+    title: "Instances have missed heartbeats, and less than a third of their lease remains",
+    why: "The process that renews the lease has stopped, is hung or cannot reach the control plane. The instance is removed when its lease expires.",
     find: ofInstances((service, facts) => {
       const silent = service.instances.filter(isSilent);
       return when(silent.length > 0, () => ({
-        what: `${silent.length} of ${service.instances.length} silent: ${someOf(idsOf(silent))}.`,
-        fix: `${weir(facts, `evict ${nameOf(service)} ${silent[0]?.instance.id}`)}    # if it is gone; otherwise renew its lease with an agent or with weir register`,
+        what: `Heartbeats are overdue for ${silent.length} of ${service.instances.length} instances: ${someOf(idsOf(silent))}.`,
+        fix: `${weir(facts, `evict ${nameOf(service)} ${silent[0]?.instance.id}`)}    # if the instance has stopped. Otherwise renew its lease with an agent or with weir register`,
       }));
     }),
   },
   {
     id: "conflicting-defaults",
     severity: "warning",
-    title: "Instances of a service disagree about its protocol or policy",
-    why: "The oldest instance decides; when it leaves, agents change the balancing or the protocol for all of them.",
+    title: "Instances of a service register different default protocols or balancing policies",
+    why: "The oldest instance sets the service's defaults. When the oldest instance leaves, the protocol or balancing policy can change for the whole service.",
     find: ofServices((service) =>
       when(service.hasConflictingDefaults, () => ({
         what: requestedDefaults(service),
-        fix: `defaults: { protocol: ${service.protocol}, policy: ${service.policy || "adaptive"} }    # the same for every instance`,
+        fix: `defaults: { protocol: ${service.protocol}, policy: ${service.policy || "adaptive"} }    # use the same defaults for every instance`,
       })),
     ),
   },
   {
     id: "unknown-policy",
     severity: "warning",
-    title: "A service names a balancing policy that this version does not know",
-    why: "Agents that do not know it use their own default policy instead.",
+    title: "A service requests a balancing policy that this version does not support",
+    why: "Agents that do not support the requested policy use their default policy instead.",
     find: ofServices(({ policy }) =>
       when(policy !== "" && !isBalancing(policy), () => ({
-        what: `It asks for ${policy}.`,
+        what: `The service requests the policy ${policy}.`,
         fix: `defaults: { policy: ${closest(policyOf(policy), POLICY_NAMES) ?? "adaptive"} }    # one of ${POLICY_NAMES.join(", ")}`,
       })),
     ),
@@ -170,10 +173,10 @@ export const SERVICE_RULES: readonly Rule[] = [
     id: "single-instance",
     severity: "info",
     title: "A service has only one instance",
-    why: "While it restarts or fails, every request to the service fails.",
+    why: "While the only instance is down or restarting, every request to the service fails.",
     find: ofServices((service, facts) =>
       when(service.instanceCount === 1, () => ({
-        what: "It has only one instance.",
+        what: "The service has only one instance.",
         fix: service.instances?.[0]?.instance.metadata.has(POD_KEY)
           ? `kubectl -n ${service.namespace} scale deployment/NAME --replicas=2`
           : weir(facts, `register ${nameOf(service)} HOST:PORT`),
@@ -183,13 +186,13 @@ export const SERVICE_RULES: readonly Rule[] = [
   {
     id: "backups-only",
     severity: "warning",
-    title: "All usable instances of a service have a priority above 0",
-    why: "The backups serve all requests, and there is no further backup.",
+    title: "Only backup instances (priority above 0) of a service are usable",
+    why: "The backup instances serve all requests, because no primary instance is available.",
     find: ofInstances((service, facts) => {
       const usable = service.instances.filter(isUsable);
       const lowest = Math.min(...usable.map(({ instance }) => instance.priority));
       return when(usable.length > 0 && lowest > 0, () => ({
-        what: `The lowest priority number of ${counted(usable.length, "instance")} is ${lowest}.`,
+        what: `The lowest priority number among ${counted(usable.length, "instance")} is ${lowest}. Primary instances have priority 0.`,
         fix: weir(facts, `register ${nameOf(service)} HOST:PORT --priority 0`),
       }));
     }),
@@ -198,13 +201,13 @@ export const SERVICE_RULES: readonly Rule[] = [
     id: "no-weight",
     severity: "warning",
     title: "All usable instances of a service have weight 0",
-    why: "Weight 0 means no new requests; because all instances have it, agents ignore it, which is probably not intended.",
+    why: "Weight 0 normally stops new requests to an instance. When all instances have weight 0, agents ignore the weights and keep sending requests.",
     find: ofInstances((service, facts) => {
       const usable = service.instances.filter(isUsable);
       const isWrong =
         usable.length > 0 && usable.every(({ effectiveWeight }) => effectiveWeight === 0);
       return when(isWrong, () => ({
-        what: `All of ${someOf(idsOf(usable))} have weight 0.`,
+        what: `All usable instances have weight 0: ${someOf(idsOf(usable))}.`,
         fix: weir(facts, `weight ${nameOf(service)} ${usable[0]?.instance.id} 100`),
       }));
     }),
@@ -236,8 +239,8 @@ function requestedDefaults({ instances, protocol, policy }: ServiceFacts): strin
   const parts = [...said].map(([text, ids]) => `${someOf(ids)}: ${text}`);
   const inForce = inWords({ protocol, policy });
   return parts.length === 0
-    ? `In force: ${inForce}.`
-    : `${parts.join("; ")}. In force: ${inForce}.`;
+    ? `The defaults in effect are ${inForce}.`
+    : `The instances request different defaults (${parts.join("; ")}). The defaults in effect are ${inForce}.`;
 }
 
 function inWords({
@@ -252,8 +255,9 @@ function inWords({
 
 function probeAdvice(list: string, sick: InstanceFacts | undefined): string {
   const describe = kubectlFor(sick, "describe pod");
-  if (describe !== undefined) return `${describe}    # its events have the result of the probe`;
-  return `${list}    # then check the probed path or port: curl -v http://${addressOf(sick)}/`;
+  if (describe !== undefined)
+    return `${describe}    # the pod's events show the result of the probe`;
+  return `${list}    # then test the path or port of the health check: curl -v http://${addressOf(sick)}/`;
 }
 
 function addressOf(listing: InstanceFacts | undefined): string {

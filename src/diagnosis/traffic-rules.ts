@@ -24,7 +24,7 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     id: "service-errors",
     severity: "error",
     title: "Too many requests to a service fail",
-    why: "Its clients see errors, after all retries.",
+    why: "Clients of the service receive errors even after retries.",
     alarm: { forMs: 60_000, limit: 5, limitName: "percent" },
     find: ofTraffic(({ failed, usableCount }, percent) =>
       // Without an instance all requests fail: that is an alarm of its own.
@@ -35,20 +35,20 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     id: "service-route-fails",
     severity: "error",
     title: "A Route sends requests to a service, a subset or a port that does not exist",
-    why: "They fail with 503, and no other instances take them.",
+    why: "Requests routed to the missing destination fail with 503 and do not fall back to other instances.",
     alarm: { forMs: 30_000 },
     find: (facts) =>
       (facts.failingRoutes ?? []).map(({ name, problems }) => ({
         subject: name,
-        what: `In its Route, ${someOf(problems)}.`,
-        fix: `${weir(facts, `get route ${name}`)}    # correct it, or start such instances`,
+        what: `In the service's Route, ${someOf(problems)}.`,
+        fix: `${weir(facts, `get route ${name}`)}    # correct the Route, or start instances that match it`,
       })),
   },
   {
     id: "service-refused",
     severity: "error",
-    title: "The mesh refuses too many requests to a service",
-    why: "An Access, a limit or a rule turns its callers away, and the service never sees them.",
+    title: "The mesh rejects too many requests to a service",
+    why: "An access rule, a limit or a route rule rejects the requests before they reach the service.",
     alarm: { forMs: 60_000, limit: 10, limitName: "percent" },
     find(facts, percent) {
       const find = ({ refused }: Pick<ServiceMeasures, "refused">) =>
@@ -63,21 +63,23 @@ export const TRAFFIC_RULES: readonly Rule[] = [
   {
     id: "service-abandoned",
     severity: "warning",
-    title: "Callers give up on too many requests to a service",
-    why: "They leave before the response, mostly because it takes longer than their timeout.",
+    title: "Callers cancel too many requests to a service",
+    why: "Callers disconnect before the response arrives, usually because the service is slower than their timeout.",
     alarm: { forMs: 60_000, limit: 10, limitName: "percent" },
-    find: ofTraffic(({ abandoned }, percent) => tooMany(abandoned, percent, "were abandoned")),
+    find: ofTraffic(({ abandoned }, percent) =>
+      tooMany(abandoned, percent, "were abandoned by the caller"),
+    ),
   },
   {
     id: "service-slow",
     severity: "warning",
     title: "The 99th percentile of a service's latency is too high",
-    why: "One request of a hundred takes longer than that, and its clients may give up.",
+    why: "At least 1 % of requests exceed the latency threshold, so clients may time out.",
     alarm: { forMs: 300_000, limit: 2_000, limitName: "above" },
     find: ofTraffic(({ perSecond, p99Ms = 0 }, aboveMs) => {
       if (perSecond < MIN_PER_SECOND || p99Ms <= aboveMs) return undefined;
       const seconds = Number.isFinite(p99Ms) ? `about ${rounded(p99Ms / 1_000)} s` : "minutes";
-      return `Its slowest requests take ${seconds} (99th percentile).`;
+      return `The service's slowest requests take ${seconds} (99th percentile).`;
     }),
   },
 ];
@@ -88,8 +90,8 @@ function tooMany(bad: BadRequests | undefined, percent: number, how: string): st
   const share = (100 * count) / ended;
   if (count < MIN_FAILED || share <= percent) return undefined;
   const names = [worst.operation, worst.cause && resultText(worst)].filter((one) => one !== "");
-  const mostly = names.length === 0 ? "" : `; the worst is ${names.join(", ")}`;
-  return `${rounded(share)} % of its requests ${how}: ${count} of ${ended} within two minutes${mostly}.`;
+  const mostly = names.length === 0 ? "" : `; most frequent: ${names.join(", ")}`;
+  return `${rounded(share)} % of requests ${how}: ${count} of ${ended} within two minutes${mostly}.`;
 }
 
 function rounded(value: number): number {

@@ -43,7 +43,7 @@ function departuresAt(service: ServiceFacts, agents: readonly AgentFacts[]): Fou
     subject: nameOf(service),
     severity: isIgnored ? "warning" : "info",
     what: `In ${someOf(clients)}, ${text}.`,
-    fix: "weir agent -- COMMAND    # beside these clients, where they need the whole policy",
+    fix: "weir agent -- COMMAND    # run a client with an agent if it needs the full balancing policy",
   }));
 }
 
@@ -52,8 +52,8 @@ export const XDS_POLICY_RULES: readonly Rule[] = [
   {
     id: "xds-policy-unsupported",
     severity: "warning",
-    title: "A client of xDS cannot follow all of a service's policy",
-    why: "Its requests are balanced differently from those that pass an agent.",
+    title: "An xDS client supports only part of a service's balancing policy",
+    why: "The xDS client balances requests differently than an agent does.",
     find: ({ agents, services }) => {
       const clients = agents?.filter(({ xdsClusters }) => xdsClusters !== undefined);
       return (
@@ -67,8 +67,8 @@ export const XDS_POLICY_RULES: readonly Rule[] = [
   {
     id: "xds-no-session-filter",
     severity: "warning",
-    title: "Services have sessions, and the listeners of an Envoy have no session filters",
-    why: "That Envoy sets no cookie, and sends a client to any instance.",
+    title: "Services use sticky sessions, but an Envoy's listeners have no session filters",
+    why: "Without session filters, Envoy sets no session cookie and may send each request to a different instance.",
     find: ({ agents, services }) => {
       if (agents === undefined || services === undefined) return undefined;
       const names = services.filter((one) => /[?&]session=/.test(policyOf(one))).map(nameOf);
@@ -76,7 +76,7 @@ export const XDS_POLICY_RULES: readonly Rule[] = [
         .filter((agent) => names.length > 0 && isProxy(agent) && agent.hasSessionFilters !== true)
         .map((agent) => ({
           subject: clientName(agent),
-          what: `It keeps no sessions of ${someOf(names)}.`,
+          what: `This Envoy does not keep sticky sessions for ${someOf(names)}.`,
           fix: "weir xds listeners edge.yaml > new.json && mv new.json listeners.json",
         }));
     },

@@ -55,23 +55,23 @@ export const XDS_RULES: readonly Rule[] = [
   {
     id: "xds-bad-name",
     severity: "error",
-    title: "A gRPC client asks by xDS for a service that it cannot have",
-    why: "Its calls fail with UNAVAILABLE: the name is invalid, or the client may not watch the service.",
+    title: "A gRPC client requests an invalid or forbidden service name over xDS",
+    why: "The client's calls fail with UNAVAILABLE, because the name is invalid or the client lacks permission to watch the service.",
     find: ({ agents }) =>
       agents &&
       [...clientsOf(agents)]
         .filter(([cluster]) => typeof parseResourceName(cluster) === "string")
         .map(([cluster, clients]) => ({
           subject: someOf(clients),
-          what: `It is told: ${cluster}.`,
-          fix: "xds:///SERVICE    # the target in the program's source or settings",
+          what: `The client receives this error: ${cluster}.`,
+          fix: "xds:///SERVICE    # use this form for the target in the application's code or settings",
         })),
   },
   {
     id: "xds-unknown-service",
     severity: "error",
-    title: "A gRPC client asks by xDS for a service that does not exist",
-    why: "Its calls fail with UNAVAILABLE until an instance registers under that name.",
+    title: "A gRPC client requests an unknown service over xDS",
+    why: "The client's calls fail with UNAVAILABLE until an instance registers under the requested name.",
     find: (facts) => {
       const { agents, services } = facts;
       if (agents === undefined || services === undefined) return undefined;
@@ -79,7 +79,7 @@ export const XDS_RULES: readonly Rule[] = [
       return [...clientsOf(agents)].flatMap(([cluster, clients]) => {
         const parsed = parseResourceName(cluster);
         if (typeof parsed === "string" || known.has(parsed.key)) return [];
-        const what = `${someOf(clients)} asks for it, and no instance is registered.`;
+        const what = `The service is requested by ${someOf(clients)}, but no instance is registered.`;
         const { namespace, service: name } = splitServiceKey(parsed.key);
         const subject = nameOf({ namespace, name });
         return [
@@ -91,13 +91,13 @@ export const XDS_RULES: readonly Rule[] = [
   {
     id: "xds-unix-address",
     severity: "warning",
-    title: "gRPC clients call a service by xDS that has instances at Unix sockets",
-    why: "xDS has no such addresses for gRPC: these instances get none of their calls.",
+    title: "A service that gRPC clients discover over xDS has instances on Unix sockets",
+    why: "gRPC clients cannot receive Unix socket addresses over xDS, so they never call instances on Unix sockets.",
     find: ofCalled((instances, name, facts) => {
       const local = instances.filter(({ instance }) => instance.address.kind === "unix");
       if (local.length === 0) return undefined;
       return {
-        what: `Left out: ${someOf(idsOf(local))}.`,
+        what: `These instances are not sent to gRPC clients: ${someOf(idsOf(local))}.`,
         fix: weir(facts, `register ${name} HOST:PORT`),
       };
     }),
@@ -105,30 +105,31 @@ export const XDS_RULES: readonly Rule[] = [
   {
     id: "xds-http1-port",
     severity: "warning",
-    title: "gRPC clients call a service by xDS whose instances registered HTTP/1.1 only",
-    why: "gRPC needs HTTP/2: if the registration is right, every call fails.",
+    title:
+      "A service that gRPC clients discover over xDS has instances registered as HTTP/1.1 only",
+    why: "gRPC requires HTTP/2, so every call to an instance that supports only HTTP/1.1 fails.",
     find: ofCalled((instances, name) => {
       const old = instances.filter(({ instance: { ports } }) =>
         ports.every(({ protocol }) => protocol === "http1"),
       );
       if (old.length === 0) return undefined;
       return {
-        what: `Registered as http1: ${someOf(idsOf(old))}.`,
-        fix: `--protocol grpc    # where these instances register: for ${name} in weir agent or weir register`,
+        what: `These instances are registered as http1: ${someOf(idsOf(old))}.`,
+        fix: `--protocol grpc    # add this flag to the weir agent or weir register command that registers ${name}`,
       };
     }),
   },
   {
     id: "xds-same-address",
     severity: "warning",
-    title: "Instances of a service that clients call by xDS have the same address and port",
-    why: "Clients refuse a list with a duplicate address, so only the first of these instances is in it.",
+    title: "A service that clients discover over xDS has instances with the same address and port",
+    why: "xDS clients reject an endpoint list with duplicate addresses, so Weir sends only the first instance at each address.",
     find: ofCalled((instances, name, facts) => {
       const places = instances.flatMap(placesOf);
       const doubled = [...new Set(places.filter((place, i) => places.indexOf(place) !== i))];
       if (doubled.length === 0) return undefined;
       return {
-        what: `Registered more than once: ${someOf(doubled)}.`,
+        what: `These addresses are registered more than once: ${someOf(doubled)}.`,
         fix: weir(facts, `evict ${name} ${idAt(doubled[0], instances)}`),
       };
     }),
@@ -136,8 +137,8 @@ export const XDS_RULES: readonly Rule[] = [
   {
     id: "xds-without-id",
     severity: "info",
-    title: "The bootstrap of an xDS client names no node",
-    why: "Lists, drains and refusals cannot say which client they mean; and Node's library fails every call.",
+    title: "The bootstrap file of an xDS client has no node id",
+    why: "Without a node id, agent lists, drain reports and errors cannot identify the client, and the Node.js gRPC library fails every call.",
     find: ({ agents }) =>
       agents
         ?.filter(({ id, xdsClusters }) => xdsClusters !== undefined && id === "")
@@ -145,7 +146,7 @@ export const XDS_RULES: readonly Rule[] = [
         .map(({ peer, softwareVersion }) => ({
           subject: peer,
           what: `${softwareVersion} sends no node.id.`,
-          fix: "weir xds bootstrap --id NAME > bootstrap.json    # for GRPC_XDS_BOOTSTRAP",
+          fix: "weir xds bootstrap --id NAME > bootstrap.json    # then set GRPC_XDS_BOOTSTRAP to this file",
         })),
   },
 ];

@@ -52,5 +52,7 @@ test("check examines that control plane, and lists the other agents", async () =
   agentAt("127.0.0.1:40002", "cp:7400");
   await cli.run("check");
   expect(cli.out).toContain("control plane  cp:7400: replica one");
-  expect(cli.out).toContain("other agents   127.0.0.1:40002: not checked; name one with --agent");
+  expect(cli.out).toContain(
+    "other agents   127.0.0.1:40002: not checked; select an agent with --agent",
+  );
 });

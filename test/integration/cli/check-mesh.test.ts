@@ -125,7 +125,7 @@ test("services that disagree, are alone, are backups, weigh nothing, or serve no
   const run = await weirCheck("--server", grpcAddress);
   expect(run.exit).toBe(1);
   expect(run.of("conflicting-defaults")).toMatch(
-    /^mixed \| m-1: http1\/round_robin; m-2: http1\/random\. In force: http1\/round_robin/,
+    /^mixed \| .*\(m-1: http1\/round_robin; m-2: http1\/random\)\. The defaults in effect are http1\/round_robin/,
   );
   expect(run.of("unknown-policy")).toMatch(/^magic .*policy: round_robin }/);
   expect(run.of("backups-only")).toMatch(/^backup /);
@@ -157,8 +157,10 @@ test("a fleet that goes silent freezes expiry, and the instances that are silent
   const run = await weirCheck("--server", grpcAddress);
   expect(run.exit).toBe(1);
   expect(run.of("expiry-frozen")).toContain(`weir evict orders a --server ${grpcAddress}`);
-  expect(run.of("all-suspect")).toMatch(/^orders .*4 instances, all silent: a, b, c and 1 more/);
-  expect(run.of("lease-overdue")).toContain("4 of 4 silent");
+  expect(run.of("all-suspect")).toMatch(
+    /^orders .*4 instances and none is sending heartbeats: a, b, c and 1 more/,
+  );
+  expect(run.of("lease-overdue")).toContain("overdue for 4 of 4 instances");
 });
 
 test("agents that reject, are silent, are two in one, are old, or went without a word [full]", async () => {
@@ -189,7 +191,7 @@ test("agents that reject, are silent, are two in one, are old, or went without a
   expect(run.exit).toBe(1);
   expect(run.of("agent-rejects")).toMatch(/^agent picky .*port 99999 does not exist/);
   expect(run.of("agent-stale")).toMatch(/^agent mute /);
-  expect(run.of("agent-id-twice")).toMatch(/^agent twin .*2 agents call themselves twin/);
+  expect(run.of("agent-id-twice")).toMatch(/^agent twin .*2 agents use the id twin/);
   expect(run.of("agent-disconnected")).toMatch(/^agent lost /);
   expect(run.of("version-skew")).toMatch(/^agent old \| Version 0\.0\.9/);
 });
@@ -251,7 +253,7 @@ test("an agent whose instance answers its probe with an error", async () => {
     return (await page.text()).includes('"registered"');
   });
   const run = await weirCheck("--server", grpcAddress, "--agent", adminAddress);
-  expect(run.of("agent-instance-unhealthy")).toMatch(/default\/orders.* probe fails/);
+  expect(run.of("agent-instance-unhealthy")).toMatch(/default\/orders.* health check fails/);
   expect(run.of("service-without-endpoints")).toContain("o-1");
 });
 

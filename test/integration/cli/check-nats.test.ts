@@ -136,7 +136,7 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     await two.end("SIGKILL");
     const run = await checkUntil(one, "member-suspect|member-dead");
     expect(run.of("member-suspect") + run.of("member-dead")).toMatch(
-      /^(replica|server) two .*last heard/,
+      /^(replica|server) two .*last heartbeat/,
     );
   });
 });

@@ -93,7 +93,7 @@ test("the admin port given for the gRPC port", async () => {
 
 test("a server that says nothing hangs [full]", async () => {
   const address = await aStranger(() => undefined);
-  expect((await weirCheck("--server", address)).of("control-plane-hangs")).toContain("no answer");
+  expect((await weirCheck("--server", address)).of("control-plane-hangs")).toContain("timed out");
 });
 
 test("something that speaks neither HTTP nor gRPC", async () => {

@@ -32,8 +32,8 @@ test("weir check --kubernetes names missing rights, and the pods that lack the a
   expect([await findings(""), server.requests]).toEqual([[], []]);
   expect(await findings("--kubernetes")).toEqual([
     "weir server needs create on tokenreviews.authentication.k8s.io; get, list, watch on pods; list, watch on services.",
-    "It has 1 pod with the label weir.mesh/agent and no agent: missed.",
-    "It has 1 pod with the annotation weir.mesh/service and no agent: unlabelled.",
+    "The namespace has 1 pod with the label weir.mesh/agent and no agent: missed.",
+    "The namespace has 1 pod with the annotation weir.mesh/service and no agent: unlabelled.",
   ]);
   server.intercept = ({ method }) =>
     method === "POST" ? [201, { status: { allowed: true } }] : undefined;

@@ -59,7 +59,7 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   {
     id: "agent-id-twice",
     change: agents({ peer: "127.0.0.1:1" }, { peer: "127.0.0.1:2" }),
-    says: /2 agents call themselves web-1/,
+    says: /2 agents use the id web-1/,
     mends: /--id web-1-2/,
   },
   {
@@ -89,13 +89,13 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   {
     id: "xds-unknown-service",
     change: balanced(FOLLOWED, { ...GRPC, xdsClusters: ["shop/cart", "default/orders:admin"] }),
-    says: /py at 127\.0\.0\.1:40000 asks for it/,
+    says: /requested by py at 127\.0\.0\.1:40000/,
     mends: /weir register shop\/cart/,
   },
   {
     id: "xds-unix-address",
     change: called({ address: { kind: "unix", value: "/run/a" }, ports: [port(0, "grpc")] }),
-    says: /Left out: a/,
+    says: /not sent to gRPC clients: a/,
     mends: /HOST:PORT/,
   },
   {
@@ -128,7 +128,7 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   {
     id: "xds-no-session-filter",
     change: balanced("source_hash?session=cookie:home", ENVOY),
-    says: /no sessions of .*orders/,
+    says: /not keep sticky sessions for .*orders/,
     mends: /weir xds listeners/,
   },
   {
@@ -194,7 +194,7 @@ export const AGENTS_FAULTS: readonly Fault[] = [
         },
       ],
     }),
-    says: /default\/orders from the file, up to 1m old/,
+    says: /default\/orders from its last-known-good file, up to 1m old/,
     mends: /weir check/,
   },
   {
@@ -236,8 +236,8 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   {
     id: "agent-certificate-expires",
     change: agent({ certificates: [{ file: "shop.crt", expiresAtMs: WALL_MS + 86_400_000 }] }),
-    says: /It expires at/,
-    mends: /replace the file/,
+    says: /The certificate expires at/,
+    mends: /replace the certificate and key files/,
   },
   {
     id: "retries-refused",

@@ -19,7 +19,7 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   {
     id: "replica-id-twice",
     change: cluster({ identity: "duplicate" }),
-    says: /calls itself one and is older/,
+    says: /uses the replica id one and is older/,
     mends: /--replica-id one-2/,
   },
   {
@@ -31,14 +31,14 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   {
     id: "replica-cloned",
     change: (well) => ({ ...well, clonedReplicaIds: ["two"] }),
-    says: /no key of its own/,
+    says: /no key on record/,
     mends: /--join/,
   },
   {
     id: "identity-copied",
     change: (well) => ({ ...well, sharedHolders: ["8c06872964.91c2f53649f58246"] }),
     says: /two hosts/,
-    mends: /token of its own/,
+    mends: /its own token/,
   },
   {
     id: "cluster-isolated",
@@ -98,13 +98,13 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   {
     id: "member-refused",
     change: member({ quarantinedCount: 3 }),
-    says: /3 of its records/,
+    says: /rejected 3 records/,
     mends: /set-ntp.*10\.0\.0\.2/,
   },
   {
     id: "member-version-skew",
     change: member({ softwareVersion: "1.10.0" }),
-    says: /runs 1\.10\.0; .* runs 1\.0\.0/,
+    says: /runs 1\.10\.0, .* runs 1\.0\.0/,
     mends: /weir-mesh-1\.10\.0\.tgz/,
   },
   {
@@ -129,6 +129,6 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
     id: "advertise-twice",
     change: member({ address: "10.0.0.1:7400" }),
     says: /one, two/,
-    mends: /a different one for each/,
+    mends: /a different address for each/,
   },
 ];

@@ -29,25 +29,25 @@ export const CONNECTION_FAULTS: readonly Fault[] = [
   {
     id: "control-plane-tls-expected",
     change: failed("UNREACHABLE", "tls", { usesTls: false }),
-    says: /speaks TLS/,
+    says: /uses TLS/,
     mends: /--ca ca/,
   },
   {
     id: "control-plane-tls-absent",
     change: failed("UNREACHABLE", "http2"),
-    says: /speaks plaintext/,
+    says: /uses plaintext/,
     mends: /--tls-cert/,
   },
   {
     id: "control-plane-hangs",
     change: failed("TIMEOUT", "silent"),
-    says: /no answer came/,
+    says: /timed out/,
     mends: /^ss -ltnp/,
   },
   {
     id: "control-plane-not-weir",
     change: failed("UNIMPLEMENTED", "http2", { usesTls: false }),
-    says: /does not know weir\.v1/,
+    says: /does not implement weir\.v1/,
     mends: /^ss -ltnp/,
   },
   {
@@ -71,7 +71,7 @@ export const CONNECTION_FAULTS: readonly Fault[] = [
   {
     id: "permission-denied",
     change: failed("PERMISSION_DENIED", "tls"),
-    says: /refused/,
+    says: /denied the call/,
     mends: /--token-file/,
   },
   {

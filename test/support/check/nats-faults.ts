@@ -8,13 +8,13 @@ export const NATS_FAULTS: readonly Fault[] = [
   {
     id: "nats-unreachable",
     change: bus({ ...lost, lastProblemKind: "unreachable" }),
-    says: /Not connected to nats:\/\/10\.0\.0\.9:4222 for 3m: the server said no\./,
+    says: /not been connected to nats:\/\/10\.0\.0\.9:4222 for 3m: the server said no\./,
     mends: /nc -vz 10\.0\.0\.9 4222/,
   },
   {
     id: "nats-unreachable",
     change: bus({ ...lost, lastProblem: "", server: "", lastProblemKind: undefined }),
-    says: /has not answered yet/,
+    says: /has not responded yet/,
     mends: /nc -vz HOST 4222/,
   },
   {
@@ -38,7 +38,7 @@ export const NATS_FAULTS: readonly Fault[] = [
   {
     id: "nats-permission",
     change: bus({ denied: [{ operation: "publish", subject: "weir.weir.v1.0.hb.x", fix: "" }] }),
-    says: /may not publish 1 subject: weir\.weir\.v1/,
+    says: /lacks the publish permission for 1 subject: weir\.weir\.v1/,
     mends: /allow: \["weir\.weir\.>"\].*--signal reload/,
   },
   {
@@ -71,7 +71,7 @@ export const NATS_FAULTS: readonly Fault[] = [
   {
     id: "nats-flapping",
     change: bus({ reconnectCount: 3, forMs: 4_000, lastProblem: "reset" }),
-    says: /reconnected 3 times, last 4s ago: reset/,
+    says: /reconnected 3 times, most recently 4s ago: reset/,
     mends: /journalctl/,
   },
   {
@@ -165,7 +165,7 @@ export const NATS_FAULTS: readonly Fault[] = [
   {
     id: "nats-sync-interval",
     change: natsServers({ syncsAlways: false, syncIntervalMs: undefined, version: "2.9.10" }),
-    says: /2\.9\.10 does not say/,
+    says: /2\.9\.10 does not report/,
     mends: /2\.10 or newer/,
   },
 ];

@@ -13,32 +13,37 @@ export const SERVICES_FAULTS: readonly Fault[] = [
   {
     id: "service-without-endpoints",
     change: orders({ id: "a", state: "unhealthy" }, { id: "b", state: "unhealthy" }),
-    says: /2 instances and none healthy: a, b/,
+    says: /2 instances and none is healthy: a, b/,
     mends: /weir endpoints orders/,
   },
   {
     id: "instance-unhealthy",
     change: orders({ id: "a", state: "unhealthy" }, { id: "b" }),
-    says: /1 of 2 unhealthy: a/,
+    says: /unhealthy instances \(1 of 2\): a/,
     mends: /weir endpoints orders/,
   },
-  { id: "service-empty", change: services(aService([])), says: /left/, mends: /register orders/ },
+  {
+    id: "service-empty",
+    change: services(aService([])),
+    says: /deregistered or expired/,
+    mends: /register orders/,
+  },
   {
     id: "all-suspect",
     change: orders({ id: "a", state: "suspect" }, { id: "b", state: "suspect" }),
-    says: /all silent: a, b/,
+    says: /none is sending heartbeats: a, b/,
     mends: /evict orders a/,
   },
   {
     id: "last-endpoint-draining",
     change: orders({ id: "a", isDraining: true }, { id: "b", state: "unhealthy" }),
-    says: /Draining: a/,
+    says: /is draining: a/,
     mends: /undrain orders a/,
   },
   {
     id: "lease-overdue",
     change: orders({ id: "a", leaseRemainingMs: 4_000 }, { id: "b" }),
-    says: /1 of 2 silent: a/,
+    says: /overdue for 1 of 2 instances: a/,
     mends: /evict orders a/,
   },
   {
@@ -52,7 +57,7 @@ export const SERVICES_FAULTS: readonly Fault[] = [
         { hasConflictingDefaults: true },
       ),
     ),
-    says: /a: http1\/least_request; b: grpc\/the agent's policy\. In force: http1\/least_request/,
+    says: /a: http1\/least_request; b: grpc\/the agent's policy\)\. The defaults in effect are http1\/least_request/,
     mends: /defaults: \{ protocol: http1, policy: least_request \}/,
   },
   {

@@ -19,7 +19,7 @@ function isShortOfFiles({ openFiles: { count, limit } }: AgentPages): boolean {
 function fixOfWaiting(whyNotReady: string): string {
   return whyNotReady.includes("there is no Route")
     ? "weir apply -f ROUTE_FILE    # or correct the gateway's --route"
-    : "weir register SERVICE HOST:PORT    # the services that it waits for; or remove them from subscribe: in its settings";
+    : "weir register SERVICE HOST:PORT    # register the services that the agent is waiting for, or remove them from its subscribe setting";
 }
 
 function ofAgent(
@@ -30,24 +30,24 @@ function ofAgent(
 
 /** Instances in these states never register again by themselves; each with what to do. */
 const FINAL: Readonly<Record<string, string>> = {
-  refused: "correct the field in the agent's settings, and restart it",
+  refused: "correct the rejected field in the agent's settings, and restart the agent",
   superseded:
     "give one of the two instances another id in its agent's settings, and restart that agent",
-  evicted: "restart the agent if the instance may serve again",
+  evicted: "restart the agent to register the instance again",
 };
 
 export const AGENT_RULES: readonly CheckRule[] = [
   {
     id: "agent-unreachable",
     severity: "error",
-    title: "The agent given with --agent does not answer",
-    why: "Applications beside it cannot send requests through the mesh.",
+    title: "The agent given with --agent does not respond",
+    why: "Applications that use this agent cannot send requests through the mesh.",
     find: ({ agent }) =>
       agent &&
       onlyIf(agent.isAsked && agent.pages === undefined && !agent.asksForToken, () => ({
         subject: agent.address,
-        what: `No agent's admin port answers at ${agent.address}: ${agent.port.detail}.`,
-        fix: `weir agent --admin ${agent.address}    # on that machine; or name another one with --agent HOST:PORT`,
+        what: `No agent admin port responds at ${agent.address}: ${agent.port.detail}.`,
+        fix: `weir agent --admin ${agent.address}    # on the agent's machine, or check another agent with --agent HOST:PORT`,
       })),
   },
   {
@@ -59,7 +59,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
       agent &&
       onlyIf(agent.asksForToken, () => ({
         subject: agent.address,
-        what: "It answers only requests with a token.",
+        what: "The agent's admin port accepts only requests with a token.",
         fix: `curl -H "Authorization: Bearer $(cat TOKEN_FILE)" http${agent.port.kind === "tls" ? "s" : ""}://${agent.address}/endpoints`,
       })),
   },
@@ -67,11 +67,11 @@ export const AGENT_RULES: readonly CheckRule[] = [
     id: "agent-not-ready",
     severity: "error",
     title: "The agent is not ready",
-    why: "Load balancers send it no requests, and `weir agent -- COMMAND` does not start its command yet.",
+    why: "Until the agent is ready, load balancers send it no requests, and `weir agent -- COMMAND` does not start the command.",
     find: ofAgent(({ id, isReady, whyNotReady, controlPlane }) =>
       onlyIf(!isReady, () => ({
         subject: `agent ${id}`,
-        what: `It is not ready: ${whyNotReady}.`,
+        what: `The agent is not ready: ${whyNotReady}.`,
         fix: controlPlane.isConnected
           ? fixOfWaiting(whyNotReady)
           : `weir check --server ${controlPlane.address || "HOST:PORT"}`,
@@ -82,11 +82,11 @@ export const AGENT_RULES: readonly CheckRule[] = [
     id: "agent-control-plane-lost",
     severity: "error",
     title: "The agent has no connection to a control plane",
-    why: "It uses the endpoints it last knew: new instances get no requests, and instances that are gone cost failed attempts.",
+    why: "The agent uses its last known endpoints, so it misses new instances and may still try instances that have stopped.",
     find: ofAgent(({ id, controlPlane }) =>
       onlyIf(!controlPlane.isConnected, () => ({
         subject: `agent ${id}`,
-        what: `It cannot reach ${controlPlane.address || "its control plane"}${controlPlane.problem === "" ? "" : `: ${controlPlane.problem}`}.`,
+        what: `The agent cannot reach ${controlPlane.address || "its control plane"}${controlPlane.problem === "" ? "" : `: ${controlPlane.problem}`}.`,
         fix: `weir check --server ${controlPlane.address || "HOST:PORT"}    # if the address is wrong: weir agent --control-plane HOST:PORT`,
       })),
     ),
@@ -95,22 +95,22 @@ export const AGENT_RULES: readonly CheckRule[] = [
     id: "agent-serves-saved",
     severity: "warning",
     title: "The agent uses endpoints from its last-known-good file",
-    why: "The control plane has not confirmed them since the agent started; the file may be up to a day old.",
+    why: "The control plane has not confirmed the saved endpoints since the agent started. The saved endpoints may be up to a day old.",
     find: ofAgent(({ id, services, controlPlane }) => {
       const saved = services.filter(({ origin }) => origin === "saved");
       const ages = saved.map(({ ageMs }) => ageMs ?? 0);
       return onlyIf(saved.length > 0, () => ({
         subject: `agent ${id}`,
-        what: `${saved.map(({ service }) => service).join(", ")} from the file${Math.max(...ages) > 0 ? `, up to ${formatDuration(Math.max(...ages))} old` : ""}.`,
-        fix: `weir check --server ${controlPlane.address || "HOST:PORT"}    # this ends once the control plane answers and has settled`,
+        what: `The agent loaded the endpoints of ${saved.map(({ service }) => service).join(", ")} from its last-known-good file${Math.max(...ages) > 0 ? `, up to ${formatDuration(Math.max(...ages))} old` : ""}.`,
+        fix: `weir check --server ${controlPlane.address || "HOST:PORT"}    # this finding clears when the control plane is reachable and has a complete registry`,
       }));
     }),
   },
   {
     id: "agent-open-files",
     severity: "error",
-    title: "The agent has nearly reached its limit of open files",
-    why: "Each connection needs one; close to the limit, the agent refuses new connections.",
+    title: "The agent has nearly reached its open file limit",
+    why: "Each connection needs a file descriptor. Near the open file limit, the agent refuses new connections.",
     find: ofAgent((pages) =>
       onlyIf(isShortOfFiles(pages), () => ({
         subject: `agent ${pages.id}`,
@@ -122,29 +122,30 @@ export const AGENT_RULES: readonly CheckRule[] = [
   {
     id: "agent-listener-unreachable",
     severity: "error",
-    title: "The agent's port for requests does not answer",
-    why: "Applications get connection errors although the agent runs.",
+    title: "The agent's proxy port does not respond",
+    why: "Applications get connection errors although the agent is running.",
     find: ({ agent }) => {
       if (agent?.pages?.listener === undefined || isShortOfFiles(agent.pages)) return undefined;
       const { address, port } = agent.pages.listener;
       return onlyIf(!["http1", "tls", "http2"].includes(port.kind), () => ({
         subject: address,
-        what: `The agent's port for requests, ${address}, does not answer HTTP: ${port.detail}.`,
-        fix: `weir agent --listen ${address}    # restart it; ss -ltnp 'sport = :${portOf(address)}' shows which process holds the port`,
+        what: `The agent's proxy port ${address} does not respond to HTTP: ${port.detail}.`,
+        fix: `weir agent --listen ${address}    # restart the agent. To see which process holds the port, run: ss -ltnp 'sport = :${portOf(address)}'`,
       }));
     },
   },
   {
     id: "agent-instance-not-registered",
     severity: "error",
-    title: "An instance of the agent was refused, superseded or evicted",
-    why: "It may be running, but it gets no requests through the mesh.",
+    title:
+      "An agent's instance was rejected, evicted, or superseded by a registration with the same id",
+    why: "The instance may be running, but it receives no requests through the mesh.",
     find: ofAgent(({ instances }) =>
       instances
         .filter(({ status }) => Object.hasOwn(FINAL, status))
         .map(({ key, status, detail }) => ({
           subject: key,
-          what: `It was ${status}${detail === "" ? "" : `: ${detail}`}.`,
+          what: `The instance was ${status}${detail === "" ? "" : `: ${detail}`}.`,
           fix: `instances: [{ id: ... }]    # ${FINAL[status]}`,
         })),
     ),
@@ -152,30 +153,30 @@ export const AGENT_RULES: readonly CheckRule[] = [
   {
     id: "agent-instance-unhealthy",
     severity: "warning",
-    title: "A local instance of the agent fails its health probe",
-    why: "It gets no requests until the probe succeeds.",
+    title: "An agent's local instance fails its health check",
+    why: "The instance receives no requests until its health check passes.",
     find: ofAgent(({ instances }) =>
       instances
         .filter(({ status, health }) => status === "registered" && health === "unhealthy")
         .map(({ key, detail }) => ({
           subject: key,
-          what: `Its probe fails${detail === "" ? "" : `: ${detail}`}.`,
-          fix: "probe: { http: /healthz }    # the application must answer with 200: curl -v http://127.0.0.1:PORT/healthz",
+          what: `The instance's health check fails${detail === "" ? "" : `: ${detail}`}.`,
+          fix: "probe: { http: /healthz }    # the application must respond with 200: curl -v http://127.0.0.1:PORT/healthz",
         })),
     ),
   },
   {
     id: "agent-unknown-policy",
     severity: "warning",
-    title: "The agent does not know the balancing policy of a service",
-    why: "It uses its own default policy instead.",
+    title: "The agent does not support the balancing policy of a service",
+    why: "The agent uses its default balancing policy for the service.",
     find: ofAgent(({ services, version }) =>
       services
         .filter(({ unknownPolicy }) => unknownPolicy !== "")
         .map(({ service, unknownPolicy }) => ({
           subject: service,
-          what: `The agent (${version}) does not know ${unknownPolicy}.`,
-          fix: `services: [{ name: ${service}, policy: least_request }]    # in the agent's settings; or update the agent`,
+          what: `The agent (${version}) does not support the policy ${unknownPolicy}.`,
+          fix: `services: [{ name: ${service}, policy: least_request }]    # add this to the agent's settings, or upgrade the agent`,
         })),
     ),
   },
@@ -183,23 +184,23 @@ export const AGENT_RULES: readonly CheckRule[] = [
     id: "agent-certificate-expires",
     severity: "warning",
     title:
-      "The certificate of a gateway's or an agent's port expires within 14 days (error: has expired)",
-    why: "Clients refuse an expired certificate, so all their requests fail.",
+      "The certificate of a gateway or agent listener expires within 14 days (error: has expired)",
+    why: "Clients reject an expired certificate, so all their requests fail.",
     find: ({ agent, wallMs }) =>
       agent?.pages?.certificates
         .filter(({ expiresAtMs }) => expiresAtMs - wallMs < EXPIRY_WARNING_MS)
         .map(({ file, expiresAtMs }) => ({
           subject: file,
           what: endOf(expiresAtMs, wallMs),
-          fix: "certbot renew    # or replace the file and its key in another way; the program reads them by itself",
+          fix: "certbot renew    # or replace the certificate and key files with another tool. Weir reloads the files automatically",
           ...(expiresAtMs <= wallMs && { severity: "error" as const }),
         })),
   },
   {
     id: "retries-refused",
     severity: "warning",
-    title: "The retry budget refuses more than a tenth of the retries",
-    why: "Applications see failures that a retry would have hidden; the budget keeps retries from overloading the remaining instances.",
+    title: "The retry budget blocks more than 10 % of retries",
+    why: "Applications see failures that a retry would have hidden. The retry budget keeps retries from overloading the remaining instances.",
     find: ofAgent(({ retries }) =>
       retries
         .filter(
@@ -208,8 +209,8 @@ export const AGENT_RULES: readonly CheckRule[] = [
         )
         .map(({ service, made, refused }) => ({
           subject: service,
-          what: `${refused} of ${made + refused} retries were refused since the agent started.`,
-          fix: "retries: { budgetPercent: 40 }    # only after repairing the failing instances: weir endpoints shows them",
+          what: `The retry budget has blocked ${refused} of ${made + refused} retries since the agent started.`,
+          fix: "retries: { budgetPercent: 40 }    # raise the budget only after fixing the failing instances, which weir endpoints shows",
         })),
     ),
   },

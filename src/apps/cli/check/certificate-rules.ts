@@ -23,12 +23,12 @@ export const CERTIFICATE_RULES: readonly CheckRule[] = [
     id: "certificate-not-yet-valid",
     severity: "error",
     title: "The control plane's certificate is not valid yet",
-    why: "Clients that verify it refuse to connect; most often a clock is wrong.",
+    why: "Clients reject a certificate that is not valid yet. The usual cause is a wrong clock.",
     find: ofCertificate(
       ({ validFromMs }, { wallMs }) => validFromMs > wallMs,
       ({ subject, validFromMs }, { wallMs }) => ({
-        what: `The certificate of ${subject} is valid from ${day(validFromMs)} UTC; this machine's clock says ${day(wallMs)}.`,
-        fix: "timedatectl set-ntp true    # if this clock is wrong; else install a certificate that is valid",
+        what: `The certificate of ${subject} is valid from ${day(validFromMs)} UTC, but this machine's clock shows ${day(wallMs)}.`,
+        fix: "timedatectl set-ntp true    # if this machine's clock is wrong. Otherwise install a certificate that is already valid",
       }),
     ),
   },
@@ -36,12 +36,12 @@ export const CERTIFICATE_RULES: readonly CheckRule[] = [
     id: "certificate-wrong-host",
     severity: "error",
     title: "The control plane's certificate is for another host",
-    why: "Clients refuse it, because otherwise any server with a certificate could impersonate the control plane.",
+    why: "Clients reject a certificate for a different host, because otherwise any server with a certificate could impersonate the control plane.",
     find: ofCertificate(
       ({ hostProblem }) => hostProblem !== "",
       ({ names }, { target }) => ({
         what: `The certificate is for ${names === "" ? "no host at all" : names}, not for ${withoutPort(target.address)}.`,
-        fix: `weir check --server NAME:PORT    # use a name from the certificate; or issue one with subjectAltName ${withoutPort(target.address)}`,
+        fix: `weir check --server NAME:PORT    # use a name from the certificate, or issue a certificate with subjectAltName ${withoutPort(target.address)}`,
       }),
     ),
   },
@@ -49,12 +49,12 @@ export const CERTIFICATE_RULES: readonly CheckRule[] = [
     id: "certificate-unknown-ca",
     severity: "error",
     title: "The control plane's certificate is signed by an unknown CA",
-    why: "Clients cannot tell the control plane from an impostor, and refuse to connect.",
+    why: "Clients cannot verify the control plane's identity, so they refuse to connect.",
     find: ofCertificate(
       ({ trustProblem }) => trustProblem !== "",
       ({ issuer, trustProblem }, { target }) => ({
         what: `The issuer of the certificate (${issuer}) is not trusted here: ${trustProblem}.`,
-        fix: `weir check --server ${target.address} --ca ca.pem    # the file with the CA's certificate; agents need the same`,
+        fix: `weir check --server ${target.address} --ca ca.pem    # ca.pem contains the CA's certificate. Agents need the same file`,
       }),
     ),
   },

@@ -116,7 +116,7 @@ test("a healthy mesh ends with 0, and the report says what was checked", async (
   expect(await cli.run("check")).toBe(0);
   expect(cli.out).toContain("127.0.0.1:7400: replica one, Weir 1.2.3");
   expect(cli.out).toContain("1 service with 2 instances, 1 agent");
-  expect(cli.out).toContain("none at 127.0.0.1:15000; name one with --agent");
+  expect(cli.out).toContain("none at 127.0.0.1:15000; select an agent with --agent");
   expect(cli.out).toContain("No problems found.");
   expect(cli.out).toMatch(/Checked for \d+ kinds of problem; skipped \d+/);
 });

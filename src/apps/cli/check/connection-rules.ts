@@ -47,8 +47,8 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
   {
     id: "control-plane-unreachable",
     severity: "error",
-    title: "Nothing answers at the control plane's address",
-    why: "Agents keep using the endpoints they last knew, but no instance can register, drain or deregister, and a restarted agent may start without endpoints.",
+    title: "The control plane is unreachable",
+    why: "Agents keep using their last known endpoints, but no instance can register, drain or deregister. A restarted agent may have no endpoints.",
     find: whenFailed((target) =>
       onlyIf(portIs(target, ...UNREACHABLE), () => ({
         subject: target.address,
@@ -60,14 +60,14 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
   {
     id: "control-plane-not-grpc",
     severity: "error",
-    title: "The port at this address does not speak gRPC",
-    why: "Commands, agents and clients need the gRPC port (7400 by default); the admin port (7401) serves HTTP pages only.",
+    title: "The control plane address is not a gRPC port",
+    why: "Commands, agents and clients need the gRPC port (7400 by default). The admin port (7401) serves only HTTP pages.",
     find: whenFailed((target) =>
       onlyIf(portIs(target, "http1", "other"), () => ({
         subject: target.address,
         what: target.httpVersionPage.includes("version")
-          ? `${target.address} is an admin port of Weir, which speaks HTTP, not gRPC.`
-          : `${target.address} answers, but not in gRPC: ${target.port?.detail}.`,
+          ? `${target.address} is an admin port of Weir, which serves HTTP, not gRPC.`
+          : `${target.address} responds, but not with gRPC: ${target.port?.detail}.`,
         fix: grpcFix(target),
       })),
     ),
@@ -75,12 +75,12 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
   {
     id: "control-plane-tls-expected",
     severity: "error",
-    title: "The control plane speaks TLS, but the client does not",
-    why: "Every call fails during the handshake, which looks like a broken network.",
+    title: "The control plane uses TLS, but the client does not",
+    why: "Every call fails during the TLS handshake, which can look like a network failure.",
     find: whenFailed((target) =>
       onlyIf(!target.usesTls && portIs(target, "tls"), () => ({
         subject: target.address,
-        what: `${target.address} speaks TLS; this command used plaintext.`,
+        what: `${target.address} uses TLS, but this command used plaintext.`,
         fix: `weir check --server ${target.address} --ca ca.pem    # the CA that signed the server's certificate`,
       })),
     ),
@@ -88,12 +88,12 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
   {
     id: "control-plane-tls-absent",
     severity: "error",
-    title: "The client speaks TLS, but the control plane does not",
-    why: "Every call fails; without TLS on both sides, a token would cross the network in plaintext.",
+    title: "The client uses TLS, but the control plane does not",
+    why: "Every call to the control plane fails. Without TLS on both sides, a token would cross the network in plaintext.",
     find: whenFailed((target) =>
       onlyIf(target.usesTls && portIs(target, "http2"), () => ({
         subject: target.address,
-        what: `${target.address} speaks plaintext; this command used TLS.`,
+        what: `${target.address} uses plaintext, but this command used TLS.`,
         fix: "weir server --tls-cert server.pem --tls-key server.key    # or omit --ca, if the network is trusted",
       })),
     ),
@@ -101,14 +101,14 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
   {
     id: "control-plane-hangs",
     severity: "error",
-    title: "The control plane accepts connections, but does not answer",
-    why: "Agents and clients wait until their watchdogs close the connection, then all reconnect at once.",
+    title: "The control plane accepts connections, but does not respond",
+    why: "Agents and clients wait until their connections time out, and then all reconnect at once.",
     find: whenFailed((target) =>
       onlyIf(
         portIs(target, "silent") || (target.failure?.code === "TIMEOUT" && portIs(target, "http2")),
         () => ({
           subject: target.address,
-          what: `${target.address} accepts connections, but no answer came in time.`,
+          what: `${target.address} accepts connections, but the request timed out.`,
           fix: `ss -ltnp 'sport = :${portOf(target.address)}'    # shows the process; if it is Weir, check its CPU usage and its log, then restart it`,
         }),
       ),
@@ -117,13 +117,13 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
   {
     id: "control-plane-not-weir",
     severity: "error",
-    title: "A gRPC server answers, but it is not a Weir control plane of this version",
-    why: "Commands, agents and clients of this version cannot use it.",
+    title: "The gRPC server at the address is not a compatible Weir control plane",
+    why: "Commands, agents and clients of this Weir version cannot use the server.",
     find: whenCode(
       "UNIMPLEMENTED",
       () => true,
       ({ address }) => ({
-        what: `${address} speaks gRPC, but does not know weir.v1.AdminService.`,
+        what: `${address} serves gRPC, but does not implement weir.v1.AdminService.`,
         fix: `ss -ltnp 'sport = :${portOf(address)}'    # shows the process; then: weir check --server HOST:PORT`,
       }),
     ),
@@ -131,12 +131,12 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
   {
     id: "control-plane-failed",
     severity: "error",
-    title: "The control plane answers with an unexpected error",
-    why: "This report is incomplete, and other clients get the same error.",
+    title: "The control plane returns an unexpected error",
+    why: "The check report is incomplete, and other clients of the control plane get the same error.",
     find: whenFailed((target, facts) =>
       onlyIf(!isExplained(target, facts.wallMs), () => ({
         subject: target.address,
-        what: `The control plane answered ${target.failure?.code}: ${target.failure?.message}.`,
+        what: `The control plane returned ${target.failure?.code}: ${target.failure?.message}.`,
         fix: `${weir(facts, "health")}    # and read the server's log`,
       })),
     ),
@@ -145,12 +145,12 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     id: "token-missing",
     severity: "error",
     title: "The control plane requires a token, but none was sent",
-    why: "Calls without a token are refused, including those of agents with the same settings.",
+    why: "The control plane rejects all calls without a token, including calls from agents.",
     find: whenCode(
       "UNAUTHENTICATED",
       ({ hasToken }) => !hasToken,
       ({ address, failure }) => ({
-        what: `${address} refused a call without credentials: ${failure?.message}.`,
+        what: `${address} rejected a call without credentials: ${failure?.message}.`,
         fix: `weir check --server ${address} --token-file /etc/weir/token`,
       }),
     ),
@@ -158,8 +158,8 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
   {
     id: "token-rejected",
     severity: "error",
-    title: "The control plane does not accept the token",
-    why: "Agents with the same token are refused as well: they keep using the endpoints they last knew and get no updates.",
+    title: "The control plane rejects the token",
+    why: "Agents with the same token are also rejected, so they receive no updates and keep using their last known endpoints.",
     find: whenCode(
       "UNAUTHENTICATED",
       ({ hasToken }) => hasToken,
@@ -173,12 +173,12 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     id: "permission-denied",
     severity: "error",
     title: "The caller lacks a permission",
-    why: "The control plane knows this caller, but does not allow it to inspect the mesh as an operator.",
+    why: "The caller is authenticated, but lacks permission to inspect the mesh.",
     find: whenCode(
       "PERMISSION_DENIED",
       () => true,
       ({ address, failure }) => ({
-        what: `${address} refused: ${failure?.message}.`,
+        what: `${address} denied the call: ${failure?.message}.`,
         fix: `weir check --server ${address} --token-file FILE    # the token of a caller with this permission`,
       }),
     ),
@@ -186,8 +186,9 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
   {
     id: "client-certificate-refused",
     severity: "error",
-    title: "The control plane requires a client certificate, or refuses the one that was sent",
-    why: "It closes the connection right after the handshake; agents without a valid certificate are refused too.",
+    title:
+      "The control plane requires a client certificate, or rejects the certificate that was sent",
+    why: "The control plane closes the connection after the TLS handshake. Agents without a valid certificate are also rejected.",
     find: whenCode("UNREACHABLE", isAboutClientCertificate, ({ address, failure }) => ({
       what: `${failure?.message}.`,
       fix: `weir check --server ${address} --ca ca.pem --cert client.pem --key client.key    # signed by the server's --tls-client-ca`,
@@ -202,21 +203,21 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
       onlyIf(failure?.code === "INVALID_ARGUMENT" || isIdentityUnusable === true, () => ({
         subject: address,
         what: `${failure?.message}.`,
-        fix: "ls -l FILE && openssl x509 -noout -text -in FILE    # repair the file, or name another one with --identity, --ca, --cert, --key or --token-file",
+        fix: "ls -l FILE && openssl x509 -noout -text -in FILE    # fix the file, or choose another file with --identity, --ca, --cert, --key or --token-file",
       })),
     ),
   },
   {
     id: "admin-unreachable",
     severity: "warning",
-    title: "The control plane's admin port does not answer",
-    why: "Supervisors' health checks and Prometheus use this port; they will report a healthy server as down.",
+    title: "The control plane's admin port does not respond",
+    why: "Health checks and Prometheus use the admin port, so they will report a healthy server as down.",
     find: ({ adminPort }) => {
       if (adminPort === undefined) return undefined;
       const { address, port, isWeir } = adminPort;
       return onlyIf(!isWeir, () => ({
         subject: address,
-        what: `The admin port ${address} does not answer as expected: ${port.detail}.`,
+        what: `The admin port ${address} does not respond as expected: ${port.detail}.`,
         fix: `weir server --admin ${address}    # and allow TCP port ${portOf(address)} in firewalls`,
       }));
     },
@@ -225,11 +226,11 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     id: "default-port-taken",
     severity: "error",
     title: "Another program uses one of Weir's default ports",
-    why: "Weir cannot start on this port, or clients reach the other program instead.",
+    why: "Weir cannot listen on the occupied port, and clients may reach the other program instead.",
     find: ({ takenPorts }) =>
       takenPorts?.map(({ port, use, flag, detail }) => ({
         subject: `port ${port}`,
-        what: `Another program answers on ${port}, ${use}: ${detail}.`,
+        what: `Another program is listening on ${port}, ${use}: ${detail}.`,
         fix: `ss -ltnp 'sport = :${port}'    # shows the process; stop it, or use another port: ${flag} 127.0.0.1:${port + 100}`,
       })),
   },
@@ -237,7 +238,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     id: "clock-offset",
     severity: "warning",
     title: "The clocks of this machine and the control plane differ by more than 2 s (error: 30 s)",
-    why: "With a wrong clock, valid certificates are refused, saved state looks too old or too new, and logs show events in the wrong order.",
+    why: "With a wrong clock, valid certificates are rejected, the age of saved state is miscalculated, and logs show events in the wrong order.",
     find: ({ clock }) => {
       if (clock === undefined) return undefined;
       const { offsetMs, uncertaintyMs } = clock;
@@ -245,8 +246,8 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
       return onlyIf(sureMs > CLOCK_WARNING_MS, () => ({
         subject: "clock",
         severity: sureMs > CLOCK_ERROR_MS ? "error" : "warning",
-        what: `The server's clock is ${formatDuration(Math.abs(offsetMs))} ${offsetMs > 0 ? "ahead of" : "behind"} this machine's.`,
-        fix: "timedatectl set-ntp true    # on both machines; `chronyc tracking` shows which one is wrong",
+        what: `The server's clock is ${formatDuration(Math.abs(offsetMs))} ${offsetMs > 0 ? "ahead of" : "behind"} this machine's clock.`,
+        fix: "timedatectl set-ntp true    # on both machines. `chronyc tracking` shows which clock is wrong",
       }));
     },
   },
@@ -292,7 +293,7 @@ function reachFix({ address, port }: TargetFacts): string {
       return `getent hosts ${withoutPort(address)}    # correct the host name, or: weir check --server HOST:PORT`;
     case "timeout":
     case "unroutable":
-      return `nc -vz ${withoutPort(address)} ${portOf(address)}    # allow it in firewalls, or: weir check --server HOST:PORT`;
+      return `nc -vz ${withoutPort(address)} ${portOf(address)}    # open the port in your firewalls, or check another address: weir check --server HOST:PORT`;
     default:
       return address === DEFAULT_SERVER
         ? "weir server --state-dir /var/lib/weir    # or: weir check --server HOST:PORT"

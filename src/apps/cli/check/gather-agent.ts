@@ -83,7 +83,7 @@ async function gatherPages(
     id,
     version,
     isReady: ready?.status === 200,
-    whyNotReady: ready?.body.trim().split("\n").join("; ") ?? "its admin port stopped answering",
+    whyNotReady: ready?.body.trim().split("\n").join("; ") ?? "its admin port stopped responding",
     controlPlane: endpoints?.controlPlane ?? { isConnected: true, address: "", problem: "" },
     services: (endpoints?.services ?? []).map((service) => ({ ...service, ageMs: service.ageMs })),
     instances: instances?.instances ?? [],

@@ -35,7 +35,7 @@ const LISTS_AT_ONCE = 8;
 const DEFAULT_PORTS = {
   admin: { port: 7401, use: "the control plane's admin port", flag: "weir server --admin" },
   agentAdmin: { port: 15_000, use: "the agent's admin port", flag: "weir agent --admin" },
-  agentListen: { port: 15_001, use: "the agent's port for requests", flag: "weir agent --listen" },
+  agentListen: { port: 15_001, use: "the agent's proxy port", flag: "weir agent --listen" },
 } as const;
 
 /** What to check, and how to reach it. */

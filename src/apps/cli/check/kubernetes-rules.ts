@@ -7,29 +7,29 @@ export const KUBERNETES_RULES: readonly CheckRule[] = [
   {
     id: "kubernetes-unusable",
     severity: "error",
-    title: "The Kubernetes API does not respond, or refuses this command",
-    why: "The rights of Weir's service accounts and the agents of pods cannot be checked.",
+    title: "The Kubernetes API does not respond, or denies access",
+    why: "Weir cannot check the permissions of its service accounts, or whether pods have agents.",
     find: ({ kubernetes }) =>
       kubernetes &&
       onlyIf(kubernetes.failure !== undefined, () => ({
         subject: `Kubernetes ${kubernetes.server}`,
         what: sentence(kubernetes.failure ?? ""),
-        fix: "weir check --kubeconfig FILE    # of a user that may list pods and create subjectaccessreviews",
+        fix: "weir check --kubeconfig FILE    # use the kubeconfig of a user with permission to list pods and create subjectaccessreviews",
       })),
   },
   {
     id: "kubernetes-right-missing",
     severity: "error",
-    title: "The service account of the controller or of a replica lacks a right",
-    why: "Without it the controller's lists go out of date, or pods cannot join.",
+    title: "The service account of the controller or a replica lacks a Kubernetes permission",
+    why: "Without the permission, the controller's view of Kubernetes becomes stale, or pods cannot join the mesh.",
     find: ({ kubernetes }) =>
       kubernetes?.accounts?.filter(({ missing }) => missing.length > 0).map(missingRights),
   },
   {
     id: "pod-without-agent",
     severity: "error",
-    title: "A pod asks for an agent, and has none",
-    why: "It has no identity, enforces no access rules, and is not registered as the service that it names.",
+    title: "A pod has a Weir label or annotation, but no agent container",
+    why: "A pod without an agent has no mesh identity, enforces no access rules, and is not registered under its annotated service name.",
     find: ({ kubernetes }) =>
       kubernetes?.podsWithoutAgent && agentless(kubernetes.podsWithoutAgent),
   },
@@ -45,7 +45,7 @@ function missingRights({ namespace, name, command, missing }: KubernetesAccountF
   return {
     subject: `service account ${namespace}/${name}`,
     what: `weir ${command} needs ${lacks.join("; ")}.`,
-    fix: `helm upgrade RELEASE CHART -n ${namespace} --reuse-values    # restores the chart's roles; or add these to your own ClusterRole`,
+    fix: `helm upgrade RELEASE CHART -n ${namespace} --reuse-values    # restores the chart's roles. Alternatively, add the missing permissions to your own ClusterRole`,
   };
 }
 
@@ -60,11 +60,13 @@ function agentless(pods: NonNullable<KubernetesFacts["podsWithoutAgent"]>): Foun
   }
   return [...groups.values()].map(({ namespace, isLabelled, names }) => {
     const sign = isLabelled ? "the label weir.mesh/agent" : "the annotation weir.mesh/service";
-    const webhook = isLabelled ? "restart them" : 'label their template weir.mesh/agent: "true"';
+    const webhook = isLabelled
+      ? "restart the pods"
+      : 'label the pod template weir.mesh/agent: "true"';
     return {
       subject: `namespace ${namespace}`,
-      what: `It has ${counted(names.length, "pod")} with ${sign} and no agent: ${someOf(names)}.`,
-      fix: `weir inject -f MANIFEST --image IMAGE --pin PIN | kubectl apply -n ${namespace} -f -    # or turn the webhook on, and ${webhook}`,
+      what: `The namespace has ${counted(names.length, "pod")} with ${sign} and no agent: ${someOf(names)}.`,
+      fix: `weir inject -f MANIFEST --image IMAGE --pin PIN | kubectl apply -n ${namespace} -f -    # or enable the injection webhook and ${webhook}`,
     };
   });
 }

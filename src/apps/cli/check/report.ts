@@ -58,7 +58,7 @@ function lookedAt(facts: CheckFacts): string[] {
   const { target, server, cluster, agents, services, agent, clock } = facts;
   const plane =
     server === undefined
-      ? `${target.address}: no usable answer`
+      ? `${target.address}: no usable response`
       : `${target.address}: replica ${server.replicaId}, Weir ${server.softwareVersion}, up ${formatDuration(server.uptimeMs)}`;
   const lines = [`control plane  ${plane}`];
   if (cluster !== undefined && cluster.members.length > 0) {
@@ -67,7 +67,8 @@ function lookedAt(facts: CheckFacts): string[] {
   if (services !== undefined && agents !== undefined) {
     const instanceCount = services.reduce((sum, one) => sum + one.instanceCount, 0);
     const unlisted = services.filter(({ instances }) => instances === undefined).length;
-    const note = unlisted === 0 ? "" : ` (${unlisted} services checked by their counts only)`;
+    const note =
+      unlisted === 0 ? "" : ` (only instance counts were checked for ${unlisted} services)`;
     lines.push(
       `mesh           ${counted(services.length, "service")} with ${counted(instanceCount, "instance")}${note}, ${counted(agents.length, "agent")}`,
     );
@@ -79,12 +80,14 @@ function lookedAt(facts: CheckFacts): string[] {
   if (agent !== undefined) lines.push(`agent          ${agentLine(agent)}`);
   if (facts.otherAgents?.length)
     lines.push(
-      `other agents   ${facts.otherAgents.join(", ")}: not checked; name one with --agent`,
+      `other agents   ${facts.otherAgents.join(", ")}: not checked; select an agent with --agent`,
     );
   if (facts.kubernetes !== undefined) {
     const { server: url, accounts = [] } = facts.kubernetes;
     const names = new Set(accounts.map(({ namespace, name }) => `${namespace}/${name}`));
-    lines.push(`kubernetes     ${url}: rights of ${[...names].join(", ") || "no service account"}`);
+    lines.push(
+      `kubernetes     ${url}: checked the permissions of ${[...names].join(", ") || "no service account"}`,
+    );
   }
   return lines.map(printable);
 }
@@ -100,7 +103,7 @@ function agentLine({ address, port, pages }: NonNullable<CheckFacts["agent"]>): 
     return `${address}: ${pages.id}, Weir ${pages.version}, ${pages.isReady ? "ready" : "not ready"}`;
   }
   return port.kind === "closed"
-    ? `none at ${address}; name one with --agent HOST:PORT`
+    ? `none at ${address}; select an agent with --agent HOST:PORT`
     : `none at ${address}: ${port.detail}`;
 }
 

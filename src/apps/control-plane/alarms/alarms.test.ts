@@ -86,7 +86,7 @@ test("a channel that fails is tried again, logged once, and misses nothing", asy
   await pass(clock, 100_000);
   expect(channel.told).toEqual([`+${ORDERS}`, `-${ORDERS}`]);
   expect(logged).toEqual([
-    `alarms cannot be sent, and are tried again: ${problem}`,
+    `alarms cannot be sent and will be retried: ${problem}`,
     "alarms can be sent again",
   ]);
 });

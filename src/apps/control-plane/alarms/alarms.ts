@@ -212,7 +212,7 @@ export class Alarms {
     memory.save(body).catch((error: unknown) => {
       log.warn(
         { err: error },
-        "it could not be saved which alarms were sent: a restart repeats them",
+        "cannot save which alarms were sent, so a restart will send them again",
       );
     });
   }

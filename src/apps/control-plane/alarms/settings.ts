@@ -137,5 +137,5 @@ function hasLogin(text: string): boolean {
 }
 
 function twoLogins(setting: string): string {
-  return `has credentials in its url, and ${setting}; a request carries only one, so remove the other`;
+  return `has both credentials in its url and ${setting}; remove one of the two`;
 }

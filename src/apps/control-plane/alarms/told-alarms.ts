@@ -117,7 +117,7 @@ export class ToldAlarms {
   #failed({ problem, retryAfterMs = 0 }: Extract<SendResult, { isSent: false }>): void {
     const { clock, log } = this.#options;
     if (this.#backoff.failures === 0) {
-      log.error({ channel: this.name }, `alarms cannot be sent, and are tried again: ${problem}`);
+      log.error({ channel: this.name }, `alarms cannot be sent and will be retried: ${problem}`);
     }
     const waitMs = Math.max(this.#backoff.nextMs(), Math.min(retryAfterMs, RETRY.capMs));
     this.#notBeforeMs = clock.nowMs() + waitMs;

@@ -325,11 +325,11 @@ test("messages say what happened, why it matters and what to do", () => {
   expect(noticeText(notice)).toBe(
     [
       "ERROR service-without-endpoints: orders",
-      "2 instances and none healthy: a, b. Every request to it fails immediately with 503.",
-      "> weir endpoints orders    # then check the probed path or port: curl -v http://127.0.0.1:8080/",
+      "The service has 2 instances and none is healthy: a, b. Every request to the service fails immediately with 503.",
+      "> weir endpoints orders    # then test the path or port of the health check: curl -v http://127.0.0.1:8080/",
     ].join("\n"),
   );
-  expect(shortText(notice)).toBe("orders: 2 instances and none healthy: a, b.");
+  expect(shortText(notice)).toBe("orders: The service has 2 instances and none is healthy: a, b.");
   const ended = { ...around, started: [], resolved: book.alarms };
   expect(shortText(ended)).toBe("orders: resolved.");
   expect(noticeText(ended)).toBe("RESOLVED service-without-endpoints: orders");

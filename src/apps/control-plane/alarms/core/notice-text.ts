@@ -33,7 +33,7 @@ export function noticeText({ started, resolved, ongoing }: AlarmNotice, isBrief 
     ...groups(resolved).map((group) => [`RESOLVED ${namesOf(group)}`]),
   ];
   if (ongoing.length > 0)
-    blocks.push([`Still there: ${counted(ongoing.length, "earlier alarm")}.`]);
+    blocks.push([`Still firing: ${counted(ongoing.length, "earlier alarm")}.`]);
   return blocks.map((lines) => lines.map(oneLine).join("\n")).join("\n\n");
 }
 

@@ -109,9 +109,9 @@ test.each<[string, Answer, object]>([
   [
     "429",
     { status: 429, headers: { "retry-after": "7" } },
-    { problem: "answers 429", retryAfterMs: 7_000 },
+    { problem: "responded with 429", retryAfterMs: 7_000 },
   ],
-  ["500", { status: 500 }, { problem: "answers 500" }],
+  ["500", { status: 500 }, { problem: "responded with 500" }],
 ])("%s is a failure that does not tell the URL", async (_, answer, expected) => {
   const { url, host, got } = await aReceiver(answer);
   const result = await send({ webhook: { url } });
@@ -148,7 +148,7 @@ test("DingTalk gets a signed text, and its errors are seen behind status 200", a
   const refusing = await aReceiver({ body: '{"errcode":310000,"errmsg":"sign not match"}' });
   expect(await send({ dingtalk: { url: refusing.url } })).toEqual({
     isSent: false,
-    problem: `${refusing.host} refuses it: sign not match (310000)`,
+    problem: `${refusing.host} rejected the message: sign not match (310000)`,
   });
 });
 
@@ -187,7 +187,7 @@ test("credentials in a URL are sent, and no secret that a receiver quotes is sho
     problem: expect.stringContaining("*** and ***"),
   });
   expect(got[0]?.request.headers.authorization).toBe(`Basic ${btoa("weir:p@ss")}`);
-  expect(() => send({ webhook: { url: login, tokenFile: fileWith("a") } })).toThrow(/only one/);
+  expect(() => send({ webhook: { url: login, tokenFile: fileWith("a") } })).toThrow(/has both/);
   const broken = await send({ webhook: { url, tokenFile: fileWith("first-line\nsecond") } });
   expect(broken.isSent).toBe(false);
   expect(JSON.stringify(broken)).not.toContain("first-line");
@@ -293,7 +293,7 @@ test("each recipient of a mail is a channel, so that one that is refused is retr
   expect(await good?.send(NOTICE)).toEqual({ isSent: true });
   const failure = {
     isSent: false,
-    problem: expect.stringContaining(`${server} refuses missing@example.com`),
+    problem: expect.stringContaining(`${server} rejected missing@example.com`),
   };
   expect(await refused?.send(NOTICE)).toEqual(failure);
   expect(mails.map((mail) => mail.to)).toEqual([["a@example.com"]]);

@@ -93,7 +93,7 @@ export async function testAlarms(file: SettingsFile): Promise<Map<string, SendRe
     subject: "alarms",
     severity: "error" as const,
     what: "This is a test.",
-    why: "Alarms of Weir reach you this way.",
+    why: "Weir can deliver alarms through this channel.",
     fix: "nothing",
     startedAtMs: Date.now(),
   };

@@ -50,7 +50,7 @@ export async function sendMail(
     return { isSent: true };
   } catch (error) {
     const isRefused = error instanceof Error && "rejected" in error;
-    const what = isRefused ? ` refuses ${recipient}` : "";
+    const what = isRefused ? ` rejected ${recipient}` : "";
     return { isSent: false, problem: `${server.server}${what}: ${errorText(error)}` };
   } finally {
     transport.close();

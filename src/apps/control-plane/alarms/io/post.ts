@@ -45,13 +45,13 @@ export async function post({ body, secret, ...more }: Post): Promise<SendResult>
     if (status >= 300 && status < 400) {
       return failed(`redirects (${status}); use the address that it redirects to`);
     }
-    if (!response.ok) return failed(`answers ${status}`, retryAfterMs(response));
+    if (!response.ok) return failed(`responded with ${status}`, retryAfterMs(response));
     const problem = problemIn(answer);
     return problem === ""
       ? { isSent: true, response: shown(answer) }
-      : failed(`refuses it: ${problem}`);
+      : failed(`rejected the message: ${problem}`);
   } catch (error) {
-    return failed(`does not answer: ${causeOf(error)}`);
+    return failed(`did not respond: ${causeOf(error)}`);
   }
 }
 
@@ -99,7 +99,7 @@ export function robotProblem(answer: string): string {
     const { errcode, errmsg } = JSON.parse(answer) as { errcode?: unknown; errmsg?: unknown };
     return errcode === 0 ? "" : `${String(errmsg)} (${String(errcode)})`;
   } catch {
-    return "its answer is not that of a robot";
+    return "the response is not from a DingTalk or WeCom bot";
   }
 }
 
