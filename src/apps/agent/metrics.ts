@@ -60,12 +60,12 @@ export function agentMetrics(input: MetricsInput): string {
   endpoints(text, services);
   limited(text, services);
   const rejected =
-    "Requests that a port refused before it knew their service: invalid, too large, or without a token.";
+    "Requests rejected before routing because they were invalid, were too large or lacked a token.";
   text.counter("weir_agent_rejected_total", rejected, one(input.rejectedCount ?? 0));
   text.gauge("weir_agent_in_flight", "Requests in flight.", one(input.inFlight));
   text.gauge(
     "weir_agent_certificate_expiry_timestamp_seconds",
-    "When each certificate in use ends, in seconds since 1970: by SPIFFE ID, or for that of a port `file:PATH` or `acme:HOST`. 0 for one that a gateway lacks.",
+    "Expiry time of each certificate in use, in Unix seconds. The id label is a SPIFFE ID, file:PATH or acme:HOST. The value is 0 for a missing gateway certificate.",
     (input.svids ?? []).map(({ id, expiresAtMs }) => ({
       labels: { id },
       value: expiresAtMs / 1_000,
@@ -74,9 +74,13 @@ export function agentMetrics(input: MetricsInput): string {
   const { residentBytes, cpuSeconds, uptimeSeconds, openFiles, openFilesLimit } = input.process;
   text.gauge("process_resident_memory_bytes", "Resident memory.", one(residentBytes));
   text.counter("process_cpu_seconds_total", "CPU time, user and system.", one(cpuSeconds));
-  text.gauge("process_uptime_seconds", "Time since the start.", one(uptimeSeconds));
+  text.gauge("process_uptime_seconds", "Time since the process started.", one(uptimeSeconds));
   text.gauge("process_open_fds", "Open files and sockets.", one(openFiles));
-  text.gauge("process_max_fds", "The limit of open files; 0 when unknown.", one(openFilesLimit));
+  text.gauge(
+    "process_max_fds",
+    "Maximum number of open files, or 0 if unknown.",
+    one(openFilesLimit),
+  );
   return text.toString();
 }
 
@@ -85,14 +89,15 @@ function controlPlane(text: MetricsText, input: MetricsInput, services: ServiceE
   const connected = "1 while the agent is connected to a control plane.";
   text.gauge("weir_agent_control_plane_connected", connected, one(watch.isConnected ? 1 : 0));
   const ageSeconds = lastHeardAtMs === undefined ? Number.NaN : (nowMs - lastHeardAtMs) / 1_000;
-  const age = "Time since the last message of a control plane; NaN before the first one.";
+  const age =
+    "Time since the last message from the control plane, or NaN before the first message.";
   text.gauge("weir_agent_last_update_age_seconds", age, one(ageSeconds));
   const saved = services.filter(({ origin }) => origin === "saved").length;
   const help = "Services whose endpoints come from the last-known-good file.";
   text.gauge("weir_agent_services_from_last_known_good", help, one(saved));
   text.gauge(
     "weir_agent_held_endpoints",
-    "Endpoints that are kept only because the control plane has not settled.",
+    "Endpoints retained only because the control plane's instance list may still be incomplete.",
     services.map(({ key, set }) => ({ labels: { service: key }, value: set.heldCount })),
   );
 }
@@ -117,14 +122,15 @@ function outcomes(
       ports.map(([, counts]) => counts),
     ),
   );
-  const help = "Requests by service, direction and outcome, each once whatever its attempts.";
+  const help =
+    "Requests by service, direction and outcome. Each request counts once, regardless of retries.";
   text.counter("weir_agent_outcomes_total", help, [...sent, ...received]);
 }
 
 function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
   text.counter(
     "weir_agent_requests_total",
-    "Attempts by service, endpoint and outcome: 5xx and gateway failures are failures.",
+    "Request attempts by service, endpoint and outcome. Failures include 5xx responses, connection errors and timeouts.",
     services.flatMap(({ key, upstream }) =>
       Array.from(upstream.loads).flatMap((load) => {
         const stats = upstream.stats.of(load);
@@ -137,7 +143,7 @@ function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
   );
   text.counter(
     "weir_agent_endpoint_attempts_total",
-    "Attempts begun by service and endpoint, retries included.",
+    "Request attempts started, including retries, by service and endpoint.",
     services.flatMap(({ key, upstream }) =>
       Array.from(upstream.loads).map((load) => ({
         labels: { service: key, endpoint: load.endpoint.id },
@@ -147,7 +153,7 @@ function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
   );
   text.histogram(
     "weir_agent_request_duration_seconds",
-    "Duration of each attempt, without cancelled ones; over HTTP/1.1 until the end of its body or WebSocket.",
+    "Duration of request attempts, excluding cancelled attempts. For HTTP/1.1, the duration includes the whole response body or WebSocket connection.",
     BOUNDS_SECONDS,
     services.map(({ key, upstream }) => {
       const { counts, sumMs } = upstream.stats.latency;
@@ -159,7 +165,7 @@ function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
 function limited(text: MetricsText, services: readonly ServiceEntry[]): void {
   text.counter(
     "weir_agent_limited_total",
-    "Requests that a service's Limits refused, by the name of the rate, or `(concurrency)`.",
+    "Requests rejected by a service's Limits resource. The limit label is the name of the rate limit, or (concurrency).",
     services.flatMap(({ key: service, upstream: { limits } }) => {
       const rates = (limits?.rates ?? []).map(({ limiter }) => ({
         labels: { service, limit: limiter.spec.name },
@@ -173,10 +179,18 @@ function limited(text: MetricsText, services: readonly ServiceEntry[]): void {
 
 function counters(text: MetricsText, services: readonly ServiceEntry[]): void {
   const families = [
-    ["weir_agent_retries_total", "Attempts beyond a request's first.", "retries"],
-    ["weir_agent_retries_refused_total", "Retries that the budget refused.", "retriesRefused"],
-    ["weir_agent_unavailable_total", "Requests that found no endpoint.", "unavailable"],
-    ["weir_agent_ejections_total", "Endpoints ejected: a connect failed.", "ejections"],
+    ["weir_agent_retries_total", "Retries that this agent sent.", "retries"],
+    [
+      "weir_agent_retries_refused_total",
+      "Retries skipped because the retry budget was exhausted.",
+      "retriesRefused",
+    ],
+    [
+      "weir_agent_unavailable_total",
+      "Requests for which no endpoint was available.",
+      "unavailable",
+    ],
+    ["weir_agent_ejections_total", "Endpoint ejections caused by failures.", "ejections"],
   ] as const;
   for (const [name, help, field] of families) {
     const samples = services.map(({ key, upstream }) => ({
@@ -198,7 +212,7 @@ function endpoints(text: MetricsText, services: readonly ServiceEntry[]): void {
   );
   text.gauge(
     "weir_agent_candidates",
-    "Endpoints that may be picked now, by service.",
+    "Endpoints currently eligible for load balancing, by service.",
     services.map(({ key, upstream }) => ({
       labels: { service: key },
       value: upstream.candidates.length,
@@ -206,7 +220,7 @@ function endpoints(text: MetricsText, services: readonly ServiceEntry[]): void {
   );
   text.gauge(
     "weir_agent_ejected_endpoints",
-    "Endpoints that this agent cannot connect to, by service.",
+    "Endpoints currently ejected from load balancing because of failures, by service.",
     services.map((entry) => ({ labels: { service: entry.key }, value: ejectedCount(entry) })),
   );
 }

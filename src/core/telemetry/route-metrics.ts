@@ -14,7 +14,7 @@ export function routeMetrics(
   }));
   text.counter(
     `${prefix}_requests_total`,
-    "Attempts by service, rule, backend and outcome, without cancelled ones.",
+    "Request attempts by service, routing rule, backend and outcome, excluding cancelled attempts.",
     rows.flatMap(({ labels, counts }) => [
       { labels: { ...labels, code_class: "success" }, value: counts.succeeded },
       { labels: { ...labels, code_class: "failure" }, value: counts.failed },
@@ -22,7 +22,7 @@ export function routeMetrics(
   );
   text.counter(
     `${prefix}_request_seconds_total`,
-    "The time that those attempts took.",
+    "Total duration of request attempts, by service, routing rule and backend.",
     rows.map(({ labels, counts }) => ({ labels, value: counts.latencySumMs / 1_000 })),
   );
 }

@@ -77,12 +77,12 @@ function metricsOf(programs: readonly Program[], isFileInForce: boolean): string
   const isApplied = isFileInForce && programs.every(({ notApplied }) => notApplied === undefined);
   own.gauge(
     "weir_agent_programs_reload_applied",
-    "0 while an agent with `programs` keeps former settings, because its last reload was not applied whole.",
+    "0 if the last reload was not fully applied, so some previous settings remain in effect. Applies to agents that use the programs setting.",
     [{ labels: {}, value: isApplied ? 1 : 0 }],
   );
   own.gauge(
     "weir_agent_program_up",
-    "1 while the ports of an entry of `programs` are open.",
+    "1 while the listeners are open for this entry of the programs setting.",
     programs.map(({ config, agent }) => ({
       labels: { program: config.program },
       value: agent === undefined ? 0 : 1,

@@ -101,11 +101,15 @@ function poolMetrics(
 ): string {
   const text = new MetricsText();
   const value = 1 + (pool?.listening.size ?? 0);
-  text.gauge("weir_agent_workers", "Processes that take requests, the primary included.", [
-    { value },
-  ]);
-  text.counter("weir_agent_worker_restarts_total", "Workers that ended and were replaced.", [
-    { value: pool?.restartCount ?? 0 },
-  ]);
+  text.gauge(
+    "weir_agent_workers",
+    "Processes that handle requests, including the primary process.",
+    [{ value }],
+  );
+  text.counter(
+    "weir_agent_worker_restarts_total",
+    "Worker processes that exited and were replaced.",
+    [{ value: pool?.restartCount ?? 0 }],
+  );
   return text.toString();
 }

@@ -8,23 +8,27 @@ import type { ClusterStatus } from "../../../ports/registry-service.ts";
 export function clusterMetrics(text: MetricsText, cluster: ClusterStatus): void {
   const others = cluster.members.filter(({ isSelf }) => !isSelf);
   const live = others.filter(({ state }) => isLive(state));
-  text.gauge("weir_cluster_members", "Replicas by state, this one included.", states(cluster));
+  text.gauge("weir_cluster_members", "Replicas by state, including this replica.", states(cluster));
   text.gauge(
     "weir_cluster_synced",
-    "1 while no record of a replica that is heard is known to be missing.",
+    "1 while this replica has received all known changes from its reachable peers.",
     one(cluster.isSynced ? 1 : 0),
   );
   const isIsolated = cluster.members.some((member) => member.isSelf && member.isIsolated);
   text.gauge(
     "weir_cluster_isolated",
-    "1 while this replica hears too few others to declare any of them dead.",
+    "1 while this replica reaches too few peers to declare any peer dead.",
     one(isIsolated ? 1 : 0),
   );
   const { orphanCount: orphans, unownedCount: unowned } = cluster;
-  text.gauge("weir_orphans", "Served instances of replicas that are gone.", one(orphans));
+  text.gauge(
+    "weir_orphans",
+    "Instances that remain in service although their owning replica is gone.",
+    one(orphans),
+  );
   text.gauge(
     "weir_unowned_instances",
-    "Instances that were taken over and whose clients have not reconnected.",
+    "Instances taken over from another replica whose clients have not reconnected.",
     one(unowned),
   );
   const isLeader = cluster.members.some(({ isSelf, id }) => isSelf && id === cluster.leader);
@@ -35,12 +39,12 @@ export function clusterMetrics(text: MetricsText, cluster: ClusterStatus): void 
   );
   text.gauge(
     "weir_cluster_strays",
-    "Running replicas that speak another version of the replication protocol.",
+    "Running replicas that use an incompatible version of the replication protocol.",
     one(cluster.strays.length),
   );
   text.gauge(
     "weir_cluster_waiting_features",
-    "Features that wait until every replica has their capability.",
+    "Features that stay disabled until every replica supports them.",
     one(cluster.waiting.length),
   );
   peers(text, live);
@@ -59,15 +63,19 @@ function states({ members }: ClusterStatus): Sample[] {
 function peers(text: MetricsText, live: readonly ClusterMember[]): void {
   const gauge = (name: string, help: string, value: (member: ClusterMember) => number): void =>
     text.gauge(name, help, byPeer(live, value));
-  gauge("weir_cluster_peer_lag", "Changes of the peer that have not arrived.", ({ lag }) => lag);
+  gauge(
+    "weir_cluster_peer_lag",
+    "Changes made by the peer that this replica has not yet received.",
+    ({ lag }) => lag,
+  );
   gauge(
     "weir_cluster_peer_agrees",
-    "1 while no change of the peer is missing here.",
+    "1 while this replica has received all of the peer's changes.",
     ({ digest }) => (digest === "agrees" ? 1 : 0),
   );
   gauge(
     "weir_cluster_peer_silent_seconds",
-    "Time since the peer was heard.",
+    "Time since the last message from the peer.",
     ({ silentMs }) => silentMs / 1_000,
   );
   gauge(
@@ -84,23 +92,27 @@ function copies(text: MetricsText, others: readonly ReplicatedMember[]): void {
     text.counter(name, help, byPeer(known, value));
   text.gauge(
     "weir_cluster_peer_instances",
-    "Served instances that the peer owns.",
+    "Registered instances whose leases the peer owns.",
     byPeer(others, ({ instanceCount }) => instanceCount),
   );
   text.counter(
     "weir_quarantined_records_total",
-    "Records of the peer that were refused because their timestamps are too far ahead.",
+    "Records from the peer that were rejected because their timestamps are too far in the future.",
     byPeer(others, ({ quarantinedCount }) => quarantinedCount),
   );
   counter(
     "weir_digest_mismatch_total",
-    "Comparisons after the first that found differences. Changes on their way count, too.",
+    "State comparisons with the peer that found differences, excluding the initial comparison. Changes in transit also count as differences.",
     ({ mismatchCount }) => mismatchCount,
   );
-  counter("weir_bus_gap_total", "How often changes were missing.", ({ gapCount }) => gapCount);
+  counter(
+    "weir_bus_gap_total",
+    "Gaps detected in the changes received from the peer.",
+    ({ gapCount }) => gapCount,
+  );
   text.counter(
     "weir_bus_resync_total",
-    "Pulls from peers, by what was asked for.",
+    "Resynchronisations with the peer, to fetch missed changes or to repair differences.",
     known.flatMap(({ id: peer, pulls }) =>
       (["changes", "differences"] as const).map((reason) => ({
         labels: { peer, reason },
@@ -111,21 +123,33 @@ function copies(text: MetricsText, others: readonly ReplicatedMember[]): void {
 }
 
 function bus(text: MetricsText, { bus: state, garbageCount }: ClusterStatus): void {
-  text.gauge("weir_bus_connected", "1 while NATS answers.", one(state.isConnected ? 1 : 0));
+  text.gauge(
+    "weir_bus_connected",
+    "1 while this replica is connected to NATS.",
+    one(state.isConnected ? 1 : 0),
+  );
   const rtt = state.rttMs === undefined ? Number.NaN : state.rttMs / 1_000;
-  text.gauge("weir_bus_rtt_seconds", "The last round trip to NATS; NaN without one.", one(rtt));
-  text.counter("weir_bus_reconnects_total", "Connects after the first.", one(state.reconnectCount));
+  text.gauge(
+    "weir_bus_rtt_seconds",
+    "Latest round-trip time to NATS, or NaN if unknown.",
+    one(rtt),
+  );
+  text.counter("weir_bus_reconnects_total", "Reconnections to NATS.", one(state.reconnectCount));
   text.counter(
     "weir_bus_dropped_total",
-    "Messages that could not be sent.",
+    "Messages that could not be sent to NATS.",
     one(state.droppedCount),
   );
   text.counter(
     "weir_bus_unreadable_total",
-    "Messages on the cluster's subjects that could not be read.",
+    "Messages on the cluster's NATS subjects that could not be decoded.",
     one(garbageCount),
   );
-  text.gauge("weir_bus_denied_subjects", "Subjects that NATS forbids.", one(state.denied.length));
+  text.gauge(
+    "weir_bus_denied_subjects",
+    "NATS subjects that this replica has no permission to use.",
+    one(state.denied.length),
+  );
 }
 
 function byPeer(

@@ -5,22 +5,22 @@ import type { ServerCounts } from "./admin-views.ts";
 export function countMetrics(text: MetricsText, counts: ServerCounts): void {
   text.counter(
     "weir_leases_expired_total",
-    "Registrations that expired: silent ones, and unowned ones that refused a connection.",
+    "Expired registrations. Either the lease was not renewed, or an instance taken over from another replica refused a connection.",
     byReason(counts.expired),
   );
   text.counter(
     "weir_admission_rejected_total",
-    "Refused registrations, alone or in a batch.",
+    "Rejected registrations, including registrations in batches.",
     byReason(counts.refused),
   );
   text.counter(
     "weir_watch_slow_closed_total",
-    "Watchers that were disconnected because they acknowledged nothing.",
+    "Watch streams closed because the client stopped acknowledging updates.",
     [{ value: counts.slowWatchers }],
   );
   text.counter(
     "weir_grpc_server_handled_total",
-    "Calls and streams that ended, by method and gRPC status.",
+    "Completed calls and streams, by method and gRPC status.",
     counts.finishedCalls.map(({ method, code, count }) => ({
       labels: { method, code },
       value: count,
@@ -28,20 +28,20 @@ export function countMetrics(text: MetricsText, counts: ServerCounts): void {
   );
   text.counter(
     "weir_dns_answers_total",
-    "Answers by DNS, by code.",
+    "DNS responses by response code.",
     [...counts.dnsAnswers].map(([code, value]) => ({ labels: { code }, value })),
   );
   const { certificateExpiresAtMs: expiresAtMs, ca } = counts;
   if (ca !== undefined)
     text.gauge(
       "weir_ca_expiry_timestamp_seconds",
-      "When the root of the cluster's CA ends, in seconds since 1970.",
+      "Expiry time of the cluster's root certificate, in Unix seconds.",
       [{ value: ca.rootExpiresAtMs / 1_000 }],
     );
   if (expiresAtMs === undefined) return;
   text.gauge(
     "weir_cert_expiry_timestamp_seconds",
-    "When the certificate in use ends, in seconds since 1970.",
+    "Expiry time of the server's current certificate, in Unix seconds.",
     [{ value: expiresAtMs / 1_000 }],
   );
 }

@@ -27,7 +27,7 @@ export function instanceMetrics(
   );
   text.gauge(
     "weir_service_instances",
-    "Registered instances by service and state; suspect ones still get requests.",
+    "Registered instances by service and state. Suspect instances still receive requests.",
     byService,
   );
 }

@@ -40,7 +40,7 @@ export function serverMetrics(
   rightsMetrics(text, rights);
   text.gauge("weir_registry_services", "Known services.", one(status.serviceCount));
   text.gauge("weir_watch_streams", "Open Watch streams.", one(status.watchCount));
-  text.gauge("weir_xds_streams", "Open streams of gRPC and Envoy clients.", one(xds.size));
+  text.gauge("weir_xds_streams", "Open xDS streams from gRPC and Envoy clients.", one(xds.size));
   text.counter(
     "weir_xds_requests_total",
     "Requests that gRPC and Envoy clients reported, by service and outcome.",
@@ -54,16 +54,32 @@ export function serverMetrics(
     [{ counts: watches.ackTimes.counts, sum: watches.ackTimes.sumMs / 1_000 }],
   );
   text.gauge("weir_attach_sessions", "Open Attach sessions.", one(status.sessionCount));
-  text.gauge("weir_settled", "1 once answers are complete.", one(status.isSettled ? 1 : 0));
+  text.gauge(
+    "weir_settled",
+    "1 once this replica considers its instance list complete after startup.",
+    one(status.isSettled ? 1 : 0),
+  );
   text.gauge(
     "weir_self_preservation_active",
-    "1 for each scope whose silent instances are kept.",
+    "1 for each scope (a service or the whole mesh) in which lease expiry is suspended.",
     status.frozen.map(({ scope }) => ({ labels: { scope }, value: 1 })),
   );
-  text.counter("weir_self_preservation_total", "How often a scope froze.", one(status.freezeCount));
-  text.counter("weir_discovery_version", "The newest version of this epoch.", one(status.version));
+  text.counter(
+    "weir_self_preservation_total",
+    "Number of times that self-preservation suspended lease expiry.",
+    one(status.freezeCount),
+  );
+  text.counter(
+    "weir_discovery_version",
+    "Latest version of the discovery data. Versions are not comparable across restarts.",
+    one(status.version),
+  );
   const broken = diskProblems(status, resources).length;
-  text.gauge("weir_degraded", "Problems of the journal or the snapshot.", one(broken));
+  text.gauge(
+    "weir_degraded",
+    "Current problems with the registry's journal or snapshot file.",
+    one(broken),
+  );
   requestMetrics(text, traffic.requests);
   trafficMetrics(text, traffic.totals);
   routeMetrics(text, "weir_route", traffic.routes.totals());
@@ -85,13 +101,17 @@ function resourceMetrics(text: MetricsText, { policyStore, process }: ServerReso
   text.gauge("weir_policies_writable", "1 while policies can be changed.", one(isWritable));
   text.gauge(
     "nodejs_eventloop_lag_seconds",
-    "The longest that the event loop was late within the last 10 to 20 s.",
+    "Maximum event loop delay within the last 10 to 20 s.",
     one(process.eventLoopLagMs / 1_000),
   );
-  text.gauge("nodejs_heap_size_used_bytes", "Heap in use.", one(process.heapUsedBytes));
+  text.gauge(
+    "nodejs_heap_size_used_bytes",
+    "JavaScript heap memory in use.",
+    one(process.heapUsedBytes),
+  );
   text.gauge("process_open_fds", "Open files and sockets.", one(process.openFiles));
   const limit = one(process.openFilesLimit);
-  text.gauge("process_max_fds", "The limit of open files; 0 when unknown.", limit);
+  text.gauge("process_max_fds", "Maximum number of open files, or 0 if unknown.", limit);
 }
 
 function byState(counts: ReadonlyMap<string, number>): Sample[] {

@@ -11,7 +11,7 @@ export function requestMetrics(text: MetricsText, book: RequestBook): void {
   );
   text.counter(
     "weir_requests_total",
-    "Requests by service and outcome, each once whatever its attempts.",
+    "Requests by service and outcome. Each request counts once, regardless of retries.",
     services.flatMap(([service, { outcomes }]) => {
       const labels = { service };
       return byOutcome(labels, outcomes);
@@ -19,14 +19,14 @@ export function requestMetrics(text: MetricsText, book: RequestBook): void {
   );
   text.counter(
     "weir_requests_refused_total",
-    "Those that the mesh refused, by `access`, `overload`, `limit:NAME` or `rule:NAME`.",
+    "Requests that the mesh rejected, by cause: access, overload, limit:NAME or rule:NAME.",
     services.flatMap(([service, { refusals }]) =>
       refusals.map(({ cause: by, count }) => ({ labels: { service, by }, value: count })),
     ),
   );
   text.histogram(
     "weir_request_success_duration_seconds",
-    "How long the successes took until their response began, with their retries.",
+    "Time until the response of a successful request began, including retries.",
     LATENCY_BOUNDS_MS.map((ms) => ms / 1_000),
     services.map(([service, { latency, latencySumMs }]) => ({
       labels: { service },
@@ -41,7 +41,7 @@ export function requestMetrics(text: MetricsText, book: RequestBook): void {
   );
   text.histogram(
     "weir_operation_success_duration_seconds",
-    "How long the successes of an operation took: only their sum and count, to keep series few.",
+    "Duration of successful requests by operation. Only the sum and count are recorded, to limit the number of series.",
     [],
     operations.map(({ labels, own }) => ({
       labels,

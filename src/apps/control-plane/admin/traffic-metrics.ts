@@ -16,7 +16,7 @@ export function trafficMetrics(
   const services = [...totals];
   text.counter(
     "weir_service_requests_total",
-    "Attempts that agents sent, by service and outcome: a 5xx, a refusal by the mesh and no answer in time are failures.",
+    "Request attempts that agents sent, by service and outcome. Failures include 5xx responses, rejections by the mesh and timeouts.",
     services.flatMap(([service, { succeeded, failed, cancelled }]) => [
       { labels: { service, code_class: "success" }, value: succeeded },
       { labels: { service, code_class: "failure" }, value: failed },
@@ -25,7 +25,7 @@ export function trafficMetrics(
   );
   text.histogram(
     "weir_service_request_duration_seconds",
-    "How long those attempts took, without cancelled ones.",
+    "Duration of the request attempts that agents sent, excluding cancelled attempts.",
     BOUNDS_SECONDS,
     services.map(([service, { latency, latencySumMs }]) => ({
       labels: { service },

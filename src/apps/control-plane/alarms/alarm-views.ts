@@ -13,7 +13,7 @@ function alarmMetrics({ alarms, channels }: AlarmViews): string {
   const text = new MetricsText();
   text.gauge(
     "weir_alarms",
-    "Present alarms by rule; every replica counts those of the whole mesh.",
+    "Active alarms by rule. Every replica counts the alarms of the whole mesh.",
     ALARM_RULES.map(({ id: rule, severity }) => ({
       labels: { rule, severity },
       value: alarms.filter((alarm) => alarm.rule === rule).length,
@@ -21,7 +21,7 @@ function alarmMetrics({ alarms, channels }: AlarmViews): string {
   );
   text.counter(
     "weir_alarm_messages_total",
-    "Attempts of this replica to tell people, by channel and outcome.",
+    "Attempts by this replica to send alarm notifications, by channel and outcome.",
     channelStates(channels).flatMap(({ name: channel, sentCount, failedCount }) => [
       { labels: { channel, outcome: "sent" }, value: sentCount },
       { labels: { channel, outcome: "failed" }, value: failedCount },

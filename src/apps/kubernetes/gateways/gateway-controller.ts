@@ -60,13 +60,18 @@ export class GatewayController implements ControllerPart {
 
   writeMetrics(text: MetricsText): void {
     const { gateways, routes, failures } = this.#counts;
-    text.gauge("weir_kubernetes_gateways", "Gateways of this controller's classes.", [
-      { value: gateways },
-    ]);
-    text.gauge("weir_kubernetes_gateway_routes", "HTTPRoutes and GRPCRoutes that it applies.", [
-      { value: routes },
-    ]);
-    const help = "Writes for the Gateway API that failed, and are tried again.";
+    text.gauge(
+      "weir_kubernetes_gateways",
+      "Gateways whose GatewayClass belongs to this controller.",
+      [{ value: gateways }],
+    );
+    text.gauge(
+      "weir_kubernetes_gateway_routes",
+      "HTTPRoutes and GRPCRoutes that the controller applies.",
+      [{ value: routes }],
+    );
+    const help =
+      "Failed writes by the Gateway API controller. The controller retries failed writes.";
     text.counter("weir_kubernetes_gateway_failures_total", help, [{ value: failures }]);
   }
 

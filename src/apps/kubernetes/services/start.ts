@@ -103,19 +103,29 @@ class Services implements ServicesPart {
       { labels: { direction: "export" }, value: exported },
     ];
     const isWatching = this.#cluster.watches.every(([, { problem }]) => problem === undefined);
-    text.gauge("weir_kubernetes_connected", "1 while the controller watches that side.", [
-      { labels: { side: "kubernetes" }, value: Number(isWatching) },
-      { labels: { side: "weir" }, value: Number(this.#mesh.isConnected) },
-    ]);
+    text.gauge(
+      "weir_kubernetes_connected",
+      "1 while the controller is connected to the system in the side label: kubernetes or weir.",
+      [
+        { labels: { side: "kubernetes" }, value: Number(isWatching) },
+        { labels: { side: "weir" }, value: Number(this.#mesh.isConnected) },
+      ],
+    );
     const services = both(importer?.plan.serviceCount, exporter?.serviceCount);
-    text.gauge("weir_kubernetes_services", "Selected Services.", services);
+    text.gauge("weir_kubernetes_services", "Services selected for synchronisation.", services);
     const endpoints = both(importer?.plan.instanceCount, exporter?.endpointCount);
-    text.gauge("weir_kubernetes_endpoints", "Endpoints that are copied.", endpoints);
+    text.gauge(
+      "weir_kubernetes_endpoints",
+      "Endpoints synchronised between Kubernetes and Weir.",
+      endpoints,
+    );
     const failures = both(importer?.failures.size, exporter?.failures.size);
     text.gauge("weir_kubernetes_failing_writes", "Objects whose last write failed.", failures);
-    text.gauge("weir_kubernetes_service_problems", "Reasons why endpoints are not copied.", [
-      { value: this.#problems.size },
-    ]);
+    text.gauge(
+      "weir_kubernetes_service_problems",
+      "Problems that prevent endpoints from being synchronised.",
+      [{ value: this.#problems.size }],
+    );
   }
 
   async stop(): Promise<void> {
